@@ -83,7 +83,7 @@ else
 ifeq ($(ONLY),tables)
 	@python3 bench/etcd.py --write
 else
-	@cmake --build build -j $(JOBS) --target all log_bench log_core_bench
+	@cmake --build build -j $(JOBS) --target all log_bench log_core_bench founding_bench
 	@tools/unpack.sh etcd
 	@tools/setup.sh bench
 	@python3 bench/peers.py
@@ -93,6 +93,7 @@ else
 	@python3 bench/swap.py
 	@python3 bench/database.py
 	@python3 bench/holdings.py
+	@for run in "1 100" "1 1000" "4 100" "4 1000"; do build/bench/founding_bench $$run || exit; done
 endif
 endif
 

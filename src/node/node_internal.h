@@ -141,7 +141,11 @@ void tn__node_file_writer_stop(struct tn_node *node);
 struct tn__node_members {
     pthread_mutex_t mutex; /* of the members in the configuration; the loop alone writes them */
     bool has_news;         /* the connections and the program are to follow */
-    bool has_placements;   /* the members of open groups are to be reported */
+    bool has_placements;   /* the members of open groups are to be reported: */
+    uint64_t placed_ids[(TN_GROUP_ID_MAX + 1) / 64]; /* a bit for each of these groups */
+    struct tn_members listed;       /* for the lists of groups (node_group_members.c), */
+    tn_time listed_until;           /* until then, */
+    tn_member_set listed_connected; /* and while just these are connected */
     struct tn__opener_job opening;
     struct tn_group *log; /* the cluster log; the opener's */
 };

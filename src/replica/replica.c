@@ -150,8 +150,7 @@ void tn__replica_free(struct tn__replica *replica)
             /* Calls would be lost: the world has removed the groups that take some. */
             tn_assert(replica->groups[replica->order[i]].proposals == NULL);
         }
-        tn__foundings_free(replica->members.foundings, replica->frames.options.memory);
-        tn__placements_free(replica->members.placements, replica->frames.options.memory);
+        tn__group_table_free(replica->members.placements, replica->frames.options.memory);
         tn__cluster_log_free(&replica->members.cluster_log);
         tn__health_free(&replica->health, replica->frames.options.memory);
         tn__frames_free(&replica->frames);

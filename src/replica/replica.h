@@ -72,6 +72,7 @@
 #include "base/group_view.h"
 #include "replica/peers/crash.h"
 #include "replica/peers/frames.h"
+#include "replica/peers/group_report.h"
 #include "replica/peers/health.h"
 #include "replica/apply/lag.h"
 #include "replica/apply/latest.h"
@@ -149,9 +150,9 @@ struct tn__replica_world {
     /* The members have changed: connect to these, and keep the roster over a restart. If this node
      * is not among them, it has left the cluster. May be NULL. */
     void (*members)(void *context, const struct tn__roster *roster);
-    /* The members of some groups may have changed, or this node has deleted its part of one. May be
-     * NULL. */
-    void (*placed)(void *context);
+    /* The members of this open group may have changed, or this node has deleted its part of it. May
+     * be NULL. */
+    void (*placed)(void *context, uint32_t group);
     /* G8: the group can't be founded on its `founders` now, for this error of
      * tn__replica_found_placed(). It is tried again. May be NULL. */
     void (*unfounded)(void *context, uint32_t group, int error);
@@ -275,26 +276,30 @@ struct tn__replica_group {
     struct tn__comparison comparison;
     struct tn__placement placement; /* resolved, when the placements were last current */
     enum tn__group_part part;
-    bool is_disputed;     /* G7: the last comparison of settings holds up changes of members */
-    bool is_unsettled;    /* as world.placed was last called with */
-    const char *founders; /* of the options, until the group is known to be founded */
+    bool is_disputed;  /* G7: the last comparison of settings holds up changes of members */
+    bool is_unsettled; /* at the last poll, a change was under way or the quorum was lost */
+    struct tn__reported_group reported; /* its state in this member's last group report */
+    uint64_t due_in;                    /* the last poll of the members that is to visit it */
+    const char *founders;               /* of the options, until the group is known to be founded */
 };
 
 struct tn__replica_members {
     struct tn__roster roster; /* the newest that this node knows; version 0: a fixed one */
     struct tn__cluster_log cluster_log;
-    struct tn__founding *foundings;         /* G5: all of the cluster log, the newest first */
-    struct tn__placement_value *placements; /* G8: the newest of each group, by rising key */
-    uint32_t decided;                       /* the list has the placements up to this version */
-    uint32_t applied_version; /* of the roster with which the groups have got theirs; 0: none */
-    uint32_t group;           /* the id of the cluster log; TN_NO_GROUP: it was not opened yet */
-    uint32_t places;          /* that members can have */
+    struct tn__group_table *placements; /* G5, G8: and the foundings */
+    uint32_t decided;                   /* the table has the placements up to this version */
+    uint32_t applied_version;           /* of the roster with which the groups have got theirs */
+    uint32_t group;  /* the id of the cluster log; TN_NO_GROUP: it was not opened yet */
+    uint32_t places; /* that members can have */
     char address[TN_ADDRESS_BYTES_MAX + 1]; /* where this node answers; "": as in the roster */
     const char *client_url;                 /* of this node; NULL: as in the roster */
     bool is_gone;                           /* this node has left the cluster */
     uint32_t learner_in;    /* a voter_version up to which this node has had no vote; 0: none */
     tn_time learned_at;     /* when `roster` became the newest */
     tn_time look_at;        /* when something is to be done; NEVER: nothing */
+    uint64_t polls;         /* the number of the present or last poll (replica_steps.c) */
+    uint64_t all_due_in;    /* the last poll that is to visit all groups */
+    tn_time all_due_at;     /* a poll from then on visits all groups */
     tn_time proposed_until; /* no other change is proposed before */
     tn_time kept_up_since;  /* this learner has what the voters have; 0: it lacks some */
     tn_time level_until;    /* U5: the wait for others to store the decided level ends */
@@ -711,6 +716,24 @@ bool tn__replica_is_mute(const struct tn__replica *replica);
 bool tn__replica_is_alone(const struct tn__replica *replica);
 /* Look at `when` or earlier what is to be done about the members. */
 void tn__replica_look_at_members(struct tn__replica *replica, tn_time when);
+/* The same, and the next poll visits this group. With TN_TIME_NEVER no poll is planned for it. */
+void tn__replica_look_at_group(struct tn__replica_group *group, tn_time when);
+/* The next poll visits all groups. This plans none. */
+static inline void tn__replica_make_all_due(struct tn__replica *replica)
+{
+    replica->members.all_due_in = replica->members.polls + 1;
+}
+/* Does the present poll visit all groups, or this one? */
+static inline bool tn__replica_are_all_due(const struct tn__replica *replica)
+{
+    return replica->members.all_due_in >= replica->members.polls;
+}
+static inline bool tn__replica_is_due(const struct tn__replica *replica,
+                                      const struct tn__replica_group *group)
+{
+    return (group->due_in >= replica->members.polls || tn__replica_are_all_due(replica)) &&
+           group->presence == TN__GROUP_HERE;
+}
 /* The interval of tn__replica_do_members() while a change is under way. */
 #define TN_MEMBERS_LOOK_NS (100 * TN_MILLISECOND)
 /* Take the placements and the roster that the cluster log has executed. */

@@ -434,7 +434,7 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
     const struct tn__replica_group *closed = tn__replica_here(replica, group);
     tn_assert(closed != NULL && closed->log != NULL);
     const struct tn_log *log = closed->log;
-    uint32_t last_key = tn__foundings_last_key(replica->members.foundings, group);
+    uint32_t last_key = tn__foundings_last_key(replica->members.placements, group);
     bool is_superseded = closed->part == TN_GROUP_DELETED && last_key != group;
     tn__replica_enter(replica, now, random);
     if (closed->table >= 0) { /* a lease that is not released runs out by itself */

@@ -637,11 +637,11 @@ static bool has_placement(const struct tn__replica *replica, uint32_t key)
 
 static uint32_t find_closed_group(const struct tn__replica *replica, bool counts_placed)
 {
-    const struct tn__recovery *recovery = replica->recovery;
-    for (uint32_t id = 0; recovery != NULL && id < recovery->groups_count; id++) {
-        const struct tn__recovery_group *known = recovery->groups[id];
-        if (known != NULL && !tn__recovery_is_empty(known) &&
-            tn__replica_here(replica, known->key) == NULL && !has_left(replica, known->key) &&
+    const struct tn__recovery_group *known =
+        replica->recovery != NULL ? replica->recovery->first : NULL;
+    for (; known != NULL; known = known->next) {
+        if (!tn__recovery_is_empty(known) && tn__replica_here(replica, known->key) == NULL &&
+            !has_left(replica, known->key) &&
             (counts_placed || !has_placement(replica, known->key))) {
             return known->key;
         }

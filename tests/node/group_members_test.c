@@ -10,6 +10,8 @@
 
 #include <cmocka.h>
 
+#include "node/node_internal.h"
+#include "os/clock.h"
 #include "support/group_cluster.h"
 
 enum { A, B, C, D };
@@ -243,7 +245,7 @@ static void G11_refusals_have_their_reasons_and_change_nothing(void **state)
     await_members(A, "c");
     /* The group is not open at a, so a learns nothing. */
     expect_refusal(tn_node_group_change(node(B), 3, "a", "c", TN_SECOND, why, sizeof(why)),
-                   TN_ERROR_TIMEOUT, "have the group open");
+                   TN_ERROR_TIMEOUT, "is not open at a. Have its program open the group");
     group_cluster_open(&cluster, A);
     assert_int_equal(change(B, "a", "c"), TN_OK);
     assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 2);
@@ -390,6 +392,53 @@ static void X9_a_witness_votes_in_the_groups_that_have_it(void **state)
     group_cluster_end(&cluster);
 }
 
+static void (*report_placed)(void *context, uint32_t key);
+static _Atomic uint64_t visits;
+
+static void count_visit(void *context, uint32_t key)
+{
+    visits++;
+    report_placed(context, key);
+}
+
+static int count_visits(struct tn_node *own, void *argument)
+{
+    (void)argument;
+    report_placed = own->replica->world.placed;
+    own->replica->world.placed = count_visit;
+    return 0;
+}
+
+static int execute_nothing(void *data, const struct tn_execution *execution)
+{
+    (void)data;
+    (void)execution;
+    return TN_EXECUTED;
+}
+
+/* Apart from that, a poll visits all groups twice a second. */
+static void a_founding_visits_no_other_group(void **state)
+{
+    (void)state;
+    enum { GROUPS = 100, OWN_VISITS = 15 };
+    const struct tn_state_machine machine = {.id = 1, .execute = execute_nothing};
+    struct tn_group_options options = {.machines = &machine, .machines_count = 1, .members = "a"};
+    struct tn_group *group;
+    begin(1, "a");
+    cluster_start_all(&cluster.cluster);
+    await_level(1);
+    tn_time start = tn__clock_now();
+    assert_int_equal(tn__node_call(node(A), count_visits, NULL, false), 0);
+    for (; options.id < GROUPS; options.id++) {
+        assert_int_equal(tn_group_open(node(A), &options, &group, why, sizeof(why)), TN_OK);
+        assert_int_equal(tn_group_read_wait(group, TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL), 0);
+    }
+    uint64_t counted = visits;
+    uint64_t full_polls = 2 * (tn__clock_now() - start) / TN_SECOND + 5;
+    assert_in_range(counted, GROUPS, GROUPS * (OWN_VISITS + full_polls));
+    group_cluster_end(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -402,6 +451,7 @@ int main(void)
         cmocka_unit_test(G10_a_former_member_serves_a_group_that_is_founded_anew),
         cmocka_unit_test(a_program_adds_a_member_before_it_starts),
         cmocka_unit_test(X9_a_witness_votes_in_the_groups_that_have_it),
+        cmocka_unit_test(a_founding_visits_no_other_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

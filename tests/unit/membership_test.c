@@ -167,6 +167,16 @@ static void name_groups(struct tn__cluster_log *cluster_log, const struct tn__ro
     assert_int_equal(machine.execute(machine.data, &execution), TN_EXECUTED);
 }
 
+/* False: there was none. */
+static bool take_decisions(struct tn__cluster_log *cluster_log, struct tn__group_table **table)
+{
+    struct tn__group_decision *taken;
+    assert_true(tn__cluster_log_take_decisions(cluster_log, table, &taken));
+    bool has_news = taken != NULL;
+    tn__decisions_free(taken, cluster_log->memory);
+    return has_news;
+}
+
 static int raise_level(struct tn__cluster_log *cluster_log, uint32_t level, uint32_t version,
                        size_t length)
 {
@@ -245,18 +255,18 @@ static void G5_the_cluster_log_names_who_founds_a_group(void **state)
     const struct tn__roster one = founded_by(1);
     const struct tn__members_view view = {.connected = 1, .places = TN_MEMBERS_MAX};
     struct tn__cluster_log cluster_log;
-    struct tn__founding *all = NULL;
+    struct tn__group_table *all = NULL;
     struct tn__roster two;
     tn__cluster_log_init(&cluster_log, &memory, &one, TN_FEATURE_LEVEL);
-    assert_false(tn__foundings_take(&cluster_log, &all));
+    assert_false(take_decisions(&cluster_log, &all));
     name_groups(&cluster_log, &one, 2, (const uint32_t[]){7, 8});
     assert_int_equal(admit(&one, "b", "host:1", 7, &view, &two), TN_OK);
     execute(&cluster_log, &two);
     name_groups(&cluster_log, &one, 1, (const uint32_t[]){9}); /* void: `two` was decided before */
     name_groups(&cluster_log, &two, 2, (const uint32_t[]){8, 9});
-    assert_true(tn__foundings_take(&cluster_log, &all));
+    assert_true(take_decisions(&cluster_log, &all));
     name_groups(&cluster_log, &two, 1, (const uint32_t[]){9});
-    assert_true(tn__foundings_take(&cluster_log, &all));
+    assert_true(take_decisions(&cluster_log, &all));
     assert_null(tn__founding_of(all, 10));
     const uint32_t groups[] = {7, 8, 9};
     const uint32_t versions[] = {1, 1, 2};
@@ -267,7 +277,7 @@ static void G5_the_cluster_log_names_who_founds_a_group(void **state)
         assert_int_equal(founding->voters, 1);
         assert_int_equal(founding->learners, versions[i] == 1 ? 0 : 2);
     }
-    tn__foundings_free(all, &memory);
+    tn__group_table_free(all, &memory);
     name_groups(&cluster_log, &two, 1, (const uint32_t[]){10});
     tn__cluster_log_free(&cluster_log);
     assert_int_equal(blocks, 0);
@@ -282,7 +292,7 @@ static void G5_a_newcomer_after_a_recovery_names_the_same_founders(void **state)
     const struct tn__roster three = founded_by(3);
     const uint8_t cluster_id[16] = {1};
     struct tn__cluster_log cluster_log;
-    struct tn__founding *all = NULL;
+    struct tn__group_table *all = NULL;
     struct tn__roster four;
     struct tn__roster alone;
     tn__members_move(&three, 0, "there:1", &four);
@@ -292,12 +302,12 @@ static void G5_a_newcomer_after_a_recovery_names_the_same_founders(void **state)
     execute(&cluster_log, &four);
     name_groups(&cluster_log, &three, 1, (const uint32_t[]){8}); /* void, as it was then */
     name_groups(&cluster_log, &alone, 1, (const uint32_t[]){8});
-    assert_true(tn__foundings_take(&cluster_log, &all));
+    assert_true(take_decisions(&cluster_log, &all));
     assert_int_equal(tn__founding_of(all, 7)->version, 1);
     assert_int_equal(tn__founding_of(all, 7)->voters, 7);
     assert_int_equal(tn__founding_of(all, 8)->version, alone.version);
     assert_int_equal(tn__founding_of(all, 8)->voters, 2);
-    tn__foundings_free(all, &memory);
+    tn__group_table_free(all, &memory);
     tn__cluster_log_free(&cluster_log);
     assert_int_equal(blocks, 0);
 }

@@ -200,7 +200,7 @@ static int open_on_loop(struct tn_node *node, void *argument)
     if (group->on_members != NULL) {
         tn__node_members_want_log(node);
     }
-    tn__node_group_placed(node);
+    tn__node_group_placed(node, group->key);
     error = tn__group_ask_for_end(group);
     return error == 0 && group->mode == TN_LOG_MODE_LEASED ? acquire_lease(node) : error;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/group/node_groups.h"
+#include "os/clock.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
@@ -12,6 +13,8 @@
 /* A founder may join the cluster a moment after the program has opened the group. */
 #define UNFOUNDED_PATIENCE_NS (5 * TN_SECOND)
 #define UNFOUNDED_APART_NS (60 * TN_SECOND)
+
+#define LISTED_NS (20 * TN_MILLISECOND)
 
 /* ---- Showing --------------------------------------------------------------------------------- */
 
@@ -56,14 +59,27 @@ static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_membe
     return obstacle;
 }
 
+/* MAY STOP depends on all groups, and a program may ask for each group in turn. So the members of
+ * the cluster serve for a moment, unless the roster or a connection changes. The health reports
+ * from which they are made are older than that. */
+static const struct tn_members *list_cluster(struct tn_node *node, const struct tn__seen *seen)
+{
+    if (tn__clock_now() >= node->members.listed_until ||
+        node->members.listed.version != seen->roster->version ||
+        node->members.listed_connected != seen->view.connected || node->greeting.removed) {
+        tn__node_members_fill(node, &node->members.listed);
+        node->members.listed_connected = seen->view.connected;
+        node->members.listed_until = tn__clock_now() + LISTED_NS;
+    }
+    return &node->members.listed;
+}
+
 static void fill(struct tn_node *node, const struct tn__placement *placement,
                  struct tn_group_members *members)
 {
-    struct tn_members cluster;
     struct tn__seen seen;
-    tn__node_members_fill(node, &cluster);
-    tn__replica_see(node->replica, &seen);
-    (void)fill_from(node, &cluster, &seen, placement, members);
+    tn__replica_see_part(node->replica, TN_SEE_NO_GROUP, &seen);
+    (void)fill_from(node, list_cluster(node, &seen), &seen, placement, members);
     tn__replica_free_seen(node->replica, &seen);
 }
 
@@ -206,16 +222,22 @@ void tn__node_group_unfounded(void *context, uint32_t key, int error)
 
 enum { IS_KNOWN = 1, IS_PLACED = 2, IS_SETTLED = 4, IS_MEMBER = 8, HAS_LEFT = 16, IS_FORMER = 32 };
 
-static struct tn__group_members_report report_of(const struct tn_group_members *members)
+static struct tn__group_members_report report_of(const struct tn_group *group,
+                                                 const struct tn__seen *seen,
+                                                 const struct tn__placement *placement)
 {
-    struct tn__group_members_report report = {0};
-    for (uint32_t i = 0; i < members->count; i++) {
-        report.ids[i] = members->list[i].id;
-        report.voters |= members->list[i].role == TN_ROLE_VOTER ? 1U << i : 0;
-        report.leaving |= members->list[i].leaving != 0 ? 1U << i : 0;
+    const struct tn_node *node = group->node;
+    struct tn__group_members_report report = {.voters = placement->voters,
+                                              .leaving = placement->leaving};
+    for (uint32_t i = 0; i < seen->roster->count; i++) {
+        report.ids[i] = (placement->members >> i & 1U) != 0 ? seen->roster->ids[i] : 0;
     }
-    report.flags = IS_KNOWN | members->is_placed * IS_PLACED | members->is_settled * IS_SETTLED |
-                   members->is_member * IS_MEMBER | members->has_left * HAS_LEFT;
+    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
+    bool is_member = (placement->members & seen->own) != 0;
+    report.flags = IS_KNOWN | (placement->version != 0) * IS_PLACED |
+                   (obstacle.kind == TN_OBSTACLE_NONE) * IS_SETTLED | is_member * IS_MEMBER |
+                   has_left(node, group->id) * HAS_LEFT |
+                   (is_member && placement->key > group->key) * IS_FORMER;
     return report;
 }
 
@@ -226,7 +248,7 @@ static bool is_same_report(const struct tn__group_members_report *a,
            a->leaving == b->leaving && a->flags == b->flags;
 }
 
-static void log_own_part(const struct tn_group *group, const struct tn_group_members *members,
+static void log_own_part(const struct tn_group *group, const struct tn__placement *placement,
                          uint32_t before, uint32_t now)
 {
     struct tn_node *node = group->node;
@@ -248,47 +270,56 @@ static void log_own_part(const struct tn_group *group, const struct tn_group_mem
         tn__node_log(node, TN_LEVEL_INFO, "group %u: this member has deleted its log", group->id);
     } else if ((before & IS_KNOWN) != 0) {
         tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO, "group %u: %s", group->id,
-                           members->count == 0      ? "it is dissolved"
+                           placement->members == 0  ? "it is dissolved"
                            : (now & IS_MEMBER) != 0 ? "this member has joined it"
                                                     : "this member has left it");
     }
 }
 
-static void report_members(struct tn_group *group)
+static void report_members(struct tn_group *group, const struct tn__seen *seen)
 {
     struct tn__placement placement;
     struct tn_group_members members;
-    if (!group->here || group->id >= TN_STORE_GROUP ||
+    if (group == NULL || !group->here || group->id >= TN_STORE_GROUP ||
         tn__replica_placement(group->node->replica, group->id, &placement) != TN_OK ||
         (placement.version == 0 && group->on_members == NULL)) {
         return;
     }
-    fill(group->node, &placement, &members);
-    struct tn__group_members_report report = report_of(&members);
-    report.flags |= placement.key > group->key && members.is_member ? IS_FORMER : 0;
+    const struct tn__group_members_report report = report_of(group, seen, &placement);
     if (is_same_report(&report, &group->reported)) {
         return;
     }
-    log_own_part(group, &members, group->reported.flags, report.flags);
+    log_own_part(group, &placement, group->reported.flags, report.flags);
     group->reported = report;
-    if (group->on_members != NULL) {
-        group->on_members(group, &members, group->data);
+    if (group->on_members == NULL) {
+        return;
     }
+    (void)fill_from(group->node, list_cluster(group->node, seen), seen, &placement, &members);
+    group->on_members(group, &members, group->data);
 }
 
-void tn__node_group_placed(void *context)
+void tn__node_group_placed(void *context, uint32_t key)
 {
     struct tn_node *node = context;
+    uint32_t id = key & TN_GROUP_ID_MAX;
+    node->members.placed_ids[id / 64] |= 1ULL << id % 64;
     node->members.has_placements = true;
 }
 
 void tn__node_group_members_turn_end(struct tn_node *node)
 {
+    struct tn__seen seen;
     if (!node->members.has_placements || node->groups == NULL || node->groups->stopped) {
         return;
     }
     node->members.has_placements = false;
-    for (struct tn_group *group = node->groups->first; group != NULL; group = group->next) {
-        report_members(group);
+    tn__replica_see_part(node->replica, TN_SEE_NO_GROUP, &seen);
+    for (uint32_t first = 0; first <= TN_GROUP_ID_MAX; first += 64) {
+        uint64_t bits = node->members.placed_ids[first / 64];
+        node->members.placed_ids[first / 64] = 0;
+        for (; bits != 0; bits &= bits - 1) {
+            report_members(node->groups->by_id[first + (uint32_t)__builtin_ctzll(bits)], &seen);
+        }
     }
+    tn__replica_free_seen(node->replica, &seen);
 }

@@ -36,7 +36,7 @@ void tn__node_group_failure(const struct tn_node *node, const struct tn__member_
                             struct tn__text *why);
 
 /* The replica's world. */
-void tn__node_group_placed(void *context);
+void tn__node_group_placed(void *context, uint32_t key);
 void tn__node_group_unfounded(void *context, uint32_t key, int error);
 
 /* Report changes of the members of open groups, to the log and to the program. */

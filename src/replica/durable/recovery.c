@@ -44,6 +44,7 @@ void tn__recovery_free(struct tn__recovery *recovery)
     }
     release_block(recovery, (void *)recovery->groups);
     recovery->groups = NULL;
+    recovery->first = NULL;
     recovery->groups_count = 0;
 }
 
@@ -61,6 +62,15 @@ void tn__recovery_check(const struct tn__recovery *recovery)
     }
 }
 
+/* Where a new group of this id belongs in the list. */
+static struct tn__recovery_group **find_link(struct tn__recovery *recovery, uint32_t id)
+{
+    while (id > 0 && recovery->groups[id - 1] == NULL) {
+        id--;
+    }
+    return id > 0 ? &recovery->groups[id - 1]->next : &recovery->first;
+}
+
 struct tn__recovery_group *tn__recovery_group(struct tn__recovery *recovery, uint32_t id)
 {
     tn_assert(id < recovery->groups_count);
@@ -68,9 +78,11 @@ struct tn__recovery_group *tn__recovery_group(struct tn__recovery *recovery, uin
     if (recovery->groups[id] == NULL) {
         struct tn__recovery_group *made = memory->allocate(memory->context, NULL, sizeof(*made));
         if (made != NULL) {
+            struct tn__recovery_group **link = find_link(recovery, id);
             /* W3, V4: what it had may be gone, and what it promised too. */
             *made = (struct tn__recovery_group){
-                .key = id, .recovered.damaged = recovery->report->damaged ? 2 : 0};
+                .next = *link, .key = id, .recovered.damaged = recovery->report->damaged ? 2 : 0};
+            *link = made;
         }
         recovery->groups[id] = made;
     }
@@ -479,6 +491,7 @@ int tn__recovery_settle(struct tn__recovery *recovery, uint32_t id, enum tn__log
         *deleted = group->key;
         release_block(recovery, group->changes);
         *group = (struct tn__recovery_group){
+            .next = group->next,
             .key = group->next_key,
             .recovered.damaged = group->recovered.damaged == 2 ? 2 : 0, /* V4 */
         };

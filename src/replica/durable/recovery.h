@@ -46,6 +46,7 @@
 
 /* What is known of one group while it is closed. */
 struct tn__recovery_group {
+    struct tn__recovery_group *next; /* with the next higher id */
     uint32_t key;
     uint32_t next_key; /* it is being deleted; 0: no */
     struct tn_log_recovered recovered;
@@ -63,6 +64,7 @@ struct tn__recovery_group {
 struct tn__recovery {
     const struct tn__memory *memory;
     struct tn__recovery_group **groups; /* by id; NULL: nothing is known */
+    struct tn__recovery_group *first;   /* the same groups as a list */
     uint32_t groups_count;
     const struct tn__wal_report *report;
 };

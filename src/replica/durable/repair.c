@@ -19,17 +19,17 @@ static bool has_all_foundings(const struct tn__replica *replica)
     }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
-    /* The applier thread first adds each newly created consensus group to the queue `foundings`,
+    /* The applier thread first adds each newly created consensus group to the queue `decisions`,
      * and then advances its applied slot. So read the applied slot first and the queue second.
      * Otherwise a new group could be missed. */
     return tn__executor_executed(group->executor) >= status.committed &&
-           atomic_load(&members->cluster_log.foundings) == NULL;
+           atomic_load(&members->cluster_log.decisions) == NULL;
 }
 
 /* Register with the damaged WAL that this consensus group has existed, because the WAL may have
  * lost all of the group's data. Group ids can be reused, so `key` holds the id and its generation.
  * For an id that is missing from the WAL, only the first call's key is kept. The caller passes the
- * newest groups first, so that key has the latest generation. */
+ * highest keys first, so that key has the latest generation. */
 static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, uint32_t key)
 {
     uint32_t id = key & TN_GROUP_ID_MAX;
@@ -56,12 +56,10 @@ int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *reco
         return TN_OK;
     }
     int error = TN_OK;
-    const struct tn__founding *founding =
-        recovery->report->damaged ? replica->members.foundings : NULL;
-    for (; founding != NULL; founding = founding->next) {
-        for (uint32_t i = 0; i < founding->count && error == TN_OK; i++) {
-            error = keep_named_group(recovery, wal, founding->groups[i]);
-        }
+    const struct tn__group_table *table =
+        recovery->report->damaged ? replica->members.placements : NULL;
+    for (uint32_t i = tn__group_table_count(table); i > 0 && error == TN_OK; i--) {
+        error = keep_named_group(recovery, wal, table->entries[i - 1].key);
     }
     if (error == TN_OK) {
         tn__log_writer_whole(writer);

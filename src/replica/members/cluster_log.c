@@ -3,6 +3,68 @@
 
 #include "base/bytes.h"
 
+/* ---- Decisions about groups ------------------------------------------------------------------ */
+
+/* NULL: there is no memory. */
+static struct tn__group_decision *new_decision(const struct tn__memory *memory, uint32_t count)
+{
+    struct tn__group_decision *decision = memory->allocate(
+        memory->context, NULL, sizeof(*decision) + count * sizeof(decision->keys[0]));
+    if (decision != NULL) {
+        *decision = (struct tn__group_decision){.count = count};
+    }
+    return decision;
+}
+
+static void publish_decision(struct tn__cluster_log *cluster_log,
+                             struct tn__group_decision *decision)
+{
+    decision->next = atomic_load(&cluster_log->decisions);
+    while (!atomic_compare_exchange_weak(&cluster_log->decisions, &decision->next, decision)) {
+    }
+}
+
+/* The executor does not change a published decision. So the loop can count them before it takes
+ * them, and a decision is always either published or in the table. */
+bool tn__cluster_log_take_decisions(struct tn__cluster_log *cluster_log,
+                                    struct tn__group_table **table,
+                                    struct tn__group_decision **taken)
+{
+    struct tn__group_decision *news = atomic_load(&cluster_log->decisions);
+    const struct tn__group_decision *counted = NULL;
+    uint32_t count = 0;
+    *taken = NULL;
+    while (news != counted) {
+        for (const struct tn__group_decision *at = news; at != counted; at = at->next) {
+            count += at->count;
+        }
+        counted = news;
+        if (!tn__group_table_reserve(table, count, cluster_log->memory)) {
+            return false;
+        }
+        (void)atomic_compare_exchange_strong(&cluster_log->decisions, &news, NULL);
+    }
+    while (news != NULL) {
+        struct tn__group_decision *older = news->next;
+        news->next = *taken;
+        *taken = news;
+        news = older;
+    }
+    for (const struct tn__group_decision *at = *taken; at != NULL; at = at->next) {
+        tn__group_table_apply(*table, at);
+    }
+    return true;
+}
+
+void tn__decisions_free(struct tn__group_decision *list, const struct tn__memory *memory)
+{
+    while (list != NULL) {
+        struct tn__group_decision *next = list->next;
+        (void)memory->allocate(memory->context, list, 0);
+        list = next;
+    }
+}
+
 /* ---- Foundings (G5) -------------------------------------------------------------------------- */
 
 #define FOUNDING_HEAD_BYTES 16U
@@ -43,85 +105,31 @@ static uint32_t count_groups(const uint8_t *bytes, size_t length)
     return count <= TN_CLUSTER_GROUPS_MAX && fits ? count : 0;
 }
 
-static void publish_founding(struct tn__cluster_log *cluster_log, struct tn__founding *founding)
-{
-    founding->next = atomic_load(&cluster_log->foundings);
-    while (!atomic_compare_exchange_weak(&cluster_log->foundings, &founding->next, founding)) {
-    }
-}
-
 static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *bytes,
                             size_t length, uint32_t count)
 {
-    const struct tn__memory *memory = cluster_log->memory;
     if (tn__get_u32(bytes + 4) < cluster_log->decided) {
         return TN_EXECUTED; /* void: it is proposed once more, with the newest members */
     }
-    struct tn__founding *founding = memory->allocate(
-        memory->context, NULL, sizeof(*founding) + count * sizeof(founding->groups[0]));
-    if (founding == NULL) {
+    struct tn__group_decision *decision = new_decision(cluster_log->memory, count);
+    if (decision == NULL) {
         return TN_EXECUTE_RETRY;
     }
+    struct tn__founding *founding = &decision->founding;
+    decision->founds = true;
     *founding = (struct tn__founding){.version = tn__get_u32(bytes + 4),
                                       .voters = tn__get_u32(bytes + 8),
-                                      .learners = tn__get_u32(bytes + 12),
-                                      .count = count};
+                                      .learners = tn__get_u32(bytes + 12)};
     for (uint32_t i = 0; i < count; i++) {
-        founding->groups[i] = tn__get_u32(bytes + FOUNDING_HEAD_BYTES + 4 * (size_t)i);
+        decision->keys[i] = tn__get_u32(bytes + FOUNDING_HEAD_BYTES + 4 * (size_t)i);
     }
     size_t keys_end = FOUNDING_HEAD_BYTES + 4 * (size_t)count;
     if (length > keys_end) {
         founding->window_slots = tn__get_u16(bytes + keys_end);
         founding->mode = bytes[keys_end + 2];
     }
-    publish_founding(cluster_log, founding);
+    publish_decision(cluster_log, decision);
     return TN_EXECUTED;
-}
-
-bool tn__foundings_take(struct tn__cluster_log *cluster_log, struct tn__founding **all)
-{
-    struct tn__founding *news = atomic_exchange(&cluster_log->foundings, NULL);
-    struct tn__founding *last = news;
-    if (news == NULL) {
-        return false;
-    }
-    while (last->next != NULL) {
-        last = last->next;
-    }
-    last->next = *all;
-    *all = news;
-    return true;
-}
-
-const struct tn__founding *tn__founding_of(const struct tn__founding *all, uint32_t group)
-{
-    const struct tn__founding *oldest = NULL;
-    for (; all != NULL; all = all->next) {
-        for (uint32_t i = 0; i < all->count; i++) {
-            oldest = all->groups[i] == group ? all : oldest;
-        }
-    }
-    return oldest;
-}
-
-uint32_t tn__foundings_last_key(const struct tn__founding *all, uint32_t key)
-{
-    for (; all != NULL; all = all->next) {
-        for (uint32_t i = 0; i < all->count; i++) {
-            bool is_same_id = ((all->groups[i] ^ key) & TN_GROUP_ID_MAX) == 0;
-            key = is_same_id && all->groups[i] > key ? all->groups[i] : key;
-        }
-    }
-    return key;
-}
-
-void tn__foundings_free(struct tn__founding *all, const struct tn__memory *memory)
-{
-    while (all != NULL) {
-        struct tn__founding *next = all->next;
-        (void)memory->allocate(memory->context, all, 0);
-        all = next;
-    }
 }
 
 /* ---- Feature levels (U3) --------------------------------------------------------------------- */
@@ -166,50 +174,24 @@ static void publish_roster(struct tn__cluster_log *cluster_log, struct tn__roste
     }
 }
 
-/* The blocks of a placement, and of its founding if it has one. */
-struct placement_blocks {
-    struct tn__placement_value *value;
-    struct tn__founding *founding;
-};
-
-static bool make_placement(const struct tn__memory *memory, const struct tn__placement_value *value,
-                           struct placement_blocks *blocks)
+/* NULL: there is no memory. */
+static struct tn__group_decision *new_placement(const struct tn__memory *memory,
+                                                const struct tn__placement_value *value)
 {
     const struct tn__placement *placement = &value->placement;
-    blocks->value = memory->allocate(memory->context, NULL, sizeof(*value));
-    if (blocks->value == NULL) {
-        return false;
+    struct tn__group_decision *decision = new_decision(memory, 1);
+    if (decision == NULL) {
+        return NULL;
     }
-    *blocks->value = *value;
-    if (!value->founds) {
-        return true;
-    }
-    blocks->founding =
-        memory->allocate(memory->context, NULL, sizeof(*blocks->founding) + sizeof(uint32_t));
-    if (blocks->founding == NULL) {
-        tn__placements_free(blocks->value, memory);
-        return false;
-    }
-    *blocks->founding = (struct tn__founding){.version = placement->version,
-                                              .voters = placement->voters,
-                                              .learners = placement->members & ~placement->voters,
-                                              .window_slots = value->window_slots,
-                                              .mode = value->mode,
-                                              .count = 1};
-    blocks->founding->groups[0] = placement->key;
-    return true;
-}
-
-static void publish_placement(struct tn__cluster_log *cluster_log,
-                              const struct placement_blocks *blocks)
-{
-    struct tn__placement_value *value = blocks->value;
-    if (blocks->founding != NULL) {
-        publish_founding(cluster_log, blocks->founding);
-    }
-    value->next = atomic_load(&cluster_log->placements);
-    while (!atomic_compare_exchange_weak(&cluster_log->placements, &value->next, value)) {
-    }
+    decision->keys[0] = placement->key;
+    decision->placement = *placement;
+    decision->founds = value->founds;
+    decision->founding = (struct tn__founding){.version = placement->version,
+                                               .voters = placement->voters,
+                                               .learners = placement->members & ~placement->voters,
+                                               .window_slots = value->window_slots,
+                                               .mode = value->mode};
+    return decision;
 }
 
 /* A roster whose version is not a later one is void: another change was decided first. The loop
@@ -218,7 +200,6 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
 {
     const struct tn__memory *memory = cluster_log->memory;
     struct tn__placement_value value;
-    struct placement_blocks blocks = {0};
     size_t head = tn__placement_value_read(bytes, count, &value) ? TN_PLACEMENT_VALUE_BYTES : 0;
     struct tn__roster *roster = memory->allocate(memory->context, NULL, sizeof(*roster));
     if (roster == NULL) {
@@ -228,7 +209,9 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
         count > head && tn__roster_read(bytes + head, count - head, roster) == count - head;
     uint32_t version = value.placement.version = is_roster ? roster->version : 0;
     bool is_void = version <= cluster_log->decided;
-    if (is_void || (head != 0 && !make_placement(memory, &value, &blocks))) {
+    struct tn__group_decision *decision =
+        head != 0 && !is_void ? new_placement(memory, &value) : NULL;
+    if (is_void || (head != 0 && decision == NULL)) {
         (void)memory->allocate(memory->context, roster, 0);
         return !is_roster ? TN_EXECUTE_UNKNOWN : is_void ? TN_EXECUTED : TN_EXECUTE_RETRY;
     }
@@ -238,8 +221,8 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
     } else { /* G4: it is from before the recovery */
         (void)memory->allocate(memory->context, roster, 0);
     }
-    if (blocks.value != NULL) {
-        publish_placement(cluster_log, &blocks);
+    if (decision != NULL) {
+        publish_decision(cluster_log, decision);
     }
     cluster_log->decided = version;
     return TN_EXECUTED;
@@ -270,8 +253,7 @@ void tn__cluster_log_free(struct tn__cluster_log *cluster_log)
 {
     if (cluster_log->memory != NULL) {
         publish_roster(cluster_log, NULL);
-        tn__foundings_free(atomic_exchange(&cluster_log->foundings, NULL), cluster_log->memory);
-        tn__placements_free(atomic_exchange(&cluster_log->placements, NULL), cluster_log->memory);
+        tn__decisions_free(atomic_exchange(&cluster_log->decisions, NULL), cluster_log->memory);
     }
 }
 

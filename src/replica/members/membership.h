@@ -44,6 +44,7 @@
 #include "base/buffer.h"
 #include "base/member_change.h"
 #include "base/roster.h"
+#include "replica/members/group_table.h"
 #include "replica/members/old_lists.h"
 #include "replica/members/placement_list.h"
 
@@ -167,28 +168,16 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
  * Each member executes this log from slot 1, though its own members may begin with a recovery
  * (G4). So a founding names its members. It is void if a newer roster was decided before it.
  *
- * The executor's thread executes. It leaves the newest roster and all foundings for the loop:
+ * The executor's thread executes. It leaves the newest roster and all decisions about groups for
+ * the loop:
  *   executor: news --exchange--> the block with the new roster; an older one is freed
- *             foundings --compare and swap--> the new block, which points to the older ones
- *             placements: likewise
+ *             decisions --compare and swap--> the new block, which points to the older ones
  *   loop:     each --exchange--> NULL; it takes the blocks and frees them */
 
 #define TN_CLUSTER_MACHINE 1U
 #define TN_CLUSTER_GROUPS_MAX 256U /* in one value */
 
 #define TN_LEVEL_VALUE_BYTES 12U
-
-/* G5: these groups begin with these members, but for those that an older founding names. */
-struct tn__founding {
-    struct tn__founding *next; /* an older one */
-    uint32_t version;          /* of the roster that founds them; and its: */
-    tn_member_set voters;
-    tn_member_set learners;
-    uint16_t window_slots; /* G7: of the groups; 0: each member takes both from its options */
-    uint8_t mode;
-    uint32_t count;
-    uint32_t groups[]; /* keys */
-};
 
 struct tn__cluster_log {
     uint32_t version;         /* of the newest roster that this node knew or has executed */
@@ -197,8 +186,7 @@ struct tn__cluster_log {
     _Atomic uint32_t level;   /* the highest that was decided since the loop has looked; 0: none */
     const struct tn__memory *memory;
     _Atomic(struct tn__roster *) news;
-    _Atomic(struct tn__founding *) foundings;
-    _Atomic(struct tn__placement_value *) placements;
+    _Atomic(struct tn__group_decision *) decisions; /* the newest first */
 };
 
 /* `memory` is the caller's, and allows any thread. `roster`: any version of this cluster. */
@@ -226,16 +214,12 @@ uint32_t tn__founding_write(uint8_t *bytes, const struct tn__roster *roster, con
 uint32_t tn__founding_add_settings(uint8_t *bytes, uint32_t length, uint32_t window_slots,
                                    uint32_t mode);
 
-/* Put the foundings since the last call before the older ones in *all, which the caller frees.
- * False: there is none. */
-bool tn__foundings_take(struct tn__cluster_log *cluster_log, struct tn__founding **all);
+/* Take the decisions since the last call, and apply them to *table. *taken gets them, the oldest
+ * first, and the caller frees them. False: there is no memory, and none is taken. */
+bool tn__cluster_log_take_decisions(struct tn__cluster_log *cluster_log,
+                                    struct tn__group_table **table,
+                                    struct tn__group_decision **taken);
 
-/* The founding that counts for this group; NULL: there is none. */
-const struct tn__founding *tn__founding_of(const struct tn__founding *all, uint32_t group);
-
-/* The highest key under which a group with the id of this key was founded, or else this key. */
-uint32_t tn__foundings_last_key(const struct tn__founding *all, uint32_t key);
-
-void tn__foundings_free(struct tn__founding *all, const struct tn__memory *memory);
+void tn__decisions_free(struct tn__group_decision *list, const struct tn__memory *memory);
 
 #endif

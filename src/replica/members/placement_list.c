@@ -2,7 +2,6 @@
 #include "replica/members/placement_list.h"
 
 #include "base/bytes.h"
-#include "replica/members/membership.h"
 
 #define PLACEMENT_MARK 0xfffe0000U
 #define PLACEMENT_FOUNDS 1U
@@ -41,57 +40,4 @@ bool tn__placement_value_read(const uint8_t *bytes, size_t count, struct tn__pla
            placement.members >> TN_MEMBERS_MAX == 0 &&
            ((placement.voters | placement.leaving) & ~placement.members) == 0 &&
            (placement.voters != 0 || (placement.members == 0 && !value->founds));
-}
-
-static void free_value(struct tn__placement_value *value, const struct tn__memory *memory)
-{
-    (void)memory->allocate(memory->context, value, 0);
-}
-
-void tn__placements_merge(struct tn__placement_value **list, struct tn__placement_value *news,
-                          const struct tn__founding *foundings, const struct tn__memory *memory)
-{
-    while (news != NULL) {
-        struct tn__placement_value *value = news;
-        const struct tn__placement *placement = &value->placement;
-        struct tn__placement_value **link = list;
-        news = news->next;
-        while (*link != NULL && (*link)->placement.key < placement->key) {
-            link = &(*link)->next;
-        }
-        struct tn__placement_value *known =
-            *link != NULL && (*link)->placement.key == placement->key ? *link : NULL;
-        const struct tn__founding *first =
-            value->founds ? tn__founding_of(foundings, placement->key) : NULL;
-        if ((first != NULL && first->version != placement->version) ||
-            (known != NULL && known->placement.version > placement->version)) {
-            free_value(value, memory);
-            continue;
-        }
-        value->next = known != NULL ? known->next : *link;
-        *link = value;
-        if (known != NULL) {
-            free_value(known, memory);
-        }
-    }
-}
-
-struct tn__placement tn__placements_find(const struct tn__placement_value *list,
-                                         const struct tn__roster *roster, uint32_t key)
-{
-    while (list != NULL && list->placement.key < key) {
-        list = list->next;
-    }
-    return list != NULL && list->placement.key == key
-               ? tn__placement_resolve(&list->placement, roster)
-               : tn__placement_of_all(roster, key);
-}
-
-void tn__placements_free(struct tn__placement_value *list, const struct tn__memory *memory)
-{
-    while (list != NULL) {
-        struct tn__placement_value *next = list->next;
-        free_value(list, memory);
-        list = next;
-    }
 }

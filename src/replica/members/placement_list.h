@@ -1,4 +1,4 @@
-/* Placements as values of the cluster log (membership.h), and the newest one of each group.
+/* Placements as values of the cluster log (membership.h).
  *
  *   offset  bytes  field (little-endian)
  *        0      4  0xfffe0000
@@ -14,15 +14,11 @@
 #ifndef TN_REPLICA_PLACEMENT_LIST_H
 #define TN_REPLICA_PLACEMENT_LIST_H
 
-#include "base/buffer.h"
 #include "replica/members/placement.h"
 
 #define TN_PLACEMENT_VALUE_BYTES 24U
 
-struct tn__founding;
-
 struct tn__placement_value {
-    struct tn__placement_value *next; /* in a list */
     struct tn__placement placement;
     bool founds;
     uint8_t mode;
@@ -35,16 +31,5 @@ void tn__placement_value_write(uint8_t bytes[TN_PLACEMENT_VALUE_BYTES],
 /* Read all but the version. False: these bytes do not begin with a valid placement. */
 bool tn__placement_value_read(const uint8_t *bytes, size_t count,
                               struct tn__placement_value *value);
-
-/* Move the values of `news`, the newest first, into *list, which has one for each key. `foundings`
- * has at least those that were decided before or with them. */
-void tn__placements_merge(struct tn__placement_value **list, struct tn__placement_value *news,
-                          const struct tn__founding *foundings, const struct tn__memory *memory);
-
-/* The resolved placement of a group; that of version 0 if the list has none. */
-struct tn__placement tn__placements_find(const struct tn__placement_value *list,
-                                         const struct tn__roster *roster, uint32_t key);
-
-void tn__placements_free(struct tn__placement_value *list, const struct tn__memory *memory);
 
 #endif

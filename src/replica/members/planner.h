@@ -72,7 +72,7 @@ struct tn__seen {
     struct tn__members_view view;
     struct tn__soundness common;   /* what holds in each log */
     struct tn__seen_group cluster; /* with the cluster log */
-    /* The groups that are open here or placed, by rising key. `scratch` has room for one more. */
+    /* The groups that are open here or placed. `scratch` has room for one more. */
     struct tn__seen_group *groups;
     struct tn__seen_group *scratch;
     uint32_t groups_count;

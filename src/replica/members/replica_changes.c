@@ -140,13 +140,25 @@ int tn__replica_try_change(struct tn__replica *replica, struct tn__member_change
 {
     struct tn__seen seen;
     tn__replica_enter(replica, now, random);
-    tn__replica_see(replica, &seen);
+    tn__replica_see_part(
+        replica, tn__order_is_of_group(&change->order) ? TN_SEE_NO_GROUP : TN_SEE_ALL_GROUPS,
+        &seen);
     int result = try_change(replica, &seen, change);
     tn__replica_free_seen(replica, &seen);
     return result;
 }
 
 /* ---- Changes that callers wait for ----------------------------------------------------------- */
+
+bool tn__replica_is_changing(const struct tn__replica *replica)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    const struct tn__member_change *change = replica->changes.first;
+    while (change != NULL && tn__order_is_of_group(&change->order)) {
+        change = change->next;
+    }
+    return change != NULL || (tn__plan_changing(roster) | roster->held) != 0;
+}
 
 static bool is_change_over(const struct tn__member_change *change)
 {

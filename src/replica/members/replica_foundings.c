@@ -84,7 +84,7 @@ static void leave_former_group(struct tn__replica_group *group, uint32_t key)
         tn__placement_excludes(&group->placement, self) && !tn__placement_excludes(&newest, self)) {
         group->part = TN_GROUP_DELETING;
         tn__executor_halt(group->executor, TN_HALT_LEFT);
-        tn__replica_look_at_members(replica, replica->now);
+        tn__replica_look_at_group(group, replica->now);
     }
 }
 
@@ -93,10 +93,10 @@ static void take_last_keys(struct tn__replica *replica)
 {
     for (uint32_t i = replica->groups_count; i-- > 0 && replica->world.rekey != NULL;) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence != TN__GROUP_HERE || (group->peers != 0 && !is_blank(group))) {
+        if (!tn__replica_is_due(replica, group) || (group->peers != 0 && !is_blank(group))) {
             continue;
         }
-        uint32_t key = tn__foundings_last_key(replica->members.foundings, group->id);
+        uint32_t key = tn__foundings_last_key(replica->members.placements, group->id);
         if (key != group->id && is_blank(group)) {
             tn__replica_rekey(replica, group, key);
         } else if (key != group->id) {
@@ -169,38 +169,51 @@ int tn__replica_found_placed(struct tn__replica *replica, uint32_t key, const ch
     return error == TN_OK ? tn__replica_propose_placement(replica, &value) : error;
 }
 
-static void found_on_founders(struct tn__replica *replica, const struct tn__replica_group *group)
+/* Returns whether the founding is proposed, or waits for another value of the cluster log. */
+static bool found_on_founders(struct tn__replica *replica, const struct tn__replica_group *group)
 {
     int error =
         tn__replica_found_placed(replica, group->id, group->founders, &group->comparison.own);
     if (error != TN_ERROR_BUSY && replica->world.unfounded != NULL) {
         replica->world.unfounded(replica->world.context, group->id, error);
     }
+    return error == TN_ERROR_BUSY;
 }
 
+/* A group with founders waits for its turn without being due, as each one needs a value of its own.
+ * The others are due until they are founded. */
 bool tn__replica_found_groups(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
     struct unnamed_groups unnamed = {0};
     bool all = true;
+    bool has_proposed = false;
     if (!tn__replica_knows_placements(replica)) {
         return false;
     }
     take_last_keys(replica);
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        bool is_former = tn__former_group_has_founders(&members->roster, group->id);
-        if (group->presence != TN__GROUP_HERE || group->peers == 0 ||
-            (!is_former && is_founded(group))) {
+        bool has_turn =
+            group->founders != NULL && !has_proposed && group->presence == TN__GROUP_HERE;
+        if (!has_turn && !tn__replica_is_due(replica, group)) {
             continue;
         }
-        const struct tn__founding *founding = tn__founding_of(members->foundings, group->id);
+        bool is_former = tn__former_group_has_founders(&members->roster, group->id);
+        if (group->peers == 0 || (!is_former && is_founded(group))) {
+            continue;
+        }
+        const struct tn__founding *founding = tn__founding_of(members->placements, group->id);
+        bool is_queued = founding == NULL && group->founders != NULL && !is_former;
         if (founding != NULL && !is_founded(group) && is_founder(replica, founding)) {
             found_group(group, founding);
-        } else if (founding == NULL && group->founders != NULL && !is_former) {
-            found_on_founders(replica, group);
+        } else if (is_queued) {
+            has_proposed = has_proposed || found_on_founders(replica, group);
         } else if (founding == NULL && !group->is_witnessed) {
             add_unnamed(&unnamed, group, is_former);
+        }
+        if (!is_queued && (founding == NULL || !is_founded(group))) {
+            tn__replica_look_at_group(group, TN_TIME_NEVER);
         }
         all = all && is_founded(group);
     }

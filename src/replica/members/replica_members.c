@@ -80,6 +80,12 @@ void tn__replica_look_at_members(struct tn__replica *replica, tn_time when)
     }
 }
 
+void tn__replica_look_at_group(struct tn__replica_group *group, tn_time when)
+{
+    group->due_in = group->replica->members.polls + 1;
+    tn__replica_look_at_members(group->replica, when);
+}
+
 /* G8: to the log machine, the place of a member outside the group is free. */
 static void show_member(struct tn__replica_group *group, uint32_t place)
 {
@@ -98,7 +104,7 @@ void tn__replica_show_members(struct tn__replica_group *group)
             show_member(group, i);
         }
     }
-    tn__replica_look_at_members(replica, replica->now);
+    tn__replica_look_at_group(group, replica->now);
 }
 
 bool tn__replica_counts(struct tn__replica_group *group, uint32_t member, uint32_t kind)
@@ -160,6 +166,29 @@ static void change_voters(struct tn__replica *replica)
     tn__replica_lease(replica, &event);
 }
 
+/* A roster that comes with a placement differs from the former one only in its versions. */
+static bool has_same_members(const struct tn__roster *former, const struct tn__roster *roster)
+{
+    uint8_t bytes[2][TN_ROSTER_BYTES_MAX];
+    struct tn__roster same = *former;
+    same.version = roster->version;
+    same.placed = roster->placed;
+    uint32_t length = tn__roster_write(bytes[0], roster);
+    return tn__roster_valid(&same) && tn__roster_write(bytes[1], &same) == length &&
+           memcmp(bytes[0], bytes[1], length) == 0;
+}
+
+static void show_roster(struct tn__replica *replica)
+{
+    tn__replica_make_all_due(replica);
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE) {
+            tn__replica_show_roles(group);
+        }
+    }
+}
+
 static void learn(struct tn__replica *replica, const struct tn__roster *roster)
 {
     struct tn__replica_members *members = &replica->members;
@@ -182,11 +211,8 @@ static void learn(struct tn__replica *replica, const struct tn__roster *roster)
             change_place(replica, i, now);
         }
     }
-    for (uint32_t i = 0; i < replica->groups_count && !members->is_gone; i++) {
-        struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence == TN__GROUP_HERE) {
-            tn__replica_show_roles(group);
-        }
+    if (!members->is_gone && !has_same_members(&former, roster)) {
+        show_roster(replica);
     }
     if (!members->is_gone) { /* J10: a member that has left writes nothing */
         change_voters(replica);
@@ -210,13 +236,13 @@ void tn__replica_take_members(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
     struct tn__roster roster;
-    members->look_at = TN_TIME_NEVER;
-    tn__replica_take_placements(replica);
+    bool has_memory = tn__replica_take_placements(replica);
     if (tn__cluster_log_take(&members->cluster_log, &roster)) {
         learn(replica, &roster);
-        members->look_at = TN_TIME_NEVER;
         members->proposed_until = 0; /* a value was decided: the next one need not wait */
     }
+    members->look_at =
+        has_memory || members->is_gone ? TN_TIME_NEVER : replica->now + TN_MEMBERS_LOOK_NS;
 }
 
 void tn__replica_begin_members(struct tn__replica *replica, const struct tn__roster *roster,

@@ -11,19 +11,39 @@
 
 /* ---- What the cluster log has decided -------------------------------------------------------- */
 
-/* The executor publishes the roster, the founding, the placement and `decided`, in this order. The
+/* A later key of an id also concerns a group that is open under an earlier one. */
+static void make_due(struct tn__replica *replica, uint32_t key)
+{
+    struct tn__replica_group *group = tn__replica_here(replica, key);
+    if (group != NULL) {
+        tn__replica_look_at_group(group, TN_TIME_NEVER);
+    } else if (key >= TN_GROUP_KEY_STEP) {
+        tn__replica_make_all_due(replica);
+    }
+}
+
+/* The executor publishes the roster, the decision about groups and `decided`, in this order. The
  * loop takes them in the reverse order. So each comes with all that was published before it. */
-void tn__replica_take_placements(struct tn__replica *replica)
+bool tn__replica_take_placements(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
     struct tn__cluster_log *cluster_log = &members->cluster_log;
-    members->decided = atomic_load(&cluster_log->decided);
-    struct tn__placement_value *news = atomic_exchange(&cluster_log->placements, NULL);
-    if (tn__foundings_take(cluster_log, &members->foundings)) {
-        members->proposed_until = 0; /* a value was decided: the next one need not wait */
-        members->applied_version = 0;
+    struct tn__group_decision *taken;
+    uint32_t decided = atomic_load(&cluster_log->decided);
+    if (!tn__cluster_log_take_decisions(cluster_log, &members->placements, &taken)) {
+        return false;
     }
-    tn__placements_merge(&members->placements, news, members->foundings, cluster_log->memory);
+    members->decided = decided;
+    for (const struct tn__group_decision *at = taken; at != NULL; at = at->next) {
+        if (at->founds) {
+            members->proposed_until = 0; /* a value was decided: the next one need not wait */
+        }
+        for (uint32_t i = 0; i < at->count; i++) {
+            make_due(replica, at->keys[i]);
+        }
+    }
+    tn__decisions_free(taken, cluster_log->memory);
+    return true;
 }
 
 bool tn__replica_has_read_cluster_log(const struct tn__replica *replica)
@@ -36,34 +56,24 @@ bool tn__replica_has_read_cluster_log(const struct tn__replica *replica)
     }
     tn_log_status(group->log, replica->now, &status);
     return tn__executor_executed(group->executor) >= status.committed &&
-           atomic_load(&cluster_log->news) == NULL &&
-           atomic_load(&cluster_log->foundings) == NULL &&
-           atomic_load(&cluster_log->placements) == NULL;
+           atomic_load(&cluster_log->news) == NULL && atomic_load(&cluster_log->decisions) == NULL;
 }
 
 int tn__replica_placement(const struct tn__replica *replica, uint32_t id,
                           struct tn__placement *placement)
 {
     const struct tn__replica_members *members = &replica->members;
-    uint32_t key = tn__foundings_last_key(members->foundings, id);
+    uint32_t key = tn__foundings_last_key(members->placements, id);
     *placement = tn__placements_find(members->placements, &members->roster, key);
     if (!tn__replica_knows_placements(replica)) {
         return TN_ERROR_BUSY;
     }
-    return tn__founding_of(members->foundings, key) != NULL ? TN_OK : TN_ERROR_NOT_FOUND;
+    return tn__founding_of(members->placements, key) != NULL ? TN_OK : TN_ERROR_NOT_FOUND;
 }
 
 uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t first)
 {
-    uint32_t next = TN_NO_GROUP;
-    const struct tn__founding *founding = replica->members.foundings;
-    for (; founding != NULL; founding = founding->next) {
-        for (uint32_t i = 0; i < founding->count; i++) {
-            uint32_t id = founding->groups[i] & TN_GROUP_ID_MAX;
-            next = id >= first && id < next ? id : next;
-        }
-    }
-    return next;
+    return tn__foundings_next_id(replica->members.placements, first);
 }
 
 /* ---- The peers of a group -------------------------------------------------------------------- */
@@ -72,7 +82,7 @@ static void resolve_group(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
     group->placement = tn__placements_find(members->placements, &members->roster, group->id);
-    if (group->founders != NULL && tn__founding_of(members->foundings, group->id) != NULL) {
+    if (group->founders != NULL && tn__founding_of(members->placements, group->id) != NULL) {
         group->founders = NULL;
     }
     group->peers = tn__replica_is_outside(group)   ? 0
@@ -143,7 +153,7 @@ static void drop_witnessed(struct tn__replica_group *group, const struct tn_log_
     }
     tn__replica_begin_position(group);
     tn__replica_follow(replica, group);
-    tn__replica_look_at_members(replica, replica->now + DELETION_POLL_NS);
+    tn__replica_look_at_group(group, replica->now + DELETION_POLL_NS);
 }
 
 /* A damaged log may have more committed slots on the disk than its machine knows of. */
@@ -182,11 +192,8 @@ static void delete_part(struct tn__replica_group *group)
     if (tn__executor_begin_removal(group->executor)) {
         group->part = TN_GROUP_DELETED;
         drop_own_log(group, status.committed);
-        if (replica->world.placed != NULL) {
-            replica->world.placed(replica->world.context);
-        }
     } else {
-        tn__replica_look_at_members(replica, replica->now + DELETION_POLL_NS);
+        tn__replica_look_at_group(group, replica->now + DELETION_POLL_NS);
     }
     tn__replica_wake_executor(group, true);
     tn__replica_follow(replica, group);
@@ -200,6 +207,7 @@ void tn__replica_await_placements(struct tn__replica *replica)
         if (group->presence == TN__GROUP_HERE) {
             tn_log_status(group->log, replica->now, &status);
             group->peers = status.voters != 0 ? group->peers : 0;
+            tn__replica_look_at_group(group, TN_TIME_NEVER);
         }
     }
 }
@@ -210,19 +218,19 @@ void tn__replica_apply_placements(struct tn__replica *replica)
     if (!tn__replica_knows_placements(replica)) {
         return;
     }
-    bool is_news = members->applied_version != members->roster.version;
     members->applied_version = members->roster.version;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence == TN__GROUP_HERE && is_news) {
-            apply_placement(group);
+        if (!tn__replica_is_due(replica, group)) {
+            continue;
         }
+        apply_placement(group);
         if (group->executor != NULL && group->peers == 0) {
             delete_part(group);
         }
-    }
-    if (is_news && replica->world.placed != NULL) {
-        replica->world.placed(replica->world.context);
+        if (replica->world.placed != NULL) {
+            replica->world.placed(replica->world.context, group->id);
+        }
     }
 }
 
@@ -233,7 +241,6 @@ int tn__replica_propose_placement(struct tn__replica *replica,
 {
     uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES + TN_ROSTER_BYTES_MAX];
     uint32_t length = TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES;
-    struct tn__roster next = replica->members.roster;
     tn_assert(tn__replica_knows_placements(replica));
     if (tn__replica_level(replica) < TN_FEATURE_HOLDINGS) {
         return TN_ERROR_VERSION;
@@ -241,6 +248,7 @@ int tn__replica_propose_placement(struct tn__replica *replica,
     if (!tn__replica_has_quorum(replica)) {
         return TN_ERROR_NO_QUORUM;
     }
+    struct tn__roster next = replica->members.roster;
     next.placed = ++next.version;
     tn__placement_value_write(bytes + TN_ENVELOPE_BYTES_MIN, value);
     length += tn__roster_write(bytes + length, &next);
@@ -282,10 +290,11 @@ bool tn__replica_tidy_placements(struct tn__replica *replica)
     if (!tn__replica_knows_placements(replica)) {
         return close_recovery(replica);
     }
-    const struct tn__placement_value *at = replica->members.placements;
-    for (; at != NULL && !is_due; at = at->next) {
-        is_due = tn__replica_here(replica, at->placement.key) == NULL &&
-                 next_of_deleter(replica, &at->placement, &value.placement);
+    const struct tn__group_table *table = replica->members.placements;
+    for (uint32_t i = 0; i < tn__group_table_count(table) && !is_due; i++) {
+        const struct tn__placement *decided = &table->entries[i].placement;
+        is_due = decided->version != 0 && next_of_deleter(replica, decided, &value.placement) &&
+                 tn__replica_here(replica, decided->key) == NULL;
     }
     if (is_due) {
         (void)tn__replica_propose_placement(replica, &value); /* it is repeated, too */

@@ -63,8 +63,9 @@ static inline bool tn__replica_is_placed(const struct tn__replica_group *group)
     return group->placement.version != 0 || group->founders != NULL;
 }
 
-/* Take the foundings and the placements that the cluster log has executed. Take its roster next. */
-void tn__replica_take_placements(struct tn__replica *replica);
+/* Take the foundings and the placements that the cluster log has executed. Take its roster next.
+ * False: there is no memory for them, so try again. */
+bool tn__replica_take_placements(struct tn__replica *replica);
 
 /* Give a new group its placement, before its first event. */
 void tn__replica_begin_placement(struct tn__replica_group *group);
@@ -72,7 +73,7 @@ void tn__replica_begin_placement(struct tn__replica_group *group);
 /* A roster has come. If its placements have not, each group without a log waits for them. */
 void tn__replica_await_placements(struct tn__replica *replica);
 
-/* Give all groups their placements, and delete what this member has left. */
+/* Give the due groups their placements, and delete what this member has left. */
 void tn__replica_apply_placements(struct tn__replica *replica);
 
 /* Propose that this member leaves a group that it has deleted, or that a recovery is over. False:

@@ -147,45 +147,65 @@ struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
     return group;
 }
 
-static void see_groups(const struct tn__replica *replica, struct tn__seen *seen)
+static void see_open_group(const struct tn__replica_group *here, struct tn__seen *seen)
 {
-    const struct tn__replica_members *members = &replica->members;
-    const struct tn__placement_value *placed = members->placements;
-    uint32_t rank = 0;
-    while (rank < replica->groups_count || placed != NULL) {
-        const struct tn__replica_group *here =
-            rank < replica->groups_count ? &replica->groups[replica->order[rank]] : NULL;
-        struct tn__placement placement = {0};
-        if (placed != NULL && (here == NULL || placed->placement.key <= here->id)) {
-            placement = tn__placement_resolve(&placed->placement, &members->roster);
-            rank += here != NULL && here->id == placement.key;
-            placed = placed->next;
-        } else {
-            bool is_on_all = here->presence == TN__GROUP_HERE && here->founders == NULL &&
-                             here->id != members->group;
-            placement = is_on_all ? tn__placement_of_all(&members->roster, here->id) : placement;
-            rank++;
+    const struct tn__replica_members *members = &here->replica->members;
+    const struct tn__placement placement =
+        tn__placements_find(members->placements, &members->roster, here->id);
+    if (placement.version != 0 ? placement.members != 0
+                               : here->founders == NULL && here->id != members->group) {
+        seen->groups[seen->groups_count++] = tn__replica_see_group(here->replica, seen, &placement);
+    }
+}
+
+/* The placed groups that are not open here. */
+static void see_other_groups(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__group_table *table = replica->members.placements;
+    for (uint32_t i = 0; i < tn__group_table_count(table); i++) {
+        const struct tn__placement *decided = &table->entries[i].placement;
+        if (decided->version == 0 || tn__replica_here(replica, decided->key) != NULL) {
+            continue;
         }
+        const struct tn__placement placement = tn__placement_resolve(decided, seen->roster);
         if (placement.members != 0) {
             seen->groups[seen->groups_count++] = tn__replica_see_group(replica, seen, &placement);
         }
     }
 }
 
-static bool allocate_groups(const struct tn__replica *replica, struct tn__seen *seen)
+static bool is_in_scope(const struct tn__replica *replica, enum tn__seen_scope scope, uint32_t rank)
 {
+    const struct tn__replica_group *here = &replica->groups[replica->order[rank]];
+    return scope == TN_SEE_ALL_GROUPS ? here->presence == TN__GROUP_HERE
+                                      : tn__replica_is_due(replica, here);
+}
+
+/* False: there is no memory. */
+static bool see_groups(const struct tn__replica *replica, enum tn__seen_scope scope,
+                       struct tn__seen *seen)
+{
+    bool sees_all = scope == TN_SEE_ALL_GROUPS;
+    uint32_t ranks = scope != TN_SEE_NO_GROUP ? replica->groups_count : 0;
     const struct tn__memory *memory = replica->frames.options.memory;
-    size_t count = replica->groups_count + 1;
-    const struct tn__placement_value *placed = replica->members.placements;
-    for (; placed != NULL; placed = placed->next) {
-        count++;
+    size_t count = 1 + (sees_all ? tn__group_table_count(replica->members.placements) : 0);
+    for (uint32_t i = 0; i < ranks; i++) {
+        count += is_in_scope(replica, scope, i);
     }
     seen->groups = memory->allocate(memory->context, NULL, 2 * count * sizeof(seen->groups[0]));
     if (seen->groups == NULL) {
         return false;
     }
+    for (uint32_t i = 0; i < ranks; i++) {
+        if (is_in_scope(replica, scope, i)) {
+            see_open_group(&replica->groups[replica->order[i]], seen);
+        }
+    }
+    if (sees_all) {
+        see_other_groups(replica, seen);
+    }
     seen->scratch = seen->groups + count;
-    memset(seen->scratch, 0, count * sizeof(seen->scratch[0]));
+    memset(seen->scratch, 0, (seen->groups_count + 1) * sizeof(seen->scratch[0]));
     return true;
 }
 
@@ -199,11 +219,12 @@ static void see_disk(struct tn__seen *seen, tn_member_set member, uint32_t flags
 }
 
 /* Below the level of group reports, a trouble of a member counts in each of its logs. */
-static void see_member(const struct tn__replica *replica, uint32_t place, struct tn__seen *seen)
+static void see_member(const struct tn__replica *replica, uint32_t place, bool sees_all,
+                       struct tn__seen *seen)
 {
     const struct tn__health *health = &replica->health;
     tn_member_set member = tn__member_bit(place);
-    uint32_t troubles = tn__replica_troubles(replica, place);
+    uint32_t troubles = sees_all || member != seen->own ? tn__replica_troubles(replica, place) : 0;
     seen->restarting |= (troubles & TN_TROUBLE_RESTART_WAIT) != 0 ? member : 0;
     if (seen->level >= TN_FEATURE_HEALTH && (troubles & TN_TROUBLES_UNFIT) != 0) {
         seen->unfit |= member;
@@ -257,14 +278,17 @@ static void see_cluster(const struct tn__replica *replica, struct tn__seen *seen
     }
 }
 
-void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen)
+void tn__replica_see_part(const struct tn__replica *replica, enum tn__seen_scope scope,
+                          struct tn__seen *seen)
 {
     const struct tn__replica_members *members = &replica->members;
     const struct tn__roster *roster = &members->roster;
+    bool sees_all = scope == TN_SEE_ALL_GROUPS || tn__replica_is_changing(replica);
     *seen = (struct tn__seen){.roster = roster,
                               .view = tn__replica_view(replica),
                               .level = tn__replica_level(replica),
-                              .closed_group = tn__replica_closed_group(replica),
+                              .closed_group =
+                                  sees_all ? tn__replica_closed_group(replica) : TN_NO_GROUP,
                               .closed_of_all = TN_NO_GROUP,
                               .is_recent = replica->now < members->learned_at + SOON_NS,
                               .own = tn__member_bit(tn__replica_self(replica)),
@@ -278,7 +302,7 @@ void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen)
     seen->common.absent = ~seen->view.connected;
     for (uint32_t i = 0; i < roster->count; i++) {
         if ((seen->view.connected >> i & 1U) != 0) {
-            see_member(replica, i, seen);
+            see_member(replica, i, sees_all, seen);
         } else if (replica->now >= members->seen_at[i] + FAREWELL_NS) {
             seen->gone |= tn__member_bit(i);
         }
@@ -287,10 +311,12 @@ void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen)
     see_cluster(replica, seen);
     seen->is_current = tn__replica_knows_placements(replica) &&
                        (roster->version <= 1 || seen->cluster.log.is_open) &&
-                       allocate_groups(replica, seen);
-    if (seen->is_current) {
-        see_groups(replica, seen);
-    }
+                       see_groups(replica, sees_all ? TN_SEE_ALL_GROUPS : scope, seen);
+}
+
+void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    tn__replica_see_part(replica, TN_SEE_ALL_GROUPS, seen);
 }
 
 void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *seen)

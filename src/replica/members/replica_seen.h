@@ -6,8 +6,19 @@
 #include "replica/members/planner.h"
 #include "replica/replica.h"
 
+enum tn__seen_scope {
+    TN_SEE_NO_GROUP,
+    TN_SEE_DUE_GROUPS, /* those of the present poll (replica_steps.c) */
+    TN_SEE_ALL_GROUPS,
+};
+
 /* `seen` is valid until the next event, and must be freed. Without memory it is not current. */
 void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen);
+/* The same for the steps, orders and obstacles of groups. These depend on other groups only while
+ * the cluster changes. At other times seen->groups has only those of `scope`, and this node's
+ * own troubles and closed groups are left out. */
+void tn__replica_see_part(const struct tn__replica *replica, enum tn__seen_scope scope,
+                          struct tn__seen *seen);
 void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *seen);
 
 /* One group, which need not be among seen->groups. `placement` is resolved. */
@@ -34,6 +45,10 @@ bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
 /* G2: is `newest` the configuration that the roster, or the group's placement, demands? */
 bool tn__replica_is_followed(const struct tn__replica_group *group,
                              const struct tn_log_configuration *newest);
+
+/* replica_changes.c: do the cluster's members change, or does a caller wait for that? A held
+ * learner counts, too. */
+bool tn__replica_is_changing(const struct tn__replica *replica);
 
 /* replica_changes.c: propose the pending changes again, or end them. */
 void tn__replica_step_changes(struct tn__replica *replica, const struct tn__seen *seen);

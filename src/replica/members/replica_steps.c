@@ -6,7 +6,13 @@
  *
  * A step is proposed without a caller. So this file asks the planner again a little later.
  *
- * Invariant: while a plan is not DONE, look_at is not NEVER. */
+ * A poll visits the groups that are *due*: those that were opened, were named by the cluster log,
+ * or have a plan that is not DONE. So a change of one group costs no work in the others. All groups
+ * are due while the cluster's members change. They also are at most ALL_DUE_NS after any poll,
+ * because a connection or a report may have cost a group its quorum.
+ *
+ * Invariant: while the plan of the cluster or of an open group is not DONE, look_at is not
+ * NEVER. */
 #include <string.h>
 
 #include "lease/quorum.h"
@@ -21,6 +27,8 @@
 
 /* The interval while a change waits for an operator. */
 #define SLOW_POLL_NS (500 * TN_MILLISECOND)
+
+#define ALL_DUE_NS (500 * TN_MILLISECOND)
 
 /* ---- This node as a learner (G3) ------------------------------------------------------------- */
 
@@ -160,21 +168,19 @@ static struct tn__step take_step(struct tn__replica *replica, const struct tn__s
 
 static void take_steps(struct tn__replica *replica, const struct tn__seen *seen)
 {
-    bool has_news = false;
     (void)take_step(replica, seen, &seen->cluster, tn__replica_cluster_group(replica));
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__seen_group *group = &seen->groups[i];
         struct tn__replica_group *here = tn__replica_here(replica, group->placement.key);
         const struct tn__step step = take_step(replica, seen, group, here);
-        bool is_unsettled = group->placement.version != 0 ? step.kind != TN_STEP_DONE
-                                                          : step.why.kind == TN_OBSTACLE_NO_QUORUM;
-        if (here != NULL && here->is_unsettled != is_unsettled) {
-            here->is_unsettled = is_unsettled;
-            has_news = true;
+        if (here == NULL) {
+            continue;
         }
-    }
-    if (has_news && replica->world.placed != NULL) {
-        replica->world.placed(replica->world.context);
+        here->is_unsettled = group->placement.version != 0 ? step.kind != TN_STEP_DONE
+                                                           : step.why.kind == TN_OBSTACLE_NO_QUORUM;
+        if (step.kind != TN_STEP_DONE) {
+            tn__replica_look_at_group(here, TN_TIME_NEVER);
+        }
     }
 }
 
@@ -185,7 +191,7 @@ static void compare_settings(struct tn__replica *replica, tn_member_set connecte
 {
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence != TN__GROUP_HERE || group->proposals == NULL ||
+        if (!tn__replica_is_due(replica, group) || group->proposals == NULL ||
             (!tn__replica_knows_placements(replica) && group->id != replica->members.group)) {
             continue;
         }
@@ -204,14 +210,30 @@ void tn__replica_compare_members(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
     if (members->roster.version == 0 ||
-        members->look_at <= group->replica->now + TN_MEMBERS_LOOK_NS) {
+        (group->due_in > members->polls &&
+         members->look_at <= group->replica->now + TN_MEMBERS_LOOK_NS)) {
         return; /* the members are fixed, or the next poll is near */
     }
     const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
     const struct tn__settings *own = &group->comparison.own;
     if (!tn__replica_is_followed(group, &newest) || newest.window_slots != own->window_slots ||
         newest.mode != own->mode) {
-        tn__replica_look_at_members(group->replica, group->replica->now);
+        tn__replica_look_at_group(group, group->replica->now);
+    }
+}
+
+/* Decide which groups this poll visits. */
+static void begin_poll(struct tn__replica *replica)
+{
+    struct tn__replica_members *members = &replica->members;
+    if (replica->now >= members->all_due_at || tn__replica_is_changing(replica)) {
+        tn__replica_make_all_due(replica);
+    }
+    members->polls++;
+    if (tn__replica_are_all_due(replica)) {
+        members->all_due_at = replica->now + ALL_DUE_NS;
+    } else {
+        tn__replica_look_at_members(replica, members->all_due_at);
     }
 }
 
@@ -224,6 +246,7 @@ void tn__replica_do_members(struct tn__replica *replica)
     if (members->is_gone) {
         return;
     }
+    begin_poll(replica);
     if (replica->groups_count > 0) {
         tn__replica_want_cluster_log(replica);
     }
@@ -232,13 +255,19 @@ void tn__replica_do_members(struct tn__replica *replica)
     tn__replica_do_levels(replica,
                           tn__replica_coordinates(replica, connected, members->roster.voters));
     bool are_founded = tn__replica_found_groups(replica);
-    tn__replica_want_group(replica, tn__replica_closed_group(replica));
+    if (tn__replica_is_witness(replica)) {
+        tn__replica_want_group(replica, tn__replica_closed_group(replica));
+    }
     compare_settings(replica, connected);
     tn__replica_report_news(replica);
     if (update_own_entry(replica, &next)) {
         (void)tn__replica_propose_members(replica, &next); /* it plans the next poll */
     }
-    tn__replica_see(replica, &seen);
+    tn__replica_see_part(
+        replica, tn__replica_are_all_due(replica) ? TN_SEE_ALL_GROUPS : TN_SEE_DUE_GROUPS, &seen);
+    if (!seen.is_current) {
+        tn__replica_make_all_due(replica); /* this poll can't serve the groups */
+    }
     see_own_learning(replica, &seen);
     take_steps(replica, &seen);
     bool tidies = tn__replica_tidy_placements(replica);

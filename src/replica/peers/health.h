@@ -53,6 +53,7 @@ struct tn__health {
     /* This member's problems that are detected outside the replication code, such as a failed
      * backup. The I/O layer passes them to tn__replica_report_health(). */
     uint32_t of_world;
+    uint32_t own;                      /* all troubles in the last report of this member */
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
     tn_member_set unreached[TN_MEMBERS_MAX]; /* whom each member has reported as not connected */

@@ -55,14 +55,12 @@ static void release_leases(struct tn__replica *replica, const struct tn__crash *
             add_release(&releases, group->id, (uint32_t)group->table);
         }
     }
-    const struct tn__founding *founding = replica->members.foundings;
-    for (; founding != NULL; founding = founding->next) {
-        for (uint32_t i = 0; i < founding->count; i++) {
-            uint32_t key = founding->groups[i];
-            for (uint32_t t = 0; t < TN_TABLES_MAX && !knows_table(replica, key); t++) {
-                if (lease.table_names[t] > 0) {
-                    add_release(&releases, key, t);
-                }
+    const struct tn__group_table *table = replica->members.placements;
+    for (uint32_t i = 0; i < tn__group_table_count(table); i++) {
+        uint32_t key = table->entries[i].key;
+        for (uint32_t t = 0; t < TN_TABLES_MAX && !knows_table(replica, key); t++) {
+            if (lease.table_names[t] > 0) {
+                add_release(&releases, key, t);
             }
         }
     }

@@ -105,19 +105,24 @@ uint32_t tn__replica_confirmed(const struct tn__replica *replica)
 
 /* ---- Reports --------------------------------------------------------------------------------- */
 
-static size_t write_group_report(const struct tn__replica *replica, uint8_t *bytes)
+static size_t write_group_report(struct tn__replica *replica, bool checks_all, uint8_t *bytes)
 {
     size_t length =
         tn__group_report_begin(bytes, replica->health.confirmed, tn__replica_disk_flags(replica));
     for (uint32_t i = 0; i < replica->groups_count; i++) {
-        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence == TN__GROUP_HERE && !tn__replica_is_outside(group)) {
-            length = tn__group_report_add(bytes, length, group->id, tn__replica_own_state(group));
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE || tn__replica_is_outside(group)) {
+            continue;
         }
+        if (checks_all || tn__replica_is_due(replica, group)) {
+            group->reported = tn__replica_own_state(group);
+        }
+        length = tn__group_report_add(bytes, length, group->id, group->reported);
     }
     return length;
 }
 
+/* A poll checks only the groups that it visits. The repeated report checks all. */
 static void send_reports(struct tn__replica *replica, bool repeats)
 {
     const struct tn__frames_options *options = &replica->frames.options;
@@ -130,10 +135,11 @@ static void send_reports(struct tn__replica *replica, bool repeats)
     tn_member_set unreached = tn__members_all(options->members_count) &
                               ~tn__member_bit(options->self) &
                               ~replica->frames.connected[TN_CHANNEL_CONTROL];
-    size_t length =
-        tn__health_note_write(note, find_own_troubles(replica), options->members, unreached);
+    bool checks_all = repeats || tn__replica_are_all_due(replica);
+    replica->health.own = checks_all ? find_own_troubles(replica) : replica->health.own;
+    size_t length = tn__health_note_write(note, replica->health.own, options->members, unreached);
     bool has_groups = tn__replica_level(replica) >= TN_FEATURE_GROUP_REPORTS;
-    size_t groups_length = has_groups ? write_group_report(replica, groups) : 0;
+    size_t groups_length = has_groups ? write_group_report(replica, checks_all, groups) : 0;
     uint32_t checksum = tn__crc32c(tn__crc32c(0, note, length), groups, groups_length);
     if (!repeats && checksum == replica->health.sent) {
         return;

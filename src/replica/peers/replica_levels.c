@@ -68,6 +68,9 @@ static void follow_levels(struct tn__replica *replica, const struct tn__levels *
     }
     tn__levels_use(levels, false);
     replica->frames.level = levels->used;
+    if (levels->used > former->used) {
+        tn__replica_make_all_due(replica);
+    }
     if (levels->decided > former->decided || levels->stored > former->stored ||
         levels->used > former->used) {
         show_levels(replica);

@@ -55,7 +55,7 @@ static bool record_peer_settings(struct tn__replica_group *group,
         return false;
     }
     if (tn__comparison_record(&group->comparison, message->from, message->count)) {
-        tn__replica_look_at_members(replica, replica->now);
+        tn__replica_look_at_group(group, replica->now);
     }
     return true;
 }
@@ -183,7 +183,7 @@ static void adopt_settings(struct tn__replica_group *group, const struct tn_log_
         group->log = log;
         group->reads.options.log = log;
     } else if (bytes != 0) {
-        tn__replica_look_at_members(replica, replica->now + TN_SETTINGS_ROUND_NS);
+        tn__replica_look_at_group(group, replica->now + TN_SETTINGS_ROUND_NS);
     }
 }
 
@@ -230,7 +230,7 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     if (tn__comparison_begin_round(comparison, replica->now)) {
         send_status(group, TN_LOG_STATUS_QUERY, others);
     }
-    tn__replica_look_at_members(replica, comparison->round_at);
+    tn__replica_look_at_group(group, comparison->round_at);
     report_members(group, tn__comparison_other_tables(comparison) |
                               (is_recorded ? 0 : tn__comparison_other_settings(comparison)));
     if (is_recorded) {

@@ -359,14 +359,12 @@ static enum tn__calling on_calling(void *context)
                : (enum tn__calling)process->calling;
 }
 
-static void on_placed(void *context)
+static void on_placed(void *context, uint32_t key)
 {
     const struct tn__world_process *process = context;
-    for (uint32_t g = 0; g < process->world->options.groups_count; g++) {
-        const struct tn__replica_group *group = tn__replica_here(process->replica, g);
-        if (group != NULL && group->placement.version != 0) {
-            TN__TELL(process, .kind = TN_SIGHT_PLACED, .group = g, .placement = &group->placement);
-        }
+    const struct tn__replica_group *group = tn__replica_here(process->replica, key);
+    if (key < process->world->options.groups_count && group->placement.version != 0) {
+        TN__TELL(process, .kind = TN_SIGHT_PLACED, .group = key, .placement = &group->placement);
     }
 }
 
