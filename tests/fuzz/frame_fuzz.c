@@ -66,7 +66,7 @@ static void read_lock(const uint8_t *bytes, const struct tn__frame_header *heade
 static void read_group_report(struct tn__span report)
 {
     (void)tn__group_report_version(report);
-    (void)tn__group_report_is_faulty(report);
+    (void)tn__group_report_flags(report);
     for (size_t at = TN_GROUP_REPORT_HEAD_BYTES; at < report.count;
          at += TN_GROUP_REPORT_RANGE_BYTES) {
         const struct tn__reported_group found =

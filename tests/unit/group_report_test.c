@@ -38,7 +38,7 @@ static void a_report_has_the_documented_bytes(void **state)
     (void)state;
     const uint8_t head[HEAD] = {1, 2, 0, 0, 0, 0, 0, 0, 4, 3, 2, 1, 1, 0, 0, 0};
     const uint8_t range[RANGE] = {7, 0, 1, 0, 2, 0, 3, 0, 5, 0};
-    length = tn__group_report_begin(bytes, 0x01020304, true);
+    length = tn__group_report_begin(bytes, 0x01020304, TN_DISK_FAULTY);
     add(TN_GROUP_KEY_STEP + 7, TN_GROUP_DAMAGED, 5);
     add(TN_GROUP_KEY_STEP + 8, TN_GROUP_DAMAGED, 5);
     assert_int_equal(length, HEAD + RANGE);
@@ -46,15 +46,15 @@ static void a_report_has_the_documented_bytes(void **state)
     assert_memory_equal(bytes + HEAD, range, RANGE);
     assert_true(tn__is_group_report(report()) && tn__group_report_valid(report()));
     assert_int_equal(tn__group_report_version(report()), 0x01020304);
-    assert_true(tn__group_report_is_faulty(report()));
+    assert_int_equal(tn__group_report_flags(report()), TN_DISK_FAULTY);
 }
 
 static void each_group_is_closed_in_an_empty_report(void **state)
 {
     (void)state;
-    length = tn__group_report_begin(bytes, 1, false);
+    length = tn__group_report_begin(bytes, 1, 0);
     assert_true(tn__group_report_valid(report()));
-    assert_false(tn__group_report_is_faulty(report()));
+    assert_int_equal(tn__group_report_flags(report()), 0);
     expect(0, TN_GROUP_CLOSED, 0);
     expect(UINT32_MAX, TN_GROUP_CLOSED, 0);
 }
@@ -62,7 +62,7 @@ static void each_group_is_closed_in_an_empty_report(void **state)
 static void a_range_ends_at_a_gap_another_state_or_other_voters(void **state)
 {
     (void)state;
-    length = tn__group_report_begin(bytes, 1, false);
+    length = tn__group_report_begin(bytes, 1, 0);
     add(1, TN_GROUP_SOUND, 0);
     add(2, TN_GROUP_SOUND, 0);
     add(4, TN_GROUP_SOUND, 0);
@@ -87,7 +87,7 @@ static void a_range_ends_at_a_gap_another_state_or_other_voters(void **state)
 static void neighbours_in_one_state_need_one_range(void **state)
 {
     (void)state;
-    length = tn__group_report_begin(bytes, 1, false);
+    length = tn__group_report_begin(bytes, 1, 0);
     for (uint32_t key = 0; key < TN_GROUPS_MAX; key++) {
         add(key, TN_GROUP_SOUND, 0);
     }
@@ -100,7 +100,7 @@ static void all_groups_fit_when_they_are_scattered(void **state)
 {
     (void)state;
     enum { APART = 61 };
-    length = tn__group_report_begin(bytes, 1, false);
+    length = tn__group_report_begin(bytes, 1, 0);
     for (uint32_t i = 0; i < TN_GROUPS_MAX; i++) {
         add(APART * i + 1, TN_GROUP_SOUND + i % 4, i % (1U << TN_MEMBERS_MAX));
     }
@@ -123,7 +123,7 @@ static void all_groups_fit_when_they_are_scattered(void **state)
 static void a_note_that_is_cut_off_is_refused(void **state)
 {
     (void)state;
-    length = tn__group_report_begin(bytes, 1, false);
+    length = tn__group_report_begin(bytes, 1, 0);
     add(1, TN_GROUP_SOUND, 0);
     add(3, TN_GROUP_SOUND, 0);
     for (length = 0; length <= HEAD + 2 * RANGE; length++) {
@@ -138,7 +138,7 @@ static void a_note_that_is_cut_off_is_refused(void **state)
 /* Is the report valid with these two bytes in its second range? */
 static bool is_valid_with(size_t offset, uint16_t value)
 {
-    length = tn__group_report_begin(bytes, 1, false);
+    length = tn__group_report_begin(bytes, 1, 0);
     add(1, TN_GROUP_SOUND, 0);
     add(2, TN_GROUP_SOUND, 0);
     add(5, TN_GROUP_SOUND, 0);
