@@ -505,8 +505,9 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1},
                      &scene.roster);
-    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1. Bring that member back "
-                               "with its data, or give the group up: tenure groups dissolve 65533");
+    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1, which is away or "
+                               "damaged. Bring that member back with its data, or give the group "
+                               "up: tenure groups dissolve 65533");
 }
 
 int main(void)

@@ -47,7 +47,7 @@ static struct wording in_group(enum tn__obstacle_kind kind)
                                 "Repair it, or remove the member: tenure groups remove # @"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){
-            "& has no quorum without @",
+            "& has no quorum without @, which is away or damaged",
             "Bring that member back with its data, or give the group up: tenure groups dissolve #"};
     case TN_OBSTACLE_WITNESS_MAJORITY:
         return (struct wording){
@@ -87,7 +87,7 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"the members of & differ in its window or mode",
                                 "Start each with the group's first options: see their logs"};
     case TN_OBSTACLE_NO_QUORUM:
-        return (struct wording){"& has no quorum without @",
+        return (struct wording){"& has no quorum without @, which is away or damaged",
                                 "Bring that member back with its data. If a majority is lost, see "
                                 "tenure recover"};
     case TN_OBSTACLE_THIRD_MEMBER:
