@@ -13,9 +13,11 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+import browser  # noqa: E402
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import wait_for  # noqa: E402
+from console import Console  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="obstacles-"))
 CLOSED = "group 1 is not open at n"
@@ -76,6 +78,20 @@ def nothing_waits(when):
                 tool("members")[2] == "", fetch("/v1/status"))
 
 
+def the_page_shows(pattern):
+    program = browser.find()
+    if program is None:
+        suite.skip("the_page_shows_it", "no Chromium with chromedriver here")
+        return
+    window = Console(program, SCRATCH / "browser")
+    try:
+        window.open(f"http://{members.endpoint(0)}/")
+        suite.check("the_page_shows_it", window.shows("#members", pattern) and
+                    window.shows("#verdict", f"Working, but .*{pattern}"), window.text("body"))
+    finally:
+        window.close()
+
+
 def a_removal_waits_and_is_cancelled():
     expect("nothing_to_cancel", tool("members", "cancel", "n3"), 1, "no change is pending")
     expect("no_such_member", tool("members", "cancel", "x"), 1, "member x: there is no such member")
@@ -89,6 +105,7 @@ def a_removal_waits_and_is_cancelled():
                 "open the group" in obstacle["remedy"] and obstacle["needs_operator"], obstacle)
     expect("members_shows_it", tool("members"), 0, f"the removal of n3 waits: {CLOSED}")
     expect("status_warns", tool("status"), 0, f"warning: the removal of n3 waits: {CLOSED}")
+    the_page_shows(f"removal of n3 waits: {CLOSED}")
     metrics = fetch("/metrics")
     suite.check("metrics_count_it", 'tenure_obstacles{name="closed"} 2\n' in metrics and
                 'tenure_health_condition{name="obstacle"} 1\n' in metrics, metrics)

@@ -2,6 +2,10 @@
 #ifndef TN_API_V1_API_OBSTACLES_H
 #define TN_API_V1_API_OBSTACLES_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE /* for uv.h */
+#endif
+
 #include "api/port/api.h"
 #include "node/node_obstacles.h"
 
