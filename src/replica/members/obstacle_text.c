@@ -164,7 +164,7 @@ static void fill_in(struct tn__text *text, const char *pattern, struct tn__obsta
 const char *tn__obstacle_name(enum tn__obstacle_kind kind)
 {
     static const char names[][24] = {
-#define TN_OBSTACLE_NAME(kind, name) [TN_OBSTACLE_##kind] = name,
+#define TN_OBSTACLE_NAME(kind, name) [TN_OBSTACLE_##kind] = "" name,
         TN_OBSTACLE_TABLE(TN_OBSTACLE_NAME)
 #undef TN_OBSTACLE_NAME
     };
