@@ -1,0 +1,194 @@
+/* What a node tells the planner about its logs (replica_seen.c), in simulated time: a log is
+ * called lost if it is, and only then (Z4). planner_test.c has what the planner makes of that. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include <tenure/error.h>
+
+#include "replica/members/replica_placements.h"
+#include "replica/members/replica_seen.h"
+#include "support/cluster_story.h"
+
+static struct story story;
+static uint32_t deaf;                   /* these members get no frame of group 0 */
+static struct tn_log_message heartbeat; /* the last one of that group */
+
+static void frame_sent(void *context, struct tn__world_frame *frame)
+{
+    static struct tn_log_entry entries[TN_LOG_RUN_MAX];
+    static const uint8_t *payloads[TN_LOG_RUN_MAX];
+    struct tn_log_message first;
+    (void)context;
+    bool is_of_group = !frame->of_lease &&
+                       tn__world_read_frame(story.world, frame, &first, entries, payloads) &&
+                       first.group == 0;
+    if (is_of_group && first.kind == TN_LOG_HEARTBEAT) {
+        heartbeat = first;
+        heartbeat.from = (uint8_t)frame->from;
+    }
+    if (is_of_group && (deaf >> frame->to & 1U) != 0) {
+        tn__world_drop_frame(story.world, frame);
+    } else {
+        tn__world_plan_frame(story.world, frame, story.world->now + TN_MILLISECOND);
+    }
+}
+
+/* `founders`: of group 0; "": all members. */
+static void begin(uint32_t count, const char *founders)
+{
+    deaf = 0;
+    story_begin_unjudged(&story, count, 0);
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
+    }
+    story.world->options.moves_groups = founders[0] != '\0';
+    memcpy(story.world->options.founders[0], founders, strlen(founders) + 1);
+    story.world->hooks = (struct tn__world_hooks){.sent = frame_sent};
+    story_start(&story, count);
+    story_await_voters(&story, count);
+    story_pass(&story, 5 * TN_SECOND);
+}
+
+/* The voter without which this process calls group 0 lost; 0: none is named; -1: it is not lost. */
+static int32_t missing_at(uint32_t process)
+{
+    const struct tn__replica *replica = story.world->processes[process].replica;
+    struct tn__placement placement;
+    struct tn__seen seen;
+    assert_int_equal(tn__replica_placement(replica, 0, &placement), TN_OK);
+    tn__replica_see(replica, &seen);
+    assert_true(seen.is_current);
+    const struct tn__seen_group group = tn__replica_see_group(replica, &seen, &placement);
+    const struct tn__obstacle why = tn__plan_quorum(&seen, &group);
+    tn__replica_free_seen(replica, &seen);
+    return why.kind == TN_OBSTACLE_NO_QUORUM ? (int32_t)why.member : -1;
+}
+
+static tn_member_set voters_at(uint32_t process)
+{
+    return tn__world_log_status(story.world, process, 0).voters;
+}
+
+static void restart(uint32_t process)
+{
+    tn__world_crash(story.world, process, TN_SIM_DISK_LOSE_ALL, 0);
+    assert_int_equal(tn__world_start(story.world, process), TN_OK);
+}
+
+static void order_change(const char *added, const char *removed)
+{
+    struct tn__members_order order = {
+        .kind = TN_ORDER_CHANGE_GROUP, .added = added, .removed = removed};
+    assert_int_equal(tn__world_obey(story.world, 2, &order), TN_ERROR_BUSY);
+}
+
+/* The newcomer's log has only the first configuration, and none of its voters is left. */
+static void Z4_the_founders_in_the_log_of_a_newcomer_do_not_make_it_lost(void **state)
+{
+    (void)state;
+    begin(2, "");
+    for (uint32_t i = 0; i < 100; i++) {
+        story_write_at(&story, 0);
+    }
+    story_join(&story, "c");
+    story_await_voters(&story, 3);
+    story_leave(&story, "a");
+    story_leave(&story, "b");
+    story_await_voters(&story, 1);
+    deaf = ~4U;
+    uint32_t d = story_join(&story, "d");
+    story_pass(&story, 5 * TN_SECOND);
+    deaf = 0;
+    for (tn_time end = story.world->now + STORY_PATIENCE_NS; voters_at(d) == 0;) {
+        assert_true(tn__world_step(story.world, end));
+    }
+    assert_int_equal(voters_at(d), 3);
+    assert_int_equal(missing_at(d), -1);
+    story_end(&story);
+}
+
+/* b has deleted its log, so it begins with the first configuration again, in which it votes. */
+static void Z4_the_founders_in_the_log_of_a_returning_member_do_not_make_it_lost(void **state)
+{
+    (void)state;
+    begin(3, "a,b");
+    order_change("c", "b");
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(voters_at(0), 5);
+    restart(1);
+    story_pass(&story, 5 * TN_SECOND);
+    deaf = 2;
+    order_change("b", NULL);
+    for (tn_time end = story.world->now + TN_SECOND; tn__world_step(story.world, end);) {
+        assert_true(missing_at(0) < 0 && missing_at(1) < 0 && missing_at(2) < 0);
+    }
+    assert_int_equal(voters_at(1), 3);
+    story_end(&story);
+}
+
+/* The configuration without b is committed. The slots before its first one still need b. */
+static void Z4_a_log_is_lost_without_the_voters_of_its_next_slot(void **state)
+{
+    (void)state;
+    begin(2, "");
+    const struct tn__replica_group *group = tn__replica_here(story.world->processes[0].replica, 0);
+    tn_time end = story.world->now + STORY_PATIENCE_NS;
+    assert_int_equal(tn__world_remove(story.world, 0, "b"), TN_ERROR_BUSY);
+    while (tn__replica_newest_configuration(group).voters != 1) {
+        assert_true(tn__world_step(story.world, end));
+    }
+    deaf = 3;
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(voters_at(0), 3);
+    assert_int_equal(missing_at(0), story.world->processes[1].id);
+    deaf = 0;
+    assert_int_equal(tn__world_start(story.world, 1), TN_OK);
+    story_await_voters(&story, 1);
+    story_write_at(&story, 0);
+    story_end(&story);
+}
+
+/* The group's log has not even got the newcomers as learners, and its new majority needs one. */
+static void G2_a_group_that_was_lost_follows_the_members_that_came_meanwhile(void **state)
+{
+    (void)state;
+    begin(2, "");
+    story_write_at(&story, 0);
+    uint32_t leader = heartbeat.from;
+    uint32_t other = 1 - leader;
+    heartbeat.flags = TN_LOG_FLAG_DIVERGED; /* C3: only this log stops, until a restart */
+    tn__world_log_event(
+        story.world, other, 0,
+        (struct tn_log_event){.kind = TN_LOG_EVENT_MESSAGE,
+                              .message = &heartbeat,
+                              .restart_word = story.world->processes[leader].restart_word});
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, other, 0).state, TN_LOG_STATE_STOPPED);
+    assert_int_equal(missing_at(leader), story.world->processes[other].id);
+    story_join(&story, "c");
+    story_join(&story, "d");
+    story_await_voters(&story, 4);
+    assert_int_equal(voters_at(0), 3);
+    restart(other);
+    story_pass(&story, 20 * TN_SECOND);
+    assert_int_equal(voters_at(0), 15);
+    story_write_at(&story, 3);
+    story_end(&story);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(Z4_the_founders_in_the_log_of_a_newcomer_do_not_make_it_lost),
+        cmocka_unit_test(Z4_the_founders_in_the_log_of_a_returning_member_do_not_make_it_lost),
+        cmocka_unit_test(Z4_a_log_is_lost_without_the_voters_of_its_next_slot),
+        cmocka_unit_test(G2_a_group_that_was_lost_follows_the_members_that_came_meanwhile),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
