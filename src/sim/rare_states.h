@@ -44,6 +44,8 @@ enum tn__scope {
     X(GROUP_CANCELLED, GROUPS, 100, "the change of a group is cancelled")                          \
     X(GROUP_LOST, GROUPS, 30, "a lost machine takes the majority of a group along")                \
     X(DISSOLVED, GROUPS, 30, "a group is dissolved")                                               \
+    X(FOUNDED_ANEW, GROUPS, 50, "a dissolved group is founded anew")                               \
+    X(SUPERSEDED, GROUPS, 5, "a former member with only a promise opens such a group")             \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \

@@ -154,9 +154,80 @@ static void J6_changes_of_voters_that_wait_for_nothing_are_found_by_chance(void 
     assert_int_not_equal(found, 0);
 }
 
+/* ---- A recovery (G4) ------------------------------------------------------------------------- */
+
+/* The survivor is the only process that runs. It breaks the rule that `context` names. */
+static void spoil_recovery(void *context, struct tn__world *world, enum tn__simulation_phase phase)
+{
+    if (phase != TN_SIMULATION_RESTARTED) {
+        return;
+    }
+    const struct tn_notice notice = {.kind = TN_NOTICE_OPENED, .token = 1};
+    const struct tn_log_entry entry = {.slot = 1, .value.kind = TN_LOG_VALUE_CONFIGURATION};
+    struct tn__sight sight = {.process = tn__world_someone(world, &world->random),
+                              .kind = TN_SIGHT_LEASE,
+                              .lease = &notice};
+    if (strcmp(context, "G4.equal") == 0) {
+        world->processes[sight.process].groups[0].registers.executions++;
+        return;
+    }
+    if (strcmp(context, "G4.kept") == 0) {
+        sight = (struct tn__sight){.process = sight.process,
+                                   .kind = TN_SIGHT_COMMIT,
+                                   .entries = &entry,
+                                   .entries_count = 1};
+    }
+    for (uint32_t i = 0; i < world->observers_count; i++) {
+        world->observers[i].see(world->observers[i].context, &sight);
+    }
+}
+
+static bool recovery_breaks(const char *rule, const struct tn__simulation_sabotage *by)
+{
+    struct tn__simulation_result result = {0};
+    for (uint64_t seed = 1; seed <= 4ULL * SEEDS_MAX && count_of(&result, rule) == 0; seed++) {
+        const struct tn__simulation_request request = {
+            .swarm = {.seed = seed, .workload = TN_WORKLOAD_MEMBERS},
+            .events_max = 2000,
+            .sabotage = by};
+        struct tn__swarm swarm;
+        tn__swarm_draw(&request.swarm, &swarm);
+        if (swarm.recovers) {
+            tn__simulation_run(&request, &result);
+        }
+    }
+    return count_of(&result, rule) > 0;
+}
+
+static void G4_a_recovery_that_breaks_a_promise(void **state)
+{
+    (void)state;
+    char rules[][12] = {"G4.tokens", "G4.kept", "G4.equal"};
+    enum tn__simulation_phase phase = TN_SIMULATION_RESTARTED;
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        const struct tn__simulation_sabotage by = {rules[i], spoil_recovery};
+        assert_true(recovery_breaks(rules[i], &by));
+    }
+    const struct tn__simulation_sabotage silence = {&phase, stand_still};
+    assert_true(recovery_breaks("G4.joined", &silence));
+}
+
+static void G4_a_survivor_that_has_not_read_the_cluster_log_names_the_recovery(void **state)
+{
+    (void)state;
+    const struct tn__simulation_request request = {
+        .swarm = {.seed = 156, .workload = TN_WORKLOAD_MEMBERS}};
+    struct tn__simulation_result result;
+    tn__simulation_run(&request, &result);
+    assert_int_equal(count_of(&result, "G4.named"), 0);
+    assert_int_equal(result.counts.changes[TN_CHANGE_RECOVERED], 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(G4_a_recovery_that_breaks_a_promise),
+        cmocka_unit_test(G4_a_survivor_that_has_not_read_the_cluster_log_names_the_recovery),
         cmocka_unit_test(A_cluster_that_finds_no_owner_is_seen_by_liveness),
         cmocka_unit_test(A_name_that_goes_round_is_seen_by_steady),
         cmocka_unit_test(A_cluster_that_does_not_come_back_is_seen_by_restart),

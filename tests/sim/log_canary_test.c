@@ -101,6 +101,7 @@ static void see(enum tn__sight_kind kind, uint32_t process, struct tn__sight sig
 {
     sight.kind = (uint32_t)kind;
     sight.process = process;
+    sight.key = sight.group;
     sight.real = world->now;
     tn__log_judge_see(judge, &sight);
 }
@@ -286,6 +287,15 @@ static void C2_a_slot_learned_that_is_not_chosen(void **state)
     expect_rule("C2");
 }
 
+static void G5_a_message_of_another_key(void **state)
+{
+    (void)state;
+    const struct tn_log_message message = {.kind = TN_LOG_HEARTBEAT, .group = TN_GROUP_KEY_STEP};
+    const struct tn_log_event event = {.kind = TN_LOG_EVENT_MESSAGE, .message = &message};
+    see(TN_SIGHT_EVENT, 0, (struct tn__sight){.word = event.kind, .event = &event});
+    expect_rule("G5.key");
+}
+
 static void N1_phase_1_outside_the_tenure(void **state)
 {
     (void)state;
@@ -380,6 +390,7 @@ int main(void)
         BY_HAND(P8_a_slot_that_is_skipped),
         BY_HAND(P9_a_commit_that_no_majority_has_on_disk),
         BY_HAND(C2_a_slot_learned_that_is_not_chosen),
+        BY_HAND(G5_a_message_of_another_key),
         BY_HAND(N1_phase_1_outside_the_tenure),
         BY_HAND(N4_an_id_that_is_no_registration),
         BY_HAND(a_timer_that_fires_for_ever),

@@ -24,6 +24,7 @@ struct client {
     uint64_t generation;     /* of the call: late wakes are told apart */
     uint32_t process;
     uint32_t group;
+    uint32_t key; /* of the group in which its id counts */
     uint32_t count;
     uint32_t left; /* commands that have not ended */
     uint32_t tries;
@@ -190,6 +191,11 @@ static void call(struct tn__log_clients *clients, struct client *client)
         finish(clients, client); /* no member is up, or this one lacks the group */
         return;
     }
+    uint32_t key = clients->world->processes[process].groups[group].key;
+    if (key != client->key) {
+        drop_id(client);
+    }
+    client->key = key;
     client->process = process;
     client->group = group;
     client->word = clients->world->processes[process].restart_word;
@@ -225,6 +231,11 @@ static void call_again(struct tn__log_clients *clients, struct client *client)
     client->generation++;
     wake_in(clients, client, clients->options.timeout_ns);
     if (process == TN_WORLD_NONE || tn__world_is_witness(clients->world, process)) {
+        return;
+    }
+    if (clients->world->processes[process].groups[client->group].key != client->key) {
+        drop_id(client); /* the group is founded anew, and does not know the request */
+        finish(clients, client);
         return;
     }
     client->tries++;

@@ -137,7 +137,7 @@ static bool harm_checkpoint(struct tn__faults *faults, uint32_t process, uint32_
     char name[TN_CHECKPOINT_NAME_BYTES];
     uint64_t bytes = 0;
     uint64_t kind = tn__faults_below(faults, 8);
-    tn__checkpoint_name(name, group, "");
+    tn__checkpoint_name(name, faults->world->processes[process].groups[group].key, "");
     tn_maybe(tn__sim_disk_peek(disk, name, &bytes) != NULL);
     return kind == 0  ? tn__sim_disk_remove(disk, name)
            : kind < 3 ? tn__sim_disk_flip(disk, name, tn__faults_below(faults, 8 * bytes))

@@ -385,14 +385,21 @@ void tn__faults_reporter_begin(struct tn__faults *faults, uint32_t of, uint64_t 
  * first meets a member that has seen a later start. That member refuses it, and the node stays
  * silent. */
 
+/* `whom` is the key, then the process, and in the lowest bit whether the group is deleted. */
 static void settle_group(void *context, uint64_t whom)
 {
     struct tn__faults *faults = context;
-    if (!tn__world_settle_group(faults->world, (uint32_t)whom / 256, whom % 256 / 2,
+    if (!tn__world_settle_group(faults->world, whom % 256 / 2, (uint32_t)(whom / 256),
                                 whom % 2 != 0)) {
         tn__faults_wake(faults, tn__faults_span(faults, faults->options.sync_ns), settle_group,
                         whom);
     }
+}
+
+static void settle_soon(struct tn__faults *faults, uint32_t process, uint32_t group, bool deletes)
+{
+    uint64_t key = faults->world->processes[process].groups[group].key;
+    tn__faults_wake(faults, 1, settle_group, key * 256 + 2ULL * process + deletes);
 }
 
 static bool close_group(struct tn__faults *faults, uint32_t process, uint32_t group, bool deletes)
@@ -403,7 +410,7 @@ static bool close_group(struct tn__faults *faults, uint32_t process, uint32_t gr
         return false;
     }
     faults->deleters |= deletes ? 1U << process : 0;
-    tn__faults_wake(faults, 1, settle_group, process * 256 + group * 2 + deletes);
+    settle_soon(faults, process, group, deletes);
     return true;
 }
 
@@ -415,7 +422,7 @@ void tn__faults_reopen(struct tn__faults *faults, uint32_t process, uint32_t gro
 void tn__faults_delete_group(struct tn__faults *faults, uint32_t process, uint32_t group)
 {
     if (tn__world_close_group(faults->world, process, group)) {
-        tn__faults_wake(faults, 1, settle_group, process * 256 + group * 2 + 1);
+        settle_soon(faults, process, group, true);
     }
 }
 
@@ -428,7 +435,7 @@ bool tn__faults_begin_operate(struct tn__faults *faults, enum tn__fault fault, u
         faults->shape->groups_count - faults->shape->changes; /* not the cluster log */
     uint32_t group = (uint32_t)tn__faults_below(faults, groups);
     struct tn_request request = {.successor = (tn_node_id)(process + 1)};
-    request.name_bytes = (uint8_t)tn__group_lease_name(group, request.name);
+    request.name_bytes = (uint8_t)tn__group_lease_name(faults->world->keys[group], request.name);
     if (kind > 3) {
         return close_group(faults, process, group, kind == 4);
     }

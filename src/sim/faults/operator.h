@@ -113,6 +113,10 @@ void tn__operator_write_names(const struct tn__roster *roster, tn_member_set mem
 void tn__operator_give_order(struct tn__faults *faults, uint32_t process);
 /* Ask whether a member may stop. The script then replaces it. */
 void tn__operator_run_script(struct tn__faults *faults, uint32_t process);
+/* Is this group dissolved, and does the operator mean to found it anew? */
+bool tn__operator_founds_anew(const struct tn__faults *faults, uint32_t group);
+/* Order that for one group. False: there is none. */
+bool tn__operator_found_anew(struct tn__faults *faults, uint32_t process);
 /* One of these places, at random. -1: the set is empty. */
 int32_t tn__operator_pick(struct tn__faults *faults, tn_member_set places);
 

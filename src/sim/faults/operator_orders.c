@@ -3,6 +3,7 @@
 #include "sim/faults/faults_internal.h"
 
 #define SCRIPT_REPLACEMENTS 3U
+#define FOUNDINGS_ANEW_MAX 2U
 
 int32_t tn__operator_pick(struct tn__faults *faults, tn_member_set places)
 {
@@ -220,12 +221,43 @@ static bool cancel_group(struct tn__faults *faults, uint32_t process)
            tn__operator_order_group(faults, process, TN_ORDER_CANCEL_GROUP, group, 0, 0);
 }
 
-/* Seldom, as a run shows little without its groups. */
+/* An operator's founding names no window and no mode, so the programs must agree on these (G7). */
+static bool have_programs_one_setting(const struct tn__faults *faults)
+{
+    return faults->shape->varies == 0;
+}
+
+/* Seldom if it is not founded anew, as a run shows little without its groups. */
 static bool dissolve_group(struct tn__faults *faults, uint32_t process)
 {
     uint32_t group = pick_group(faults);
-    return faults->shape->moves_groups != 0 && tn__faults_below(faults, 4) == 0 &&
+    return faults->shape->moves_groups != 0 &&
+           (have_programs_one_setting(faults) || tn__faults_below(faults, 8) == 0) &&
            tn__operator_order_group(faults, process, TN_ORDER_DISSOLVE_GROUP, group, 0, 0);
+}
+
+bool tn__operator_founds_anew(const struct tn__faults *faults, uint32_t group)
+{
+    return have_programs_one_setting(faults) &&
+           tn__log_judge_is_dissolved(faults->op.truth->logs, group) &&
+           faults->world->keys[group] / TN_GROUP_KEY_STEP < FOUNDINGS_ANEW_MAX;
+}
+
+/* It does not wait for the deletions, so some members still have the former group. */
+bool tn__operator_found_anew(struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__roster *roster = roster_at(faults, process);
+    tn_member_set others = tn__roster_members(roster) & ~roster->leaving;
+    others &= ~(tn__faults_lasting(faults) | tn__operator_lost(faults, roster));
+    for (uint32_t g = 0; g + 1 < faults->shape->groups_count; g++) {
+        if (tn__operator_founds_anew(faults, g) && !tn__operator_is_calling(faults) &&
+            tn__faults_below(faults, 2) == 0) {
+            others &= (tn_member_set)tn__faults_below(faults, 1U << TN_WORLD_NODES_MAX);
+            return tn__operator_order_group(faults, process, TN_ORDER_FOUND_GROUP, g,
+                                            others | 1U << process, 0);
+        }
+    }
+    return false;
 }
 
 /* ---- Which order ----------------------------------------------------------------------------- */
@@ -246,7 +278,7 @@ static const struct {
     {2, begin_script},
     {24, change_group},
     {10, cancel_group},
-    {1, dissolve_group},
+    {2, dissolve_group},
     {6, tn__operator_take_advice},
 };
 

@@ -2,16 +2,28 @@
  *
  *     a program whose member has left a group opens it again, so that it can come back
  *     a program whose list of founders can't found the group gets another list
- *     a program deletes a group that is dissolved */
+ *     a program deletes a group that is dissolved, and opens it when it is founded anew */
 #include "replica/members/replica_placements.h"
 #include "sim/faults/faults_internal.h"
 
-/* A witness has no program, and an empty group needs no deletion. */
+/* A witness has no program: it deletes a group when it learns of a higher key (node_witness.c). A
+ * former member with only its promise need not delete it ("A former member gets `has_left` once
+ * more"), but half of them do. */
 static bool can_delete(const struct tn__world_process *process, uint32_t group)
 {
-    const struct tn__replica_group *here = tn__replica_here(process->replica, group);
-    return here != NULL && !here->is_witnessed &&
-           !tn__recovery_is_empty(process->recovery.groups[group]);
+    const struct tn__replica_group *here = tn__world_here(process->world, process->index, group);
+    if (here != NULL && here->is_witnessed) {
+        return here->id != tn__foundings_last_key(process->replica->members.placements, here->id);
+    }
+    return here != NULL && here->placement.version != 0 && here->placement.members == 0 &&
+           (tn__world_log_status(process->world, process->index, group).committed != 0 ||
+            (process->id % 2 == 0 && !tn__recovery_is_empty(process->recovery.groups[group])));
+}
+
+static bool awaits_opening(const struct tn__world_process *process, uint32_t group)
+{
+    const struct tn__recovery_group *found = process->recovery.groups[group];
+    return process->groups[group].log == NULL && found->key != process->groups[group].key;
 }
 
 void tn__operator_run_program(struct tn__faults *faults, uint32_t process)
@@ -22,11 +34,11 @@ void tn__operator_run_program(struct tn__faults *faults, uint32_t process)
         ((roster->voters & ~roster->witnesses & ~roster->leaving) >> process & 1U) != 0;
     for (uint32_t g = 0; g + 1 < faults->shape->groups_count && tn__world_runs(world, process);
          g++) {
-        const struct tn__replica_group *here =
-            tn__replica_here(world->processes[process].replica, g);
-        if (here != NULL && here->placement.version != 0 && here->placement.members == 0 &&
-            can_delete(&world->processes[process], g)) {
+        const struct tn__replica_group *here = tn__world_here(world, process, g);
+        if (can_delete(&world->processes[process], g)) {
             tn__faults_delete_group(faults, process, g);
+        } else if (awaits_opening(&world->processes[process], g)) {
+            tn_maybe(tn__world_settle_group(world, process, g, false));
         } else if (here != NULL && here->part == TN_GROUP_DELETED) {
             tn__faults_reopen(faults, process, g);
         } else if ((world->unfoundable >> g & 1U) != 0 && can_found) {
@@ -47,9 +59,18 @@ tn_member_set tn__operator_staying_in(const struct tn__faults *faults, uint32_t 
 static bool is_at_rest(const struct tn__faults *faults, uint32_t process, uint32_t group)
 {
     const struct tn__replica *replica = faults->world->processes[process].replica;
-    const struct tn__replica_group *here = tn__replica_here(replica, group);
-    if (tn__truth_group(faults->op.truth, group).members == 0) {
-        return !can_delete(&faults->world->processes[process], group);
+    const struct tn__replica_group *here = tn__world_here(faults->world, process, group);
+    uint32_t members = tn__truth_group(faults->op.truth, group).members;
+    if (can_delete(&faults->world->processes[process], group) ||
+        tn__operator_founds_anew(faults, group)) {
+        return false;
+    }
+    if (members == 0) {
+        return true;
+    }
+    if (here != NULL && here->id != faults->world->keys[group] &&
+        (members & tn__truth_bit(faults->world->processes[process].id)) != 0) {
+        return false;
     }
     if (here == NULL || !tn__replica_knows_placements(replica) || here->founders != NULL ||
         replica->members.applied_version != replica->members.roster.version) {

@@ -193,6 +193,9 @@ static void apply(const struct notice *notice)
 static void apply_remedy(struct tn__faults *faults, uint32_t process, struct tn__obstacle obstacle)
 {
     const struct tn__roster *roster = tn__world_roster(faults->world, process);
+    if (obstacle.group != TN_NO_GROUP) { /* the text names the id */
+        obstacle.group = tn__world_index_of(obstacle.group);
+    }
     int32_t place = obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
     const struct notice notice = {
         .faults = faults,

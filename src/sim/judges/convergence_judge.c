@@ -18,7 +18,8 @@ static bool is_led(const struct tn__world *world, uint32_t group)
 static tn_member_set voters_of(const struct tn__world *world, uint32_t process, uint32_t group)
 {
     const struct tn__replica_members *members = &world->processes[process].replica->members;
-    return tn__placements_find(members->placements, tn__world_roster(world, process), group).voters;
+    uint32_t key = world->processes[process].groups[group].key;
+    return tn__placements_find(members->placements, tn__world_roster(world, process), key).voters;
 }
 
 /* log.md, X3: "Its position moves to a slot when each full voter, and two full members that stay,

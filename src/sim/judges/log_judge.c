@@ -28,12 +28,49 @@ uint64_t tn__log_value_digest(const struct tn_log_value *value)
     return XXH3_64bits(words, sizeof(words));
 }
 
+/* ---- Groups ---------------------------------------------------------------------------------- */
+
+struct tn__judged_group *tn__judged_group_at(struct tn__log_judge *judge, uint32_t number)
+{
+    if (number < TN_WORLD_GROUPS_MAX) {
+        return &judge->groups[number];
+    }
+    number -= TN_WORLD_GROUPS_MAX;
+    return number < judge->formers_count ? &judge->formers[number] : NULL;
+}
+
+struct tn__judged_group *tn__judged_group_of(struct tn__log_judge *judge, uint32_t key)
+{
+    struct tn__judged_group *group = &judge->groups[tn__world_index_of(key)];
+    for (uint32_t i = 0; group->key != key; i++) {
+        tn_assert(i < judge->formers_count);
+        group = &judge->formers[i];
+    }
+    return group;
+}
+
+void tn__judged_group_begin(struct tn__log_judge *judge, uint32_t key)
+{
+    const struct tn__world_options *options = &judge->world->options;
+    struct tn__judged_group *group = &judge->groups[tn__world_index_of(key)];
+    bool by_options = options->changes == 0 || tn__world_decides_members(options, key);
+    if (key >= TN_GROUP_KEY_STEP) {
+        judge->formers = tn__grown(judge->formers, judge->formers_count, sizeof(*group));
+        judge->formers[judge->formers_count++] = *group;
+    }
+    *group = (struct tn__judged_group){
+        .key = key,
+        .window_slots = options->log.window_slots,
+        .configurations_count = 1,
+        .configurations = {
+            {.from = 1, .version = by_options ? 1 : 0, .voters = options->log.voters}}};
+}
+
 /* ---- Slots ----------------------------------------------------------------------------------- */
 
-struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t group,
-                                           uint64_t slot)
+struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t key, uint64_t slot)
 {
-    struct tn__judged_group *judged = &judge->groups[group];
+    struct tn__judged_group *judged = tn__judged_group_of(judge, key);
     tn_assert(slot >= 1 && slot < SLOTS_SANE);
     while (judged->slots_count <= slot) {
         judged->slots = tn__grown(judged->slots, judged->slots_count, sizeof(judged->slots[0]));
@@ -67,9 +104,9 @@ static void choose(struct tn__log_judge *judge, const struct tn__sight *sight, u
 
 /* G2: the voters of a slot, found from what was committed alone: a bit for each member id, from 1
  * on. */
-static uint32_t voters_of(const struct tn__log_judge *judge, uint32_t group, uint64_t slot)
+static uint32_t voters_of(struct tn__log_judge *judge, uint32_t key, uint64_t slot)
 {
-    const struct tn__judged_group *judged = &judge->groups[group];
+    const struct tn__judged_group *judged = tn__judged_group_of(judge, key);
     uint32_t i = judged->configurations_count - 1;
     while (i > 0 && judged->configurations[i].from > slot) {
         i--;
@@ -84,7 +121,7 @@ static void accept(struct tn__log_judge *judge, const struct tn__sight *sight, u
     uint32_t process = sight->process;
     uint64_t number = sight->entries[place].slot;
     uint64_t digest = tn__log_value_digest(&sight->entries[place].value);
-    struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, number);
+    struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, number);
     struct tn__judged_try *try = NULL;
     struct tn__judged_copy *copy = &slot->copies[process];
     for (uint32_t i = slot->tries_count; i > 0 && try == NULL; i--) {
@@ -105,16 +142,16 @@ static void accept(struct tn__log_judge *judge, const struct tn__sight *sight, u
     try->durable |= 1U << (judge->world->processes[process].id - 1);
     copy->ballot = ballot;
     copy->is_there = true;
-    uint32_t voters = voters_of(judge, sight->group, number);
+    uint32_t voters = voters_of(judge, sight->key, number);
     if (2 * __builtin_popcount(try->durable & voters) > __builtin_popcount(voters)) {
         choose(judge, sight, number, slot, try);
     }
 }
 
 /* Was this value chosen for its slot, as far as the judge knows? */
-static bool is_chosen(struct tn__log_judge *judge, uint32_t group, const struct tn_log_entry *entry)
+static bool is_chosen(struct tn__log_judge *judge, uint32_t key, const struct tn_log_entry *entry)
 {
-    const struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, entry->slot);
+    const struct tn__judged_slot *slot = tn__judged_slot_at(judge, key, entry->slot);
     return slot->is_chosen && slot->chosen == tn__log_value_digest(&entry->value);
 }
 
@@ -130,13 +167,13 @@ static void raise_promise(struct tn_log_ballot *promise, struct tn_log_ballot ba
 static void see_durable(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn_log_record *record = sight->record;
-    struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    struct tn__judged_node *node = &tn__judged_group_of(judge, sight->key)->nodes[sight->process];
     for (uint32_t i = 0; record->kind == TN_LOG_RECORD_LEARN && i < sight->entries_count; i++) {
         const struct tn_log_entry *entry = &sight->entries[i];
-        if (!is_chosen(judge, sight->group, entry)) {
+        if (!is_chosen(judge, sight->key, entry)) {
             BROKEN("C2", SLOT " was learned and was not chosen so", entry->slot);
         }
-        tn__judged_slot_at(judge, sight->group, entry->slot)->copies[sight->process] =
+        tn__judged_slot_at(judge, sight->key, entry->slot)->copies[sight->process] =
             (struct tn__judged_copy){.ballot = entry->ballot,
                                      .promised = node->durable,
                                      .is_there = true,
@@ -159,8 +196,8 @@ static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *si
 {
     uint32_t process = sight->process;
     judge->harmed &= ~(1U << process);
-    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
-        struct tn__judged_group *group = &judge->groups[g];
+    struct tn__judged_group *group;
+    for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         group->nodes[process] = (struct tn__judged_node){0};
         for (uint64_t s = 0; s < group->slots_count; s++) {
             group->slots[s].copies[process] = (struct tn__judged_copy){0};
@@ -175,16 +212,16 @@ static void see_harmed(struct tn__log_judge *judge, const struct tn__sight *sigh
 
 /* members.md, G10: "If it comes back, it counts as damaged, and votes only when it has all again".
  * simulation.md, inv.P4: a restart "reports damage if the disk lied". */
-static bool may_be_damaged(const struct tn__log_judge *judge, const struct tn__sight *sight)
+static bool may_be_damaged(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    return judge->groups[sight->group].nodes[sight->process].has_left ||
+    return tn__judged_group_of(judge, sight->key)->nodes[sight->process].has_left ||
            (judge->harmed >> sight->process & 1U) != 0;
 }
 
 /* What a restart found against what was durable before. */
 static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     struct tn__judged_node *node = &group->nodes[sight->process];
     const struct tn_log_recovered *found = sight->recovered;
     bool whole = found->damaged == 0;
@@ -197,7 +234,7 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
     uint32_t at = 0;
     for (uint64_t s = 1; s < group->slots_count || at < sight->entries_count; s++) {
         struct tn__judged_copy *copy =
-            &tn__judged_slot_at(judge, sight->group, s)->copies[sight->process];
+            &tn__judged_slot_at(judge, sight->key, s)->copies[sight->process];
         const struct tn__judged_copy before = *copy;
         *copy = (struct tn__judged_copy){0};
         if (at < sight->entries_count && sight->entries[at].slot == s) {
@@ -241,21 +278,22 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
 {
     const struct tn__world_group *own = &judge->world->processes[sight->process].groups[group];
     const struct tn__system_state *system = tn__executor_state(own->executor);
-    uint64_t number = judge->groups[group].nodes[sight->process].executed;
+    const struct tn__judged_group *judged = tn__judged_group_of(judge, own->key);
+    uint64_t number = judged->nodes[sight->process].executed;
     if (own->executor->options.is_witness) {
-        uint64_t checksum = tn__judged_slot_at(judge, group, number)->checksum;
-        if (number > judge->groups[group].replayed || system->slot != number ||
+        uint64_t checksum = tn__judged_slot_at(judge, own->key, number)->checksum;
+        if (number > judged->replayed || system->slot != number ||
             (checksum != 0 && checksum != system->checksum)) {
             BROKEN(rule, "the position at slot %" PRIu64 " is not of the others' log", number);
         }
         return;
     }
     uint64_t ahead = number > own->covered ? number : own->covered;
-    const struct tn__registers expected = tn__judged_slot_at(judge, group, ahead)->state;
-    struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, number);
+    const struct tn__registers expected = tn__judged_slot_at(judge, own->key, ahead)->state;
+    struct tn__judged_slot *slot = tn__judged_slot_at(judge, own->key, number);
     uint64_t digest =
         has_lost_results(judge, &system->once) ? slot->digest : tn__system_state_digest(system);
-    if (number > judge->groups[group].replayed || system->slot != number ||
+    if (number > judged->replayed || system->slot != number ||
         (slot->checksum != 0 && slot->checksum != system->checksum) ||
         (slot->digest != 0 && slot->digest != digest) ||
         memcmp(&expected, &own->registers, sizeof(expected)) != 0) {
@@ -268,9 +306,11 @@ static void see_started(struct tn__log_judge *judge, const struct tn__sight *sig
 {
     bool is_whole = true;
     for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
-        is_whole = is_whole && !judge->groups[g].nodes[sight->process].was_damaged;
-        if (judge->groups[g].nodes[sight->process].executed != 0 &&
-            judge->world->processes[sight->process].groups[g].log != NULL) {
+        const struct tn__world_group *own = &judge->world->processes[sight->process].groups[g];
+        const struct tn__judged_node *node =
+            &tn__judged_group_of(judge, own->key)->nodes[sight->process];
+        is_whole = is_whole && !node->was_damaged;
+        if (node->executed != 0 && own->log != NULL) {
             judge_state(judge, sight, g, "K1");
         }
     }
@@ -283,7 +323,7 @@ static void see_started(struct tn__log_judge *judge, const struct tn__sight *sig
 static void see_promise(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn_log_message *message = sight->message;
-    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     struct tn__judged_node *node = &group->nodes[sight->process];
     if (tn_log_ballot_compare(message->ballot, node->durable) > 0) {
         BROKEN("inv.P3", "a promise is said before it is on disk");
@@ -314,10 +354,10 @@ static void see_promise(struct tn__log_judge *judge, const struct tn__sight *sig
 static void see_accepted(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn_log_message *message = sight->message;
-    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     for (uint64_t s = message->slot; s < message->slot_end; s++) {
         const struct tn__judged_copy *copy =
-            &tn__judged_slot_at(judge, sight->group, s)->copies[sight->process];
+            &tn__judged_slot_at(judge, sight->key, s)->copies[sight->process];
         bool is_there =
             copy->is_there &&
             (copy->is_learned || tn_log_ballot_compare(copy->ballot, message->ballot) >= 0);
@@ -333,7 +373,8 @@ static void see_accepted(struct tn__log_judge *judge, const struct tn__sight *si
 static void see_sent(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn_log_message *message = sight->message;
-    const struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    const struct tn__judged_node *node =
+        &tn__judged_group_of(judge, sight->key)->nodes[sight->process];
     if (message->kind == TN_LOG_PROMISE) {
         see_promise(judge, sight);
     } else if (message->kind == TN_LOG_ACCEPTED) {
@@ -344,7 +385,7 @@ static void see_sent(struct tn__log_judge *judge, const struct tn__sight *sight)
         BROKEN("N1", "Phase 1 outside the tenure");
     }
     for (uint32_t i = 0; message->kind == TN_LOG_FETCHED && i < sight->entries_count; i++) {
-        if (!is_chosen(judge, sight->group, &sight->entries[i])) {
+        if (!is_chosen(judge, sight->key, &sight->entries[i])) {
             BROKEN("C2", SLOT " is handed on and was not chosen so", sight->entries[i].slot);
         }
     }
@@ -354,10 +395,10 @@ static void see_sent(struct tn__log_judge *judge, const struct tn__sight *sight)
 
 static void see_commit(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    struct tn__judged_node *node = &tn__judged_group_of(judge, sight->key)->nodes[sight->process];
     for (uint32_t i = 0; i < sight->entries_count; i++) {
         const struct tn_log_entry *entry = &sight->entries[i];
-        const struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, entry->slot);
+        const struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, entry->slot);
         if (entry->slot > node->committed + 1) {
             BROKEN("inv.P8", SLOT " is committed after slot %" PRIu64, entry->slot,
                    node->committed);
@@ -365,7 +406,7 @@ static void see_commit(struct tn__log_judge *judge, const struct tn__sight *sigh
         node->committed = entry->slot > node->committed ? entry->slot : node->committed;
         if (!slot->is_chosen) {
             BROKEN("inv.P9", SLOT " is committed and no majority has it on disk", entry->slot);
-        } else if (!is_chosen(judge, sight->group, entry)) {
+        } else if (!is_chosen(judge, sight->key, entry)) {
             BROKEN("inv.P1", SLOT " is committed with another value than was chosen", entry->slot);
         } else {
             tn__judge_replay(judge, sight, entry);
@@ -376,7 +417,7 @@ static void see_commit(struct tn__log_judge *judge, const struct tn__sight *sigh
 static void see_executed(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn_log_entry *entry = &sight->entries[0];
-    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     struct tn__judged_node *node = &group->nodes[sight->process];
     if (entry->slot != node->executed + 1) {
         BROKEN("inv.P8", SLOT " is executed after slot %" PRIu64, entry->slot, node->executed);
@@ -386,17 +427,16 @@ static void see_executed(struct tn__log_judge *judge, const struct tn__sight *si
         BROKEN("inv.P9", SLOT " is executed and nobody has committed it", entry->slot);
         return;
     }
-    if (!is_chosen(judge, sight->group, entry)) {
+    if (!is_chosen(judge, sight->key, entry)) {
         BROKEN("inv.P6", SLOT " is executed with another value", entry->slot);
     }
     judge_state(judge, sight, sight->group, "inv.P6");
 }
 
 /* inv.P7: all that was chosen under lower ballots is committed and applied here. */
-static void see_ready(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group,
-                      const struct tn_log_status *status)
+static void see_ready(struct tn__log_judge *judge, const struct tn__sight *sight,
+                      const struct tn__judged_group *judged, const struct tn_log_status *status)
 {
-    const struct tn__judged_group *judged = &judge->groups[group];
     for (uint64_t s = judged->slots_count; s > 1; s--) {
         const struct tn__judged_slot *slot = &judged->slots[s - 1];
         if (slot->is_chosen && tn_log_ballot_compare(slot->chosen_under, status->ballot) < 0) {
@@ -411,44 +451,49 @@ static void see_ready(struct tn__log_judge *judge, const struct tn__sight *sight
 
 static void see_status(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group)
 {
-    struct tn__judged_node *node = &judge->groups[group].nodes[sight->process];
+    uint32_t key = judge->world->processes[sight->process].groups[group].key;
+    struct tn__judged_group *judged = tn__judged_group_of(judge, key);
+    struct tn__judged_node *node = &judged->nodes[sight->process];
     const struct tn_log_status status = tn__world_log_status(judge->world, sight->process, group);
     if (tn_log_ballot_compare(status.promise, node->seen) < 0) {
         BROKEN("inv.P2", "a promise went down");
     }
     node->seen = status.promise;
     if (status.committed > 0) {
-        struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, status.committed);
+        struct tn__judged_slot *slot = tn__judged_slot_at(judge, key, status.committed);
         if (slot->checksum != 0 && slot->checksum != status.checksum) {
             BROKEN("inv.P6", "the chain at slot %" PRIu64 " differs between nodes",
                    status.committed);
         }
         slot->checksum = status.checksum;
     }
-    const struct tn__judged_group *judged = &judge->groups[group];
     if (judged->recorded_in != 0 && status.committed >= judged->recorded_in &&
         (status.recorded == 0 || status.window_slots != judged->window_slots ||
          status.mode != judged->mode)) {
         BROKEN("G7", "group %u has not the window and the mode of its record", group);
     }
     uint64_t version = tn__world_leads(judge->world, sight->process, group);
-    if (version != 0 && version != judge->groups[group].leader_version) {
+    if (version != 0 && version != judged->leader_version) {
         BROKEN("S1", "it leads as version %" PRIu64 ", and version %" PRIu64 " leads", version,
-               judge->groups[group].leader_version);
+               judged->leader_version);
     }
     if (status.ready != 0 && !tn_log_ballot_equal(status.ballot, node->ready)) {
         node->ready = status.ballot;
-        see_ready(judge, sight, group, &status);
+        see_ready(judge, sight, judged, &status);
     }
 }
 
 static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    struct tn__judged_node *node = &tn__judged_group_of(judge, sight->key)->nodes[sight->process];
+    if (sight->word == TN_LOG_EVENT_MESSAGE && sight->event->message->group != sight->key) {
+        BROKEN("G5.key", "the group of key %u gets a message of key %u", sight->key,
+               sight->event->message->group);
+    }
     if (sight->word == TN_LOG_EVENT_FOUND) { /* G5: slot 1 is decided by the cluster log */
         const struct tn_log_entry *first = &sight->event->entries[0];
-        struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, 1);
-        uint32_t version = judge->groups[sight->group].founded_by;
+        struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, 1);
+        uint32_t version = tn__judged_group_of(judge, sight->key)->founded_by;
         if (version == 0 || first->value.version != version) {
             BROKEN("G5", "the members of version %u found a group of version %u",
                    first->value.version, version);
@@ -464,7 +509,7 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
     }
     if (sight->word == TN_LOG_EVENT_DISCARD) {
         const struct tn__replica *replica = judge->world->processes[sight->process].replica;
-        node->has_left |= tn__replica_here(replica, sight->group)->part == TN_GROUP_DELETED;
+        node->has_left |= tn__replica_here(replica, sight->key)->part == TN_GROUP_DELETED;
     }
     if (sight->word == TN_LOG_EVENT_CHECKPOINT) { /* K2 */
         uint64_t slot = sight->event->recovered->committed;
@@ -485,9 +530,10 @@ static void see_item(struct tn__log_judge *judge, const struct tn__sight *sight)
     for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
         char name[TN_NAME_BYTES_MAX];
         struct tn_log_reads reads;
-        const struct tn_log *log = judge->world->processes[sight->process].groups[g].log;
+        const struct tn__world_group *own = &judge->world->processes[sight->process].groups[g];
+        const struct tn_log *log = own->log;
         if (item->kind != TN_MESSAGE_RELEASE || log == NULL ||
-            tn__group_lease_name(g, name) != item->name_bytes ||
+            tn__group_lease_name(own->key, name) != item->name_bytes ||
             memcmp(name, item->name, item->name_bytes) != 0) {
             continue;
         }
@@ -536,11 +582,13 @@ void tn__log_judge_readers(struct tn__log_judge *judge)
         uint32_t process = i % world->nodes_count;
         uint32_t g = i / world->nodes_count;
         const struct tn__replica *replica = world->processes[process].replica;
-        bool is_open = replica != NULL && tn__replica_here(replica, g) != NULL &&
-                       tn__world_serves(world, process, g);
-        for (uint64_t slot = 1; is_open && slot <= judge->groups[g].replayed; slot++) {
-            enum tn__slot_effect effect = tn__replica_slot_effect(replica, g, slot);
-            bool was_skipped = judge->groups[g].slots[slot].told != TN__LOG_ANSWER_EXECUTED;
+        const struct tn__judged_group *group =
+            tn__judged_group_of(judge, world->processes[process].groups[g].key);
+        bool is_open =
+            tn__world_here(world, process, g) != NULL && tn__world_serves(world, process, g);
+        for (uint64_t slot = 1; is_open && slot <= group->replayed; slot++) {
+            enum tn__slot_effect effect = tn__replica_slot_effect(replica, group->key, slot);
+            bool was_skipped = group->slots[slot].told != TN__LOG_ANSWER_EXECUTED;
             if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED)) {
                 tn__world_object(world, process, "K4",
                                  "a reader of group %u sees " SLOT " otherwise than its machine", g,
@@ -572,11 +620,7 @@ struct tn__log_judge *tn__log_judge_new(struct tn__world *world)
         judge->rosters[1][i] = (tn_node_id)(i + 1);
     }
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
-        bool by_options = options->changes == 0 || tn__world_decides_members(options, g);
-        judge->groups[g].window_slots = options->log.window_slots;
-        judge->groups[g].configurations_count = 1;
-        judge->groups[g].configurations[0] = (struct tn__judged_configuration){
-            .from = 1, .version = by_options ? 1 : 0, .voters = options->log.voters};
+        tn__judged_group_begin(judge, g);
     }
     if (options->groups_count > 0) {
         tn__world_observe(world, world->program.open != NULL ? only_replay : tn__log_judge_see,
@@ -590,14 +634,15 @@ void tn__log_judge_free(struct tn__log_judge *judge)
     if (judge == NULL) {
         return;
     }
-    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
-        struct tn__judged_group *group = &judge->groups[g];
+    struct tn__judged_group *group;
+    for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         for (uint64_t s = 0; s < group->slots_count; s++) {
             free(group->slots[s].tries);
         }
         free(group->slots);
         free(group->clients);
     }
+    free(judge->formers);
     free(judge->operations);
     free(judge);
 }
@@ -605,6 +650,11 @@ void tn__log_judge_free(struct tn__log_judge *judge)
 uint64_t tn__log_judge_committed(const struct tn__log_judge *judge, uint32_t group)
 {
     return judge->groups[group].replayed;
+}
+
+bool tn__log_judge_is_newest(const struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    return judge->groups[sight->group].key == sight->key;
 }
 
 bool tn__log_judge_is_dissolved(const struct tn__log_judge *judge, uint32_t group)

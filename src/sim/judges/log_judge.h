@@ -25,6 +25,7 @@
  *   S1       a process that says that it leads is the last that the log has named
  *   S2       a command for one leader is executed only under that leader
  *   C2       only committed values are sent to members that lag
+ *   G5.key   a group that is founded anew begins with nothing, and gets no message of another key
  *   G7       a member that has the record uses its window and its mode, whatever its options are
  *   K4       a reader of the log sees a value only if it had an effect
  *   Reads 3  a quorum read shows the state at its slot (and its place in time)
@@ -59,6 +60,7 @@ struct tn__log_operation {
     uint64_t result;
     uint64_t once_client; /* N4; 0: none */
     uint32_t group;
+    uint32_t key;    /* of the group in which it took effect */
     uint8_t kind;    /* enum tn__log_operation_kind */
     uint8_t outcome; /* enum tn__log_outcome */
     bool is_refused; /* a slot refuses it, for its once-only id or its leader */
@@ -98,6 +100,9 @@ void tn__log_judge_histories(struct tn__log_judge *judge);
 
 /* group_members.h: such a group "has no members any more, and commits nothing". */
 bool tn__log_judge_is_dissolved(const struct tn__log_judge *judge, uint32_t group);
+
+/* Is this sight of a group about its newest key? */
+bool tn__log_judge_is_newest(const struct tn__log_judge *judge, const struct tn__sight *sight);
 
 /* The highest slot that anybody committed. */
 uint64_t tn__log_judge_committed(const struct tn__log_judge *judge, uint32_t group);

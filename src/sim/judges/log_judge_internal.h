@@ -80,6 +80,7 @@ struct tn__judged_configuration {
 #define TN__JUDGED_ROSTERS_MAX 1024U
 
 struct tn__judged_group {
+    uint32_t key;
     struct tn__judged_slot *slots; /* by slot */
     uint64_t slots_count;          /* the highest known, + 1 */
     uint64_t replayed;
@@ -104,7 +105,9 @@ struct tn__judged_group {
 
 struct tn__log_judge {
     struct tn__world *world;
-    struct tn__judged_group groups[TN_WORLD_GROUPS_MAX];
+    struct tn__judged_group groups[TN_WORLD_GROUPS_MAX]; /* under their newest keys */
+    struct tn__judged_group *formers;                    /* members that lag may still use these */
+    uint32_t formers_count;
     struct tn__log_operation *operations; /* by name - 1 */
     uint64_t operations_count;
     tn_member_set harmed; /* disks that have lied, until a start finds all their groups whole */
@@ -125,8 +128,16 @@ static inline uint64_t tn__judged_name_bit(const char *name)
     return 1ULL << ((uint32_t)name[0] % 64);
 }
 
-struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t group,
+/* The key must be founded. */
+struct tn__judged_group *tn__judged_group_of(struct tn__log_judge *judge, uint32_t key);
+struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t key,
                                            uint64_t slot);
+
+/* The group begins under this key, with nothing. */
+void tn__judged_group_begin(struct tn__log_judge *judge, uint32_t key);
+
+/* Those of all keys, by a number from 0 on. NULL: there are no more. */
+struct tn__judged_group *tn__judged_group_at(struct tn__log_judge *judge, uint32_t number);
 
 /* ---- log_judge_replay.c ---------------------------------------------------------------------- */
 

@@ -7,6 +7,7 @@
 #include "check/growing_array.h"
 #include "check/linear.h"
 #include "sim/judges/log_judge_internal.h"
+#include "sim/judges/members_truth.h"
 
 /* ---- Replay ---------------------------------------------------------------------------------- */
 
@@ -65,7 +66,7 @@ static void bound_results(struct tn__judged_group *group, uint32_t bytes_max)
 static void apply(struct tn__log_judge *judge, const struct tn__sight *sight,
                   struct tn__judged_slot *slot, uint64_t number)
 {
-    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     struct tn__log_operation *operation = &judge->operations[slot->name - 1];
     slot->answer = tn__registers_execute(&group->state, &operation->command);
     slot->effect = number;
@@ -74,6 +75,7 @@ static void apply(struct tn__log_judge *judge, const struct tn__sight *sight,
                operation->slot, number);
     }
     operation->slot = number;
+    operation->key = sight->key;
 }
 
 /* S2: false: it is for another leader. */
@@ -91,7 +93,7 @@ static void apply_once(struct tn__log_judge *judge, const struct tn__sight *sigh
                        struct tn__judged_slot *slot, uint64_t number,
                        const struct tn__log_envelope *envelope)
 {
-    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     const struct tn__world_options *options = &judge->world->options;
     struct tn__judged_client *idlest;
     struct tn__judged_client *known = NULL;
@@ -149,9 +151,19 @@ static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *si
 static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
                            const struct tn__roster *roster)
 {
-    struct tn__judged_group *group = &judge->groups[tn__get_u32(bytes + 4)];
+    uint32_t key = tn__get_u32(bytes + 4);
     tn_member_set members = tn__get_u32(bytes + 8);
     bool founds = (bytes[20] & 1U) != 0;
+    if (founds && key > judge->groups[tn__world_index_of(key)].key) {
+        if (!tn__log_judge_is_dissolved(judge, tn__world_index_of(key))) {
+            tn__world_object(judge->world, TN_WORLD_NONE, "G5.key",
+                             "key %u is founded, and the former group is not dissolved", key);
+        }
+        tn__judged_group_begin(judge, key);
+        tn__judged_group_of(judge, key)->configurations[0].voters = /* until it has slot 1 */
+            tn__truth_ids(roster, tn__get_u32(bytes + 12));
+    }
+    struct tn__judged_group *group = tn__judged_group_of(judge, key);
     if (founds && group->founded_by != 0) {
         return;
     }
@@ -182,7 +194,7 @@ static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint
         head == 0 && tn__get_u16(bytes) == 0 && tn__get_u32(bytes + 4) == judge->rosters_count;
     uint32_t keys_end = 16 + 4U * tn__get_u16(bytes + 2);
     for (uint32_t at = 16; founds && at < count && at < keys_end; at += 4) {
-        struct tn__judged_group *group = &judge->groups[tn__get_u32(bytes + at)];
+        struct tn__judged_group *group = tn__judged_group_of(judge, tn__get_u32(bytes + at));
         group->founded_by = group->founded_by == 0 ? judge->rosters_count : group->founded_by;
     }
     if (tn__roster_read(bytes + head, count - head, &roster) != 0 &&
@@ -228,14 +240,14 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
 void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
                       const struct tn_log_entry *entry)
 {
-    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     const struct tn_log_value *value = &entry->value;
     uint64_t number = entry->slot;
     if (number != group->replayed + 1) {
         return; /* replayed already; a gap is inv.P8's */
     }
     group->replayed = number;
-    struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, number);
+    struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, number);
     struct tn__log_envelope envelope;
     struct tn__log_command command;
     if (value->kind == TN_LOG_VALUE_PAYLOAD) {
@@ -288,6 +300,7 @@ uint64_t tn__log_judge_called(struct tn__log_judge *judge,
     kept->called = judge->world->now;
     kept->returned = TN_TIME_NEVER;
     kept->slot = 0;
+    kept->key = kept->group;
     kept->outcome = TN_LOG_OUTCOME_OPEN;
     judge->world->counts.calls = name;
     return name;
@@ -310,7 +323,7 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
                      struct tn__log_operation *operation)
 {
     const struct tn_proposal_result *outcome = sight->outcome;
-    const struct tn__judged_group *group = &judge->groups[operation->group];
+    const struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     uint64_t name = sight->word;
     if (outcome->slot > group->replayed || group->slots[outcome->slot].name != name) {
         BROKEN("N4", COMMAND " was told slot %" PRIu64 ", where it is not", name, outcome->slot);
@@ -334,6 +347,7 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
     if (operation->outcome == TN_LOG_OUTCOME_OPEN) { /* else an earlier try has ended */
         operation->result = slot->answer;
         operation->slot = slot->effect;
+        operation->key = sight->key;
         operation->returned = judge->world->now;
         operation->outcome = TN_LOG_OUTCOME_DONE;
     }
@@ -343,7 +357,7 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
 static void see_registered(struct tn__log_judge *judge, const struct tn__sight *sight,
                            struct tn__log_operation *operation)
 {
-    const struct tn__judged_group *group = &judge->groups[operation->group];
+    const struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     uint64_t client = sight->outcome->slot;
     bool has_id = sight->outcome->error == TN_OK;
     operation->outcome = has_id ? TN_LOG_OUTCOME_DONE : TN_LOG_OUTCOME_NOT_CHOSEN;
@@ -386,7 +400,8 @@ void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t 
                         uint64_t value, uint64_t number)
 {
     struct tn__log_operation *operation = tn__log_judge_operation(judge, name);
-    struct tn__judged_group *group = &judge->groups[operation->group];
+    operation->key = judge->world->processes[process].groups[operation->group].key;
+    const struct tn__judged_group *group = tn__judged_group_of(judge, operation->key);
     operation->result = value;
     operation->slot = number;
     const struct tn__registers nothing = {0};
@@ -409,7 +424,7 @@ void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t 
 
 /* The operations of a group, as check/linear.h wants them; returns how many. Each sum of a counter
  * counts as a value that was put there. */
-static size_t history_of(const struct tn__log_judge *judge, uint32_t group,
+static size_t history_of(const struct tn__log_judge *judge, uint32_t key,
                          struct tn__linear_operation *history)
 {
     size_t count = 0;
@@ -418,7 +433,7 @@ static size_t history_of(const struct tn__log_judge *judge, uint32_t group,
         const struct tn__log_command *command = &operation->command;
         bool is_read = operation->kind == TN_LOG_OPERATION_READ;
         bool done = operation->outcome == TN_LOG_OUTCOME_DONE;
-        if (operation->group != group || operation->kind == TN_LOG_OPERATION_STALE ||
+        if (operation->key != key || operation->kind == TN_LOG_OPERATION_STALE ||
             operation->kind == TN_LOG_OPERATION_REGISTER ||
             (!done && (is_read || operation->slot == 0))) {
             continue; /* what never took effect says nothing */
@@ -447,9 +462,11 @@ void tn__log_judge_histories(struct tn__log_judge *judge)
     struct tn__linear_operation *history =
         calloc((size_t)judge->operations_count, sizeof(history[0]));
     tn_assert(history != NULL);
-    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+    const struct tn__judged_group *group;
+    for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         struct tn__linear_report report;
-        size_t count = history_of(judge, g, history);
+        uint32_t g = tn__world_index_of(group->key);
+        size_t count = history_of(judge, group->key, history);
         if (tn__linear_witness(history, count, &report) == TN_LINEAR_NO) {
             OBJECT("Reads 3", "group %u: %s", g, report.why);
         }

@@ -197,6 +197,9 @@ static void sample_connections(struct tn__members_truth *truth, uint32_t index)
 
 static uint32_t find_troubles_of_log(const struct tn__world *world, uint32_t index, uint32_t group)
 {
+    if (world->processes[index].groups[group].key != world->keys[group]) {
+        return TN_TRUTH_CLOSED;
+    }
     uint32_t state = tn__world_log_status(world, index, group).state;
     bool is_damaged = state == TN_LOG_STATE_DAMAGED || state == TN_LOG_STATE_STOPPED;
     return (state == 0 || tn__world_is_outside(world, index, group) ? TN_TRUTH_CLOSED : 0) |
@@ -279,6 +282,13 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
         see_move(truth, sight);
     } else if (sight->kind == TN_SIGHT_ADMITTED) {
         truth->processes[sight->process] = (struct tn__truth_process){0};
+    } else if (!tn__log_judge_is_newest(truth->logs, sight)) {
+        return;
+    } else if (sight->kind == TN_SIGHT_FOUNDED_ANEW) {
+        for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+            truth->processes[i].stored[sight->group] = 0;
+            truth->processes[i].damaged_since[sight->group] = 0;
+        }
     } else if (sight->kind == TN_SIGHT_RECOVERED) {
         truth->processes[sight->process].stored[sight->group] = sight->recovered->committed;
     } else if (sight->kind == TN_SIGHT_DURABLE) {

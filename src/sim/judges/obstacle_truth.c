@@ -154,7 +154,7 @@ bool tn__obstacle_is_true(const struct tn__members_truth *truth, uint32_t observ
 {
     const struct tn__roster *roster = truth->roster;
     uint32_t cluster_log = truth->world->options.groups_count - 1;
-    uint32_t log = obstacle.group == TN_NO_GROUP ? cluster_log : obstacle.group;
+    uint32_t log = obstacle.group == TN_NO_GROUP ? cluster_log : tn__world_index_of(obstacle.group);
     if (log > cluster_log) {
         return false;
     }

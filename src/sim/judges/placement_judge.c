@@ -2,6 +2,7 @@
 #include "sim/judges/placement_judge.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "sim/judges/log_judge_internal.h"
@@ -83,7 +84,7 @@ static void see_group_changed(struct tn__placement_judge *judge, const struct tn
     const struct tn__replica_members *members =
         &judge->world->processes[sight->process].replica->members;
     const struct tn__roster *roster = &members->roster;
-    uint32_t version = tn__placements_find(members->placements, roster, order->group).version;
+    uint32_t version = tn__placements_find(members->placements, roster, sight->key).version;
     uint32_t at = group->configurations_count - 1;
     while (at > 0 && group->configurations[at].version >= version) {
         at--;
@@ -108,7 +109,15 @@ static void see_group_changed(struct tn__placement_judge *judge, const struct tn
 static void see_for_placements(void *context, const struct tn__sight *sight)
 {
     struct tn__placement_judge *judge = context;
-    if (sight->kind == TN_SIGHT_APPEND && sight->group < TN_WORLD_GROUPS_MAX) {
+    for (uint32_t g = 0; sight->kind == TN_SIGHT_ADMITTED && g < TN_WORLD_GROUPS_MAX; g++) {
+        judge->deleted[g][sight->process] = 0;
+    }
+    if (!tn__log_judge_is_newest(judge->logs, sight)) {
+        return;
+    }
+    if (sight->kind == TN_SIGHT_FOUNDED_ANEW) {
+        memset(judge->deleted[sight->group], 0, sizeof(judge->deleted[0]));
+    } else if (sight->kind == TN_SIGHT_APPEND) {
         see_append(judge, sight);
     } else if (sight->kind == TN_SIGHT_DELETED) {
         see_deleted(judge, sight);
@@ -117,9 +126,6 @@ static void see_for_placements(void *context, const struct tn__sight *sight)
         see_vote(judge, sight);
     } else if (sight->kind == TN_SIGHT_GROUP_CHANGED) {
         see_group_changed(judge, sight);
-    }
-    for (uint32_t g = 0; sight->kind == TN_SIGHT_ADMITTED && g < TN_WORLD_GROUPS_MAX; g++) {
-        judge->deleted[g][sight->process] = 0;
     }
 }
 

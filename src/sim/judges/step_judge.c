@@ -77,32 +77,34 @@ static uint32_t find_awaited(const struct tn__roster *roster, const struct tn__p
 static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *sight,
                          const struct tn__roster *roster, const struct tn__placement *next)
 {
-    const struct tn__true_group group = tn__truth_group(judge->truth, next->key);
+    uint32_t index = tn__world_index_of(next->key);
+    const struct tn__true_group group = tn__truth_group(judge->truth, index);
     uint32_t awaited = find_awaited(roster, next);
     uint32_t leavers = group.leaving & tn__truth_ids(roster, ~roster->witnesses);
     uint32_t demoted = leavers & group.voters & group.log_voters &
                        ~tn__truth_ids(roster, next->voters) &
-                       ~tn__truth_doubtful(judge->truth, sight->process, next->key);
+                       ~tn__truth_doubtful(judge->truth, sight->process, index);
     /* A member that leaves the cluster takes its log along. */
-    uint32_t released = leavers & judge->have_voted[next->key] & ~tn__truth_lost(judge->truth) &
+    uint32_t released = leavers & judge->have_voted[index] & ~tn__truth_lost(judge->truth) &
                         ~tn__truth_ids(roster, next->members | roster->leaving);
     if (awaited != 0 && demoted != 0) {
         BROKEN("Z2.vote", "the sound member %d is to lose its vote in group %u before %d has one",
-               first_id(demoted), next->key, first_id(awaited));
+               first_id(demoted), index, first_id(awaited));
     } else if (awaited != 0 && released != 0) {
         BROKEN("Z2.log", "member %d is to delete its log of group %u before member %d votes",
-               first_id(released), next->key, first_id(awaited));
+               first_id(released), index, first_id(awaited));
     }
 }
 
 static void judge_group_step(struct tn__step_judge *judge, const struct tn__sight *sight,
                              const struct tn__roster *roster, const struct tn__placement *next)
 {
-    const struct tn__true_group group = tn__truth_group(judge->truth, next->key);
+    uint32_t index = tn__world_index_of(next->key);
+    const struct tn__true_group group = tn__truth_group(judge->truth, index);
     uint32_t after = tn__truth_ids(roster, next->voters);
     /* A step back to the voters of the group's log changes no vote. */
     if (after != group.voters && after != group.log_voters) {
-        judge_quorum(judge, sight, next->key, group.voters, after);
+        judge_quorum(judge, sight, index, group.voters, after);
     }
     judge_copies(judge, sight, roster, next);
 }
@@ -133,7 +135,8 @@ static void see_for_steps(void *context, const struct tn__sight *sight)
 {
     struct tn__step_judge *judge = context;
     const struct tn__world_options *options = &judge->world->options;
-    if (sight->kind != TN_SIGHT_EVENT || sight->word != TN_LOG_EVENT_PROPOSE) {
+    if (sight->kind != TN_SIGHT_EVENT || sight->word != TN_LOG_EVENT_PROPOSE ||
+        !tn__log_judge_is_newest(judge->truth->logs, sight)) {
         return;
     }
     const struct tn_log_value *value = &sight->event->entries[0].value;

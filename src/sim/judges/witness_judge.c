@@ -2,6 +2,7 @@
 #include "sim/judges/witness_judge.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/numbers.h"
@@ -148,6 +149,12 @@ static void see_for_witnesses(void *context, const struct tn__sight *sight)
         see_roster(judge, sight, sight->roster);
     } else if (sight->kind == TN_SIGHT_STARTED) {
         see_roster(judge, sight, tn__world_roster(judge->world, sight->process));
+    } else if (!tn__log_judge_is_newest(judge->logs, sight)) {
+        return;
+    } else if (sight->kind == TN_SIGHT_FOUNDED_ANEW) {
+        memset(judge->stored[sight->group], 0, sizeof(judge->stored[0]));
+        memset(judge->left_at[sight->group], 0, sizeof(judge->left_at[0]));
+        judge->configurations_count[sight->group] = 0;
     } else if (sight->kind == TN_SIGHT_DURABLE) {
         note_stored(judge, sight, sight->record->committed);
     } else if (sight->kind == TN_SIGHT_RECOVERED) {

@@ -18,6 +18,8 @@
 void tn__world_tell(struct tn__world *world, struct tn__sight *sight, uint32_t process)
 {
     sight->process = process;
+    sight->key = sight->group;
+    sight->group = tn__world_index_of(sight->key);
     sight->real = world->now;
     sight->local = tn__world_local(world, process);
     for (uint32_t i = 0; i < world->observers_count; i++) {
@@ -331,7 +333,7 @@ static void init_process(struct tn__world *world, uint32_t index)
     }
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
         process->groups[g].process = process;
-        process->groups[g].index = g;
+        process->groups[g].index = process->groups[g].key = world->keys[g] = g;
         tn__block_list_init(&process->groups[g].held);
     }
 }

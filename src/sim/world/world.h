@@ -24,6 +24,9 @@
  * to a node. It may give one lease to two nodes at once, because the choice of a value must not
  * depend on the lease (N1).
  *
+ * Arrays have a group at its index, which is its id. The replica and the log know it by its key,
+ * which rises when a dissolved group is founded anew. So processes may have different keys.
+ *
  * Everybody in sim/ and in the tests may read the structs. Only the files of the world write them.
  *
  * Time: `now` is real time; each process reads its own clock. Events are ordered by (time, number).
@@ -35,6 +38,7 @@
 #include <tenure/log.h>
 
 #include "base/arena.h"
+#include "base/group_keys.h"
 #include "log/log_check.h"
 #include "replica/peers/greeting.h"
 #include "replica/replica.h"
@@ -232,13 +236,15 @@ enum tn__sight_kind {
     TN_SIGHT_MEMBER_WAITS, /* obstacle, or none; word: the id of the member whose change has it */
     TN_SIGHT_GROUP_WAITS,  /* obstacle, or none; group */
     TN_SIGHT_OBSTACLE,     /* obstacle of a refusal or a time-out; order, unless a node joins */
+    TN_SIGHT_FOUNDED_ANEW, /* group: the process is the first that knows this key */
     TN_SIGHT_KINDS_END,
 };
 
 struct tn__sight {
     uint32_t kind;
     uint32_t process;
-    uint32_t group;
+    uint32_t group; /* the index; tn__world_tell() is given the key here */
+    uint32_t key;
     uint32_t entries_count;
     tn_time real;
     tn_time local;
@@ -315,6 +321,7 @@ struct tn__world_database {
 /* A data directory: its log and its node file. */
 struct tn__world_directory {
     struct tn__world_database databases[TN_WORLD_GROUPS_MAX];
+    uint32_t database_keys[TN_WORLD_GROUPS_MAX]; /* whose state these are */
     struct tn__wal_position latest;  /* of entries in the last batch that had some */
     struct tn__wal_position vouched; /* in the one before: a later batch says that it was synced */
     struct tn__sim_disk *disk;
@@ -339,6 +346,7 @@ struct tn__world_load {
 struct tn__world_group {
     struct tn__world_process *process;
     uint32_t index;
+    uint32_t key;          /* under which it is open, or was last */
     struct tn_log *log;    /* NULL: the process is down, or has closed or deleted the group */
     struct tn__block held; /* payloads of the machine and the outbox */
     struct tn__executor *executor;
@@ -457,6 +465,7 @@ struct tn__world {
     uint64_t cluster_tag;
     /* X5: a witness may drop the slots up to here, though only one full member has them. */
     uint64_t exposed[TN_WORLD_GROUPS_MAX];
+    uint32_t keys[TN_WORLD_GROUPS_MAX]; /* the newest ones that are founded */
     tn_member_set lasting;  /* processes whose fault never ends; the plan of faults writes it */
     uint32_t unfoundable;   /* the groups whose founders can't found them, a bit each */
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
@@ -529,6 +538,19 @@ static inline bool tn__world_is_witness(const struct tn__world *world, uint32_t 
 static inline bool tn__world_is_full(const struct tn__world *world, uint32_t process)
 {
     return tn__world_is_member(world, process) && !tn__world_is_witness(world, process);
+}
+
+static inline uint32_t tn__world_index_of(uint32_t key)
+{
+    return key & TN_GROUP_ID_MAX;
+}
+
+/* The group as the replica of a process has it, under any key. NULL: it is down, or closed. */
+static inline struct tn__replica_group *tn__world_here(const struct tn__world *world,
+                                                       uint32_t process, uint32_t group)
+{
+    const struct tn__world_process *own = &world->processes[process];
+    return own->replica != NULL ? tn__replica_here(own->replica, own->groups[group].key) : NULL;
 }
 
 /* Has the process this group open, with its state? Then it takes calls. */
@@ -669,10 +691,9 @@ int tn__world_recover(struct tn__world *world, uint32_t process);
 void tn__world_open_group(struct tn__world *world, uint32_t group);
 /* One program closes a group. False: it can't now. */
 bool tn__world_close_group(struct tn__world *world, uint32_t process, uint32_t group);
-/* After that, until it returns true: the program opens the group again, or deletes it. A deleted
- * group stays closed. */
-bool tn__world_settle_group(struct tn__world *world, uint32_t process, uint32_t group,
-                            bool deletes);
+/* After that, until it returns true: the program opens the group again, or deletes it if it
+ * still has this key. A deleted group stays closed until it is founded anew. */
+bool tn__world_settle_group(struct tn__world *world, uint32_t process, uint32_t key, bool deletes);
 /* If the process leads the group, it lets another member do so; `successor` 0: any. */
 void tn__world_hand_over(struct tn__world *world, uint32_t process, uint32_t group,
                          tn_node_id successor);

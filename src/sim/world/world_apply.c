@@ -121,8 +121,9 @@ static int load(void *data, uint32_t index, struct tn_checkpoint *from)
 
 /* ---- Executing ------------------------------------------------------------------------------- */
 
-void tn__sim_apply_wake(void *context, uint32_t group, bool is_awaited)
+void tn__sim_apply_wake(void *context, uint32_t key, bool is_awaited)
 {
+    uint32_t group = tn__world_index_of(key);
     struct tn__world_process *process = context;
     (void)is_awaited;
     if (process->jobs[TN_JOB_APPLY + group].at == 0 || process->groups[group].only_polls) {
@@ -145,7 +146,7 @@ static bool execute_next(struct tn__world_group *group, tn_time *due)
     if (tn__executor_executed(group->executor) == executed) {
         return false;
     }
-    TN__TELL(group->process, .kind = TN_SIGHT_EXECUTED, .group = group->index,
+    TN__TELL(group->process, .kind = TN_SIGHT_EXECUTED, .group = group->key,
              .entries = &item->entry, .entries_count = 1);
     return true;
 }
@@ -201,7 +202,7 @@ void tn__sim_apply_run(struct tn__world_group *group)
         }
     }
     if (tn__executor_tells(group->executor)) {
-        TN__GIVE(process, tn__replica_executed, group->index);
+        TN__GIVE(process, tn__replica_executed, group->key);
         tn__sim_turn_end(process);
     }
 }
@@ -217,8 +218,9 @@ struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *p
                                          .machines = {files, process->directory, "data"}};
 }
 
-void tn__sim_save(void *context, uint32_t group, struct tn__checkpoints *checkpoints)
+void tn__sim_save(void *context, uint32_t key, struct tn__checkpoints *checkpoints)
 {
+    uint32_t group = tn__world_index_of(key);
     const struct tn__world_process *process = context;
     tn_assert(checkpoints == &process->groups[group].executor->checkpoints);
     tn__sim_begin(context, TN_JOB_SAVE, group);
@@ -230,7 +232,7 @@ void tn__sim_save_finish(struct tn__world_group *group)
     tn__sim_disk_arm(process->data.disk, &process->faults[TN_JOB_SAVE + group->index]);
     tn__checkpoints_save(&group->executor->checkpoints);
     if (tn__sim_survives(process)) {
-        tn_maybe(TN__GIVE(process, tn__replica_saved, group->index) == TN_OK);
+        tn_maybe(TN__GIVE(process, tn__replica_saved, group->key) == TN_OK);
         tn__sim_turn_end(process);
     }
 }
@@ -266,6 +268,10 @@ static void make_machine(struct tn__world_group *group, struct tn__checkpoint_pl
         machine->pin = pins ? pin : NULL;
         machine->unpin = pins ? unpin : NULL;
         machine->covered = options->covers != 0 ? covered : NULL;
+        if (process->data.database_keys[group->index] != group->key) { /* it was deleted */
+            process->data.database_keys[group->index] = group->key;
+            process->data.databases[group->index] = (struct tn__world_database){0};
+        }
         group->registers = process->data.databases[group->index].registers;
         group->covered = process->data.databases[group->index].slot;
         if (options->has_files != 0) {
@@ -314,6 +320,6 @@ void tn__sim_apply_close(struct tn__world_group *group)
     }
     tn__block_list_drop(&group->held);
     free(group->log);
-    *group = (struct tn__world_group){.process = process, .index = group->index};
+    *group = (struct tn__world_group){.process = process, .index = group->index, .key = group->key};
     tn__block_list_init(&group->held);
 }

@@ -27,14 +27,14 @@ static void on_call_ended(struct tn__call *ended, const struct tn_proposal_resul
         tn__random_below(&world->random, 20) == 0) {
         told.bytes = wrong; /* a canary */
     }
-    TN__TELL(call->group->process, .kind = TN_SIGHT_ENDED, .group = call->group->index,
+    TN__TELL(call->group->process, .kind = TN_SIGHT_ENDED, .group = call->group->key,
              .word = call->name, .outcome = &told);
 }
 
 static void on_read_ended(struct tn__read *ended, const struct tn_read_result *result)
 {
     const struct sim_read *read = (struct sim_read *)(void *)ended; /* its first member */
-    TN__TELL(read->group->process, .kind = TN_SIGHT_READ, .group = read->group->index,
+    TN__TELL(read->group->process, .kind = TN_SIGHT_READ, .group = read->group->key,
              .word = read->token, .read = result);
 }
 
@@ -82,7 +82,7 @@ static void submit(struct tn__world_group *group, const struct tn__log_command *
     if (command != NULL) {
         (void)tn__log_command_write(command, value);
     }
-    tn__replica_propose(group->process->replica, group->index, &call->call);
+    tn__replica_propose(group->process->replica, group->key, &call->call);
 }
 
 void tn__world_register(struct tn__world *world, uint32_t process, uint32_t group, uint64_t name,
@@ -125,7 +125,8 @@ void tn__world_cancel(struct tn__world *world, uint32_t index, uint32_t group, u
     if (!tn__world_runs(world, index) || process->groups[group].log == NULL) {
         return;
     }
-    const struct tn__proposals *proposals = tn__replica_proposals(process->replica, group);
+    uint32_t key = process->groups[group].key;
+    const struct tn__proposals *proposals = tn__replica_proposals(process->replica, key);
     struct tn__call *call = NULL;
     for (uint32_t place = 0; place < TN_CALL_PLACES && call == NULL; place++) {
         call = proposals->lists[place].first;
@@ -134,7 +135,7 @@ void tn__world_cancel(struct tn__world *world, uint32_t index, uint32_t group, u
         }
     }
     if (call != NULL) {
-        TN__GIVE(process, tn__replica_cancel, group, call);
+        TN__GIVE(process, tn__replica_cancel, key, call);
         tn__sim_turn_end(process);
     }
 }
@@ -161,7 +162,7 @@ void tn__world_read(struct tn__world *world, uint32_t process, uint32_t group,
         .group = target,
         .token = token,
     };
-    TN__GIVE(target->process, tn__replica_read, group, &read->read);
+    TN__GIVE(target->process, tn__replica_read, target->key, &read->read);
     tn__sim_turn_end(target->process);
 }
 
@@ -174,7 +175,7 @@ void tn__world_log_event(struct tn__world *world, uint32_t index, uint32_t group
     if (tn__world_runs(world, index)) {
         event.now = tn__sim_now(process);
         event.random = tn__sim_random(process);
-        tn__replica_log(process->replica, group, &event);
+        tn__replica_log(process->replica, process->groups[group].key, &event);
         tn__sim_turn_end(process);
     }
 }
@@ -229,7 +230,8 @@ bool tn__world_close_group(struct tn__world *world, uint32_t index, uint32_t whi
         return false;
     }
     uint64_t word = process->restart_word;
-    TN__GIVE(process, tn__replica_close, &process->recovery, which);
+    TN__GIVE(process, tn__replica_close, &process->recovery, group->key);
+    world->counts.changes[TN_CHANGE_SUPERSEDED] += process->recovery.groups[which]->next_key != 0;
     process->jobs[TN_JOB_APPLY + which] = (struct tn__world_plan){0};
     tn__sim_turn_end(process);
     if (process->restart_word == word) { /* else it has crashed */
@@ -238,8 +240,9 @@ bool tn__world_close_group(struct tn__world *world, uint32_t index, uint32_t whi
     return true;
 }
 
-bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t which, bool deletes)
+bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t key, bool deletes)
 {
+    uint32_t which = tn__world_index_of(key);
     struct tn__world_process *process = &world->processes[index];
     struct tn__world_group *group = &process->groups[which];
     uint32_t deleted;
@@ -255,10 +258,12 @@ bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t wh
         tn__wal_drop(process->wal, deleted);
         tn__log_writer_gave_up(&process->writer, world->now);
     }
-    if (tn__recovery_group(&process->recovery, which)->key != which) {
+    uint32_t found = tn__recovery_group(&process->recovery, which)->key;
+    if (found > world->keys[which]) {
         return true; /* it is deleted, maybe since before the last start */
     }
-    if (deletes && tn__recovery_delete(&process->recovery, which, &record) == TN_OK) {
+    if (deletes && found == key &&
+        tn__recovery_delete(&process->recovery, which, &record) == TN_OK) {
         tn__sim_store_append(process, &record, NULL);
         tn__sim_turn_end(process);
         return false;
@@ -275,8 +280,8 @@ void tn__world_hand_over(struct tn__world *world, uint32_t index, uint32_t group
     const struct tn__world_process *process = &world->processes[index];
     struct tn_request request;
     if (process->lease != NULL && !process->is_paused &&
-        tn__replica_hand_over(process->replica, group, successor, tn__sim_now(process), &request) ==
-            TN_OK) {
+        tn__replica_hand_over(process->replica, process->groups[group].key, successor,
+                              tn__sim_now(process), &request) == TN_OK) {
         tn__world_request(world, index, &request);
     }
 }

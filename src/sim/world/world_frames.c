@@ -236,7 +236,7 @@ static bool greet(struct tn__world_process *process, struct tn__world_process *p
 static uint32_t find_disk_fault(const struct tn__world_process *process)
 {
     for (uint32_t g = 0; g < process->world->options.groups_count; g++) {
-        const struct tn__replica_group *group = tn__replica_here(process->replica, g);
+        const struct tn__replica_group *group = tn__world_here(process->world, process->index, g);
         if (group != NULL && group->stall.verdict != TN_STALL_NONE) {
             return TN_TROUBLE_DISK_FAULT;
         }

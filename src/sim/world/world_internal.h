@@ -170,10 +170,10 @@ struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *p
 int tn__sim_apply_open(struct tn__world_group *group, struct tn__opening *opening);
 void tn__sim_apply_close(struct tn__world_group *group);
 /* The replica's world: the executor has work. */
-void tn__sim_apply_wake(void *context, uint32_t group, bool is_awaited);
+void tn__sim_apply_wake(void *context, uint32_t key, bool is_awaited);
 void tn__sim_apply_run(struct tn__world_group *group);
 /* The replica's world: the rest of a checkpoint is planned. */
-void tn__sim_save(void *context, uint32_t group, struct tn__checkpoints *checkpoints);
+void tn__sim_save(void *context, uint32_t key, struct tn__checkpoints *checkpoints);
 void tn__sim_save_finish(struct tn__world_group *group);
 /* The process crashes in the midst of it. */
 void tn__sim_save_crash(struct tn__world_group *group);

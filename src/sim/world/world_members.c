@@ -19,9 +19,7 @@
 
 bool tn__world_is_outside(const struct tn__world *world, uint32_t process, uint32_t group)
 {
-    const struct tn__replica *replica = world->processes[process].replica;
-    const struct tn__replica_group *here =
-        replica != NULL ? tn__replica_here(replica, group) : NULL;
+    const struct tn__replica_group *here = tn__world_here(world, process, group);
     return here != NULL && tn__replica_is_outside(here);
 }
 
@@ -158,7 +156,9 @@ void tn__world_answer(struct tn__world *world, uint32_t process,
                  .obstacle = &order->obstacle);
     }
     if (order->kind == TN_ORDER_CHANGE_GROUP && change->error == TN_OK) {
-        TN__TELL(&world->processes[process], .kind = TN_SIGHT_GROUP_CHANGED, .group = order->group,
+        const struct tn__world_process *node = &world->processes[process];
+        TN__TELL(node, .kind = TN_SIGHT_GROUP_CHANGED,
+                 .group = tn__foundings_last_key(node->replica->members.placements, order->group),
                  .order = order);
     }
 }
@@ -195,7 +195,8 @@ uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
         if (tn__replica_placement(node->replica, g, &placement) == TN_OK &&
             placement.members != 0) {
             list[count] = tn__replica_group_obstacle(node->replica, &seen, &placement);
-            TN__TELL(node, .kind = TN_SIGHT_GROUP_WAITS, .group = g, .obstacle = &list[count]);
+            TN__TELL(node, .kind = TN_SIGHT_GROUP_WAITS, .group = placement.key,
+                     .obstacle = &list[count]);
             count += list[count].kind != TN_OBSTACLE_NONE;
         }
     }

@@ -58,7 +58,8 @@ void tn__sim_choose_options(struct tn__world_group *group, struct tn__opening *o
 
 struct tn_log *tn__sim_enlarge(void *context, uint32_t group, size_t bytes)
 {
-    struct tn__world_group *moved = &((struct tn__world_process *)context)->groups[group];
+    struct tn__world_group *moved =
+        &((struct tn__world_process *)context)->groups[tn__world_index_of(group)];
     struct tn_log *former = moved->log;
     moved->log = tn__log_enlarge(tn__world_zeroed(bytes), former);
     free(former);

@@ -84,6 +84,18 @@ static void check_turn(struct tn__world_process *process)
     }
 }
 
+static void note_key(const struct tn__world_process *process, uint32_t key)
+{
+    struct tn__world *world = process->world;
+    uint32_t group = tn__world_index_of(key);
+    if (key > world->keys[group] && !process->is_dying) {
+        world->keys[group] = key;
+        world->exposed[group] = 0;
+        world->counts.changes[TN_CHANGE_FOUNDED_ANEW]++;
+        TN__TELL(process, .kind = TN_SIGHT_FOUNDED_ANEW, .group = key);
+    }
+}
+
 void tn__sim_turn_end(struct tn__world_process *process)
 {
     struct tn__world *world = process->world;
@@ -96,6 +108,9 @@ void tn__sim_turn_end(struct tn__world_process *process)
     if (process->is_dying) {
         tn__world_crash(world, process->index, process->crash_disk, 0);
         return;
+    }
+    for (uint32_t g = 0; g < world->options.groups_count && world->options.changes != 0; g++) {
+        note_key(process, tn__foundings_last_key(process->replica->members.placements, g));
     }
     if (process->wal != NULL) {
         tn__sim_store_go_on(process);
@@ -240,11 +255,11 @@ static void on_lease(void *context, const struct tn_notice *notice)
     }
 }
 
-static void on_tenure(void *context, uint32_t id, uint64_t token, tn_time deadline)
+static void on_tenure(void *context, uint32_t key, uint64_t token, tn_time deadline)
 {
     struct tn__world_process *process = context;
-    process->groups[id].token = token;
-    process->groups[id].deadline = deadline;
+    process->groups[tn__world_index_of(key)].token = token;
+    process->groups[tn__world_index_of(key)].deadline = deadline;
 }
 
 /* ---- What its replica shows ------------------------------------------------------------------ */
@@ -265,14 +280,16 @@ static void watch_item(void *context, tn_member_set to, const struct tn_message 
 static void note_exposed(struct tn__world *world, tn_member_set to,
                          const struct tn_log_message *message)
 {
-    if (message->kind != TN_LOG_HEARTBEAT || (message->flags & TN_LOG_FLAG_BELOW_RETAINED) == 0) {
+    uint32_t group = tn__world_index_of(message->group);
+    if (message->kind != TN_LOG_HEARTBEAT || (message->flags & TN_LOG_FLAG_BELOW_RETAINED) == 0 ||
+        message->group != world->keys[group]) {
         return;
     }
     const struct tn_log_status status =
-        tn__world_log_status(world, (uint32_t)__builtin_ctz(to), message->group);
+        tn__world_log_status(world, (uint32_t)__builtin_ctz(to), group);
     if (world->options.witness_bytes != 0 || status.state != TN_LOG_STATE_FOLLOWER ||
         status.voters == 0 || status.committed + status.window_slots < message->committed) {
-        uint64_t *exposed = &world->exposed[message->group];
+        uint64_t *exposed = &world->exposed[group];
         *exposed = message->checksum_slot > *exposed ? message->checksum_slot : *exposed;
     }
 }
@@ -290,7 +307,7 @@ static void watch_message(void *context, tn_member_set to, const struct tn_log_m
 static void watch_event(void *context, uint32_t group, const struct tn_log_event *event)
 {
     if (event->kind == TN_LOG_EVENT_FOUND && event->entries[0].value.mode != 0) { /* G7 */
-        ((struct tn__world_process *)context)->world->options.modes[group] =
+        ((struct tn__world_process *)context)->world->options.modes[tn__world_index_of(group)] =
             event->entries[0].value.mode;
     }
     TN__TELL(context, .kind = TN_SIGHT_EVENT, .group = group, .word = event->kind, .event = event);
@@ -327,7 +344,7 @@ void tn__sim_add_group(struct tn__world_group *group)
     bool names_founders = wanted->founders[group->index][0] != '\0' &&
                           !tn__world_is_witness(process->world, process->index);
     const struct tn__replica_group_options added = {
-        .id = group->index,
+        .id = group->key,
         .log = group->log,
         .held = &group->held,
         .executor = group->executor,
@@ -343,7 +360,7 @@ void tn__sim_add_group(struct tn__world_group *group)
         bool is_awaited = wanted->awaits != 0 && (process->restart_word >> group->index & 1U) != 0;
         tn_assert(tn__replica_add(process->replica, &added, now, process->restart_word) == TN_OK);
         if (is_awaited) {
-            tn__replica_await(process->replica, group->index, true, now, process->restart_word);
+            tn__replica_await(process->replica, group->key, true, now, process->restart_word);
         }
         if (group->service != NULL) {
             tn__sim_service_start(group->service);
@@ -359,11 +376,20 @@ static enum tn__calling on_calling(void *context)
                : (enum tn__calling)process->calling;
 }
 
+static void on_rekey(void *context, uint32_t former, uint32_t key)
+{
+    struct tn__world_process *process = context;
+    uint32_t group = tn__world_index_of(former);
+    note_key(process, key);
+    process->groups[group].key = process->recovery.groups[group]->key = key;
+    process->data.database_keys[group] = key;
+}
+
 static void on_placed(void *context, uint32_t key)
 {
     const struct tn__world_process *process = context;
     const struct tn__replica_group *group = tn__replica_here(process->replica, key);
-    if (key < process->world->options.groups_count && group->placement.version != 0) {
+    if (group != NULL && group->placement.version != 0) {
         TN__TELL(process, .kind = TN_SIGHT_PLACED, .group = key, .placement = &group->placement);
     }
 }
@@ -371,7 +397,8 @@ static void on_placed(void *context, uint32_t key)
 static void on_unfounded(void *context, uint32_t group, int error)
 {
     const struct tn__world_process *process = context;
-    process->world->unfoundable |= error != TN_ERROR_NO_QUORUM ? 1U << group : 0;
+    process->world->unfoundable |=
+        error != TN_ERROR_NO_QUORUM ? 1U << tn__world_index_of(group) : 0;
 }
 
 /* The options of a replica whose members change. */
@@ -386,6 +413,7 @@ static void add_changes(struct tn__world_process *process, struct tn__replica_op
     options->world.levels = tn__sim_on_levels;
     options->world.calling = on_calling;
     options->world.placed = on_placed;
+    options->world.rekey = on_rekey;
     options->world.unfounded = on_unfounded;
     options->world.lists = process->greeting.listed;
     if (tn__world_is_witness(world, process->index)) {
@@ -537,7 +565,7 @@ void tn__world_crash(struct tn__world *world, uint32_t index, enum tn__sim_disk_
     }
     process->is_dying = true; /* its clients get no answers */
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
-        (void)tn__replica_remove(process->replica, g, tn__sim_now(process), 0);
+        (void)tn__replica_remove(process->replica, process->groups[g].key, tn__sim_now(process), 0);
         tn__sim_apply_close(&process->groups[g]);
     }
     (void)tn__replica_turn_end(process->replica, false, tn__sim_now(process));

@@ -98,17 +98,17 @@ static int read_entry(struct tn__world_process *process, uint32_t group, uint64_
 }
 
 /* The same with a payload of its own, which release() gives back. */
-static int read_copy(struct tn__world_group *group, uint64_t slot, struct tn_log_entry *out)
+static int read_copy(struct tn__world_process *process, uint32_t key, uint64_t slot,
+                     struct tn_log_entry *out)
 {
     const struct tn_log_entry *entry;
     const void *bytes;
-    int error = read_entry(group->process, group->index, slot, &entry, &bytes);
+    int error = read_entry(process, key, slot, &entry, &bytes);
     if (error == TN_OK) {
         *out = *entry;
-        out->value.handle =
-            entry->value.kind == TN_LOG_VALUE_PAYLOAD
-                ? tn__payload_make(&group->process->memory, bytes, entry->value.bytes)
-                : 0;
+        out->value.handle = entry->value.kind == TN_LOG_VALUE_PAYLOAD
+                                ? tn__payload_make(&process->memory, bytes, entry->value.bytes)
+                                : 0;
     }
     return error;
 }
@@ -141,12 +141,12 @@ static int show_found(const struct tn__opening *opening)
     int error = TN_OK;
     for (uint64_t slot = 1; slot <= opening->found->highest && error == TN_OK; slot++) {
         entries = tn__grown(entries, count, sizeof(entries[0]));
-        error = read_copy(group, slot, &entries[count]);
+        error = read_copy(process, group->key, slot, &entries[count]);
         count += error == TN_OK;
         error = error == TN_ERROR_NOT_FOUND ? TN_OK : error;
     }
     if (error == TN_OK) {
-        TN__TELL(process, .kind = TN_SIGHT_RECOVERED, .group = group->index,
+        TN__TELL(process, .kind = TN_SIGHT_RECOVERED, .group = group->key,
                  .word = process->restart_word, .recovered = &opening->recovered,
                  .entries = entries, .entries_count = count);
     }
@@ -183,7 +183,8 @@ int tn__sim_store_open_group(struct tn__world_group *group)
     char why[TN_WHY_BYTES_MAX + 1];
     int error = tn__opening_begin(&opening, why, sizeof(why));
     if (error == TN_OK) {
-        tn_assert(opening.found->key == group->index); /* V4: a deleted group stays closed */
+        group->key = opening.found->key;
+        tn_assert(group->key <= world->keys[group->index]); /* V4: a deleted group stays closed */
         tn__sim_choose_options(group, &opening);
         group->log = tn__world_zeroed(tn__opening_log_bytes(&opening));
         group->mode = opening.log.mode;
@@ -250,7 +251,7 @@ static int open_log(struct tn__world_process *process, char *why, size_t why_siz
     }
     for (uint32_t g = 0; g < world->options.groups_count && error == TN_OK; g++) {
         const struct tn__recovery_group *found = process->recovery.groups[g];
-        if (found == NULL || found->key == g) { /* else it was deleted */
+        if (found == NULL || found->key <= world->keys[g]) { /* else it was deleted */
             error = tn__sim_store_open_group(&process->groups[g]);
         }
     }
@@ -383,13 +384,14 @@ void tn__sim_store_go_on(struct tn__world_process *process)
 /* Report a written batch to the replica and the observers. */
 static void report_written(struct tn__world_process *process, const struct tn__world_batch *batch)
 {
-    uint64_t highest[TN_WORLD_GROUPS_MAX] = {0};
+    struct tn__replica_write highest[TN_WORLD_GROUPS_MAX] = {0};
     struct tn__wal_position latest = process->data.latest;
     for (uint32_t i = 0; i < batch->records_count; i++) {
         const struct tn_log_record *record = &batch->records[i];
         const struct tn_log_entry *entries = batch->entries + record->entries_first;
         tn__recovery_written(&process->recovery, record->group, record->write);
-        if (record->group >= TN_WORLD_GROUPS_MAX) {
+        uint32_t group = tn__world_index_of(record->group);
+        if (record->group != process->groups[group].key) {
             continue; /* a deletion */
         }
         TN__TELL(process, .kind = TN_SIGHT_DURABLE, .group = record->group, .record = record,
@@ -397,7 +399,7 @@ static void report_written(struct tn__world_process *process, const struct tn__w
         if (record->entries_count > 0) {
             tn_maybe(tn__wal_locate(process->wal, record->group, entries->slot, &latest) == TN_OK);
         }
-        highest[record->group] = record->write;
+        highest[group] = (struct tn__replica_write){.group = record->group, .write = record->write};
     }
     if (batch->entries_count > 0) {
         process->data.vouched = process->data.latest;
@@ -406,8 +408,8 @@ static void report_written(struct tn__world_process *process, const struct tn__w
     struct tn__replica_write writes[TN_WORLD_GROUPS_MAX];
     uint32_t count = 0;
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
-        if (highest[g] != 0) {
-            writes[count++] = (struct tn__replica_write){.group = g, .write = highest[g]};
+        if (highest[g].write != 0) {
+            writes[count++] = highest[g];
         }
     }
     if (count > 0) {
@@ -517,8 +519,7 @@ void tn__sim_store_serve(struct tn__world_process *process, uint32_t which)
     struct tn_log_entry entries[64];
     uint32_t count = 0;
     while (count < 64 && request.load.slot + count < request.load.slot_end &&
-           read_copy(&process->groups[request.group], request.load.slot + count, &entries[count]) ==
-               TN_OK) {
+           read_copy(process, request.group, request.load.slot + count, &entries[count]) == TN_OK) {
         count++;
     }
     if (count == 0 && request.load.to == 0) {
