@@ -15,6 +15,7 @@ enum tn__scope {
     TN_SCOPE_UPGRADES,
     TN_SCOPE_TIMES, /* the lease time changes */
     TN_SCOPE_STORE,
+    TN_SCOPE_VOTERS, /* a model of the log changes the voters */
     TN_SCOPES_COUNT,
 };
 
@@ -49,6 +50,7 @@ enum tn__scope {
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \
+    X(BESIDE_LASTING, VOTERS, 150, "the voters of leases change beside a lasting fault")           \
     X(RETIMED, TIMES, 400, "a member begins to use another lease time")
 
 enum tn__change {

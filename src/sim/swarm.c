@@ -403,8 +403,7 @@ static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
     tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS;
     faults &= world->groups_count == 0 ? ~BIT(STAYS_FULL) : faults;
     faults &= world->lease.diskless != 0 ? ~BIT(DISK_HANGS) : faults;
-    bool voters_change = world->standby_count != 0 && world->changes == 0;
-    if (lasts && !voters_change) {
+    if (lasts) {
         swarm->faults.faults |= faults;
     }
 }
@@ -491,9 +490,11 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
 uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)
 {
     const struct tn__world_options *world = &swarm->world;
-    return world->changes << TN_SCOPE_MEMBERS | world->has_witnesses << TN_SCOPE_WITNESSES |
-           world->moves_groups << TN_SCOPE_GROUPS | swarm->faults.upgrades << TN_SCOPE_UPGRADES |
-           swarm->faults.retimes << TN_SCOPE_TIMES | world->store << TN_SCOPE_STORE;
+    uint32_t has_model = world->standby_count != 0 && world->changes == 0;
+    return has_model << TN_SCOPE_VOTERS | world->changes << TN_SCOPE_MEMBERS |
+           world->has_witnesses << TN_SCOPE_WITNESSES | world->moves_groups << TN_SCOPE_GROUPS |
+           swarm->faults.upgrades << TN_SCOPE_UPGRADES | swarm->faults.retimes << TN_SCOPE_TIMES |
+           world->store << TN_SCOPE_STORE;
 }
 
 static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)

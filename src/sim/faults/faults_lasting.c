@@ -42,7 +42,10 @@ static bool may_fail(struct tn__faults *faults, uint32_t process)
     if (faults->shape->changes != 0) {
         return tn__operator_may_lose(faults, process);
     }
-    return has_sound_majority(faults->shape->lease.voters, unsound) &&
+    const struct tn__voters_log *log = &faults->voters;
+    return has_sound_majority(log->records[log->count - 1].voters, unsound) &&
+           (log->proposal.configuration == 0 ||
+            has_sound_majority(log->proposal.voters, unsound)) &&
            (faults->shape->groups_count == 0 ||
             has_sound_majority(faults->shape->log.voters, unsound));
 }

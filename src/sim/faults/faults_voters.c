@@ -10,6 +10,7 @@
  * beside the others, and want the same names. A node that was removed may vote again later, with
  * what it remembers: that is harder than J10, which rules it out. */
 #include "lease/lease_voters.h"
+#include "lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
 bool tn__faults_follows(const struct tn__faults *faults, uint32_t process, uint32_t version,
@@ -36,6 +37,15 @@ static const struct tn_request *newest_record(const struct tn__faults *faults)
     return &faults->voters.records[faults->voters.count - 1];
 }
 
+/* Z1: "A newcomer must be sound, and counts only if all voters are." */
+static bool keeps_quorum(const struct tn__faults *faults, tn_member_set after)
+{
+    tn_member_set before = newest_record(faults)->voters;
+    tn_member_set unsound = tn__faults_lasting(faults);
+    tn_member_set counted = (before & unsound) == 0 ? after : after & before & ~unsound;
+    return (after & ~before & unsound) == 0 && 2 * tn__members_in(counted) > tn__members_in(after);
+}
+
 static void propose(struct tn__faults *faults)
 {
     uint32_t process = tn__world_someone(faults->world, &faults->random);
@@ -45,7 +55,7 @@ static void propose(struct tn__faults *faults)
     struct tn_request request = {.kind = TN_REQUEST_VOTERS,
                                  .configuration = newest_record(faults)->configuration + 1,
                                  .voters = voters};
-    if (process == TN_WORLD_NONE || voters == 0 ||
+    if (process == TN_WORLD_NONE || !keeps_quorum(faults, voters) ||
         (faults->options.careless == 0 &&
          !tn__lease_propose_voters(faults->world->processes[process].lease, voters,
                                    tn__world_local(faults->world, process), &request)) ||
@@ -60,7 +70,8 @@ static void go_on(struct tn__faults *faults)
 {
     struct tn__voters_log *log = &faults->voters;
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        bool runs = tn__world_runs(faults->world, i);
+        bool runs =
+            tn__world_runs(faults->world, i) && !tn__faults_ails(faults, TN_FAULT_CUT_OFF, i);
         if (runs && log->executed[i] < log->count &&
             (faults->is_calm || tn__faults_below(faults, 3) != 0)) {
             bool skips = tn__faults_below(faults, 8) == 0;
@@ -97,7 +108,8 @@ bool tn__faults_settled(const struct tn__faults *faults)
     const struct tn_request *record = newest_record(faults);
     uint32_t i = 0;
     while (i < faults->nodes_count &&
-           tn__faults_follows(faults, i, record->configuration, record->voters)) {
+           (tn__world_stays_faulty(faults->world, i) ||
+            tn__faults_follows(faults, i, record->configuration, record->voters))) {
         i++;
     }
     return i == faults->nodes_count;
@@ -111,6 +123,7 @@ void tn__faults_voters_wake(void *context, uint64_t whom)
         log->records[log->count++] = log->proposal;
         log->proposal.configuration = 0;
         faults->hits[TN_FAULT_MEMBERS]++;
+        faults->world->counts.changes[TN_CHANGE_BESIDE_LASTING] += tn__faults_lasting(faults) != 0;
         faults->change_at = draw_change(faults);
     } else if (!faults->is_calm && faults->world->now >= faults->change_at &&
                log->count < TN__VERSIONS_MAX) {
