@@ -15,7 +15,8 @@ enum tn__scope {
     TN_SCOPE_UPGRADES,
     TN_SCOPE_TIMES, /* the lease time changes */
     TN_SCOPE_STORE,
-    TN_SCOPE_VOTERS, /* a model of the log changes the voters */
+    TN_SCOPE_VOTERS,   /* a model of the log changes the voters */
+    TN_SCOPE_RECOVERY, /* a majority is lost when the faults end */
     TN_SCOPES_COUNT,
 };
 
@@ -47,6 +48,8 @@ enum tn__scope {
     X(DISSOLVED, GROUPS, 30, "a group is dissolved")                                               \
     X(FOUNDED_ANEW, GROUPS, 50, "a dissolved group is founded anew")                               \
     X(SUPERSEDED, GROUPS, 5, "a former member with only a promise opens such a group")             \
+    X(RECOVERED, RECOVERY, 0, "a majority is lost, and the survivor is recovered")                 \
+    X(NOT_RECOVERED, RECOVERY, 0, "a group is dissolved after a recovery")                         \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
+#include "sim/faults/operator.h"
 #include "sim/judges/answer_judge.h"
 #include "sim/judges/convergence_judge.h"
 #include "sim/judges/lead_judge.h"
@@ -17,6 +18,7 @@
 #include "sim/judges/members_judge.h"
 #include "sim/judges/placement_judge.h"
 #include "sim/judges/progress_judge.h"
+#include "sim/judges/recovery_judge.h"
 #include "sim/judges/step_judge.h"
 
 #define CRC_OFFSET 12U /* of a frame's checksum, which stands for all its bytes */
@@ -37,6 +39,7 @@ struct tn__simulation {
     struct tn__members_truth *truth;
     struct tn__step_judge *steps;
     struct tn__answer_judge *member_answers;
+    struct tn__recovery_judge *recovery; /* NULL: the seed has none */
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
     struct tn__lock_trials *lock_trials;
@@ -532,7 +535,53 @@ static void try_leaders(struct tn__simulation *simulation)
     tn__lead_judge_try(simulation->world, simulation->logs, &times);
 }
 
-static void run_calm(struct tn__simulation *simulation)
+static bool is_told_to_recover(const struct tn__simulation *simulation)
+{
+    return tn__operator_is_told_to_recover(simulation->faults);
+}
+
+static bool has_new_members(const struct tn__simulation *simulation)
+{
+    return tn__operator_has_new_members(simulation->faults);
+}
+
+static bool is_recovery_at_rest(const struct tn__simulation *simulation)
+{
+    return tn__recovery_judge_is_at_rest(simulation->recovery);
+}
+
+/* G4. False: no member can survive, and nothing has happened. */
+static bool run_recovery(struct tn__simulation *simulation)
+{
+    uint32_t survivor = tn__operator_lose_majority(simulation->faults);
+    if (survivor == TN_WORLD_NONE) {
+        return false;
+    }
+    run_for(simulation, TN_SECOND); /* its disk ends what it has begun */
+    await(simulation, PATIENCE_NS, is_told_to_recover, "G4.named",
+          "a majority is lost, and no refusal names tenure recover");
+    const void *of_one_cluster[] = {
+        simulation->leases, simulation->logs,           simulation->members,
+        simulation->truth,  simulation->placements,     simulation->witnesses,
+        simulation->steps,  simulation->member_answers, simulation->clients};
+    for (size_t i = 0; i < sizeof(of_one_cluster) / sizeof(of_one_cluster[0]); i++) {
+        tn__world_end_observing(simulation->world, of_one_cluster[i]);
+    }
+    tn__recovery_judge_begin(simulation->recovery, survivor);
+    tn__operator_recover(simulation->faults);
+    begin_phase(simulation, TN_SIMULATION_RESTARTED);
+    await(simulation, PATIENCE_NS + 4 * patience_of(simulation), has_new_members, "G4.joined",
+          "new members get no vote after a recovery");
+    tn__faults_want_all(simulation->faults);
+    await_progress(simulation);
+    await(simulation, PATIENCE_NS, is_recovery_at_rest, "G4.equal", "members do not become equal");
+    if (!has_failed(simulation)) {
+        tn__recovery_judge_end(simulation->recovery);
+    }
+    return true;
+}
+
+static void heal(struct tn__simulation *simulation)
 {
     tn__lock_clients_stop(simulation->locks);
     tn__faults_heal(simulation->faults);
@@ -542,6 +591,10 @@ static void run_calm(struct tn__simulation *simulation)
     tn__log_clients_rest(simulation->clients, true);
     tn__service_clients_heal(simulation->callers);
     tn__service_clients_rest(simulation->callers, true);
+}
+
+static void run_calm(struct tn__simulation *simulation)
+{
     await_members(simulation);
     if (simulation->swarm.faults.retimes != 0) {
         await(simulation, patience_of(simulation), are_timed, "Q5",
@@ -577,6 +630,18 @@ static void restart_all(struct tn__simulation *simulation)
     if (simulation->swarm.world.store != 0) {
         await_callers(simulation, "restart");
         compare_stores(simulation, "restart");
+    }
+}
+
+static void run_after_faults(struct tn__simulation *simulation)
+{
+    heal(simulation);
+    if (simulation->swarm.recovers && run_recovery(simulation)) {
+        return;
+    }
+    run_calm(simulation);
+    if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
+        restart_all(simulation);
     }
 }
 
@@ -620,6 +685,8 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.truth = tn__members_truth_new(world, simulation.logs);
     simulation.steps = tn__step_judge_new(simulation.truth);
     simulation.member_answers = tn__answer_judge_new(simulation.truth);
+    simulation.recovery =
+        simulation.swarm.recovers ? tn__recovery_judge_new(simulation.truth) : NULL;
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
@@ -633,10 +700,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     result->events_under_faults = world->events;
     result->counts_under_faults = world->counts;
     if (!has_failed(&simulation)) {
-        run_calm(&simulation);
-    }
-    if (!has_failed(&simulation) && !simulation.swarm.spares_last_crash) {
-        restart_all(&simulation);
+        run_after_faults(&simulation);
     }
     if (has_failed(&simulation) && world->violations.list[0].process == TN_WORLD_NONE) {
         tn__faults_explain(simulation.faults);
@@ -653,6 +717,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     free(simulation.truth);
     free(simulation.steps);
     free(simulation.member_answers);
+    tn__recovery_judge_free(simulation.recovery);
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);

@@ -39,6 +39,7 @@ struct tn__swarm {
     enum tn__trial trial;                       /* likewise */
     uint64_t events;                            /* under faults, unless the request has a number */
     bool spares_lease_trials; /* no steady phase, and no trials of locks and leaders */
+    bool recovers;            /* when the faults end, a majority is lost for good (G4) */
     bool spares_last_crash;                     /* the run ends without a crash of all nodes */
 };
 

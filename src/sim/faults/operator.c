@@ -188,6 +188,11 @@ static void poll(void *context, uint64_t whom)
 {
     struct tn__faults *faults = context;
     const struct tn__operator *op = &faults->op;
+    if (op->recovery.has_begun) {
+        tn__operator_poll_recovery(faults);
+        tn__faults_wake(faults, faults->table->proposer_ns / 8, poll, whom);
+        return;
+    }
     run_machines(faults);
     tn__operator_end_calls(faults);
     uint32_t process = tn__world_someone(faults->world, &faults->random);

@@ -5,6 +5,7 @@
  *   operator_orders.c      what it orders: anything at any time, also what is unwise
  *   operator_remedies.c    what it does about an obstacle: only what the product names
  *   operator_losses.c      machines that are stopped or lost, and the limit of that
+ *   operator_recovery.c    a lost majority, and `tenure recover`
  *   operator_programs.c    what programs do for groups that move
  *
  * The operator gives orders while faults happen, and a few more after the healing, beside the
@@ -57,7 +58,14 @@ struct tn__operator_newcomer {
     tn_time given_up_at;
 };
 
+struct tn__operator_recovery {
+    bool has_begun;
+    uint32_t survivor;
+    uint32_t awaited; /* new members that are not admitted yet */
+};
+
 struct tn__operator {
+    struct tn__operator_recovery recovery;
     const struct tn__members_truth *truth; /* NULL: the members do not change */
     struct tn__operator_call calls[TN_OPERATOR_CALLS];
     struct tn__operator_newcomer newcomer;
@@ -140,6 +148,18 @@ tn_member_set tn__operator_lost(const struct tn__faults *faults, const struct tn
 void tn__operator_destroy(struct tn__faults *faults, uint32_t process);
 void tn__operator_stop(struct tn__faults *faults, uint32_t process);
 void tn__operator_start(struct tn__faults *faults, uint32_t process);
+
+/* ---- operator_recovery.c --------------------------------------------------------------------- */
+
+/* After the healing: all machines but one are lost, and the operator gives no more orders. Returns
+ * that one. TN_WORLD_NONE: none can survive, and nothing has happened. */
+uint32_t tn__operator_lose_majority(struct tn__faults *faults);
+/* Try to remove a lost voter. Does the refusal name `tenure recover`? */
+bool tn__operator_is_told_to_recover(struct tn__faults *faults);
+/* Recover the survivor. The polls then admit new members, until these vote. */
+void tn__operator_recover(struct tn__faults *faults);
+void tn__operator_poll_recovery(struct tn__faults *faults);
+bool tn__operator_has_new_members(const struct tn__faults *faults);
 
 /* ---- operator_programs.c --------------------------------------------------------------------- */
 

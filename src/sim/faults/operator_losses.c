@@ -20,9 +20,9 @@ static uint32_t find_failed(const struct tn__faults *faults)
     return ~existing;
 }
 
-/* recovery.md: "If a majority is lost for good, continue with one survivor." The operator does not
- * run `tenure recover`, so the other voters must stay a majority. A node may be proposing a step
- * just now, so that holds after each next step, too. */
+/* recovery.md: "If a majority is lost for good, continue with one survivor." The operator does that
+ * only when the faults end, so until then the other voters must stay a majority. A node may be
+ * proposing a step just now, so that holds after each next step, too. */
 static bool keeps_majority(const struct tn__faults *faults, uint32_t gone)
 {
     const struct tn__members_truth *truth = faults->op.truth;

@@ -299,7 +299,8 @@ void tn__faults_explain(const struct tn__faults *faults)
     if (faults->op.truth == NULL) {
         return;
     }
-    const char *unfinished = tn__operator_unfinished(faults, &process);
+    const char *unfinished =
+        faults->op.recovery.has_begun ? NULL : tn__operator_unfinished(faults, &process);
     if (unfinished != NULL) {
         tn__world_object(world, process, "operator", "%s", unfinished);
     }

@@ -34,6 +34,17 @@ void tn__sim_tell(const struct tn__world_process *process, struct tn__sight *sig
     }
 }
 
+void tn__world_end_observing(struct tn__world *world, const void *context)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < world->observers_count; i++) {
+        if (world->observers[i].context != context) {
+            world->observers[count++] = world->observers[i];
+        }
+    }
+    world->observers_count = count;
+}
+
 void tn__world_observe(struct tn__world *world, tn__see *see, void *context)
 {
     tn_assert(world->observers_count < TN_WORLD_OBSERVERS_MAX);

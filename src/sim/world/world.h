@@ -489,6 +489,8 @@ struct tn__world *tn__world_new(const struct tn__world_options *options, char *w
                                 size_t why_size);
 void tn__world_free(struct tn__world *world);
 void tn__world_observe(struct tn__world *world, tn__see *see, void *context);
+/* The observers with this context see nothing more. */
+void tn__world_end_observing(struct tn__world *world, const void *context);
 /* A rule is broken. Judges call this, and the simulation if something did not happen in time. */
 void tn__world_object(struct tn__world *world, uint32_t process, const char *rule,
                       const char *format, ...) __attribute__((format(printf, 4, 5)));
@@ -664,6 +666,9 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
                     uint32_t *place);
 /* Have a running process remove a member. Errors: those of tn__replica_remove_member(). */
 int tn__world_remove(struct tn__world *world, uint32_t process, const char *name);
+/* As tn__replica_try_change(): one attempt, of which the observers see no answer. */
+int tn__world_try_change(struct tn__world *world, uint32_t process,
+                         struct tn__member_change *change);
 /* As tn__replica_begin_change(). The process must not crash before the change is over. */
 void tn__world_begin_change(struct tn__world *world, uint32_t process,
                             struct tn__member_change *change);

@@ -118,13 +118,20 @@ int tn__world_recover(struct tn__world *world, uint32_t process)
     return error;
 }
 
+int tn__world_try_change(struct tn__world *world, uint32_t process,
+                         struct tn__member_change *change)
+{
+    int error = TN__GIVE(&world->processes[process], tn__replica_try_change, change);
+    tn__sim_turn_end(&world->processes[process]);
+    return error;
+}
+
 int tn__world_remove(struct tn__world *world, uint32_t process, const char *name)
 {
     struct tn__world_process *node = &world->processes[process];
     struct tn__member_change change = {
         .order = {.kind = TN_ORDER_REMOVE, .member = dismiss(node, name)}};
-    int error = TN__GIVE(node, tn__replica_try_change, &change);
-    tn__sim_turn_end(node);
+    int error = tn__world_try_change(world, process, &change);
     return change.order.is_taken ? TN_OK : error;
 }
 
