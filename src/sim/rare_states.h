@@ -46,8 +46,8 @@ enum tn__scope {
     X(GROUP_CANCELLED, GROUPS, 100, "the change of a group is cancelled")                          \
     X(GROUP_LOST, GROUPS, 30, "a lost machine takes the majority of a group along")                \
     X(DISSOLVED, GROUPS, 30, "a group is dissolved")                                               \
-    X(FOUNDED_ANEW, GROUPS, 50, "a dissolved group is founded anew")                               \
-    X(SUPERSEDED, GROUPS, 5, "a former member with only a promise opens such a group")             \
+    X(FOUNDED_ANEW, GROUPS, 40, "a dissolved group is founded anew")                               \
+    X(SUPERSEDED, GROUPS, 1, "a former member with only a promise opens such a group")             \
     X(RECOVERED, RECOVERY, 0, "a majority is lost, and the survivor is recovered")                 \
     X(NOT_RECOVERED, RECOVERY, 0, "a group is dissolved after a recovery")                         \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
