@@ -414,6 +414,7 @@ static void G6_a_strict_order_is_accepted_only_if_it_is_the_next_change(void **s
         {"a b+", NULL, "promote b", "BUSY under_way"},
         {"a b", "*: b^", "promote b", "BUSY under_way 7"},
         {"a@ b", NULL, "promote b", "BUSY reading"},
+        {"a@ b! c!", NULL, "remove b", "BUSY no_quorum b"},
         {"a b", "*: ", "promote b", "OK"},
     };
     check_rows(rows, COUNT(rows), tell_order);
