@@ -196,7 +196,7 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b- c#", NULL, "cluster", "wait disk c"},
         {"a b- c?", NULL, "cluster", "wait unconfirmed c"},
         {"a b- c&", NULL, "cluster", "wait repairing c"},
-        {"a b-! c&", NULL, "cluster", "take b"},
+        {"a b-! c&", NULL, "cluster", "wait repairing c"},
         {"a b c& dr", NULL, "cluster", "give d"},
         {"a b- c~", NULL, "cluster", "wait restart_wait c"},
         {"a~ b-~ c~", NULL, "cluster", "take b"},

@@ -144,6 +144,18 @@ static bool keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_
            is_majority((voters & ~counted) == 0 ? counted : counted & voters, after);
 }
 
+/* W3: a WAL is marked as repaired only when all of its groups are. A lost group never is. */
+static struct tn__step await_repair(const struct tn__seen *seen, tn_member_set members)
+{
+    for (uint32_t i = 0; i < seen->groups_count; i++) {
+        const struct tn__seen_group *group = &seen->groups[i];
+        if ((group->soundness.damaged & members) != 0 && is_lost(seen, group)) {
+            return (struct tn__step){.kind = TN_STEP_WAIT, .why = tn__plan_quorum(seen, group)};
+        }
+    }
+    return waiting(seen, TN_OBSTACLE_REPAIRING, TN_NO_GROUP, members);
+}
+
 /* Z1: may the voters of this log become `after`? */
 static struct tn__step check_majorities(const struct tn__seen *seen,
                                         const struct tn__seen_group *group, tn_member_set after)
@@ -161,9 +173,8 @@ static struct tn__step check_majorities(const struct tn__seen *seen,
                                  is_placed(group) ? group->placement.key : TN_NO_GROUP, leavers)
                        : check_sound(seen, group, (after & unsound) != 0 ? after : voters);
     }
-    tn_member_set firm = ~(unsound | seen->fragile);
-    if (is_majority(firm, voters) && !is_majority(firm, after)) {
-        return waiting(seen, TN_OBSTACLE_REPAIRING, TN_NO_GROUP, after & seen->fragile);
+    if (!is_majority(~(unsound | seen->fragile), after)) {
+        return await_repair(seen, after & seen->fragile);
     }
     return keeps_quorum(~(unsound | unproven(seen, group)), voters, after)
                ? done
