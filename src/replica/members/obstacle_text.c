@@ -41,10 +41,12 @@ static struct wording in_group(enum tn__obstacle_kind kind)
     switch (kind) {
     case TN_OBSTACLE_NOT_CONNECTED:
         return (struct wording){"@ is not connected",
-                                "Start it, or remove it: tenure groups remove # @"};
+                                "Start it, or remove it: tenure groups remove # @. To keep members "
+                                "that are leaving, first: tenure groups cancel #"};
     case TN_OBSTACLE_DISK:
         return (struct wording){"the disk of @ is full, hangs or has lost data",
-                                "Repair it, or remove the member: tenure groups remove # @"};
+                                "Repair it, or remove the member: tenure groups remove # @. To "
+                                "keep members that are leaving, first: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){
             "& has no quorum without @, which is away or damaged",
@@ -113,9 +115,9 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"& has a quorum, and a member leads it",
                                 "Close it at all members first"};
     case TN_OBSTACLE_TOO_LATE:
-        return (struct wording){"it is too late, as @ has the role that the change gives it",
-                                "Wait for the end. Then remove the member, or let it join again "
-                                "with an empty data directory"};
+        return (struct wording){"it is too late, as the vote of @ has already changed",
+                                "Wait for the end. A new voter can then be removed, and a removed "
+                                "member can join again with an empty data directory"};
     case TN_OBSTACLE_REPLACED:
         return (struct wording){"a new member has taken the name @, and that can't be undone",
                                 "Let the replacement end, or remove the new member"};

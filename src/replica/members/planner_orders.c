@@ -24,8 +24,7 @@ static int answer_with(const struct tn__seen *seen, struct tn__order_plan *plan,
     return error;
 }
 
-/* Without a quorum the cluster log is never read, so that is the obstacle then (Z4). */
-static int await_reading(const struct tn__seen *seen, struct tn__order_plan *plan)
+int tn__plan_await_reading(const struct tn__seen *seen, struct tn__order_plan *plan)
 {
     plan->why = tn__plan_quorum(seen, &seen->cluster);
     return plan->why.kind != TN_OBSTACLE_NONE
@@ -66,7 +65,7 @@ static int propose(const struct tn__seen *seen, const struct tn__seen_group *gro
                    tn_member_set removed, struct tn__order_plan *plan)
 {
     if (!seen->is_current) { /* G11: a group may need a member */
-        return await_reading(seen, plan);
+        return tn__plan_await_reading(seen, plan);
     }
     plan->why = tn__plan_dead_end(seen, plan, group);
     if (plan->why.kind == TN_OBSTACLE_NONE) {
@@ -231,7 +230,7 @@ static int stay_in_groups(const struct tn__seen *seen, tn_member_set member,
                           struct tn__order_plan *plan)
 {
     if (!seen->is_current) {
-        return await_reading(seen, plan);
+        return tn__plan_await_reading(seen, plan);
     }
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__seen_group *group = &seen->groups[i];

@@ -49,4 +49,8 @@ int tn__plan_group_order(const struct tn__seen *seen, const struct tn__seen_grou
                          bool has_leader, struct tn__members_order *order,
                          struct tn__order_plan *plan);
 
+/* The answer to an order while the cluster log is not read: TN_ERROR_BUSY. Without a quorum it is
+ * never read, so that is the obstacle then (Z4). */
+int tn__plan_await_reading(const struct tn__seen *seen, struct tn__order_plan *plan);
+
 #endif

@@ -81,8 +81,9 @@ static bool is_empty(const char *names)
 }
 
 static int plan_group_order(struct tn__replica *replica, const struct tn__seen *seen,
-                            struct tn__members_order *order, struct tn__order_plan *plan)
+                            struct tn__member_change *change, struct tn__order_plan *plan)
 {
+    struct tn__members_order *order = &change->order;
     struct tn__placement placement;
     if (order->kind < TN_ORDER_DISSOLVE_GROUP && is_empty(order->added) &&
         is_empty(order->removed)) {
@@ -91,15 +92,22 @@ static int plan_group_order(struct tn__replica *replica, const struct tn__seen *
     tn__replica_want_cluster_log(replica);
     int error = tn__replica_placement(replica, order->group, &placement);
     if (!seen->is_current || !tn__replica_has_read_cluster_log(replica)) {
-        plan->why = (struct tn__obstacle){.kind = TN_OBSTACLE_READING, .group = TN_NO_GROUP};
-        return TN_ERROR_BUSY;
+        return tn__plan_await_reading(seen, plan);
     }
     if (order->kind == TN_ORDER_FOUND_GROUP) {
         return order_founding(replica, order, &placement, error == TN_OK);
     }
     const struct tn__seen_group group = tn__replica_see_group(replica, seen, &placement);
     bool has_leader = tn__replica_find_leader(replica, placement.key) != 0;
-    return error == TN_OK ? tn__plan_group_order(seen, &group, has_leader, order, plan) : error;
+    error = error == TN_OK ? tn__plan_group_order(seen, &group, has_leader, order, plan) : error;
+    if (order->kind == TN_ORDER_CHANGE_GROUP && !order->is_taken && change->version != 0 &&
+        error == TN_ERROR_BUSY) {
+        /* The caller saw the change decided in that version, and only waits for its end. */
+        plan->proposes = TN_PROPOSE_NOTHING;
+        plan->why = (struct tn__obstacle){0};
+        return seen->roster->version < change->version ? TN_ERROR_BUSY : TN_ERROR_CONFLICT;
+    }
+    return error;
 }
 
 /* A refused order must have no effect. But an earlier attempt's proposal can commit as long as the
@@ -115,16 +123,9 @@ static int try_change(struct tn__replica *replica, const struct tn__seen *seen,
     if (version == 0 || replica->members.is_gone) {
         return TN_ERROR_WRONG_CONFIGURATION;
     }
-    int result = tn__order_is_of_group(order)  ? plan_group_order(replica, seen, order, &plan)
+    int result = tn__order_is_of_group(order)  ? plan_group_order(replica, seen, change, &plan)
                  : order->kind == TN_ORDER_ADD ? plan_announcement(replica, seen, order, &plan)
                                                : tn__plan_member_order(seen, change, &plan);
-    if (order->kind == TN_ORDER_CHANGE_GROUP && !order->is_taken && change->version != 0 &&
-        result == TN_ERROR_BUSY && plan.why.kind != TN_OBSTACLE_READING) {
-        /* The caller saw the change decided in that version, and only waits for its end. */
-        plan.proposes = TN_PROPOSE_NOTHING;
-        plan.why = (struct tn__obstacle){0};
-        result = version < change->version ? TN_ERROR_BUSY : TN_ERROR_CONFLICT;
-    }
     result = propose_plan(replica, &plan, result);
     order->obstacle = plan.why;
     if (plan.proposes != TN_PROPOSE_NOTHING && result == TN_ERROR_BUSY) {
