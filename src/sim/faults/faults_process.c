@@ -93,6 +93,7 @@ void tn__faults_start(void *context, uint64_t whom)
     struct tn__sim_disk *disk = world->processes[process].data.disk;
     if (tn__world_is_up(world, process) || !tn__world_is_member(world, process) ||
         tn__faults_ails(faults, TN_FAULT_DEAD, process) ||
+        tn__faults_ails(faults, TN_FAULT_DISK_HANGS, process) || /* a start syncs the node file */
         (faults->op.stopped >> process & 1U) != 0) {
         return;
     }

@@ -256,13 +256,25 @@ static void tend_machines(struct tn__faults *faults, uint32_t process)
     }
 }
 
-/* A member with a fault may show old obstacles. But below this feature level only that member knows
- * of its disk (operations.md: "run tenure status there"). */
+static bool has_sound_server(const struct tn__world *world)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < world->nodes_count && !has; i++) {
+        has = tn__world_is_member(world, i) && tn__world_is_full(world, i) &&
+              !tn__world_stays_faulty(world, i);
+    }
+    return has;
+}
+
+/* A member with a fault may show old obstacles. But there may be no other server. And below this
+ * feature level only that member knows of its disk (operations.md: "run tenure status there"). */
 static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
 {
-    return !tn__world_stays_faulty(faults->world, process) ||
-           (tn__replica_level(faults->world->processes[process].replica) < TN_FEATURE_HEALTH &&
-            !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
+    const struct tn__world *world = faults->world;
+    bool knows_most = tn__replica_level(world->processes[process].replica) < TN_FEATURE_HEALTH ||
+                      !has_sound_server(world);
+    return !tn__world_stays_faulty(world, process) ||
+           (knows_most && !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
 }
 
 void tn__operator_remedy(struct tn__faults *faults, uint32_t process)

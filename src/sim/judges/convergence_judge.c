@@ -65,12 +65,25 @@ static bool must_converge(const struct tn__world *world, uint32_t process, uint3
             world->processes[process].groups[group].log != NULL);
 }
 
+/* The fault of a disk shows only at a write. Until then, a member that has executed all slots
+ * serves its group as a sound one does. */
+static bool is_fault_latent(const struct tn__world *world, uint32_t process, uint32_t group,
+                            uint64_t committed)
+{
+    const struct tn__world_process *own = &world->processes[process];
+    return tn__world_stays_faulty(world, process) && tn__world_is_up(world, process) &&
+           own->writer.job == TN_LOG_JOB_NONE && own->writer.disk == TN_LOG_DISK_SOUND &&
+           own->groups[group].log != NULL && !tn__world_is_outside(world, process, group) &&
+           reached_by(world, process, group) >= committed;
+}
+
 static bool has_group_converged(const struct tn__world *world, uint32_t group, uint64_t committed,
                                 struct tn__text *why)
 {
     bool has_member = false;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (!must_converge(world, i, group)) {
+            has_member = has_member || is_fault_latent(world, i, group, committed);
             continue;
         }
         if (!tn__world_is_up(world, i)) {

@@ -98,6 +98,22 @@ static bool has_lasted(const struct tn__members_truth *truth, tn_time since, tn_
     return since != 0 && since != TN_TIME_NEVER && truth->world->now >= since + span;
 }
 
+/* The members to which the process is connected. A cut ends a connection some seconds later, and
+ * not at both sides at once. */
+static uint32_t find_reached(const struct tn__world *world, uint32_t index)
+{
+    const struct tn__world_process *own = &world->processes[index];
+    tn_member_set connected =
+        own->replica != NULL ? own->replica->frames.connected[TN_CHANNEL_CONTROL] : 0;
+    uint32_t reached = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (((connected | 1U << index) >> i & 1U) != 0 && tn__world_is_up(world, i)) {
+            reached |= tn__truth_bit(world->processes[i].id);
+        }
+    }
+    return reached;
+}
+
 uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
@@ -109,6 +125,7 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
         unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
     }
+    unsound &= ~find_reached(truth->world, observer); /* it may be back since the last sample */
     for (uint32_t i = 0; i < truth->world->nodes_count && gets_reports; i++) {
         const struct tn__truth_process *other = &truth->processes[i];
         if (has_lasted(truth, other->stalled_since, truth->notice_ns) ||
@@ -176,16 +193,7 @@ static void record_troubles(struct tn__members_truth *truth, uint32_t index, uin
 static void sample_connections(struct tn__members_truth *truth, uint32_t index)
 {
     const struct tn__world *world = truth->world;
-    const struct tn__world_process *own = &world->processes[index];
-    /* A cut ends a connection some seconds later, and not at both sides at once. */
-    tn_member_set connected =
-        own->replica != NULL ? own->replica->frames.connected[TN_CHANNEL_CONTROL] : 0;
-    uint32_t reached = 0;
-    for (uint32_t i = 0; i < world->nodes_count; i++) {
-        if (((connected | 1U << index) >> i & 1U) != 0 && tn__world_is_up(world, i)) {
-            reached |= tn__truth_bit(world->processes[i].id);
-        }
-    }
+    uint32_t reached = find_reached(world, index);
     for (uint32_t i = 0; i < truth->roster->last_id; i++) {
         bool is_apart = tn__world_runs(world, index) && (reached >> i & 1U) == 0;
         record(&truth->processes[index].apart_since[i], is_apart, world->now);
