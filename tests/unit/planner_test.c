@@ -78,6 +78,7 @@ static void read_group(const char *text)
     }
     group->soundness.damaged = marked(members, "%");
     group->soundness.closed = marked(members, "/");
+    group->soundness.faulty |= marked(members, "#");
     group->only_copy = marked(members, "=");
     group->unheard = marked(members, "?");
     group->log.voters = group->placement.voters ^ marked(members, "^");
@@ -196,6 +197,7 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b- c#", NULL, "cluster", "wait disk c"},
         {"a b- c?", NULL, "cluster", "wait unconfirmed c"},
         {"a b- c&", NULL, "cluster", "wait repairing c"},
+        {"a b- c&", "*: c#", "cluster", "wait disk c"},
         {"a b-! c&", NULL, "cluster", "wait repairing c"},
         {"a b c& dr", NULL, "cluster", "give d"},
         {"a b- c~", NULL, "cluster", "wait restart_wait c"},

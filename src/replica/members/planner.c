@@ -144,13 +144,18 @@ static bool keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_
            is_majority((voters & ~counted) == 0 ? counted : counted & voters, after);
 }
 
-/* W3: a WAL is marked as repaired only when all of its groups are. A lost group never is. */
+/* W3: a WAL is marked as repaired only when all of its groups are. A lost group never is, nor is
+ * one in which the member has lost its promise (V4). */
 static struct tn__step await_repair(const struct tn__seen *seen, tn_member_set members)
 {
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__seen_group *group = &seen->groups[i];
         if ((group->soundness.damaged & members) != 0 && is_lost(seen, group)) {
             return (struct tn__step){.kind = TN_STEP_WAIT, .why = tn__plan_quorum(seen, group)};
+        }
+        tn_member_set faulty = members & group->placement.members & group->soundness.faulty;
+        if (faulty != 0) {
+            return check_sound(seen, group, faulty);
         }
     }
     return waiting(seen, TN_OBSTACLE_REPAIRING, TN_NO_GROUP, members);
