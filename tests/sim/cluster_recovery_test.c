@@ -92,12 +92,62 @@ static void G5_a_group_begins_after_a_recovery(void **state)
     story_end(&story);
 }
 
+/* A learner that has fetched nothing of one log survives all founders. Returns its place. */
+static uint32_t recover_learner(struct story *story, uint32_t missed_group)
+{
+    story_begin_unjudged(story, 3, 0);
+    story_start(story, 3);
+    story_await_voters(story, 3);
+    story_write_at(story, 0);
+    uint32_t d = story_join(story, "d");
+    assert_true(tn__world_close_group(story->world, d, missed_group));
+    story_pass(story, 2 * TN_SECOND);
+    assert_true(tn__world_log_status(story->world, d, 1 - missed_group).committed > 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        tn__world_lose(story->world, i);
+    }
+    tn__world_crash(story->world, d, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_int_equal(tn__world_recover(story->world, d), TN_OK);
+    assert_int_equal(tn__world_start(story->world, d), TN_OK);
+    return d;
+}
+
+static void G4_a_survivor_without_slot_1_goes_on_with_the_group(void **state)
+{
+    (void)state;
+    struct story story;
+    uint32_t d = recover_learner(&story, 0);
+    story_await_voters(&story, 1);
+    story_write_at(&story, d);
+    story_end(&story);
+}
+
+/* The survivor keeps the group closed, so that the newcomer can't fetch slot 1 first. */
+static void G4_a_group_that_the_cluster_log_lacks_is_not_founded_again(void **state)
+{
+    (void)state;
+    struct story story;
+    uint32_t d = recover_learner(&story, STORY_CLUSTER_GROUP);
+    assert_true(tn__world_close_group(story.world, d, 0));
+    uint32_t b = story_join(&story, "b");
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, b, 0).committed, 0);
+    assert_true(tn__world_settle_group(story.world, d, 0, false));
+    story_join(&story, "c");
+    story_await_voters(&story, 3);
+    story_write_at(&story, b);
+    story_pass(&story, TN_SECOND);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G4_a_survivor_goes_on_alone_and_grows_again),
         cmocka_unit_test(G4_new_members_copy_a_checkpoint_of_before_the_recovery),
         cmocka_unit_test(G5_a_group_begins_after_a_recovery),
+        cmocka_unit_test(G4_a_survivor_without_slot_1_goes_on_with_the_group),
+        cmocka_unit_test(G4_a_group_that_the_cluster_log_lacks_is_not_founded_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -102,12 +102,20 @@ bool tn__recovery_is_empty(const struct tn__recovery_group *group)
            tn_log_ballot_is_none(group->recovered.promise);
 }
 
+static bool has_first_slot(const struct tn__recovery_group *group)
+{
+    return group->changes_count > 0 && group->changes[0].slot == 1;
+}
+
+bool tn__recovery_has_begun(const struct tn__recovery_group *group)
+{
+    return has_first_slot(group) || group->recovered.committed > 0;
+}
+
 enum tn__first_members tn__recovery_first(struct tn__recovery_group *group, uint32_t founded)
 {
-    const struct tn_log_entry *first = group->changes_count > 0 ? &group->changes[0] : NULL;
-    bool has_first = first != NULL && first->slot == 1;
-    bool is_named = has_first && first->value.version >= founded;
-    bool has_begun = has_first || group->recovered.committed > 0;
+    bool is_named = has_first_slot(group) && group->changes[0].value.version >= founded;
+    bool has_begun = tn__recovery_has_begun(group);
     if (group->first == 0) {
         group->first = founded == 1 || is_named || !has_begun ? TN_FIRST_NAMED : TN_FIRST_FOUNDERS;
     }

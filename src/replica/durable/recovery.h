@@ -106,6 +106,9 @@ uint64_t tn__recovery_bytes(const struct tn__recovery *recovery, uint32_t key, u
 /* Nothing of the group is known, but that it was deleted. False as well if it was open since the
  * start, and what it had is lost. */
 bool tn__recovery_is_empty(const struct tn__recovery_group *group);
+
+/* Has the log had slot 1 of the group? */
+bool tn__recovery_has_begun(const struct tn__recovery_group *group);
 /* Who votes on the first slots, in a cluster that began with this version of its members? A group
  * with data of before that goes on with the founders. */
 enum tn__first_members tn__recovery_first(struct tn__recovery_group *group, uint32_t founded);

@@ -105,18 +105,22 @@ static void take_last_keys(struct tn__replica *replica)
     }
 }
 
+/* G4: the survivor stands in for the lost founders, as it may lack slot 1 of a group. */
 static bool is_founder(const struct tn__replica *replica, const struct tn__founding *founding)
 {
+    const struct tn__roster *roster = &replica->members.roster;
     uint32_t self = replica->frames.options.self;
-    return founding->voters != 0 && ((founding->voters | founding->learners) >> self & 1U) != 0 &&
-           tn__members_means(&replica->members.roster, self, founding->version);
+    bool is_older = founding->version < roster->founded;
+    tn_member_set founders = is_older ? roster->founders : founding->voters | founding->learners;
+    return founding->voters != 0 && (founders >> self & 1U) != 0 &&
+           tn__members_means(roster, self, is_older ? roster->founded : founding->version);
 }
 
 /* The groups that one value of the cluster log names. They have the other fields in common. */
 struct unnamed_groups {
     uint32_t keys[TN_CLUSTER_GROUPS_MAX];
     uint32_t count;
-    bool are_former; /* they begin with the cluster's founders */
+    bool are_former; /* they have begun without this founding, so it names no voters */
     struct tn__settings settings;
 };
 
@@ -152,6 +156,29 @@ static void name_groups(struct tn__replica *replica, const struct unnamed_groups
                                            unnamed->settings.mode);
     }
     (void)tn__replica_decide(replica, bytes, TN_ENVELOPE_BYTES_MIN + length);
+}
+
+bool tn__replica_name_recovered(struct tn__replica *replica)
+{
+    const struct tn__replica_members *members = &replica->members;
+    struct unnamed_groups unnamed = {.are_former = true};
+    if (members->roster.founded <= 1 || replica->recovery == NULL ||
+        !tn__replica_is_alone(replica)) {
+        return false;
+    }
+    for (const struct tn__recovery_group *found = replica->recovery->first;
+         found != NULL && unnamed.count < TN_CLUSTER_GROUPS_MAX; found = found->next) {
+        const struct tn__replica_group *group = tn__replica_here(replica, found->key);
+        bool has_begun = group != NULL ? is_founded(group) : tn__recovery_has_begun(found);
+        if (has_begun && found->key != members->group &&
+            tn__founding_of(members->placements, found->key) == NULL) {
+            unnamed.keys[unnamed.count++] = found->key;
+        }
+    }
+    if (unnamed.count > 0) {
+        name_groups(replica, &unnamed);
+    }
+    return unnamed.count > 0;
 }
 
 int tn__replica_found_placed(struct tn__replica *replica, uint32_t key, const char *names,

@@ -80,6 +80,10 @@ void tn__replica_apply_placements(struct tn__replica *replica);
  * neither is due. */
 bool tn__replica_tidy_placements(struct tn__replica *replica);
 
+/* G4: a survivor may have slots of a group, and lack its founding in the cluster log. A newcomer
+ * would found that group a second time. Propose to name such groups. False: there is none. */
+bool tn__replica_name_recovered(struct tn__replica *replica);
+
 /* Returns as tn__replica_decide(), or TN_ERROR_NO_QUORUM, or TN_ERROR_VERSION. */
 int tn__replica_propose_placement(struct tn__replica *replica,
                                   const struct tn__placement_value *value);
