@@ -60,6 +60,7 @@ struct tn__operator_newcomer {
 
 struct tn__operator_recovery {
     bool has_begun;
+    bool is_done; /* `tenure recover` has run */
     uint32_t survivor;
     uint32_t awaited; /* new members that are not admitted yet */
 };

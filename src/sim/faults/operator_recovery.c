@@ -117,7 +117,24 @@ void tn__operator_recover(struct tn__faults *faults)
     tn_assert(tn__world_recover(faults->world, recovery->survivor) == TN_OK);
     tn__faults_start(faults, recovery->survivor);
     faults->world->counts.changes[TN_CHANGE_RECOVERED]++;
+    recovery->is_done = true;
     recovery->awaited = NEW_MEMBERS;
+}
+
+/* embedding.md: "If a majority of a group is lost for good, `tenure groups` shows `no quorum`.
+ * Dissolve it". */
+static void dissolve_lost_group(struct tn__world *world, uint32_t survivor)
+{
+    struct tn__obstacle shown[TN_WORLD_OBSTACLES_MAX];
+    uint32_t count = tn__world_obstacles(world, survivor, shown);
+    for (uint32_t i = 0; i < count; i++) {
+        if (shown[i].kind == TN_OBSTACLE_NO_QUORUM && shown[i].group != TN_NO_GROUP) {
+            struct tn__member_change change = {.order = {.kind = TN_ORDER_DISSOLVE_GROUP}};
+            change.order.group = tn__world_index_of(shown[i].group);
+            tn_maybe(tn__world_try_change(world, survivor, &change) == TN_OK);
+            return;
+        }
+    }
 }
 
 void tn__operator_poll_recovery(struct tn__faults *faults)
@@ -131,6 +148,9 @@ void tn__operator_poll_recovery(struct tn__faults *faults)
     }
     if (faults->op.recovery.awaited > 0 && tn__world_runs(world, faults->op.recovery.survivor)) {
         admit_new_member(faults);
+    }
+    if (faults->op.recovery.is_done && tn__world_runs(world, faults->op.recovery.survivor)) {
+        dissolve_lost_group(world, faults->op.recovery.survivor);
     }
 }
 

@@ -66,6 +66,17 @@ static void note_values(struct tn__recovery_judge *judge, uint32_t index)
     }
 }
 
+/* embedding.md: "If it had left a group and was added again, that one may show `no quorum`:
+ * dissolve it." The survivor has deleted its log, and has not fetched it again. */
+static bool has_given_up_log(const struct tn__recovery_judge *judge, uint32_t index)
+{
+    const struct tn__replica_group *here = tn__world_here(judge->world, judge->survivor, index);
+    return here != NULL && here->placement.version != 0 &&
+           (here->part != TN_GROUP_KEPT ||
+            tn__world_log_status(judge->world, judge->survivor, index).state ==
+                TN_LOG_STATE_DAMAGED);
+}
+
 static void note_placement(struct tn__recovery_judge *judge, uint32_t index)
 {
     const struct tn__world_process *survivor = &judge->world->processes[judge->survivor];
@@ -76,7 +87,7 @@ static void note_placement(struct tn__recovery_judge *judge, uint32_t index)
                      judge->truth->logs->groups[cluster_log].slots_count ||
                  judge->world->options.moves_groups == 0;
     judge->groups[index].may_stay = is_in || !knows;
-    judge->groups[index].may_dissolve = !is_in || !knows;
+    judge->groups[index].may_dissolve = !is_in || !knows || has_given_up_log(judge, index);
 }
 
 void tn__recovery_judge_begin(struct tn__recovery_judge *judge, uint32_t survivor)
