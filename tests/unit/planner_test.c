@@ -263,6 +263,7 @@ static void a_change_ends_when_the_voters_have_stored_it(void **state)
         {"a b c!", "u: a b c^", "group", "undo"},
         {"a b cl-", "*s: ", "cluster", "wait under_way 7"},
         {"a b cl-", "*: ", "cluster", "release c"},
+        {"al-% b", NULL, "cluster", "release a"},
         {"a b cl-", ": a b cl", "cluster", "wait under_way 7"},
         {"a b c-", "us: a cl", "cluster", "wait under_way 7"},
         {"a! b cw dl-", "*s: ", "cluster", "wait not_connected a"},

@@ -126,7 +126,9 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
     } else {
         has_quorum = has_quorum && (voters & ~missing & possible_leaders(seen->roster)) != 0;
     }
-    missing &= voters & tn__roster_members(seen->roster);
+    voters &= tn__roster_members(seen->roster);
+    /* If none is missing, the full voters have lost their votes in the cluster, and can't lead. */
+    missing = voters & ((missing & voters) != 0 ? missing : ~seen->roster->witnesses);
     return has_quorum || group->placement.members == 0
                ? done.why
                : waiting(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, missing).why;
@@ -567,16 +569,18 @@ static struct tn__step take_vote(const struct tn__seen *seen, const struct tn__s
 
 /* ---- The end of a change --------------------------------------------------------------------- */
 
-/* The step of a member of the cluster. A witness may lack a group, so it can't tell when. */
+/* The step of a member of the cluster. A witness may lack a group, so it can't tell when. An
+ * unsound member gets help, but does not wait for it: the others may take it for sound. */
 static struct tn__step own_step(const struct tn__seen *seen, enum tn__step_kind kind,
                                 tn_member_set member)
 {
-    tn_member_set helped = tn__unsound(&seen->cluster) | seen->roster->witnesses;
-    if ((member & helped) != 0) {
-        return step_if(seen->coordinates, kind, &seen->cluster, member);
+    tn_member_set witnesses = seen->roster->witnesses;
+    if ((member & seen->own & ~witnesses) != 0) {
+        return step_if(true, kind, &seen->cluster, member);
     }
-    return (member & seen->own) != 0 ? step_if(true, kind, &seen->cluster, member)
-                                     : wait_for_actor(seen, member, under_way(&seen->cluster));
+    return (member & (tn__unsound(&seen->cluster) | witnesses)) != 0
+               ? step_if(seen->coordinates, kind, &seen->cluster, member)
+               : wait_for_actor(seen, member, under_way(&seen->cluster));
 }
 
 /* G6 */

@@ -54,12 +54,16 @@ bool tn__replica_is_followed(const struct tn__replica_group *group,
 bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
                                    const struct tn_log_status *status)
 {
+    const struct tn__roster *roster = &group->replica->members.roster;
     const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
-    tn_member_set named = tn__members_meant(&group->replica->members.roster,
-                                            newest.voters | newest.learners, newest.version);
+    tn_member_set named =
+        tn__members_meant(roster, newest.voters | newest.learners, newest.version);
     bool has_returned = group->placement.version != 0 && status->state == TN_LOG_STATE_DAMAGED;
+    /* A voter leaves the roster only after the log has gone on without it (J10). */
+    bool are_listed =
+        tn__members_meant(roster, status->voters, status->configuration) == status->voters;
     return status->voters != 0 && (named >> tn__replica_self(group->replica) & 1U) != 0 &&
-           !has_returned;
+           !has_returned && are_listed;
 }
 
 static void see_log(const struct tn__replica_group *here, struct tn__seen_group *group)
