@@ -110,6 +110,7 @@ void tn__transfer_rest(struct tn__transfer *transfer)
     receiver->state = TN_RECEIVER_RESTS;
     receiver->tried = 0;
     receiver->failures = 0;
+    receiver->failed_end = 0;
     receiver->again_at = TN_TIME_NEVER;
 }
 
@@ -182,10 +183,16 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
         if (receiver->job_error == TN_ERROR_VERSION || (!damaged && receiver->failures++ == 0)) {
             receiver->fault = receiver->job_error;
         }
+        if (!damaged && receiver->job_error != TN_ERROR_VERSION) {
+            receiver->failed_end = receiver->job_end;
+        }
         begin_anew(transfer, now, damaged ? 0 : RECEIVER_PAUSE_NS);
         return;
     }
     receiver->kept = receiver->job_end;
+    if (receiver->job_whole || receiver->kept >= receiver->failed_end) {
+        receiver->failed_end = 0;
+    }
     if (receiver->job_whole && receiver->head.slot <= committed) {
         begin_anew(transfer, now, 0); /* K2: the log went on while the last piece was written */
     } else if (receiver->job_whole) {

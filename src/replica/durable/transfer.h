@@ -122,6 +122,7 @@ struct tn__receiver {
     uint64_t copies;     /* files that were copied as a whole */
     uint64_t discarded;  /* pieces that failed a check, since the start */
     uint32_t failures;   /* of the own disk, since a checkpoint is needed */
+    uint64_t failed_end; /* the disk works again when all pieces below this one are written */
     int fault;           /* the error of the first of them, until the replica takes it; 0: none */
 
     struct tn__piece pieces[TN_TRANSFER_WINDOW];

@@ -74,6 +74,17 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
     return own;
 }
 
+bool tn__replica_cannot_catch_up(const struct tn__replica *replica)
+{
+    bool cannot = false;
+    for (uint32_t i = 0; i < replica->groups_count && !cannot; i++) {
+        const struct tn__executor *executor = replica->groups[replica->order[i]].executor;
+        cannot = executor != NULL &&
+                 (executor->positions.has_failed || executor->transfer.receiver.failed_end != 0);
+    }
+    return cannot;
+}
+
 /* The cluster log has no lease, so the shortest one measures a hang. */
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
 {
@@ -86,7 +97,8 @@ uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
         lease_ns =
             replica->lease_ns[i] != 0 ? tn__smaller(lease_ns, replica->lease_ns[i]) : lease_ns;
     }
-    bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0;
+    bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
+                     tn__replica_cannot_catch_up(replica);
     for (uint32_t i = 0; i < replica->groups_count && !is_faulty; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         is_faulty = group->line.appended > group->line.durable &&

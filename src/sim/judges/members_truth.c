@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/numbers.h"
+#include "replica/peers/replica_health.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)
@@ -229,7 +230,8 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
     record(&own->stalled_since, writes && writer->durable == own->batch, world->now);
     own->batch = writer->durable;
     bool is_failing = has_lasted(truth, own->stalled_since, SLOW_WRITE_NS) ||
-                      writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0;
+                      writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
+                      tn__replica_cannot_catch_up(process->replica);
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
