@@ -369,9 +369,11 @@ static void K2_a_full_disk_is_tried_again_later(void **state)
     struct tn__sim_disk_plan plan = {.fail_at = 8};
     tn__sim_disk_arm(members[2].disk, &plan);
     assert_false(run(2, TN_SECOND));
+    assert_int_not_equal(members[2].transfer.receiver.failed_end, 0);
     plan = (struct tn__sim_disk_plan){0};
     tn__sim_disk_arm(members[2].disk, &plan);
     assert_true(run(2, 20 * TN_SECOND));
+    assert_int_equal(members[2].transfer.receiver.failed_end, 0);
     must_have(2, 100, 20 * BLOCK_BYTES);
 }
 

@@ -254,15 +254,15 @@ static int cancel_member(const struct tn__seen *seen, struct tn__members_order *
     if (leaves ? order->removed_places != 0 : order->added_places != 0) {
         return leaves ? TN_OK : stay_in_groups(seen, member, plan);
     }
-    if ((tn__plan_changing(roster) & member) == 0 && order->removed_places == 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
-                           member);
-    }
     for (uint32_t i = 0; i < roster->count; i++) {
         if (i != place && strcmp(roster->names[i], roster->names[place]) == 0) {
             return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP,
                                member);
         }
+    }
+    if ((tn__plan_changing(roster) & member) == 0 && order->removed_places == 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
+                           member);
     }
     if (leaves != votes) {
         return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, TN_NO_GROUP,

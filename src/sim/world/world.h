@@ -664,7 +664,7 @@ void tn__world_keep_connections(struct tn__world *world);
  * and *place is its process, which is down. Errors: those of tn__replica_admit(). */
 int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__newcomer *newcomer,
                     uint32_t *place);
-/* Have a running process remove a member. Errors: those of tn__replica_remove_member(). */
+/* Have a running process remove a member. Errors: those of tn__replica_try_change(). */
 int tn__world_remove(struct tn__world *world, uint32_t process, const char *name);
 /* As tn__replica_try_change(): one attempt, of which the observers see no answer. */
 int tn__world_try_change(struct tn__world *world, uint32_t process,
@@ -684,7 +684,7 @@ bool tn__world_may_stop(struct tn__world *world, uint32_t process, uint32_t plac
 #define TN_WORLD_OBSTACLES_MAX (TN_WORLD_NODES_MAX + TN_WORLD_GROUPS_MAX)
 uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
                              struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX]);
-/* Give a running process an order. Errors: those of tn__replica_obey(); TN_ERROR_VERSION (its
+/* Give a running process an order. Errors: those of tn__replica_try_change(); TN_ERROR_VERSION (its
  * feature level has no orders). */
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order);
 /* The machine of this process is lost for good, with its disk. */
