@@ -558,6 +558,9 @@ static bool run_recovery(struct tn__simulation *simulation)
         return false;
     }
     run_for(simulation, TN_SECOND); /* its disk ends what it has begun */
+    if (!tn__world_is_member(simulation->world, survivor)) {
+        return true; /* it has just learned of its removal, so `tenure recover` refuses it */
+    }
     await(simulation, PATIENCE_NS, is_told_to_recover, "G4.named",
           "a majority is lost, and no refusal names tenure recover");
     const void *of_one_cluster[] = {
