@@ -157,7 +157,8 @@ TN_EXPORT int tn_group_close(struct tn_group *group);
  * Always delete a group at all members. A member that has deleted a group has lost its votes. So
  * members vote together only if they have deleted the group the same number of times. Until then,
  * each of them reports a warning once a minute. A member that deletes a group with members of its
- * own leaves it, and with the last one the group is dissolved.
+ * own leaves it for good, and waits up to 10 s until the cluster knows. With the last one the
+ * group is dissolved. Until then, an opening at that member founds nothing: it stays outside.
  *
  * `why` (may be NULL) gets a text with the reason of an error. Errors: TN_ERROR_BUSY (the group is
  * open, or the disk takes long), TN_ERROR_NOT_FOUND (the log has no such group), TN_ERROR_DISK_FULL

@@ -268,6 +268,15 @@ static void G11_a_successor_takes_over_the_groups(void **state)
     group_cluster_end(&cluster);
 }
 
+static void dissolve(uint32_t index)
+{
+    int error = TN_ERROR_HELD;
+    for (tn_time since = 0; error == TN_ERROR_HELD && cluster_patience(&since);) {
+        error = tn_node_group_dissolve(node(index), 3, CLUSTER_PATIENCE_NS, why, sizeof(why));
+    }
+    assert_int_equal(error, TN_OK);
+}
+
 static void a_dissolved_group_frees_its_member_and_is_founded_anew(void **state)
 {
     (void)state;
@@ -275,11 +284,7 @@ static void a_dissolved_group_frees_its_member_and_is_founded_anew(void **state)
     start_all();
     assert_int_equal(group_cluster_add(&cluster, C, 'n', 7), 7);
     group_cluster_stop(&cluster, C);
-    int error = TN_ERROR_HELD;
-    for (tn_time since = 0; error == TN_ERROR_HELD && cluster_patience(&since);) {
-        error = tn_node_group_dissolve(node(A), 3, CLUSTER_PATIENCE_NS, why, sizeof(why));
-    }
-    assert_int_equal(error, TN_OK);
+    dissolve(A);
     await_members(B, "");
     assert_int_equal(tn_node_member_remove(node(B), "c", 0, CLUSTER_PATIENCE_NS), TN_OK);
     assert_int_equal(tn_node_group_found(node(B), 3, "a,b", CLUSTER_PATIENCE_NS, NULL, 0), TN_OK);
@@ -306,11 +311,7 @@ static void G10_a_former_member_serves_a_group_that_is_founded_anew(void **state
     assert_int_equal(change(A, NULL, "c"), TN_OK);
     reopen_when_left(C);
     close_group(A);
-    int error = TN_ERROR_HELD;
-    for (tn_time since = 0; error == TN_ERROR_HELD && cluster_patience(&since);) {
-        error = tn_node_group_dissolve(node(A), 3, CLUSTER_PATIENCE_NS, why, sizeof(why));
-    }
-    assert_int_equal(error, TN_OK);
+    dissolve(A);
     assert_int_equal(tn_node_group_found(node(B), 3, "b,c", CLUSTER_PATIENCE_NS, NULL, 0), TN_OK);
     reopen_when_left(C);
     assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 1);
@@ -318,6 +319,121 @@ static void G10_a_former_member_serves_a_group_that_is_founded_anew(void **state
     group_cluster_start(&cluster, C);
     assert_int_equal(group_cluster_add(&cluster, B, 'n', 1), 2); /* it needs the vote of c */
     assert_false(await_members(C, "bc").has_left);
+    group_cluster_end(&cluster);
+}
+
+static int try_delete(uint32_t index)
+{
+    return tn_group_delete(node(index), cluster.options.id, why, sizeof(why));
+}
+
+static void close_and_delete(uint32_t index)
+{
+    close_group(index);
+    assert_int_equal(try_delete(index), TN_OK);
+}
+
+static int try_add(uint32_t index, tn_time timeout_ns)
+{
+    const struct tn_propose_options options = {.timeout_ns = timeout_ns};
+    return group_cluster_try(&cluster, index, 'n', 1, &options, NULL);
+}
+
+static void G5_a_member_that_deletes_a_group_founds_none_over_it(void **state)
+{
+    (void)state;
+    const char *const lists[] = {"c", "a,b,c", NULL};
+    begin(3, "a,b,c");
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 7), 7);
+    close_and_delete(C);
+    await_members(C, "ab");
+    for (uint32_t i = 0; i < 3; i++) {
+        cluster.options.members = lists[i];
+        group_cluster_open(&cluster, C);
+        assert_int_equal(try_add(C, CLUSTER_PATIENCE_NS), TN_ERROR_NOT_IN_GROUP);
+        /* This follows in the cluster log whatever the opening has proposed. */
+        assert_int_equal(tn_node_group_found(node(C), 4 + i, "c", CLUSTER_PATIENCE_NS, NULL, 0), 0);
+        assert_false(await_members(C, "ab").is_member);
+        assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 8 + i);
+        close_group(C);
+    }
+    expect_refusal(try_delete(C), TN_ERROR_NOT_FOUND, "dissolve");
+    cluster_stop(&cluster.cluster, C);
+    group_cluster_start(&cluster, C);
+    assert_int_equal(try_add(C, CLUSTER_PATIENCE_NS), TN_ERROR_NOT_IN_GROUP);
+    assert_int_equal(change(A, "c", NULL), TN_ERROR_CONFLICT); /* it has lost the group's key */
+    await_members(A, "ab");
+    close_and_delete(A);
+    close_and_delete(B); /* the last one, so the opening at c counts now */
+    await_members(A, "abc");
+    group_cluster_open(&cluster, A);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 2);
+    group_cluster_end(&cluster);
+}
+
+static void a_placed_group_that_all_members_delete_begins_anew(void **state)
+{
+    (void)state;
+    begin(3, "a,b,c");
+    start_all();
+    for (uint32_t round = 0; round < 2; round++) {
+        assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+        group_cluster_await_equal(&cluster, 1);
+        for (uint32_t i = A; i <= C; i++) {
+            close_and_delete(i);
+        }
+        for (uint32_t i = A; i <= C; i++) {
+            group_cluster_open(&cluster, i);
+        }
+    }
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
+    group_cluster_end(&cluster);
+}
+
+/* The group needs the votes that a has deleted, so a can't leave it. */
+static void G5_a_group_without_a_quorum_stays_until_it_is_dissolved(void **state)
+{
+    (void)state;
+    struct tn_group_members members;
+    begin(3, "a,c");
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 7), 7);
+    close_and_delete(A);
+    cluster.options.members = "a";
+    group_cluster_open(&cluster, A);
+    assert_int_equal(try_add(A, 300 * TN_MILLISECOND), TN_ERROR_NO_QUORUM);
+    assert_int_equal(tn_node_group_members(node(A), 3, &members), TN_OK);
+    assert_int_equal(members.count, 2);
+    close_group(C);
+    dissolve(A);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
+    await_members(C, "a");
+    assert_int_equal(try_delete(C), TN_OK); /* it has the former group, outside the new one */
+    group_cluster_open(&cluster, C);
+    assert_int_equal(change(A, "c", NULL), TN_OK);
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 2);
+    group_cluster_end(&cluster);
+}
+
+static void a_member_that_still_has_the_former_group_is_an_obstacle(void **state)
+{
+    (void)state;
+    struct tn_group_members members;
+    begin(1, "a");
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+    close_group(A);
+    dissolve(A);
+    group_cluster_open(&cluster, A);
+    assert_int_equal(tn_node_group_found(node(A), 3, "a", CLUSTER_PATIENCE_NS, NULL, 0), TN_OK);
+    assert_int_equal(tn_node_group_members(node(A), 3, &members), TN_OK);
+    assert_true(members.is_member && !members.is_settled);
+    close_and_delete(A);
+    group_cluster_open(&cluster, A);
+    await_members(A, "a");
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
     group_cluster_end(&cluster);
 }
 
@@ -449,6 +565,10 @@ int main(void)
         cmocka_unit_test(G11_a_successor_takes_over_the_groups),
         cmocka_unit_test(a_dissolved_group_frees_its_member_and_is_founded_anew),
         cmocka_unit_test(G10_a_former_member_serves_a_group_that_is_founded_anew),
+        cmocka_unit_test(G5_a_member_that_deletes_a_group_founds_none_over_it),
+        cmocka_unit_test(a_placed_group_that_all_members_delete_begins_anew),
+        cmocka_unit_test(G5_a_group_without_a_quorum_stays_until_it_is_dissolved),
+        cmocka_unit_test(a_member_that_still_has_the_former_group_is_an_obstacle),
         cmocka_unit_test(a_program_adds_a_member_before_it_starts),
         cmocka_unit_test(X9_a_witness_votes_in_the_groups_that_have_it),
         cmocka_unit_test(a_founding_visits_no_other_group),

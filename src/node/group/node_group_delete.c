@@ -62,6 +62,7 @@ struct closed {
     struct tn__store *store;
     uint32_t id;
     uint32_t deleted; /* key */
+    bool goes_on;     /* it was deleted here before, and other members still have it */
 };
 
 static int call_while_busy(struct tn_node *node, int (*function)(struct tn_node *, void *),
@@ -115,7 +116,7 @@ int tn__group_settle(struct tn__groups *groups, uint32_t id, bool *was_deleted, 
 
 static int delete_on_loop(struct tn_node *node, void *argument)
 {
-    const struct closed *closed = argument;
+    struct closed *closed = argument;
     struct tn_log_record record;
     if (node->stopping) {
         return TN_ERROR_CLOSED;
@@ -125,8 +126,11 @@ static int delete_on_loop(struct tn_node *node, void *argument)
     if (error == TN_ERROR_BUSY) {
         return error;
     }
+    bool has_members = error == TN_OK && placement.version != 0 && placement.members != 0;
+    uint32_t key = closed->store->recovery.groups[closed->id]->key;
+    closed->goes_on = has_members && key > placement.key;
     /* With a higher key it could not join the group again. It deletes its part by itself (G10). */
-    if (error == TN_OK && placement.members != 0 &&
+    if (has_members && key == placement.key &&
         tn__placement_excludes(&placement, node->config.self)) {
         return TN_ERROR_NOT_IN_GROUP;
     }
@@ -162,9 +166,27 @@ static int delete_group(struct tn_node *node, uint32_t id, char *why, size_t why
                      "the group goes on at other members. To delete what is left of it here, open "
                      "it, and wait until it halts with TN_HALT_LEFT");
     } else if (error == TN_ERROR_NOT_FOUND) {
-        tn__node_why(why, why_size, "the log of this node holds no group of this id");
+        tn__node_why(why, why_size,
+                     closed.goes_on ? "this node has deleted the group already, and other members "
+                                      "still have it. To end it, delete it there, or dissolve it"
+                                    : "the log of this node holds no group of this id");
     }
     return error == 0 ? tn__group_settle(groups, id, &was_deleted, why, why_size) : error;
+}
+
+/* TN_ERROR_BUSY: the cluster log can decide that this member leaves, and has not done so yet. */
+static int has_left_on_loop(struct tn_node *node, void *argument)
+{
+    const struct closed *closed = argument;
+    struct tn__placement placement;
+    if (node->stopping || node->greeting.removed || !tn__replica_has_quorum(node->replica)) {
+        return TN_OK;
+    }
+    int error = tn__replica_placement(node->replica, closed->id, &placement);
+    bool stays = error == TN_OK && placement.version != 0 &&
+                 tn__replica_has_deleted(node->replica, &placement) &&
+                 ((placement.members & ~placement.leaving) >> node->config.self & 1U) != 0;
+    return stays ? TN_ERROR_BUSY : error;
 }
 
 int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size_t why_size)
@@ -182,6 +204,11 @@ int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size_t why_siz
     pthread_mutex_lock(&node->groups_mutex);
     int error = delete_group(node, id, why, why_size);
     pthread_mutex_unlock(&node->groups_mutex);
+    if (error == TN_OK) {
+        /* So the group is dissolved when its last member returns from here, and the id is free.
+         * The deletion holds in any case, and the node proposes to leave until that is decided. */
+        (void)call_while_busy(node, has_left_on_loop, &(struct closed){.id = id});
+    }
     if (error != 0 && why != NULL && why_size > 0 && why[0] == '\0') {
         tn__node_why(why, why_size, tn_strerror(error));
     }

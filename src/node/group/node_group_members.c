@@ -26,6 +26,25 @@ static bool has_left(const struct tn_node *node, uint32_t id)
     return here != NULL && here->part == TN_GROUP_DELETED;
 }
 
+/* A member that has the slots of a former group open takes no part in the new one. */
+static struct tn__obstacle find_obstacle(const struct tn_node *node, const struct tn__seen *seen,
+                                         const struct tn__placement *placement)
+{
+    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
+    const struct tn_group *group =
+        node->groups != NULL ? node->groups->by_id[placement->key & TN_GROUP_ID_MAX] : NULL;
+    struct tn_log_status status;
+    if (obstacle.kind != TN_OBSTACLE_NONE || placement->version == 0 || group == NULL ||
+        !group->here || group->key >= placement->key || (placement->members & seen->own) == 0) {
+        return obstacle;
+    }
+    tn_log_status(group->log, node->now, &status);
+    const struct tn__obstacle closed = {.kind = TN_OBSTACLE_CLOSED,
+                                        .group = placement->key,
+                                        .member = seen->roster->ids[node->config.self]};
+    return status.committed != 0 ? closed : obstacle;
+}
+
 /* `cluster` and `seen` take long to gather, so a caller may use them for many groups. */
 static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_members *cluster,
                                      const struct tn__seen *seen,
@@ -33,7 +52,7 @@ static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_membe
                                      struct tn_group_members *members)
 {
     const struct tn__roster *roster = &node->config.roster;
-    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
+    const struct tn__obstacle obstacle = find_obstacle(node, seen, placement);
     *members =
         (struct tn_group_members){.group = placement->key & TN_GROUP_ID_MAX,
                                   .version = roster->version,
@@ -220,7 +239,15 @@ void tn__node_group_unfounded(void *context, uint32_t key, int error)
 
 /* ---- Reporting changes ----------------------------------------------------------------------- */
 
-enum { IS_KNOWN = 1, IS_PLACED = 2, IS_SETTLED = 4, IS_MEMBER = 8, HAS_LEFT = 16, IS_FORMER = 32 };
+enum {
+    IS_KNOWN = 1,
+    IS_PLACED = 2,
+    IS_SETTLED = 4,
+    IS_MEMBER = 8,
+    HAS_LEFT = 16,
+    IS_FORMER = 32,
+    IS_DELETED = 64,
+};
 
 static struct tn__group_members_report report_of(const struct tn_group *group,
                                                  const struct tn__seen *seen,
@@ -232,12 +259,13 @@ static struct tn__group_members_report report_of(const struct tn_group *group,
     for (uint32_t i = 0; i < seen->roster->count; i++) {
         report.ids[i] = (placement->members >> i & 1U) != 0 ? seen->roster->ids[i] : 0;
     }
-    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
+    const struct tn__obstacle obstacle = find_obstacle(node, seen, placement);
     bool is_member = (placement->members & seen->own) != 0;
     report.flags = IS_KNOWN | (placement->version != 0) * IS_PLACED |
                    (obstacle.kind == TN_OBSTACLE_NONE) * IS_SETTLED | is_member * IS_MEMBER |
                    has_left(node, group->id) * HAS_LEFT |
-                   (is_member && placement->key > group->key) * IS_FORMER;
+                   (is_member && placement->key > group->key) * IS_FORMER |
+                   (placement->members != 0 && placement->key < group->key) * IS_DELETED;
     return report;
 }
 
@@ -253,10 +281,16 @@ static void log_own_part(const struct tn_group *group, const struct tn__placemen
 {
     struct tn_node *node = group->node;
     uint32_t changed = before ^ now;
-    if ((changed & (IS_MEMBER | HAS_LEFT | IS_FORMER)) == 0 || (now & IS_PLACED) == 0) {
+    if ((changed & (IS_MEMBER | HAS_LEFT | IS_FORMER | IS_DELETED)) == 0 ||
+        (now & IS_PLACED) == 0) {
         return;
     }
-    if ((now & IS_FORMER) != 0) {
+    if ((changed & now & IS_DELETED) != 0) {
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "group %u was deleted at this member, and others still have it. This member "
+                     "takes no part until the group is deleted there too, or dissolved",
+                     group->id);
+    } else if ((now & IS_FORMER) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,
                      "group %u was founded anew, and this member still has the former one. Close "
                      "it, delete it (tn_group_delete), and open it again",

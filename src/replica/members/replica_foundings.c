@@ -26,6 +26,9 @@
  * highest key that the cluster log names for its id. The member has never voted under a higher key
  * than its own (V4), and it has nothing under its own that it could lose.
  *
+ * A member that has deleted a placed group founds none under its next key until that group is
+ * dissolved. The proposer's check is enough: a placement that is decided first voids the founding.
+ *
  * A member that has left a group keeps its promise there (G10), so its machine is not blank. If it
  * is in the group of a higher key, its group halts as if it left once more. The next opening has
  * that key (tn__replica_close()). A member with committed slots waits for tn_group_delete(). */
@@ -227,7 +230,8 @@ bool tn__replica_found_groups(struct tn__replica *replica)
             continue;
         }
         bool is_former = tn__former_group_has_founders(&members->roster, group->id);
-        if (group->peers == 0 || (!is_former && is_founded(group))) {
+        if (group->peers == 0 || (!is_former && is_founded(group)) ||
+            tn__replica_awaits_dissolution(group)) {
             continue;
         }
         const struct tn__founding *founding = tn__founding_of(members->placements, group->id);

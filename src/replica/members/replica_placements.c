@@ -11,10 +11,13 @@
 
 /* ---- What the cluster log has decided -------------------------------------------------------- */
 
-/* A later key of an id also concerns a group that is open under an earlier one. */
+/* A key of an id also concerns a group that is open under an earlier one, or under the next. */
 static void make_due(struct tn__replica *replica, uint32_t key)
 {
     struct tn__replica_group *group = tn__replica_here(replica, key);
+    if (group == NULL && key <= UINT32_MAX - TN_GROUP_KEY_STEP) {
+        group = tn__replica_here(replica, key + TN_GROUP_KEY_STEP);
+    }
     if (group != NULL) {
         tn__replica_look_at_group(group, TN_TIME_NEVER);
     } else if (key >= TN_GROUP_KEY_STEP) {
@@ -76,12 +79,52 @@ uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t firs
     return tn__foundings_next_id(replica->members.placements, first);
 }
 
+bool tn__replica_has_deleted(const struct tn__replica *replica,
+                             const struct tn__placement *placement)
+{
+    const struct tn__recovery *recovery = replica->recovery;
+    uint32_t id = placement->key & TN_GROUP_ID_MAX;
+    return recovery != NULL && id < recovery->groups_count && recovery->groups[id] != NULL &&
+           recovery->groups[id]->key > placement->key;
+}
+
+/* After a start the placements may be older than the group's log, so a log with voters counts. */
+static bool find_predecessor(const struct tn__replica_group *group, struct tn__placement *placement)
+{
+    struct tn_log_status status;
+    if (group->id < TN_GROUP_KEY_STEP ||
+        tn__replica_placement(group->replica, group->id & TN_GROUP_ID_MAX, placement) != TN_OK) {
+        return false;
+    }
+    tn_log_status(group->log, group->replica->now, &status);
+    return status.voters == 0 && placement->key < group->id && placement->version != 0 &&
+           placement->members != 0;
+}
+
+bool tn__replica_awaits_dissolution(const struct tn__replica_group *group)
+{
+    struct tn__placement predecessor;
+    return find_predecessor(group, &predecessor);
+}
+
 /* ---- The peers of a group -------------------------------------------------------------------- */
+
+/* The founders of a group without a list while it awaits a dissolution. So long it is no group on
+ * all members, which each change of the cluster would wait for. */
+static const char no_founders_yet[] = "";
 
 static void resolve_group(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
     group->placement = tn__placements_find(members->placements, &members->roster, group->id);
+    if (tn__replica_awaits_dissolution(group)) {
+        group->founders = group->founders != NULL ? group->founders : no_founders_yet;
+        group->peers = 0;
+        return;
+    }
+    if (group->founders == no_founders_yet) {
+        group->founders = NULL;
+    }
     if (group->founders != NULL && tn__founding_of(members->placements, group->id) != NULL) {
         group->founders = NULL;
     }
@@ -96,7 +139,10 @@ static void refuse_calls_outside(struct tn__replica_group *group)
     if (group->executor == NULL || tn__executor_halted(group->executor) != TN_HALT_NONE) {
         return;
     }
-    if (tn__replica_is_outside(group)) {
+    struct tn__placement predecessor;
+    if (tn__replica_is_outside(group) ||
+        (find_predecessor(group, &predecessor) &&
+         tn__placement_excludes(&predecessor, tn__replica_self(group->replica)))) {
         tn__proposals_halt(group->proposals, TN_ERROR_NOT_IN_GROUP);
         tn__reads_halt(&group->reads, TN_ERROR_NOT_IN_GROUP);
     } else {
@@ -258,11 +304,8 @@ int tn__replica_propose_placement(struct tn__replica *replica,
 static bool next_of_deleter(const struct tn__replica *replica, const struct tn__placement *decided,
                             struct tn__placement *next)
 {
-    const struct tn__recovery *recovery = replica->recovery;
-    uint32_t id = decided->key & TN_GROUP_ID_MAX;
     uint32_t self = replica->frames.options.self;
-    if (recovery == NULL || id >= recovery->groups_count || recovery->groups[id] == NULL ||
-        recovery->groups[id]->key <= decided->key) {
+    if (!tn__replica_has_deleted(replica, decided)) {
         return false;
     }
     const struct tn__placement placement = tn__placement_resolve(decided, &replica->members.roster);
