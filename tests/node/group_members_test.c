@@ -367,6 +367,7 @@ static void G5_a_member_that_deletes_a_group_founds_none_over_it(void **state)
     close_and_delete(A);
     close_and_delete(B); /* the last one, so the opening at c counts now */
     await_members(A, "abc");
+    await_members(C, "abc");
     group_cluster_open(&cluster, A);
     assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
     assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 2);
@@ -381,9 +382,10 @@ static void a_placed_group_that_all_members_delete_begins_anew(void **state)
     for (uint32_t round = 0; round < 2; round++) {
         assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
         group_cluster_await_equal(&cluster, 1);
-        for (uint32_t i = A; i <= C; i++) {
-            close_and_delete(i);
-        }
+        close_and_delete(A);
+        await_members(A, "bc"); /* so it is outside until it learns of the last deletion */
+        close_and_delete(B);
+        close_and_delete(C);
         for (uint32_t i = A; i <= C; i++) {
             group_cluster_open(&cluster, i);
         }

@@ -19,6 +19,7 @@
 #include "base/random.h"
 #include "base/sizes.h"
 #include "node/group/node_group_covered.h"
+#include "node/group/node_group_delete.h"
 #include "os/clock.h"
 #include "os/thread.h"
 #include "replica/members/replica_placements.h"
@@ -326,6 +327,9 @@ int tn__node_group_open(struct tn_node *node, const struct tn_group_options *opt
     int error = check_options(node, options, why, why_size);
     if (error != 0) {
         return error;
+    }
+    if (options->id < TN_STORE_GROUP) {
+        tn__group_learn_of_dissolution(node, options->id);
     }
     struct tn__signals signals;
     tn__thread_hold_signals(&signals);

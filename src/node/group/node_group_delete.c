@@ -2,10 +2,13 @@
  * both. This file has the waiting, the log and the files: the checkpoint of a deleted group goes
  * last, or at the next start. */
 #define _GNU_SOURCE
+#include "node/group/node_group_delete.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "base/sizes.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 #include "replica/members/replica_placements.h"
@@ -18,6 +21,9 @@
 /* How long an opening waits for the writes of the last one, and how often it looks. */
 #define WRITTEN_NS (10 * TN_SECOND)
 #define PAUSE_NS 1000000L
+
+/* How long an opening waits for a read of the cluster log. */
+#define READ_NS (2 * TN_SECOND)
 
 /* ---- Checkpoints of deleted groups ----------------------------------------------------------- */
 
@@ -63,6 +69,7 @@ struct closed {
     uint32_t id;
     uint32_t deleted; /* key */
     bool goes_on;     /* it was deleted here before, and other members still have it */
+    struct tn_group *cluster_log;
 };
 
 static int call_while_busy(struct tn_node *node, int (*function)(struct tn_node *, void *),
@@ -213,6 +220,38 @@ int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size_t why_siz
         tn__node_why(why, why_size, tn_strerror(error));
     }
     return error;
+}
+
+static int find_cluster_log_on_loop(struct tn_node *node, void *argument)
+{
+    struct closed *closed = argument;
+    struct tn__placement placement;
+    if (!node->stopping && node->groups != NULL &&
+        tn__replica_placement(node->replica, closed->id, &placement) == TN_OK &&
+        placement.version != 0 && placement.members != 0 &&
+        tn__replica_has_deleted(node->replica, &placement) &&
+        tn__replica_has_quorum(node->replica)) {
+        closed->cluster_log = node->groups->by_id[TN_CLUSTER_GROUP];
+    }
+    return TN_OK;
+}
+
+static int has_read_on_loop(struct tn_node *node, void *argument)
+{
+    (void)argument;
+    return node->stopping || tn__replica_has_read_cluster_log(node->replica) ? TN_OK
+                                                                             : TN_ERROR_BUSY;
+}
+
+/* After an error the group opens with what this node knows, and learns the rest later. */
+void tn__group_learn_of_dissolution(struct tn_node *node, uint32_t id)
+{
+    struct closed closed = {.id = id};
+    if (tn__node_call(node, find_cluster_log_on_loop, &closed, true) == TN_OK &&
+        closed.cluster_log != NULL &&
+        tn__own_group_read_wait(closed.cluster_log, TN_READ_LATEST, READ_NS, NULL) == TN_OK) {
+        (void)call_while_busy(node, has_read_on_loop, &closed);
+    }
 }
 
 void tn__group_hear_other_key(struct tn__groups *groups, uint32_t member, uint32_t key, tn_time now)
