@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "check/growing_array.h"
-#include "check/linear.h"
 #include "sim/judges/log_judge_internal.h"
 #include "sim/judges/members_truth.h"
 
@@ -413,66 +412,4 @@ void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t 
     }
     operation->returned = judge->world->now;
     operation->outcome = TN_LOG_OUTCOME_DONE;
-}
-
-/* After the run no process is to blame alone. */
-#define OBJECT(rule, ...) tn__world_object(judge->world, TN_WORLD_NONE, rule, __VA_ARGS__)
-
-/* ---- After the run --------------------------------------------------------------------------- */
-
-#define SEARCH_BUDGET 200000U
-
-/* The operations of a group, as check/linear.h wants them; returns how many. Each sum of a counter
- * counts as a value that was put there. */
-static size_t history_of(const struct tn__log_judge *judge, uint32_t key,
-                         struct tn__linear_operation *history)
-{
-    size_t count = 0;
-    for (uint64_t i = 0; i < judge->operations_count; i++) {
-        const struct tn__log_operation *operation = &judge->operations[i];
-        const struct tn__log_command *command = &operation->command;
-        bool is_read = operation->kind == TN_LOG_OPERATION_READ;
-        bool done = operation->outcome == TN_LOG_OUTCOME_DONE;
-        if (operation->key != key || operation->kind == TN_LOG_OPERATION_STALE ||
-            operation->kind == TN_LOG_OPERATION_REGISTER ||
-            (!done && (is_read || operation->slot == 0))) {
-            continue; /* what never took effect says nothing */
-        }
-        history[count++] = (struct tn__linear_operation){
-            .called = operation->called,
-            .returned = done ? operation->returned : TN_LINEAR_NEVER,
-            .index = operation->slot,
-            .argument = command->argument,
-            .expected = command->expected,
-            .result = operation->result,
-            .key = command->key + (command->kind == TN_LOG_COMMAND_ADD ? TN_REGISTERS : 0),
-            .kind = is_read                                ? TN_LINEAR_READ
-                    : command->kind == TN_LOG_COMMAND_SWAP ? TN_LINEAR_SWAP
-                                                           : TN_LINEAR_PUT,
-        };
-    }
-    return count;
-}
-
-void tn__log_judge_histories(struct tn__log_judge *judge)
-{
-    if (judge->operations_count == 0) {
-        return;
-    }
-    struct tn__linear_operation *history =
-        calloc((size_t)judge->operations_count, sizeof(history[0]));
-    tn_assert(history != NULL);
-    const struct tn__judged_group *group;
-    for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
-        struct tn__linear_report report;
-        uint32_t g = tn__world_index_of(group->key);
-        size_t count = history_of(judge, group->key, history);
-        if (tn__linear_witness(history, count, &report) == TN_LINEAR_NO) {
-            OBJECT("Reads 3", "group %u: %s", g, report.why);
-        }
-        if (tn__linear_search(history, count, SEARCH_BUDGET, &report) == TN_LINEAR_NO) {
-            OBJECT("linear", "group %u: %s", g, report.why);
-        }
-    }
-    free(history);
 }
