@@ -170,7 +170,8 @@ def main():
     tokens.append(take_token(world))
     world.kill("b")
     status, _, err = run([TENURE, "members", "remove", "b", "--endpoints", world.endpoints("c")])
-    suite.check("one_too_many_cannot_leave", status == 1 and "start them first" in err, err)
+    suite.check("one_too_many_cannot_leave", status == 1 and "no quorum without b" in err and
+                "tenure recover" in err, err)
     recovers(world)
     tokens.append(take_token(world))
     a_dead_member_leaves(world)

@@ -324,7 +324,10 @@ static int give_order(struct tn__seen *seen, const char *order, struct tn__order
         return tn__plan_admission(seen, &newcomer, false, plan);
     }
     if (order[0] == 'g') {
-        const char added[] = {strchr(order, '+') != NULL ? strchr(order, '+')[1] : '\0', '\0'};
+        char added[2] = "";
+        if (strchr(order, '+') != NULL) {
+            added[0] = strchr(order, '+')[1];
+        }
         struct tn__members_order of_group = {.kind = order[6] == 'c'   ? TN_ORDER_CANCEL_GROUP
                                                      : order[6] == 'd' ? TN_ORDER_DISSOLVE_GROUP
                                                                        : TN_ORDER_CHANGE_GROUP,
