@@ -170,8 +170,9 @@ def main():
     tokens.append(take_token(world))
     world.kill("b")
     status, _, err = run([TENURE, "members", "remove", "b", "--endpoints", world.endpoints("c")])
-    suite.check("one_too_many_cannot_leave", status == 1 and "no quorum without b" in err and
-                "tenure recover" in err, err)
+    # The check of the rights or the planner refuses, whichever first sees that b is gone.
+    suite.check("one_too_many_cannot_leave", status == 1 and "no quorum" in err and
+                ("start them first" in err or "Bring that member back" in err), err)
     recovers(world)
     tokens.append(take_token(world))
     a_dead_member_leaves(world)
