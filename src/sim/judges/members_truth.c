@@ -115,6 +115,18 @@ static uint32_t find_reached(const struct tn__world *world, uint32_t index)
     return reached;
 }
 
+static uint32_t find_troubles_of_log(const struct tn__world *world, uint32_t index, uint32_t group)
+{
+    if (world->processes[index].groups[group].key != world->keys[group]) {
+        return TN_TRUTH_CLOSED;
+    }
+    uint32_t state = tn__world_log_status(world, index, group).state;
+    bool is_damaged = state == TN_LOG_STATE_DAMAGED || state == TN_LOG_STATE_STOPPED;
+    return (state == 0 || tn__world_is_outside(world, index, group) ? TN_TRUTH_CLOSED : 0) |
+           (is_damaged ? TN_TRUTH_DAMAGED : 0) |
+           (state == TN_LOG_STATE_BEHIND ? TN_TRUTH_BEHIND : 0);
+}
+
 uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
@@ -129,8 +141,9 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     unsound &= ~find_reached(truth->world, observer); /* it may be back since the last sample */
     for (uint32_t i = 0; i < truth->world->nodes_count && gets_reports; i++) {
         const struct tn__truth_process *other = &truth->processes[i];
-        if (has_lasted(truth, other->stalled_since, truth->notice_ns) ||
-            has_lasted(truth, other->damaged_since[group], truth->notice_ns)) {
+        bool is_damaged = has_lasted(truth, other->damaged_since[group], truth->notice_ns) &&
+                          find_troubles_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
+        if (is_damaged || has_lasted(truth, other->stalled_since, truth->notice_ns)) {
             unsound |= tn__truth_bit(truth->world->processes[i].id);
         }
     }
@@ -202,18 +215,6 @@ static void sample_connections(struct tn__members_truth *truth, uint32_t index)
             truth->processes[index].apart_at[i] = world->now;
         }
     }
-}
-
-static uint32_t find_troubles_of_log(const struct tn__world *world, uint32_t index, uint32_t group)
-{
-    if (world->processes[index].groups[group].key != world->keys[group]) {
-        return TN_TRUTH_CLOSED;
-    }
-    uint32_t state = tn__world_log_status(world, index, group).state;
-    bool is_damaged = state == TN_LOG_STATE_DAMAGED || state == TN_LOG_STATE_STOPPED;
-    return (state == 0 || tn__world_is_outside(world, index, group) ? TN_TRUTH_CLOSED : 0) |
-           (is_damaged ? TN_TRUTH_DAMAGED : 0) |
-           (state == TN_LOG_STATE_BEHIND ? TN_TRUTH_BEHIND : 0);
 }
 
 static void sample_process(struct tn__members_truth *truth, uint32_t index)
