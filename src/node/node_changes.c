@@ -236,7 +236,7 @@ int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns
 
 /* ---- Queries --------------------------------------------------------------------------------- */
 
-/* Repeat `query` while this node reads who has which group. */
+/* Repeat `query` while this node reads the placements of the groups. */
 static int query_group(struct tn_node *node, uint32_t id,
                        int (*query)(struct tn_node *node, void *argument), void *argument)
 {

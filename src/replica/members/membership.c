@@ -25,7 +25,7 @@ void tn__members_mark_leaving(struct tn__roster *roster, tn_member_set members)
     roster->wanted &= ~members;
 }
 
-/* X2, for all who are to vote. */
+/* Does X2 hold for the members that are to vote? */
 static bool keeps_full_majorities(const struct tn__roster *roster)
 {
     tn_member_set stay = tn__roster_members(roster) & ~roster->leaving & ~roster->followers;

@@ -42,8 +42,9 @@ struct tn__soundness {
 struct tn__seen_log {
     /* Of the next slot. If the log is not open here, as its members report them. */
     tn_member_set voters;
-    /* A leader's knowledge: whom that configuration lacks, who answers its heartbeats, and who has
-     * stored what X8 demands. At other nodes: none, all members, and the voters. */
+    /* Three sets that only a leader knows: the members that this configuration lacks, those that
+     * answer heartbeats, and those that have stored what X8 demands. At other nodes the sets are
+     * empty, all members, and the voters. */
     tn_member_set unnamed;
     tn_member_set able;
     tn_member_set caught_up;

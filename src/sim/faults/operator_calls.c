@@ -1,4 +1,4 @@
-/* The operator's calls. Where the members run etcd's server and nobody logs in
+/* The operator's calls. Where the members run etcd's server without authentication
  * (options.service.has_operator), strict calls go through etcd's API.
  *
  *   FREE --> PENDING --the answer--> ANSWERED --the operator reads it, at once--> FREE

@@ -92,7 +92,7 @@ bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, u
     return survives;
 }
 
-/* ---- Who is sound ---------------------------------------------------------------------------- */
+/* ---- Soundness ------------------------------------------------------------------------------- */
 
 static bool has_lasted(const struct tn__members_truth *truth, tn_time since, tn_time span)
 {
