@@ -201,6 +201,11 @@ void tn__log_witnesses_due(struct tn__log_turn *turn)
         }
     }
     log->resting = resting;
+    if (log->witnesses != 0 && witnessing->holders != tn__log_holders(log)) {
+        witnessing->holders = tn__log_holders(log);
+        log->heartbeat_last = 0; /* the others count the copies by this list */
+        turn->left = true;
+    }
 }
 
 static struct tn__log_copies copies_of(const struct tn_log *log)
@@ -360,8 +365,10 @@ void tn__log_witness_hears(struct tn__log_turn *turn, const struct tn_log_messag
         return;
     }
     read_position(given, message, tn__log_entries_of(turn));
-    bool must_skip = (log->checkpoint_asked != 0 || tn__log_is_new_witness(log)) && /* X5 */
-                     given->slot > tn__log_committed(log);
+    /* X5. A learner beside a single full member gets no safe position, and no values to repair. */
+    bool is_stuck = log->checkpoint_asked != 0 || (rests && log->damaged != 0);
+    bool must_skip =
+        (is_stuck || tn__log_is_new_witness(log)) && given->slot > tn__log_committed(log);
     if ((given->is_safe != 0 || must_skip) && tn__log_notices_room(turn)) {
         tn__log_notify(turn, TN_LOG_NOTICE_CHECKPOINT_NEEDED, TN_LOG_REASON_NONE)->slot =
             given->slot;

@@ -375,6 +375,32 @@ static void a_position_with_wrong_configurations_is_refused(void **state)
     cluster_free(cluster);
 }
 
+static void W3_a_damaged_learner_beside_one_full_member_is_repaired(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(BIT(A));
+    kill_member(cluster, B); /* no position is safe any more */
+    propose(cluster, A, RING);
+    cluster_crash(cluster, W);
+    cluster->nodes[W].votes_less = 1;
+    log_cluster_start(cluster, W);
+    assert_int_equal(log_cluster_status(cluster, W).state, TN_LOG_STATE_DAMAGED);
+    pass(cluster, 30 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, W).state, TN_LOG_STATE_FOLLOWER);
+    cluster_free(cluster);
+}
+
+static void X6_the_members_learn_at_once_that_a_copy_counts_again(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    log_cluster_connect(cluster, A, B);
+    pass(cluster, TN_MILLISECOND);
+    assert_int_equal(tn__log_holders(cluster->nodes[B].log), BIT(A) | BIT(B));
+    assert_int_equal(tn__log_holders(cluster->nodes[W].log), BIT(A) | BIT(B));
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -396,6 +422,8 @@ int main(void)
         cmocka_unit_test(X1_it_does_not_lead_even_with_the_lease),
         cmocka_unit_test(X10_its_chain_of_checksums_stops_no_member),
         cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
+        cmocka_unit_test(W3_a_damaged_learner_beside_one_full_member_is_repaired),
+        cmocka_unit_test(X6_the_members_learn_at_once_that_a_copy_counts_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

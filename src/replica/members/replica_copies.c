@@ -34,7 +34,10 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     /* A leader lists itself. Without it the list is of a former one. */
     tn_member_set listed = tn__log_holders(group->log);
     if (roster->witnesses != 0 && leader >= 0 && ((connected & listed) >> leader & 1U) != 0) {
-        copies.holders = listed & full;
+        /* For one round trip after a new connection, the list lacks that member. */
+        uint32_t self = replica->frames.options.self;
+        bool has_all = status.committed >= status.ahead && has_state(group, &status, self);
+        copies.holders = (listed | (has_all ? tn__member_bit(self) : 0)) & full;
     }
     if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
         full &= stored; /* until a leader says that another member has caught up */
