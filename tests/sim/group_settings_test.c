@@ -155,6 +155,46 @@ static void G7_a_newcomer_that_has_misread_the_log_stops_at_the_record(void **st
     story_end(&story);
 }
 
+static void await_order(struct story *story, struct tn__members_order order)
+{
+    for (tn_time end = story->world->now + STORY_PATIENCE_NS;
+         tn__world_obey(story->world, 0, &order) != TN_OK;) {
+        assert_true(story->world->now < end);
+        story_pass(story, STORY_STEP_NS);
+    }
+}
+
+/* The founding names no window, and c states none. The witness has another one than the rest. */
+static void
+G7_a_group_that_an_operator_founds_with_a_witness_records_before_it_changes(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin_unjudged(&story, 3, 1);
+    story.world->options.moves_groups = 1;
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
+        story.world->processes[i].window_slots = OTHER_WINDOW_SLOTS;
+    }
+    story_start(&story, 3);
+    uint32_t witness = story_join_witness(&story, "w");
+    (void)story_join(&story, "d");
+    story_pass(&story, 20 * TN_SECOND);
+    await_order(&story,
+                (struct tn__members_order){.kind = TN_ORDER_FOUND_GROUP, .added = "a,b,c,w"});
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_open_group(story.world, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    struct tn__members_order addition = {.kind = TN_ORDER_CHANGE_GROUP, .added = "d"};
+    assert_int_equal(tn__world_obey(story.world, 0, &addition), TN_ERROR_BUSY);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(status_of(&story, witness).state, TN_LOG_STATE_FOLLOWER);
+    assert_recorded(&story, 5, OTHER_WINDOW_SLOTS);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +203,8 @@ int main(void)
         cmocka_unit_test(G7_an_old_group_records_what_all_members_state),
         cmocka_unit_test(G7_members_that_differ_record_nothing_and_change_no_voters),
         cmocka_unit_test(G7_a_newcomer_that_has_misread_the_log_stops_at_the_record),
+        cmocka_unit_test(
+            G7_a_group_that_an_operator_founds_with_a_witness_records_before_it_changes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -105,12 +105,12 @@ const struct tn__roster *story_roster(const struct story *story)
     return tn__world_roster(story->world, story_first_running(story));
 }
 
-/* A machine with an empty directory joins; returns its place. */
-uint32_t story_join(struct story *story, const char *name)
+static uint32_t join_as(struct story *story, const char *name, bool is_witness)
 {
     uint8_t disk_id[16];
     memset(disk_id, ++story->disk_id, sizeof(disk_id));
-    const struct tn__newcomer newcomer = {.name = name, .address = name, .disk_id = disk_id};
+    const struct tn__newcomer newcomer = {
+        .name = name, .address = name, .disk_id = disk_id, .is_witness = is_witness};
     uint32_t place = STORY_PLACES;
     int error = TN_ERROR_BUSY;
     for (tn_time waited = 0; waited < STORY_PATIENCE_NS && error != TN_OK;
@@ -123,6 +123,16 @@ uint32_t story_join(struct story *story, const char *name)
     assert_int_equal(error, TN_OK);
     assert_int_equal(tn__world_start(story->world, place), TN_OK);
     return place;
+}
+
+uint32_t story_join(struct story *story, const char *name)
+{
+    return join_as(story, name, false);
+}
+
+uint32_t story_join_witness(struct story *story, const char *name)
+{
+    return join_as(story, name, true);
 }
 
 void story_leave(struct story *story, const char *name)

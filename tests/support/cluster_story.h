@@ -33,6 +33,7 @@ uint32_t story_first_running(const struct story *story);
 const struct tn__roster *story_roster(const struct story *story);
 /* A machine with an empty directory joins; returns its place. */
 uint32_t story_join(struct story *story, const char *name);
+uint32_t story_join_witness(struct story *story, const char *name);
 void story_leave(struct story *story, const char *name);
 /* Wait until so many members are up, vote, and know that. */
 void story_await_voters(struct story *story, uint32_t count);

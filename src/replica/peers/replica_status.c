@@ -5,6 +5,7 @@
 #include "base/numbers.h"
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
+#include "replica/members/replica_seen.h"
 
 /* How often to repeat the report that a peer's settings for a consensus group (such as the limit on
  * slots in flight) differ from the local settings. */
@@ -187,17 +188,24 @@ static void adopt_settings(struct tn__replica_group *group, const struct tn_log_
     }
 }
 
+/* A witness has no options for a group, so it would read a change with the wrong window. It reads
+ * changes before the record only as a founder: a later one gets them with its position. */
+static bool must_record_first(const struct tn__replica_group *group)
+{
+    const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
+    tn_member_set witnesses = group->replica->members.roster.witnesses;
+    return newest.first_slot <= 2 && ((newest.voters | newest.learners) & witnesses) != 0;
+}
+
 static void propose_settings(struct tn__replica_group *group, const struct tn_log_status *status,
                              bool coordinates)
 {
-    const struct tn__replica *replica = group->replica;
-    const struct tn__frames_options *options = &replica->frames.options;
+    const struct tn__frames_options *options = &group->replica->frames.options;
     struct tn__comparison *comparison = &group->comparison;
     bool may_lead = status->mode == TN_LOG_MODE_FREE && status->leader == 0 && coordinates &&
                     status->waiting == 0;
     if ((status->leader == options->members[options->self] || may_lead) &&
-        comparison->proposed_in != comparison->rounds &&
-        tn__comparison_may_record(comparison, find_other_members(group))) {
+        comparison->proposed_in != comparison->rounds) {
         comparison->proposed_in = comparison->rounds;
         tn__replica_propose_value(
             group, &(struct tn_log_value){.kind = TN_LOG_VALUE_CONFIGURATION,
@@ -236,7 +244,10 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     if (is_recorded) {
         return true;
     }
-    propose_settings(group, &status, coordinates);
-    return tn__comparison_may_change(comparison,
-                                     others & replica->frames.connected[TN_CHANNEL_BULK]);
+    bool may_change =
+        tn__comparison_may_change(comparison, others & replica->frames.connected[TN_CHANNEL_BULK]);
+    if (must_record_first(group) ? may_change : tn__comparison_may_record(comparison, others)) {
+        propose_settings(group, &status, coordinates);
+    }
+    return may_change && !must_record_first(group);
 }
