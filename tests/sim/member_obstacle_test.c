@@ -12,6 +12,7 @@
 
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "store/wal_codec.h"
 #include "support/cluster_story.h"
 
 static struct story story;
@@ -182,6 +183,72 @@ static void G2_a_group_that_was_lost_follows_the_members_that_came_meanwhile(voi
     story_end(&story);
 }
 
+static tn_time hang_first_disk(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                               struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)faults;
+    return process == 0 && job == TN_JOB_WRITE ? TN_TIME_NEVER : due;
+}
+
+/* a gets the first configuration back, in which b needs it. Then its disk hangs. */
+static void Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost(void **state)
+{
+    (void)state;
+    char name[TN_WAL_NAME_BYTES];
+    begin(2, "");
+    for (uint32_t i = 0; i < 100; i++) {
+        story_write_at(&story, 0);
+    }
+    story_join(&story, "c");
+    story_await_voters(&story, 3);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    for (uint64_t i = 1; i <= story.world->processes[0].data.latest.segment + 2; i++) {
+        tn__wal_name(name, i, false);
+        tn_maybe(tn__sim_disk_remove(story.world->processes[0].data.disk, name));
+    }
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    for (tn_time end = story.world->now + STORY_PATIENCE_NS; voters_at(0) == 0;) {
+        tn__world_keep_connections(story.world);
+        assert_true(tn__world_step(story.world, end));
+    }
+    deaf = 1;
+    story.world->hooks.when = hang_first_disk;
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(voters_at(0), 3);
+    assert_int_equal(missing_at(0), -1);
+    story_end(&story);
+}
+
+static tn_time slow_disks(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                          struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)process;
+    (void)faults;
+    return job == TN_JOB_WRITE ? due + 50 * TN_MILLISECOND : due;
+}
+
+static void Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that(void **state)
+{
+    (void)state;
+    for (uint32_t leaver = 0; leaver < 2; leaver++) {
+        begin(2, "");
+        story.world->hooks.when = slow_disks;
+        tn_time end = story.world->now + STORY_PATIENCE_NS;
+        assert_int_equal(tn__world_remove(story.world, leaver, leaver == 0 ? "a" : "b"),
+                         TN_ERROR_BUSY);
+        while (tn__world_is_member(story.world, leaver) &&
+               !tn__world_may_stop(story.world, leaver, leaver)) {
+            assert_true(tn__world_step(story.world, end));
+        }
+        tn__world_lose(story.world, leaver);
+        restart(1 - leaver);
+        story_write_at(&story, 1 - leaver);
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +256,8 @@ int main(void)
         cmocka_unit_test(Z4_the_founders_in_the_log_of_a_returning_member_do_not_make_it_lost),
         cmocka_unit_test(Z4_a_log_is_lost_without_the_voters_of_its_next_slot),
         cmocka_unit_test(G2_a_group_that_was_lost_follows_the_members_that_came_meanwhile),
+        cmocka_unit_test(Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost),
+        cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -101,7 +101,8 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
                                 "Add a full member first, or remove a witness"};
     case TN_OBSTACLE_LAST_VOTER:
         return (struct wording){"@ is the last voter, and a cluster needs one",
-                                "Add other members first. To end the cluster, stop this member"};
+                                "Add other members first, or keep a voter that is leaving: tenure "
+                                "members cancel NAME. To end the cluster, stop this member"};
     case TN_OBSTACLE_OLD_LIST:
         return (struct wording){"the members that are not in the founders' list (--peers, "
                                 "--initial-cluster) would be a majority",

@@ -66,6 +66,12 @@ bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
            !has_returned && are_listed;
 }
 
+/* A log that can't be written stays at an old configuration. */
+static bool is_stuck(const struct tn__seen_group *group, uint32_t place)
+{
+    return (group->soundness.faulty >> place & 1U) != 0;
+}
+
 static void see_log(const struct tn__replica_group *here, struct tn__seen_group *group)
 {
     const struct tn__roster *roster = &here->replica->members.roster;
@@ -75,8 +81,9 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     bool is_placed = group->placement.version != 0;
     tn_log_status(here->log, here->replica->now, &status);
     log->is_disputed = here->is_disputed;
-    if (roster->version != 0 && (status.able != 0 || group->placement.is_followed == 0) &&
-        tn__replica_has_recent_voters(here, &status)) {
+    bool is_recent = !is_stuck(group, tn__replica_self(here->replica));
+    if (roster->version != 0 && tn__replica_has_recent_voters(here, &status) &&
+        (status.able != 0 || (group->placement.is_followed == 0 && is_recent))) {
         log->voters = tn__members_meant(roster, status.voters, status.configuration);
     }
     if (is_placed && status.able == 0) {
@@ -89,9 +96,10 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     bool may_be_old = tn__replica_level(here->replica) < TN_FEATURE_MEMBER_ORDERS &&
                       newest.version < roster->version && status.committed < status.stored;
     log->is_stored = status.stored + 1 >= newest.first_slot && !may_be_old;
+    /* Only a leader reports what is stored. An idle free log has none, except during a change. */
     tn_member_set sound = log->voters & ~tn__unsound(group) & ~roster->witnesses;
     log->is_known = status.stored + 1 >= newest.first_slot ||
-                    (status.leader == 0 &&
+                    (status.leader == 0 && tn__plan_changing(roster) == 0 &&
                      (sound & ~tn__log_committed_by(here->log, newest.first_slot - 1)) == 0);
     if (status.able != 0) {
         log->leads = true;
@@ -128,7 +136,8 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
         const struct tn__reported_group reported = tn__group_report_find(
             tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
         note_state(&group->soundness, tn__first_member(left), reported.state);
-        if (reported.voters != 0 && placement->is_followed == 0) {
+        if (reported.voters != 0 && placement->is_followed == 0 &&
+            !is_stuck(group, (uint32_t)__builtin_ctz(left))) {
             group->log.voters = reported.voters;
         }
     }
