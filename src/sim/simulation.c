@@ -681,11 +681,11 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     }
     simulation.leases = tn__lease_judge_new(world);
     simulation.logs = tn__log_judge_new(world);
-    simulation.members = tn__members_judge_new(world, simulation.logs);
     simulation.witnesses = tn__witness_judge_new(world, simulation.logs);
     simulation.placements = tn__placement_judge_new(world, simulation.logs, simulation.witnesses);
     simulation.progress = tn__progress_judge_new(world, simulation.logs);
     simulation.truth = tn__members_truth_new(world, simulation.logs);
+    simulation.members = tn__members_judge_new(simulation.truth);
     simulation.steps = tn__step_judge_new(simulation.truth);
     simulation.member_answers = tn__answer_judge_new(simulation.truth);
     simulation.recovery =

@@ -130,6 +130,20 @@ static bool is_retired(const struct tn__faults *faults, uint32_t process)
            tn__truth_is_quiet(truth, truth->notice_ns);
 }
 
+/* While faults happen, a machine is stopped for a time. Later it stays so until an obstacle names
+ * it, or no server is left to show one (operations.md: "Start it again"). */
+static bool is_start_due(const struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__world *world = faults->world;
+    bool has_server = false;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        has_server = has_server ||
+                     (tn__world_is_member(world, i) && tn__world_is_full(world, i) &&
+                      !tn__world_stays_faulty(world, i) && (faults->op.stopped >> i & 1U) == 0);
+    }
+    return faults->is_calm ? !has_server : world->now >= faults->op.start_at[process];
+}
+
 static void run_machines(struct tn__faults *faults)
 {
     struct tn__world *world = faults->world;
@@ -140,7 +154,7 @@ static void run_machines(struct tn__faults *faults)
             tn__world_crash(world, i, TN_SIM_DISK_LOSE_ALL, 0);
         } else if (is_retired(faults, i)) {
             tn__operator_destroy(faults, i);
-        } else if (!faults->is_calm && world->now >= faults->op.start_at[i]) {
+        } else if (is_start_due(faults, i)) {
             tn__operator_start(faults, i);
         }
     }

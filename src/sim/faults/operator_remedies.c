@@ -90,6 +90,17 @@ static bool may_have_failed_unnoticed(const struct tn__faults *faults, uint32_t 
             faults->shape->level < TN_FEATURE_GROUP_REPORTS);
 }
 
+static void repair_one(struct tn__faults *faults, tn_member_set machines)
+{
+    int32_t machine = tn__operator_pick(faults, machines);
+    if (machine >= 0) {
+        tn__faults_lasting_end(faults, (uint32_t)machine);
+        tn__world_crash(faults->world, (uint32_t)machine, TN_SIM_DISK_LOSE_ALL, 0);
+        tn__faults_start(faults, (uint32_t)machine);
+        tn__faults_want_all(faults);
+    }
+}
+
 static bool start_if_stopped(const struct notice *notice)
 {
     bool is_stopped = notice->machine != TN_WORLD_NONE &&
@@ -115,11 +126,8 @@ static void bring_back(const struct notice *notice)
     } else if (notice->is_of_group &&
                tn__truth_group(faults->op.truth, notice->obstacle.group).is_placed) {
         order_for_group(notice, TN_ORDER_DISSOLVE_GROUP);
-    } else if (unnoticed != 0) {
-        uint32_t machine = (uint32_t)tn__operator_pick(faults, unnoticed);
-        tn__faults_lasting_end(faults, machine);
-        tn__world_crash(faults->world, machine, TN_SIM_DISK_LOSE_ALL, 0);
-        tn__faults_start(faults, machine);
+    } else {
+        repair_one(faults, unnoticed);
     }
 }
 
@@ -139,11 +147,29 @@ static void drop_a_list(const struct notice *notice)
     }
 }
 
-static void keep_a_voter(const struct notice *notice)
+static void keep_a_voter_in_group(const struct notice *notice)
 {
-    uint64_t choice = notice->is_of_group ? tn__faults_below(notice->faults, 8) : 0;
-    if ((choice >= 4 || !add_full_member(notice)) && notice->is_of_group) {
+    uint64_t choice = tn__faults_below(notice->faults, 8);
+    if (choice >= 4 || !add_full_member(notice)) {
         order_for_group(notice, choice == 7 ? TN_ORDER_DISSOLVE_GROUP : TN_ORDER_CANCEL_GROUP);
+    }
+}
+
+/* A user would add a machine, but a simulated cluster has only so many. Below the feature level of
+ * cancelling, that leaves the remedy that came before the removal: "Repair it", or "Start it". */
+static void keep_a_voter_in_cluster(const struct notice *notice)
+{
+    struct tn__faults *faults = notice->faults;
+    const struct tn__roster *roster = notice->roster;
+    bool may_cancel = tn__replica_level(faults->world->processes[notice->process].replica) >=
+                      TN_FEATURE_CANCELLING;
+    int32_t leaver = tn__operator_pick(faults, roster->leaving & roster->voters);
+    bool cancels = may_cancel && leaver >= 0;
+    if (cancels && (flip(faults) || !tn__operator_has_room(faults, roster))) {
+        tn_maybe(tn__operator_order(faults, notice->process, TN_ORDER_CANCEL, roster->ids[leaver],
+                                    false));
+    } else if (!add_full_member(notice) && faults->is_calm && leaver >= 0) {
+        repair_one(faults, tn__faults_lasting(faults) & roster->voters);
     }
 }
 
@@ -175,7 +201,7 @@ static void apply(const struct notice *notice)
         }
         break;
     case TN_OBSTACLE_LAST_VOTER:
-        keep_a_voter(notice);
+        (notice->is_of_group ? keep_a_voter_in_group : keep_a_voter_in_cluster)(notice);
         break;
     case TN_OBSTACLE_OLD_LIST:
         drop_a_list(notice);

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "sim/judges/log_judge_internal.h"
-#include "sim/judges/members_truth.h"
 
 /* For each member id, how many orders of one kind are pending, have succeeded or have an unknown
  * outcome. */
@@ -16,6 +15,7 @@ struct judged_requests {
 struct tn__members_judge {
     struct tn__world *world;
     const struct tn__log_judge *logs;
+    const struct tn__members_truth *truth;
     struct tn__roster roster; /* the newest member list that any process has learned */
     struct judged_requests removals;
     struct judged_requests promotions;
@@ -46,6 +46,19 @@ static uint32_t voters_of(const struct tn__judged_group *group, uint64_t first, 
     return voters;
 }
 
+/* members.md, Z4: "A lost group, one without a quorum, holds up only the removal of its own
+ * members." The promoted member or a coordinator has taken it for lost. */
+static bool may_be_lost(const struct tn__members_judge *judge, uint32_t group)
+{
+    uint32_t troubles = TN_TRUTH_APART | TN_TRUTH_DISK | TN_TRUTH_DAMAGED;
+    bool may = false;
+    for (uint32_t i = 0; i < judge->world->nodes_count && !may; i++) {
+        may = !tn__truth_survives(judge->truth, group,
+                                  tn__truth_lately_troubled(judge->truth, i, group, troubles));
+    }
+    return may && !tn__world_decides_members(&judge->world->options, group);
+}
+
 static void judge_success(struct tn__members_judge *judge, const struct tn__sight *sight)
 {
     tn_node_id id = sight->order->member;
@@ -58,7 +71,7 @@ static void judge_success(struct tn__members_judge *judge, const struct tn__sigh
         }
         if (sight->order->kind == TN_ORDER_PROMOTE && group->placed_in == 0 &&
             judge->world->options.founders[g][0] == '\0' &&
-            (voters_of(group, 1, next) & tn__truth_bit(id)) == 0) {
+            (voters_of(group, 1, next) & tn__truth_bit(id)) == 0 && !may_be_lost(judge, g)) {
             BROKEN("G6.promoted", "member %u does not vote in group %u yet", id, g);
         }
     }
@@ -189,13 +202,14 @@ static void see(void *context, const struct tn__sight *sight)
     }
 }
 
-struct tn__members_judge *tn__members_judge_new(struct tn__world *world,
-                                                const struct tn__log_judge *logs)
+struct tn__members_judge *tn__members_judge_new(const struct tn__members_truth *truth)
 {
+    struct tn__world *world = truth->world;
     struct tn__members_judge *judge = malloc(sizeof(*judge));
     tn_assert(judge != NULL);
     *judge = (struct tn__members_judge){.world = world,
-                                        .logs = logs,
+                                        .logs = truth->logs,
+                                        .truth = truth,
                                         .roster = world->hello.members,
                                         .sole = world->options.nodes_count == 1 ? 1 : 0};
     if (world->options.changes != 0) {

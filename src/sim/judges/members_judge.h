@@ -14,13 +14,12 @@
 #ifndef TN_SIM_MEMBERS_JUDGE_H
 #define TN_SIM_MEMBERS_JUDGE_H
 
-#include "sim/judges/log_judge.h"
+#include "sim/judges/members_truth.h"
 
 struct tn__members_judge; /* Opaque; free() it. */
 
 /* Create the checker of membership changes, before the simulation runs. It observes nothing unless
  * the simulation has membership changes. */
-struct tn__members_judge *tn__members_judge_new(struct tn__world *world,
-                                                const struct tn__log_judge *logs);
+struct tn__members_judge *tn__members_judge_new(const struct tn__members_truth *truth);
 
 #endif

@@ -150,16 +150,12 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     return unsound;
 }
 
-uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
-                            uint32_t group, uint32_t troubles)
+uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32_t observer,
+                                   uint32_t group, uint32_t troubles)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
     tn_time now = truth->world->now;
     uint32_t sound = 0;
-    if (!has_lasted(truth, truth->healed_at, truth->notice_ns) ||
-        !has_lasted(truth, own->runs_since, truth->notice_ns)) {
-        return UINT32_MAX;
-    }
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
         if (!tn__world_runs(truth->world, i)) {
             continue;
@@ -173,6 +169,14 @@ uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t obse
         sound |= now >= last + truth->notice_ns ? tn__truth_bit(id) : 0;
     }
     return ~sound;
+}
+
+uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group, uint32_t troubles)
+{
+    bool is_informed = has_lasted(truth, truth->healed_at, truth->notice_ns) &&
+                       has_lasted(truth, truth->processes[observer].runs_since, truth->notice_ns);
+    return is_informed ? tn__truth_lately_troubled(truth, observer, group, troubles) : UINT32_MAX;
 }
 
 uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,

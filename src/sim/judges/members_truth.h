@@ -105,6 +105,10 @@ uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t obse
 uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group, uint32_t troubles);
 
+/* The same without the doubt before the healing: those that have had such a trouble lately. */
+uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32_t observer,
+                                   uint32_t group, uint32_t troubles);
+
 /* Has the network been healed for `span`, without a new roster, a start or a crash? */
 bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span);
 
