@@ -77,7 +77,7 @@ def inserts(table: Table, members: list[Member]) -> None:
 
 
 def fill(table: Table, members: list[Member]) -> None:
-    """Then so many small values follow that no log has the first ones any more."""
+    """Write large rows. Then write enough small values that no log still has the first ones."""
     for _ in range(table.sized(1024)):
         members[0].ask("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE "
                        "i < 16) INSERT INTO rows SELECT printf('%.65536c', char(64 + i)) FROM n")

@@ -74,7 +74,7 @@ class Distance:
 
 
 class Trio:
-    """The full members a and b, and the witness w. With `distance`, w's connections pass that."""
+    """The full members a and b, and the witness w. With `distance`, w's connections are delayed."""
 
     def __init__(self, network: Any, prefix: str, distance: Distance | None = None) -> None:
         self.hosts = {name: network.add(prefix + name) for name in "abw"}
@@ -218,7 +218,7 @@ def shard_costs(members: list[Any], value_bytes: int) -> list[tuple[float, float
 
 def compare_shards(table: Table, sides: list[list[Any]], value_bytes: int) -> None:
     for side in sides:
-        shard_costs(side, value_bytes)  # the leaders are chosen, and the logs have their files
+        shard_costs(side, value_bytes)  # warm up: elect the leaders, and create the log files
     rounds = [[shard_costs(side, value_bytes) for side in sides]
               for _ in range(table.options.rounds)]
     for index, (what, unit, scale) in enumerate((("bytes written", "KiB", 1 / 1024),

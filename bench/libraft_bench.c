@@ -25,10 +25,10 @@
 
 /* Shared by the parent and the three members of one library. */
 struct round {
-    sem_t begin[CLUSTER_MEMBERS]; /* the parent posts: run the load if you lead */
+    sem_t begin[CLUSTER_MEMBERS]; /* the parent posts it; the leader then runs the load */
     sem_t end;                    /* that member posts when the fields below are valid */
     double seconds;
-    uint32_t count; /* of committed values; 0: the member does not lead */
+    uint32_t count; /* values committed; 0: the member does not lead */
     double median_us;
 };
 
@@ -227,7 +227,7 @@ static void libraft_member(struct cluster *cluster, uint32_t member, bool first)
 struct side {
     struct cluster cluster;
     struct round *round;
-    double cpu_us; /* for each value of the last round */
+    double cpu_us; /* processor time per value, in the last round */
 };
 
 static void start_side(struct side *side, void (*run)(struct cluster *, uint32_t, bool))

@@ -44,7 +44,7 @@ struct lock_client {
     uint64_t began_ns;   /* when the client began to acquire */
     char name[48];       /* of the lock */
     char session[48];    /* the result of LOCK_OPEN */
-    char held[160];      /* what identifies the acquired lock to the server */
+    char held[160];      /* the server's identifier of the acquired lock */
     size_t input_length; /* a null byte follows the input */
     char input[4096];
 };

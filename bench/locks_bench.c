@@ -23,8 +23,8 @@
 #define SAMPLES_MAX (1U << 22)
 #define SILENCE_MS_MAX 30000
 
-/* Before a lock passes, its waiter gets so long to queue up. The pause varies, so that the releases
- * do not keep step with a timer of the server. */
+/* Before a lock passes, its waiter gets this many milliseconds to queue up. The pause varies, so
+ * that the releases do not keep step with a timer of the server. */
 #define PAUSE_MS_MIN 8
 #define PAUSE_MS_SPREAD 5
 

@@ -34,7 +34,7 @@ class Run:
         self.folder = folder
         self.certificates = Certificates(folder)
         self.running: list[Servers] = []
-        self.clusters: Sides = {}  # of the rows that need no keys
+        self.clusters: Sides = {}  # shared by the rows that need no keys
         self.figures: rows.Figures = {}
 
     def remove_servers(self) -> None:
@@ -182,7 +182,8 @@ def get_prefix(run: Run) -> None:
 # ---- One member with many keys -------------------------------------------------------------------
 
 def list_seconds(servers: Servers, is_sampled: bool) -> float:
-    """A paged list at one revision. etcd's takes minutes, so evenly spread pages stand in."""
+    """The time of a paged list at one revision. etcd takes minutes, so its time can be estimated
+    from evenly spread pages."""
     firsts = range(0, servers.keys, 500)
     step = max(1, len(firsts) // rows.SAMPLED_PAGES) if is_sampled else 1
     with beside(servers.bench("put", "--clients", "8", "--rate", str(rows.LIST_PUTS_PER_SECOND),

@@ -14,8 +14,8 @@ class LockLoad:
     """A run of `locks_bench` at tenure, and the same at a peer."""
     kind: str
     clients: int
-    members: int  # of tenure
-    recipe: str  # of tenure; the peer's has its name
+    members: int  # the number of tenure's members
+    recipe: str  # tenure's recipe; the peer's is named like the peer
     peer: str
 
 

@@ -40,7 +40,7 @@ class Plan:
 
     @property
     def background_seconds(self) -> float:
-        """Of a round with a background load, which needs time for several long reads."""
+        """The length of a round with a background load. It must fit several long reads."""
         return 2 * self.seconds
 
     @property

@@ -49,8 +49,8 @@ static void sleep_until(tn_time when)
     }
 }
 
-/* Propose to the groups in turn, at a random moment of each period. In step with the other
- * processes, all their values would share one write. */
+/* Propose to the groups in turn, at a random moment of each period. If the processes proposed at
+ * the same moments, all their values would share one disk write. */
 static long run_load(struct tn_group *const *groups, uint32_t count, char *line)
 {
     static const uint8_t value[VALUE_BYTES_MAX];

@@ -19,7 +19,7 @@ static const char insert[] = "INSERT INTO rows (text) VALUES ('a row with a text
 static struct tn_group *the_group;
 static tn_time until;
 static _Atomic long inserts;
-static sem_t has_ended; /* a client */
+static sem_t has_ended; /* posted when a client ends */
 
 static void expect(bool holds, const char *text)
 {

@@ -31,7 +31,7 @@ class Origin:
 
 @dataclasses.dataclass(frozen=True)
 class Report:
-    """The texts that one command writes."""
+    """The generated texts that one benchmark command writes into the pages."""
     pages: Mapping[str, tuple[str, ...]]  # the names of the texts, by the path of their page
     plan: rows.Plan  # figures of any other plan are refused
     texts: Callable[[Origin, rows.Figures], dict[str, str]]
