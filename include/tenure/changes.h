@@ -1,5 +1,5 @@
-/* What a change of members waits for, and how to take it back (docs/troubleshooting.md,
- * "Obstacles"). node.h changes the members of the cluster, and group_members.h those of a group.
+/* What a membership change waits for, and how to cancel it (docs/troubleshooting.md, "Obstacles").
+ * node.h changes the members of the cluster, and group_members.h those of a group.
  *
  * `why` (may be NULL) gets a text with the reason of an error, and what to do. */
 #ifndef TENURE_CHANGES_H
@@ -18,9 +18,10 @@ struct tn_obstacle {
     /* Such as "not_connected". "": nothing waits, and all texts are empty. Later versions may have
      * further names. */
     char name[TN_OBSTACLE_NAME_BYTES_MAX + 1];
-    int32_t group;           /* the id of the group in which it is; -1: it is in none */
+    int32_t group;           /* the id of the group that waits; -1: the obstacle is in no group */
     uint32_t needs_operator; /* 0: the wait ends by itself */
-    /* The member that is waited for, often another than the one that changes; "": none. */
+    /* The member that the change waits for; "": none. It is often not the member that is being
+     * added or removed. */
     char member[TN_MEMBER_NAME_BYTES_MAX + 1];
     char reason[TN_WHY_BYTES_MAX + 1]; /* for people: "c is not connected" */
     char remedy[TN_WHY_BYTES_MAX + 1];
@@ -51,15 +52,15 @@ TN_EXPORT int tn_node_member_remove_why(struct tn_node *node, const char *name, 
  *   TN_ERROR_TIMEOUT    it may still happen: look at the members
  *   TN_ERROR_NOT_FOUND, TN_ERROR_NO_QUORUM, and the others of the functions that begin a change */
 
-/* Take the pending change of a member back. A member that is leaving stays, if it still votes and
- * no new member has its name. It also stays in each group in which it still votes. That needs
- * feature level 4, or the error is TN_ERROR_VERSION. A learner that waits for its vote is
- * removed. */
+/* Cancel the pending change of a member. A member that is leaving stays, if it still votes and no
+ * new member has its name. It also stays in each group in which it still votes. That needs feature
+ * level 4, or the error is TN_ERROR_VERSION. A learner that waits for its vote is removed. */
 TN_EXPORT int tn_node_member_cancel(struct tn_node *node, const char *name, tn_time timeout_ns,
                                     char *why, size_t why_size);
 
-/* Take the pending change of a group back: the removed members stay, and the added ones that do not
- * vote yet leave. It is too late while a removed member has lost its vote, and is not outside. */
+/* Cancel the pending change of a group. The removed members stay, and the added ones that do not
+ * vote yet leave. It is too late while a removed member has lost its vote but is still in the
+ * group. */
 TN_EXPORT int tn_node_group_cancel(struct tn_node *node, uint32_t id, tn_time timeout_ns, char *why,
                                    size_t why_size);
 

@@ -5,8 +5,9 @@
  * carry more groups. Any node of the cluster can call the functions below, in the group or not.
  *
  * A program may open each group at each node. At a node outside the group, proposals and reads end
- * with TN_ERROR_NOT_IN_GROUP, and nothing is executed until the node is added. Or it opens a group
- * only at its members, and at a newcomer before it adds that one.
+ * with TN_ERROR_NOT_IN_GROUP, and nothing is executed until the node is added. A program may also
+ * open a group only at its members. It must then open the group at a new member before it adds that
+ * member.
  *
  * A removed node deletes its log and its checkpoint when the others no longer need them. Its group
  * then halts with TN_HALT_LEFT. Close the group, and discard the state of its machines. To let the
@@ -41,7 +42,8 @@ struct tn_group_members {
 
 /* Get the members and the leader of a group [any]. It need not be open at this node. This sends no
  * message, so a change that another node has just made may be missing. After a start the node first
- * reads who has which group: the function waits up to 10 s for that, unless a callback calls it.
+ * has to read the members of all groups. The function waits up to 10 s for that, unless a callback
+ * calls it.
  *
  * Errors: TN_ERROR_NOT_FOUND (the group is not founded); TN_ERROR_BUSY (try again);
  * TN_ERROR_WRONG_CONFIGURATION (a cluster without data directories); TN_ERROR_CLOSED. */
@@ -69,9 +71,10 @@ TN_EXPORT int tn_node_group_found(struct tn_node *node, uint32_t id, const char 
                                   tn_time timeout_ns, char *why, size_t why_size);
 
 /* Add members to a group, remove others, or replace some by giving both. Either list may be NULL.
- * An added member learns the log, then votes. A replaced one votes until then. The function returns
- * when the added members vote and the removed ones are outside. The group must be open at the added
- * members, and have a majority. A group that has followed the cluster does so no more.
+ * An added member learns the log, then votes. A replaced member keeps its vote until then. The
+ * function returns when the added members vote and the removed ones are outside. The group must be
+ * open at the added members, and have a majority. A group that was on all members has members of
+ * its own from then on.
  *
  * Further errors: TN_ERROR_ONLY_COPY (no full member that can vote would stay); TN_ERROR_CONFLICT
  * (this change was cancelled, or a later one has undone it). */
@@ -79,9 +82,9 @@ TN_EXPORT int tn_node_group_change(struct tn_node *node, uint32_t id, const char
                                    const char *removed, tn_time timeout_ns, char *why,
                                    size_t why_size);
 
-/* Give a group up: it has no members any more, and commits nothing. This cannot be undone. It is
+/* Dissolve a group: it has no members any more, and commits nothing. This cannot be undone. It is
  * the way out if a majority of the group is lost for good, since the cluster keeps each member that
- * a group has. Where it is open, calls end with TN_ERROR_NOT_IN_GROUP. Its data stays until
+ * is still in a group. Where it is open, calls end with TN_ERROR_NOT_IN_GROUP. Its data stays until
  * tn_group_delete(). Further error: TN_ERROR_HELD (it has a quorum and a leader: close it). */
 TN_EXPORT int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns,
                                      char *why, size_t why_size);

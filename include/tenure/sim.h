@@ -40,18 +40,19 @@ struct tn_sim_options {
     /* The machine, as for tn_group_open(). Its functions get what open() has returned, in place of
      * `data`. Several members live in one process, so the state must not be in global variables. */
     const struct tn_state_machine *machine;
-    /* Make the state of a member that starts, as your program does. `directory` belongs to that
-     * member: it is empty at first, and keeps the files over a restart. NULL: it has failed.
+    /* Create the state of a member that starts, as your program does. `directory` belongs to that
+     * member: it is empty at first, and keeps the files over a restart. Return NULL on failure.
      * [only with `data_bytes`: a copy of the machine's `data`] */
     void *(*open)(void *context, const char *directory);
     /* Free the state. The member has crashed: what this writes to its directory is dropped.
      * [nothing is freed] */
     void (*close)(void *context, void *data);
     /* Write a value to propose, and return its length. Derive it from `random` alone, such as by
-     * tn_sim_below(). Few keys are better than many, as faults show where values meet. Required. */
+     * tn_sim_below(). Few keys are better than many, because faults show when several values change
+     * the same key. Required. */
     size_t (*draw)(void *context, uint64_t random, void *value, size_t capacity);
-    /* Return a hash of the whole state, also of values that are executed and not committed yet.
-     * Equal states must have equal digests, however they lie in memory. See tn_sim_hash().
+    /* Return a hash of the whole state, including values that are executed and not committed yet.
+     * Equal states must have equal digests, whatever their layout in memory. See tn_sim_hash().
      * [only with `data_bytes`: a hash of these bytes] */
     uint64_t (*digest)(void *data);
     /* Check a rule of your own, whenever a digest is taken. Return NULL if it holds, else a
@@ -61,23 +62,23 @@ struct tn_sim_options {
     /* The members' directories are made below this one, and removed at the end. [/dev/shm, or else
      * /tmp] */
     const char *directory;
-    uint64_t seed;         /* the first one. [1] */
+    uint64_t seed;         /* the first seed. [1] */
     uint32_t seeds_count;  /* [100] */
-    uint32_t values_count; /* that are proposed with each seed. [200] */
-    /* 1: do not call fork(). [0: once, the values are also executed in a child process] */
+    uint32_t values_count; /* values to propose with each seed. [200] */
+    /* 1: do not call fork(). [0: the values are also executed once in a child process] */
     uint64_t no_fork;
 };
 
 struct tn_sim_report {
-    uint64_t seed; /* that has shown the fault */
-    uint64_t slot; /* the first one at which the fault shows; 0: before any value */
-    /* What has happened, in all seeds together. */
+    uint64_t seed; /* the seed that has shown the fault */
+    uint64_t slot; /* the first slot at which the fault shows; 0: before any value */
+    /* Totals over all seeds. */
     uint64_t executions;
     uint64_t crashes;
     uint64_t checkpoints; /* calls of save() */
     uint64_t loads;       /* calls of load() and load_files() */
     uint64_t newcomers;   /* members that have joined */
-    char text[1024];      /* the result in sentences, also without a fault */
+    char text[1024];      /* a description of the result, also if no fault was found */
 };
 
 /* Run the seeds, and stop at the first fault. A call takes at least until the clock's next second.

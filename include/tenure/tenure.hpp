@@ -1,10 +1,10 @@
 /* tenure for C++17. This header needs only libtenure; simulate() also needs libtenure-sim.
  *
  * Node, Lease and Group own what they have opened, and close it in their destructors. Each keeps
- * its node open. Do not let the last owner die in a callback or in a machine: closing waits for
- * those.
+ * its node open. Do not destroy the last copy inside a callback or a state machine, because closing
+ * waits for those to return.
  *
- * Errors are values: Error and Result. No exception leaves a machine or a callback into the
+ * Errors are values: Error and Result. An exception of a machine or a callback never reaches the
  * library. It is caught, and written to standard error.
  *
  * The C headers describe the options, the errors and the threads. get() gives the C object for the
@@ -39,7 +39,7 @@ namespace tenure
 
 /* ---- Errors ---------------------------------------------------------------------------------- */
 
-/* TN_OK, or one of error.h with a sentence. It converts to true if it is an error. */
+/* TN_OK, or an error code of error.h with a message. It converts to true if it is an error. */
 class [[nodiscard]] Error
 {
   public:
@@ -111,7 +111,8 @@ struct UnknownValue {
 struct RolledBack {
 };
 
-/* The base of all state machines. Derive from MemoryMachine or FileMachine, or the log grows. */
+/* The base of all state machines. Derive from MemoryMachine or FileMachine. Otherwise the log can
+ * never be compacted. */
 class Machine
 {
   public:
@@ -163,7 +164,8 @@ class FileMachine : public Machine
     virtual void commit(uint64_t slot) = 0;
     /* The last slot that is stored durably; 0: none. */
     virtual uint64_t covered() noexcept = 0;
-    /* The files that have the state. Their present bytes must not change until unpin_files(). */
+    /* Return the files that hold the state. Their current bytes must not change until
+     * unpin_files(). */
     virtual std::vector<File> pin_files() = 0;
     virtual void unpin_files()
     {
@@ -175,7 +177,7 @@ class FileMachine : public Machine
 namespace detail
 {
 
-/* Return what `function` returns, or after an exception `otherwise`. */
+/* Return the result of `function`, or `otherwise` if it throws. */
 template <class T, class F> T guard(const char *name, T otherwise, F &&function) noexcept
 {
     try {
@@ -311,7 +313,7 @@ inline tn_state_machine functions(uint32_t id, bool is_in_memory, bool has_files
     return machine;
 }
 
-/* For the library, where 0 means its default. */
+/* Convert a timeout to at least 1 ns, because 0 means the default in the C library. */
 inline tn_time nanoseconds(std::chrono::nanoseconds timeout)
 {
     return static_cast<tn_time>(std::max<std::chrono::nanoseconds::rep>(timeout.count(), 1));
@@ -497,7 +499,7 @@ class Group
         return future;
     }
 
-    /* Call `done` exactly once with an Error. If that is none, the machines have all values that
+    /* Call `done` exactly once with an Error. If that is TN_OK, the machines have all values that
      * were committed before this call, and execute none until `done` returns. */
     template <class F>
     void read_then(F done, std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
@@ -518,7 +520,7 @@ class Group
         }
     }
 
-    /* A linearizable read: a future of what `query` returns at that point, or throws. */
+    /* A linearizable read. The future gets the result of `query`, or its exception. */
     template <class F>
     auto read(F query, std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
     {
@@ -538,7 +540,7 @@ class Group
     {
         return tn_group_is_leader(get(), nullptr, nullptr);
     }
-    /* The name of the leader by the log that is executed here; "": there is none yet. */
+    /* The leader's name, according to the log that this member has executed; "": no leader yet. */
     std::string leader() const
     {
         tn_leader found;
@@ -550,7 +552,8 @@ class Group
     {
         return tn_group_hand_over(get(), member.empty() ? nullptr : member.c_str());
     }
-    /* As tn_group_status(). That function hides its struct, so write `struct` or `auto`. */
+    /* As tn_group_status(). That function hides the struct of the same name, so declare the result
+     * with `struct` or `auto`. */
     Result<struct tn_group_status> status() const
     {
         struct tn_group_status found;
@@ -607,8 +610,9 @@ class Client
     Client &operator=(Client &&) = default;
 
     /* Propose a value until its outcome is known, or `timeout` is over. It is executed at most
-     * once. TN_ERROR_UNKNOWN: it may have been executed, or may be yet. The first call registers
-     * with the group, which ends the time in which programs may choose ids (group.h). */
+     * once. TN_ERROR_UNKNOWN: it may have been executed, or may be yet. The first call registers a
+     * client id with the group. From then on, programs may no longer choose their own ids
+     * (group.h). */
     Result<Reply> propose(std::string_view value,
                           std::chrono::nanoseconds timeout = std::chrono::seconds(10),
                           uint32_t machine = TN_MACHINE_NONE)
