@@ -77,7 +77,7 @@ def _run_seeds() -> Callable[..., int]:
 
 
 def _as_text(value: Any) -> str:
-    """The same text for equal values, whatever the order of their dicts and sets."""
+    """Returns the same text for equal values, whatever the order of their dicts and sets."""
     if isinstance(value, dict):
         return repr(sorted((_as_text(key), _as_text(item)) for key, item in value.items()))
     if isinstance(value, (set, frozenset)):
@@ -94,7 +94,8 @@ def _hash(value: Any) -> int:
 
 
 def _attributes(machine: Any) -> dict[str, Any]:
-    """With those of its class, which the object may replace later by an equal value."""
+    """Returns the machine's data attributes. Class attributes are included, because the object may
+    later replace one by an equal value."""
     names = [name for name in dir(machine) if not name.startswith("__")]
     return {name: value for name in names if not callable(value := getattr(machine, name))}
 
@@ -126,7 +127,8 @@ class _Program:
         return found
 
     def outcomes_in_new_interpreter(self, values: list[bytes]) -> list[int] | None:
-        """Its sets of strings have another order. None: it can't import the functions."""
+        """Runs outcomes() in a new interpreter, where sets of strings have another order. Returns
+        None if that interpreter can't import the functions."""
         try:
             task = pickle.dumps(sys.path) + pickle.dumps((self, values))
         except (pickle.PicklingError, AttributeError, TypeError):
@@ -156,7 +158,7 @@ class _Program:
 
 
 class _Member(tenure_node._Adapter):
-    """An exception of the machine ends the run."""
+    """One simulated member. An exception of its machine ends the run."""
 
     def __init__(self, machine: Any, simulation: _Simulation) -> None:
         super().__init__(machine, None)
@@ -216,7 +218,7 @@ class _Simulation:
         return _hash(self._program.digest(self.members[data].machine))
 
     def invariant(self, data: int) -> int | None:
-        """It also ends the run after an exception of any other function."""
+        """Checks the invariant. Also ends the run if any other function has raised an exception."""
         def check() -> None:
             if self._invariant is not None and self._invariant(self.members[data].machine) is False:
                 raise AssertionError("it has returned False")
