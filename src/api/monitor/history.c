@@ -9,7 +9,7 @@
 #include "os/process.h"
 #include "replica/replica_view.h"
 
-/* A member can serve sooner than one period after its start, and has figures by then. */
+/* The first period is short, so that a member has a sample soon after it begins to serve. */
 #define FIRST_PERIOD_NS TN_SECOND
 
 static uint64_t p99_us_since(const struct tn__histogram *histogram,
@@ -51,7 +51,7 @@ static struct tn__history_sample read_totals(struct tn__api *api, tn_time now)
     };
 }
 
-/* A total falls when a group is closed. */
+/* A total can decrease when a group is closed. The difference is then 0. */
 #define FIGURE_count(now, before) ((now)-tn__smaller(now, before))
 #define FIGURE_level(now, before) (now)
 

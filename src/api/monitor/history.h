@@ -1,5 +1,5 @@
-/* The main figures of this member for the last hour, for GET /v1/history. They are in memory, so
- * they begin anew with each start. */
+/* The main figures of this member for the last hour, for GET /v1/history. They are kept in memory
+ * only, so a restart clears them. */
 #ifndef TN_API_HISTORY_H
 #define TN_API_HISTORY_H
 
@@ -8,7 +8,8 @@
 #define TN_HISTORY_PERIOD_NS (5 * TN_SECOND)
 #define TN_HISTORY_SAMPLES 720U
 
-/* The name of each figure. It is either a `count` within the sample's interval, or a `level`. */
+/* X(name, kind) for each figure. A `count` is the increase within the sample's interval. A `level`
+ * is a gauge: the sample has its current value. */
 #define TN_HISTORY_TABLE(X)                                                                        \
     X(interval_ms, count)                                                                          \
     X(requests, count)                                                                             \
@@ -28,11 +29,11 @@ struct tn__history_sample {
 };
 
 struct tn__history {
-    tn_time sample_at;                /* when the next one is due; 0: the first reading is */
+    tn_time sample_at;                /* when the next sample is due; 0: the first reading is due */
     struct tn__history_sample totals; /* the last reading, with counts since the start */
     uint64_t commit_counts[TN_HISTOGRAM_BUCKETS]; /* the histograms at that reading */
     uint64_t sync_counts[TN_HISTOGRAM_BUCKETS];
-    uint64_t samples_count; /* since the start */
+    uint64_t samples_count; /* samples taken since the start */
     struct tn__history_sample samples[TN_HISTORY_SAMPLES];
 };
 

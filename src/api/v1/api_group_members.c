@@ -1,4 +1,4 @@
-/* The members of groups over HTTP: shown and changed. */
+/* HTTP routes that show and change the members of groups. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
 
@@ -52,7 +52,8 @@ void tn__api_group_members(struct tn__api_call *call)
         !tn__api_take_number(call, "limit", 1, LIMIT_MAX, &limit)) {
         return;
     }
-    /* No founding names the cluster log, so its id is "not found" once that log is read. */
+    /* Check that this node has read the cluster log. That log is not a founded group, so a query
+     * for its id fails as "not found" once it is read, and as "busy" before. */
     if (tn__node_group_members_fill(node, TN_CLUSTER_GROUP, &members) == TN_ERROR_BUSY) {
         tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL,
                      "this member still reads who has which group: try again");
@@ -79,7 +80,8 @@ static void answer_group_change(struct tn__connection *connection)
         struct tn__text why;
         tn__text_init(&why, bytes, sizeof(bytes));
         tn__node_group_failure(node, change, &why);
-        /* The client may send `version` to any member, and an older one would refuse it. */
+        /* Return `version` only at this feature level. The client may send it on to any member, and
+         * a member of an older release would refuse it. */
         bool goes_on = change->error == TN_ERROR_TIMEOUT && change->order.is_taken &&
                        tn_node_feature_level(node) >= TN_FEATURE_CANCELLING;
         uint32_t version = tn__node_config_of(node)->roster.version;
@@ -113,7 +115,8 @@ static void report_group_change(struct tn__member_change *change, tn_time now)
     }
 }
 
-/* `added`: the field with these names. The route refuses the fields that its change lacks. */
+/* `added` is the name of the request's field that lists the members to add. The route has already
+ * refused fields that this kind of change does not have. */
 static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind, const char *added)
 {
     struct tn__connection *connection = call->connection;

@@ -9,7 +9,8 @@
 
 /* No escape is more than three times as long as its character. */
 #define QUOTED_NAME_BYTES_MAX (3 * TN_LOCK_NAME_BYTES_MAX + 2)
-/* With the name of a table, six numbers of 20 digits, the id of the lock, and all keys. */
+/* The largest object: the lock's name, a table's name, six numbers of 20 digits, the lock's id, and
+ * all keys. */
 #define TERMS_BYTES_MAX (QUOTED_NAME_BYTES_MAX + TN_NAME_BYTES_MAX + 512)
 
 static void append_lock(struct tn__text *text, struct tn__lock_id lock)
@@ -93,7 +94,7 @@ void tn__api_answer_terms(struct tn__connection *connection, const struct tn__cl
     if (length > 0) {
         tn__api_answer_text(connection, 200, "application/json", body, length);
     } else {
-        tn__api_answer(connection, 200, NULL); /* which reports that there is no memory */
+        tn__api_answer(connection, 200, NULL); /* NULL reports that there is no memory */
     }
 }
 
@@ -104,6 +105,6 @@ void tn__api_line_terms(struct tn__connection *connection, const struct tn__clie
     if (length > 0) {
         tn__api_line_text(connection, line, length);
     } else {
-        tn__api_line(connection, NULL); /* which cuts the connection for lack of memory */
+        tn__api_line(connection, NULL); /* NULL closes the connection for lack of memory */
     }
 }

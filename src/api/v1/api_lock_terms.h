@@ -19,8 +19,8 @@ void tn__api_answer_terms(struct tn__connection *connection,
 /* Send the object to a session, as the event "granted". */
 void tn__api_line_terms(struct tn__connection *connection, const struct tn__client_answer *answer);
 
-/* The fields "holding" and "remaining_ms", for other events about a lock. The time that the client
- * may still use counts from when it gets the event. */
+/* Set the fields "holding" and "remaining_ms" in other events about a lock. The client counts the
+ * remaining time from when it gets the event. */
 void tn__api_json_set_lock(json_t *object, struct tn__lock_id lock);
 void tn__api_json_set_remaining(const struct tn__api *api, json_t *object, tn_time told);
 

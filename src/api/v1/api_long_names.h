@@ -10,8 +10,8 @@
  *
  * Invariants
  *   1  A name that is in use is never freed.
- *   2  The entries number at most TN_LONG_NAMES_KEPT, or about 4/3 of the most names that were in
- *      use at once. The limits of clients, watchers and lease tables bound those.
+ *   2  There are at most TN_LONG_NAMES_KEPT entries, or about 4/3 of the peak number of names in
+ *      use. The limits of clients, watchers and lease tables bound those.
  *   3  Nothing is allocated before the first long name. */
 #ifndef TN_API_API_LONG_NAMES_H
 #define TN_API_API_LONG_NAMES_H

@@ -9,7 +9,7 @@
 #include "api/port/api.h"
 #include "node/node_obstacles.h"
 
-/* Of the field `wait_ms`. */
+/* The default and the maximum of the request's field `wait_ms`. */
 #define TN_API_CHANGE_WAIT_MS_DEFAULT 10000U
 #define TN_API_CHANGE_WAIT_MS_MAX 600000U
 

@@ -6,7 +6,7 @@
 
 #include "service/etcd_backpressure.h"
 
-/* Renewals and other short messages fit. */
+/* The stream window of a client under backpressure. Lease renewals and other short messages fit. */
 #define NARROW_WINDOW_BYTES 1024U
 
 static struct tn__etcd_client_load load_of(const struct tn__grpc *grpc)
@@ -21,7 +21,8 @@ static struct tn__etcd_client_load load_of(const struct tn__grpc *grpc)
     };
 }
 
-/* nghttp2 opens the window again when half of it was used. Even then the longest message fits. */
+/* nghttp2 reopens a window only when half of it is used. So the window is twice the size of the
+ * longest message. */
 uint32_t tn__grpc_wide_window(const struct tn__grpc *grpc)
 {
     return 2 * (grpc->message_bytes_max + TN_GRPC_SPARE_BYTES);
@@ -45,8 +46,8 @@ void tn__grpc_set_receiving(struct tn__grpc_call *own, bool is_receiving)
     }
 }
 
-/* The oldest call that has received only a part of its next message. NULL: there is none. It is
- * asked for after each turn, so it must not look at the calls that only wait. */
+/* The oldest call that has received only a part of its next message. NULL: there is none. This
+ * function runs after each turn of a connection, so it must not visit the idle calls. */
 static const struct tn__grpc_call *oldest_receiving(const struct tn__grpc *grpc)
 {
     const struct tn__grpc_call *oldest = NULL;

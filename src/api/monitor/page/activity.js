@@ -1,6 +1,6 @@
-/* The view of who uses the cluster: its busiest clients and prefixes, and its slow requests.
+/* The page's view of the cluster's busiest clients and key prefixes, and of its slow requests.
  *
- * Fields: `minutes`: the time that clients and prefixes are counted for; `by`: their order. */
+ * Its fields: `minutes` is the time span of the counts, and `by` is the measure to sort by. */
 
 const TALKERS_SHOWN = 10;
 
@@ -22,7 +22,7 @@ const clientName = client => !client ? NONE : [shownName(client.address ?? "unkn
 const prefixLink = prefix => link(prefix ? shownShort(prefix) : "All keys", "sizes", {prefix});
 
 /**
- * The prefix of a client, if at least a third of its bytes were for that.
+ * A link to the key prefix that at least a third of a client's bytes were for, if there is one.
  * @param {Json} talker
  */
 const mainPrefix = talker => 3 * figure(talker, "prefix_bytes") >
@@ -30,7 +30,8 @@ const mainPrefix = talker => 3 * figure(talker, "prefix_bytes") >
     ? small(["mainly at ", prefixLink(atob(talker.prefix ?? ""))]) : "";
 
 /**
- * Without `by`, a row ranks by its highest share of any measure.
+ * A table of the busiest clients or prefixes, sorted by the measure `by`. Without `by`, a row ranks
+ * by its highest share of any measure.
  * @type {(title: string, talkers: Json[], by: string | undefined, most: number) => HTMLElement}
  */
 function talkersTable(title, talkers, by, most) {

@@ -2,14 +2,14 @@
 
 /** @typedef {{sign: " " | "-" | "+", text: Bytes}} Line */
 
-/** The table of common lines has at most so many cells. Longer parts count as replaced. */
+/** Limits the table of the longest common subsequence. Longer texts are shown as replaced. */
 const DIFFERENCE_CELLS_MAX = 4 << 20, CONTEXT_LINES = 3;
 
 /** @type {(sign: Line["sign"], texts: Bytes[]) => Line[]} */
 const linesWith = (sign, texts) => texts.map(text => ({sign, text}));
 
 /**
- * By a longest common subsequence.
+ * Aligns the lines of two texts by their longest common subsequence.
  * @type {(old: Bytes[], now: Bytes[]) => Line[]}
  */
 function alignLines(old, now) {
@@ -53,7 +53,7 @@ function differenceOf(before, after) {
 }
 
 /**
- * The changed lines with a few around them, until they have `bytesMax`.
+ * The changed lines with a few lines of context. The output is cut at `bytesMax` bytes.
  * @type {(before: Bytes, after: Bytes, bytesMax: number) => {parts: Part[], isCut: boolean}}
  */
 function differenceParts(before, after, bytesMax) {

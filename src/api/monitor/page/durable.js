@@ -5,7 +5,7 @@
 
 const BIDS_SHOWN = 20, DURABLE_LOCKS_SHOWN = 50;
 
-/** A search for locks is repeated only after so many times its duration. */
+/** The next search for locks waits for this many times the duration of the last one. */
 const SEARCH_REST_FACTOR = 50;
 
 /** @param {Bytes} key */
@@ -35,7 +35,7 @@ const bidLine = bid => element("div", [
         leaseLink(bid.lease)])]);
 
 /**
- * @type {(name: Bytes, signal: AbortSignal) => Promise<Content[][]>} its row, unless it is free
+ * @type {(name: Bytes, signal: AbortSignal) => Promise<Content[][]>} the lock's row; none if free
  */
 async function durableRows(name, signal) {
     const range = rangeOfPrefix(`${name}/`), parts = readableParts(range);
@@ -56,7 +56,7 @@ const durableTable = (rows, empty) =>
     table([["Name", "name"], ["Held by"], ["Waiting, in order"]], rows, empty);
 
 /**
- * The lock that a key belongs to, if it is one.
+ * A section about the durable lock that this key belongs to. Empty if the key is not a lock's.
  * @type {(pair: Pair | null | undefined, signal: AbortSignal) => Promise<Part>}
  */
 async function lockOfKey(pair, signal) {

@@ -16,7 +16,7 @@ const METADATA_NAMES = {1: "name", 2: "generateName", 3: "namespace", 4: "selfLi
 
 /**
  * @param {Bytes} bytes
- * @returns {Field[] | null} null: they are no message
+ * @returns {Field[] | null} null: the bytes are not a protobuf message
  */
 function fieldsOf(bytes) {
     let at = 0;
@@ -63,7 +63,7 @@ const treeLines = (fields, depth, names) => fields.flatMap(({number, value}) => 
 
 /**
  * @param {Bytes} value
- * @returns {Bytes | null} null: it is no protobuf of Kubernetes
+ * @returns {Bytes | null} null: the value is not a Kubernetes protobuf
  */
 function kubernetesTree(value) {
     const envelope = value.startsWith(KUBERNETES_MAGIC) ? fieldsOf(value.slice(4)) : null;
@@ -72,7 +72,8 @@ function kubernetesTree(value) {
 }
 
 /**
- * What a value of Kubernetes is. Custom resources are stored as JSON.
+ * The kind and API version of a Kubernetes value, or its encryption provider. Custom resources are
+ * stored as JSON.
  * @param {Bytes} value
  * @returns {[string, Content][]}
  */

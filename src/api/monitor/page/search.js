@@ -1,6 +1,7 @@
 /* The view of the keys whose names contain a text. The member searches in steps, one request each.
  *
- * Fields: `prefix`: the text; `stop`: no further step is taken; `most`: it ends at so many keys. */
+ * Its fields: `prefix` is the text to find, `stop` pauses the search, and `most` is the number of
+ * keys at which the search pauses. */
 
 const FOUND_AT_ONCE = 200, SEARCH_SHOWN_MS = 200;
 
@@ -10,7 +11,7 @@ class Search {
         this.request = request;
         /** @type {Bytes[]} */
         this.keys = [];
-        /** @type {string | undefined} where it goes on, in base64; undefined: it is over */
+        /** @type {string | undefined} the next key to search, in base64; undefined: finished */
         this.next = "";
         this.left = 0;
     }
@@ -25,7 +26,7 @@ class Search {
     }
 }
 
-/** @type {Search | undefined} It outlasts the visit, so that stopping keeps what was found. */
+/** @type {Search | undefined} Outlives the visit, so that "Stop" keeps the keys found. */
 let lastSearch = undefined;
 
 /** @type {(view: string, text: Bytes) => HTMLElement} */
