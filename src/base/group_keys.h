@@ -1,5 +1,6 @@
-/* Ids and keys of groups. The logs, the messages and the replica know a group by its *key*: its id,
- * and in the upper half how often it was deleted. This header has only constants. */
+/* Ids and keys of groups. The logs, the messages and the replica know a group by its *key*: the
+ * lower 16 bits are its id, and the upper 16 bits count how often that id was deleted. This header
+ * has only constants. */
 #ifndef TN_BASE_GROUP_KEYS_H
 #define TN_BASE_GROUP_KEYS_H
 

@@ -20,8 +20,8 @@ struct tn__group_view {
     uint32_t level;        /* the cluster's feature level; limits which commands may be proposed */
     tn_node_id owner;      /* the member that is known to hold the leader lease; 0: none */
     bool has_joined;       /* this member is in the configuration of slot `committed` + 1 */
-    /* Was this member added in order to vote, and does not vote yet? That depends on the role that
-     * an operator has requested for it, which is the index. */
+    /* True if this member was added as a voter, and does not vote yet. The answer depends on the
+     * role that an operator has requested for the member, so that role is the index. */
     bool awaits_vote[TN_CALLING_UNKNOWN + 1];
     bool needs_checkpoint; /* the others have compacted the slots that this member needs next */
     bool has_failed;       /* the log has stopped after an error: TN_LOG_STATE_STOPPED */

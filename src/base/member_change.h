@@ -53,16 +53,17 @@ struct tn__members_order {
     const char *address; /* TN_ORDER_MOVE, TN_ORDER_ADD: the member's new address */
     /* The version of the member list on which the change was last proposed. 0: not proposed yet. */
     uint32_t proposed_in;
-    uint32_t group; /* its id */
-    /* Names with commas, or NULL. The founders of a group and a new member count as added. */
+    uint32_t group; /* the group's id, if the change is about one group */
+    /* Comma-separated member names, or NULL. `added` also holds the first members of a new group,
+     * and the name of a new member of the cluster. */
     const char *added;
     const char *removed;
 
     /* The replica sets these. */
     tn_member_set added_places;
     tn_member_set removed_places;
-    bool is_taken;                /* the roster or the placement has the order */
-    struct tn__obstacle obstacle; /* why it waits, has timed out, or is refused; or none */
+    bool is_taken;                /* the change is committed in the roster or the placement */
+    struct tn__obstacle obstacle; /* why the change waits, has timed out, or is refused; or none */
 };
 
 static inline bool tn__order_is_of_group(const struct tn__members_order *order)
@@ -73,8 +74,9 @@ static inline bool tn__order_is_of_group(const struct tn__members_order *order)
 enum tn__change_state {
     TN_CHANGE_NONE = 0, /* not begun, or cancelled */
     TN_CHANGE_PENDING,
-    /* The removal of a member is committed, but the member has not left yet. It cannot time out
-     * any more. A change of a group's members has this state too, and can. */
+    /* The removal of a member is committed, but the member has not left yet. Such a removal cannot
+     * time out any more. A change of a group's members also has this state, but can still time
+     * out. */
     TN_CHANGE_DECIDED,
     TN_CHANGE_DONE,
     TN_CHANGE_FAILED,

@@ -14,28 +14,28 @@
     /* These end by themselves. */                                                                 \
     X(UNDER_WAY, "under_way")       /* a step is proposed, or is being stored */                   \
     X(READING, "reading")           /* this node has not executed the cluster log yet */           \
-    X(LEASE_WAIT, "lease_wait")     /* J6 */                                                       \
-    X(RESTART_WAIT, "restart_wait") /* A4 */                                                       \
+    X(LEASE_WAIT, "lease_wait")     /* the voters have changed a moment ago (J6) */                \
+    X(RESTART_WAIT, "restart_wait") /* the member has just restarted (A4) */                       \
     X(UNCONFIRMED, "unconfirmed")   /* the member has not reported that it has the last step */    \
     X(CATCHING_UP, "catching_up")                                                                  \
-    X(REPAIRING, "repairing") /* W3 */                                                             \
+    X(REPAIRING, "repairing") /* the member's log is being repaired (W3) */                        \
     X(TURN, "turn")           /* the change of that member comes first */                          \
     /* These need an operator. */                                                                  \
     X(NOT_CONNECTED, "not_connected")                                                              \
     X(DISK, "disk")           /* full, failed or hanging; or a promise is lost (V4) */             \
     X(CLOSED, "closed")       /* the member does not have the group open */                        \
-    X(SETTINGS, "settings")   /* G7 */                                                             \
+    X(SETTINGS, "settings")   /* the members' settings of the group differ (G7) */                 \
     X(NO_QUORUM, "no_quorum") /* the member is one of the voters that are missing */               \
     X(THIRD_MEMBER, "third_member")                                                                \
-    X(WITNESS_MAJORITY, "witness_majority") /* X2 */                                               \
+    X(WITNESS_MAJORITY, "witness_majority") /* witnesses would be a majority (X2) */               \
     X(LAST_VOTER, "last_voter")                                                                    \
-    X(OLD_LIST, "old_list") /* G1 */                                                               \
+    X(OLD_LIST, "old_list") /* an old member list risks a split brain (G1) */                      \
     /* These are only reasons of refusals. */                                                      \
     X(ONLY_COPY, "only_copy")                                                                      \
     X(HAS_LEADER, "has_leader")         /* a group that works is not dissolved */                  \
     X(TOO_LATE, "too_late")             /* the member's vote has changed already */                \
-    X(REPLACED, "replaced")             /* a successor has the member's name */                    \
-    X(LEAVES_CLUSTER, "leaves_cluster") /* that, and no order about the group, removes it */       \
+    X(REPLACED, "replaced")             /* a new member has taken the member's name */             \
+    X(LEAVES_CLUSTER, "leaves_cluster") /* the member leaves the whole cluster */                  \
     X(NOTHING_PENDING, "nothing_pending")
 
 enum tn__obstacle_kind {
@@ -48,8 +48,8 @@ enum tn__obstacle_kind {
 
 struct tn__obstacle {
     enum tn__obstacle_kind kind;
-    uint32_t group;    /* a key; TN_NO_GROUP: the cluster itself */
-    tn_node_id member; /* 0: none is to blame */
+    uint32_t group;    /* the group's key; TN_NO_GROUP: the cluster itself */
+    tn_node_id member; /* 0: no single member is the cause */
 };
 
 static inline bool tn__obstacle_needs_operator(enum tn__obstacle_kind kind)

@@ -33,7 +33,7 @@ static inline void tn__text_append(struct tn__text *text, const char *string)
 static inline void tn__text_append_digits(struct tn__text *text, uint64_t number, unsigned base,
                                           size_t digits_min)
 {
-    char digits[20]; /* of UINT64_MAX in base 10 */
+    char digits[20]; /* enough for UINT64_MAX in base 10 */
     size_t count = 0;
     do {
         digits[sizeof(digits) - ++count] = "0123456789abcdef"[number % base];
