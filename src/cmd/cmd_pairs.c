@@ -6,7 +6,7 @@
 #include "base/base64.h"
 
 #define DEPTH_OF_ANSWER 1U
-#define DEPTH_OF_PAIR 3U /* the answer, its array, the pair */
+#define DEPTH_OF_PAIR 3U /* nesting: the answer, its array "kvs", the pair */
 
 bool tn__cmd_pairs_begin(struct tn__cmd_pairs *pairs, char *body, size_t bytes)
 {

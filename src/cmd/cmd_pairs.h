@@ -1,8 +1,9 @@
 /* Reads the keys and values of a range's JSON answer in place.
  *
- * A tree of jansson takes several times as long as the transfer of a large answer, and several
- * times its memory. So this reader takes answers in the form that etcd and tenured write: the
- * header comes first, and no string has an escape. The caller gives any other answer to jansson. */
+ * Parsing a large answer with jansson takes several times as long as its transfer, and several
+ * times its size in memory. So this reader accepts only answers in the form that etcd and tenured
+ * write: the header comes first, and no string has an escape. The caller gives any other answer to
+ * jansson. */
 #ifndef TN_CMD_CMD_PAIRS_H
 #define TN_CMD_CMD_PAIRS_H
 
@@ -20,11 +21,11 @@ struct tn__cmd_pairs {
     bool is_in_kvs; /* `next` is within the answer's field "kvs" */
 };
 
-/* False: the answer has another form, and `pairs` is unchanged. */
+/* Begin to read `body`. False: the answer is not in the form above, and `pairs` is unchanged. */
 bool tn__cmd_pairs_begin(struct tn__cmd_pairs *pairs, char *body, size_t bytes);
 
-/* Decodes the next pair within the body. A field that is absent or no base64 is empty.
- * False: there is no further pair. */
+/* Decode the next pair in place, overwriting the body. A field that is absent or is not base64 is
+ * empty. False: there is no further pair. */
 bool tn__cmd_pairs_next(struct tn__cmd_pairs *pairs, struct tn__span *key, struct tn__span *value);
 
 #endif

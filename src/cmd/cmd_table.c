@@ -17,10 +17,10 @@
 #define GAP 2U
 #define NARROWEST 2U /* a column has room for one wide character */
 
-/* Optional columns are left out only for a cell that would be narrower than this. */
+/* An optional column is hidden only if other cells would have to wrap below this width. */
 #define READABLE 32U
 
-/* A terminal that does not report its size. */
+/* The size that is assumed for a terminal that does not report one. */
 #define USUAL_WIDTH 80U
 #define USUAL_HEIGHT 24U
 
@@ -97,7 +97,7 @@ bool tn__terminal_size(uint32_t *width, uint32_t *height)
     return is_terminal;
 }
 
-/* How many bytes of a text take at most `most` places. `*width` gets those places. */
+/* Return how many bytes of `text` fit into `most` terminal columns. `*width` gets their width. */
 static size_t measure(const char *text, uint32_t most, uint32_t *width)
 {
     size_t count = strlen(text);
@@ -117,7 +117,7 @@ static size_t measure(const char *text, uint32_t most, uint32_t *width)
     return at;
 }
 
-/* With no column wider than `most`. A column of width 0 is left out. */
+/* The width of a line if no column is wider than `most`. A column of width 0 is hidden. */
 static uint32_t width_of_line(const struct tn__table *table, const uint32_t *widths, uint32_t most)
 {
     uint32_t line = 0;
@@ -151,7 +151,8 @@ static void choose_widths(const struct tn__table *table, uint32_t width, uint32_
 
 /* ---- Printing -------------------------------------------------------------------------------- */
 
-/* The bytes of a cell that go into its next line. It ends after a word or a folder if it can. */
+/* Return how many bytes of a cell's `text` go into the next line. If possible, the line breaks
+ * after a space or a slash. */
 static size_t take_line(const char *text, uint32_t most, uint32_t *width)
 {
     size_t bytes = measure(text, most > NARROWEST ? most : NARROWEST, width);
@@ -206,7 +207,7 @@ void tn__table_write(struct tn__table *table, FILE *out, uint32_t width)
 {
     uint32_t widths[TN_TABLE_COLUMNS_MAX] = {0};
     bool is_fixed = width == 0 && table->columns[0].piped_bytes > 0;
-    /* Without this locale, each character counts as one place. */
+    /* If this locale is missing, each character counts as one terminal column. */
     locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
     locale_t before = uselocale(utf8);
     tn_assert(table->cells_count % table->columns_count == 0);

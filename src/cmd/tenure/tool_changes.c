@@ -5,7 +5,7 @@
 
 #include <tenure/error.h>
 
-/* A server accepts this `wait_ms`. */
+/* The longest `wait_ms` that the tool sends. A server accepts it. */
 #define WAIT_NS_MAX (60 * TN_SECOND)
 
 struct tn__obstacle_words tn__tool_obstacle(const json_t *object)
@@ -22,7 +22,8 @@ struct tn__obstacle_words tn__tool_obstacle(const json_t *object)
 int tn__tool_cancel(struct tn__tool *tool, const char *path, json_t *body,
                     struct tn__tool_answer *answer)
 {
-    /* The server's time-out names the obstacle, so it must come before the tool's. */
+    /* Let the server time out before the tool does, because the server's error names the
+     * obstacle. */
     tn_time wait = tool->timeout / tool->nodes_count / 4 * 3;
     int status = TN_CMD_FAILED;
     wait = wait < WAIT_NS_MAX ? wait : WAIT_NS_MAX;

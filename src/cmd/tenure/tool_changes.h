@@ -8,13 +8,13 @@ struct tn__obstacle_words {
     char text[1024];
 };
 
-/* ": REASON. REMEDY" of the field `obstacle` of a member, a group or an error. "": it has none, or
- * the server is older. */
+/* Format the field `obstacle` of a member, a group or an error as ": REASON. REMEDY". Returns "" if
+ * there is no obstacle, or if the server is too old to send one. */
 struct tn__obstacle_words tn__tool_obstacle(const json_t *object);
 
 /* Send a cancellation, and wait for its result. It is not repeated after a time-out, as the second
- * one would be refused if the first one has succeeded. `body` is taken over. With TN_CMD_DONE the
- * caller owns answer->json. Any other status comes after a complaint. */
+ * one would be refused if the first one has succeeded. Takes ownership of `body`. With TN_CMD_DONE
+ * the caller owns answer->json. With any other status, an error was printed. */
 int tn__tool_cancel(struct tn__tool *tool, const char *path, json_t *body,
                     struct tn__tool_answer *answer);
 

@@ -8,7 +8,8 @@
 /* This client's key as JSON. */
 json_t *tn__durable_key(const struct tn__keeper *keeper);
 
-/* Send a request to the current server. Only with GRANTED `answer` has an object to release. */
+/* Send a request to the current server. If the outcome is GRANTED, the caller must release the
+ * object in `answer`. */
 enum tn__keeper_outcome tn__durable_request(struct tn__keeper *keeper, const char *path,
                                             json_t *body, tn_time until,
                                             struct tn__tool_answer *answer);
@@ -18,8 +19,8 @@ enum tn__keeper_outcome tn__durable_request(struct tn__keeper *keeper, const cha
 enum tn__keeper_outcome tn__durable_refresh(struct tn__keeper *keeper, tn_time until,
                                             enum tn__keeper_state *state);
 
-/* Wait until the client's key holds the lock. LOCKED: it does not at the time `end`. The server has
- * `answer_ns` for each answer. */
+/* Wait until the client's key holds the lock. LOCKED: the client still waits at the time `end`.
+ * `answer_ns` is the timeout of each request. */
 enum tn__keeper_outcome tn__durable_await_turn(struct tn__keeper *keeper, tn_time end,
                                                tn_time answer_ns);
 

@@ -20,7 +20,7 @@
 /* More watchers would not fit into a request. */
 #define WATCHERS_MAX 1000U
 
-/* A watch is silent, so TCP has to notice a connection that has gone dead. */
+/* An idle watch sends nothing, so TCP keep-alives have to detect a dead connection. */
 #define KEEPALIVE_SECONDS 5
 #define KEEPALIVE_PROBES 3
 
@@ -31,7 +31,8 @@ struct watch {
 
 /* ---- The queue ------------------------------------------------------------------------------- */
 
-/* Does this program run under a lock of the same name? With a `token`: under that one? */
+/* Was this program started by a `tenure lock` that holds a lock of the same name? If `token` is not
+ * 0, that outer lock must also have this token. */
 static bool is_outer(const struct tn__keeper *keeper, int64_t token)
 {
     for (size_t i = 0; i < json_array_size(keeper->outer); i++) {
@@ -45,8 +46,9 @@ static bool is_outer(const struct tn__keeper *keeper, int64_t token)
     return false;
 }
 
-/* Would the wait never end? The outer locks stay until this program ends, and so does each later
- * writer, which waits for them. Reduces the queue's modes to these keys. */
+/* Would the wait be a deadlock? The outer locks, under which this program runs, stay until it ends.
+ * So does each later writer, which waits for them. Overwrites the queue's modes with those of these
+ * keys. */
 static bool waits_for_outer(const struct tn__keeper *keeper, struct tn__tool_queue *queue)
 {
     size_t staying = 0;
@@ -60,7 +62,7 @@ static bool waits_for_outer(const struct tn__keeper *keeper, struct tn__tool_que
     return tn__durable_decide(queue->modes, staying).verdict == TN_DURABLE_WAITS;
 }
 
-/* A foreign key without a lease does not go away by itself. */
+/* Warn once about a blocking key without a lease. Such a foreign key never expires. */
 static void warn_of_key(struct tn__keeper *keeper, const json_t *pair)
 {
     if (keeper->has_warned || tn__tool_integer(pair, "lease") != 0) {
@@ -89,7 +91,8 @@ static json_t *keys_to_watch(const struct tn__tool_queue *queue,
     return keys;
 }
 
-/* `queue` has earlier keys only. LOCKED: watch->keys is set. */
+/* Decide whether the client holds the lock. `queue` has only the keys before the client's own. If
+ * the outcome is LOCKED, watch->keys has the keys to watch. */
 static enum tn__keeper_outcome decide_turn(struct tn__keeper *keeper, struct tn__tool_queue *queue,
                                            struct watch *watch)
 {
@@ -122,7 +125,7 @@ static enum tn__keeper_outcome decide_turn(struct tn__keeper *keeper, struct tn_
                              is_key ? "blocked by a key below it" : "locked by another client");
 }
 
-/* The client has to queue again. */
+/* The client has lost its key, and must queue again. */
 static enum tn__keeper_outcome key_is_gone(struct tn__keeper *keeper)
 {
     return tn__keeper_decide(
@@ -130,8 +133,8 @@ static enum tn__keeper_outcome key_is_gone(struct tn__keeper *keeper)
         "the key of this client for \"%s\" was deleted, or its lease has ended", keeper->name);
 }
 
-/* Read a window of so many keys, or with 0 all earlier keys, and decide. `*is_full`: there may be
- * keys before the window. */
+/* Read the nearest `keys` keys before the client's own (0: all of them), and decide whether the
+ * client holds the lock. `*is_full` is set if there may be further keys before those. */
 static enum tn__keeper_outcome read_window(struct tn__keeper *keeper, size_t keys, tn_time until,
                                            struct watch *watch, bool *is_full)
 {
@@ -182,7 +185,7 @@ static enum tn__keeper_outcome read_turn(struct tn__keeper *keeper, tn_time unti
 
 /* ---- The watch ------------------------------------------------------------------------------- */
 
-/* Takes the range. */
+/* Takes ownership of `range`. */
 static bool add_watcher(FILE *body, const struct watch *watch, json_t *range)
 {
     int result = json_object_update_new(range, json_pack("{s:I, s:[s]}", "start_revision",
@@ -194,8 +197,9 @@ static bool add_watcher(FILE *body, const struct watch *watch, json_t *range)
     return is_added;
 }
 
-/* One watcher for each key. etcd's gateway may drop all but the first request of a body. So there
- * one watcher has the whole queue, and the client ignores the other keys. NULL: out of memory. */
+/* Build the watch request, with one watcher for each key. etcd's JSON gateway may drop all but the
+ * first request of a body. So at etcd, one watcher covers the whole queue, and the client ignores
+ * the other keys. NULL: out of memory. */
 static char *watch_body(const struct tn__keeper *keeper, const struct watch *watch)
 {
     char *text = NULL;
@@ -268,8 +272,9 @@ static bool has_watched_key(const struct watch *watch, const json_t *events)
     return false;
 }
 
-/* GRANTED: read the queue again. LOCKED: watch on. A watcher that the server cancels never ends the
- * wait, because the next read of the queue meets each final refusal too. */
+/* Handle one line of the watch. GRANTED: read the queue again. LOCKED: keep watching. If the server
+ * cancels a watcher, the wait goes on: if the cause is permanent, the next read of the queue fails
+ * too. */
 static enum tn__keeper_outcome take_line(struct tn__keeper *keeper, const struct watch *watch,
                                          const char *text)
 {
@@ -337,13 +342,14 @@ enum tn__keeper_outcome tn__durable_await_turn(struct tn__keeper *keeper, tn_tim
         struct watch watch = {0};
         enum tn__keeper_outcome outcome = read_turn(keeper, tn__clock_now() + answer_ns, &watch);
         if (outcome == TN_WAIT_GRANTED && has_waited && keeper->detached) {
-            return renew_place(keeper, answer_ns); /* its --ttl counts from the grant */
+            /* With --detach, the TTL counts from the grant. */
+            return renew_place(keeper, answer_ns);
         }
         if (outcome != TN_WAIT_LOCKED || tn__clock_now() >= end) {
             json_decref(watch.keys);
             return outcome;
         }
-        keeper->error[0] = '\0'; /* a fault of the server is news from here on */
+        keeper->error[0] = '\0'; /* forget earlier errors, so that the next one is reported */
         outcome = await_deletion(keeper, &watch, end, answer_ns);
         tn__http_disconnect(&keeper->session);
         json_decref(watch.keys);

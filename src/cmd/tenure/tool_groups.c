@@ -14,10 +14,10 @@
 #include "node/node_front.h"
 #include "os/clock.h"
 
-/* Between two requests while a member is busy. */
+/* The pause before a request is repeated at a busy member. */
 #define REPEAT_NS (50 * TN_MILLISECOND)
 
-/* Lines about obstacles below the table. */
+/* The maximum number of lines about obstacles below the table. */
 #define OBSTACLES_SHOWN_MAX 10U
 
 /* ---- Showing --------------------------------------------------------------------------------- */
@@ -32,7 +32,7 @@ static const char *remark_on(const json_t *member)
                                                  : NULL;
 }
 
-/* Without a quorum of the cluster, the obstacle has no group. */
+/* Does this group itself lack a quorum? If the cluster lacks one, the obstacle names no group. */
 static bool lacks_quorum(const json_t *group)
 {
     const json_t *obstacle = json_object_get(group, "obstacle");
@@ -41,7 +41,7 @@ static bool lacks_quorum(const json_t *group)
         return strcmp(tn__tool_text(obstacle, "name", ""), "no_quorum") == 0 &&
                tn__tool_number(obstacle, "group", id) == id;
     }
-    const json_t *members = json_object_get(group, "members"); /* a server of release 0.3.0 */
+    const json_t *members = json_object_get(group, "members"); /* release 0.3.0 sends no obstacle */
     const json_t *member;
     size_t i;
     uint32_t voters = 0;
@@ -88,7 +88,7 @@ static void add_group(struct tn__table *table, const json_t *group)
     }
 }
 
-/* On standard error, because scripts read each line of the table as a group. */
+/* Print the obstacles to standard error, because scripts read each line of the table as a group. */
 static void print_obstacles(const json_t *groups)
 {
     const json_t *group;
@@ -137,7 +137,7 @@ static void pause_briefly(void)
     (void)nanosleep(&pause, NULL);
 }
 
-/* Append the groups from `first` on: all, or one. */
+/* Append to `groups` all groups from the id `first` on, or with `is_one` only the first of them. */
 static int fetch_members(struct tn__tool *tool, uint32_t first, bool is_one, json_t *groups)
 {
     tn_time end = tn__clock_now() + tool->timeout;
@@ -186,7 +186,7 @@ static int show_groups(struct tn__tool *tool, uint32_t first, bool is_one)
 struct verb {
     const char *name;
     const char *path;
-    const char *fields[2]; /* get the words after GROUP */
+    const char *fields[2]; /* the request's fields for the arguments after GROUP */
 };
 
 static const struct verb verbs[] = {
@@ -197,7 +197,7 @@ static const struct verb verbs[] = {
     {"dissolve", "/v1/groups/dissolve", {NULL}},
 };
 
-/* Takes `group` over. */
+/* Takes ownership of `group`. */
 static void print_changed(const struct tn__tool *tool, json_t *group)
 {
     if (tool->json) {
@@ -220,8 +220,9 @@ static int cancel_change(struct tn__tool *tool, uint32_t group)
     return status;
 }
 
-/* A change can be repeated. So each request waits only for a part of its endpoint's time. Once the
- * change is decided, the next ones only wait for it, or else they would undo a cancellation. */
+/* Send the change until it is complete. It is safe to repeat, so each request waits only for a part
+ * of its endpoint's timeout. Once the change is committed, the next requests carry `version`, and
+ * only wait for its end. Otherwise they could undo a cancellation. */
 static int request_change(struct tn__tool *tool, const char *path, json_t *body)
 {
     tn_time end = tn__clock_now() + tn__flag_duration(&tool->options, "within");
@@ -255,8 +256,8 @@ static int request_change(struct tn__tool *tool, const char *path, json_t *body)
     return TN_CMD_DONE;
 }
 
-/* How many of these names belong to members that stay in the group? `*count` gets the number of
- * all. */
+/* Return how many of the comma-separated `names` are members that stay in the group. `*count` gets
+ * the number of names. */
 static uint32_t count_staying(const json_t *group, const char *names, uint32_t *count)
 {
     uint32_t staying = 0;
@@ -275,8 +276,8 @@ static uint32_t count_staying(const json_t *group, const char *names, uint32_t *
     return staying;
 }
 
-/* A slip in a name would change the size of the group. A replacement that was made can be
- * repeated. */
+/* Check that `old` is in the group and `new` is not, because a mistyped name would change the size
+ * of the group. The reverse is accepted too, so that a replacement can be repeated. */
 static int check_replacement(struct tn__tool *tool, uint32_t id, const char *old, const char *new)
 {
     json_t *groups = json_array();

@@ -38,8 +38,8 @@ void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t
 void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
                            json_t *lock);
 
-/* Print the waiters of a lock: `first` before the first one, `between` before each other one. They
- * go where tn__table_append() puts them. */
+/* Print the waiters of a lock: `first` before the first one, `between` before each other one. The
+ * text is written with tn__table_append(). */
 void tn__holders_print_waiters(struct tn__table *table, const json_t *lock, const char *first,
                                const char *between);
 

@@ -150,8 +150,8 @@ static int add_lock(const struct search *search, const char *name, json_t *locks
     return status;
 }
 
-/* If the pair's key can be that of a client, add the lock's name to `names`, or to `unsure` if the
- * pair shows no lease. Names that `tenure lock` would not accept are skipped. */
+/* If the pair's key has the form of a lock client's key, add the lock's name to `names`, or to
+ * `unsure` if the pair shows no lease. Names that `tenure lock` would not accept are skipped. */
 static void note_name(json_t *names, json_t *unsure, const json_t *pair, const char *prefix)
 {
     struct tn__tool_bytes key = tn__tool_decode(pair, "key");
@@ -166,7 +166,7 @@ static void note_name(json_t *names, json_t *unsure, const json_t *pair, const c
     free(key.at);
 }
 
-/* Ask whether a key of the page has a lease. */
+/* Ask the server whether any key in this page has a lease. */
 static int has_leases(const struct search *search, const json_t *pairs, bool *has)
 {
     json_t *answer = NULL;
@@ -183,8 +183,9 @@ static int has_leases(const struct search *search, const json_t *pairs, bool *ha
     return status;
 }
 
-/* Add the names of the locks in a page of keys. etcd 3.7 omits the leases from such a page. Then a
- * key counts by its form, and the read of its queue shows whether it is a lock. */
+/* Add the names of the locks in a page of keys. etcd 3.7 omits the leases from such a page. Then
+ * each key with the form of a lock's key is a candidate, and the read of its queue shows whether it
+ * is a lock. */
 static int note_names(const struct search *search, const json_t *pairs, const char *prefix,
                       json_t *names)
 {

@@ -28,7 +28,8 @@ const char *tn__refusal_message(const json_t *error)
     return tn__tool_text(unwrap(error), "message", "it does not answer like tenured");
 }
 
-/* etcd gives one code to errors of both kinds, so some are known by their text. */
+/* etcd uses one gRPC code for both final and transient errors, so some are recognized by their
+ * text. */
 static enum tn__refusal classify_etcd(int64_t code, const char *message)
 {
     static const struct {
@@ -70,7 +71,7 @@ enum tn__refusal tn__refusal_classify(const struct tn__http *node, int status, c
 {
     const json_t *inner = unwrap(error);
     int64_t code = tn__tool_number(inner, "code", tn__tool_number(inner, "grpc_code", 0));
-    /* The server has accepted the password, and the new token has ended at once (cmd_http.h). */
+    /* The server has accepted the password, but has refused the new token at once (cmd_http.h). */
     if ((status == 401 || code == CODE_UNAUTHENTICATED) && *tn__http_token(node) != '\0') {
         return TN_REFUSAL_TRANSIENT;
     }

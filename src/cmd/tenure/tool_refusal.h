@@ -6,7 +6,7 @@
 #include "cmd/tenure/tool.h"
 
 enum tn__refusal {
-    TN_REFUSAL_FINAL,     /* each server would refuse each repetition */
+    TN_REFUSAL_FINAL,     /* a retry would be refused too, at any server */
     TN_REFUSAL_TRANSIENT, /* try another server, or the same one later */
     TN_REFUSAL_LOGIN,     /* final, unless a new login helps */
 };
@@ -14,7 +14,7 @@ enum tn__refusal {
 /* Is the answer an error? A stream of etcd's API can have one after the status 200. */
 bool tn__refusal_is_in(const struct tn__tool_answer *answer);
 
-/* The sentence of an error. */
+/* The message of an error. */
 const char *tn__refusal_message(const json_t *error);
 
 /* Classify an error that `node` has sent with this HTTP status. `error` may be NULL. */

@@ -124,7 +124,7 @@ static void add_client(struct tn__table *table, const json_t *client)
     }
 }
 
-/* The place of the highest rank, which is then used up. -1: none is left. */
+/* Return the index of the highest rank, and set that rank to 0. -1: all ranks are 0. */
 static int take_highest(double *ranks, size_t count)
 {
     int best = -1;
@@ -228,7 +228,7 @@ int tn__tool_du(struct tn__tool *tool)
     return TN_CMD_DONE;
 }
 
-/* A folder is left out if one subfolder has two thirds of it. */
+/* Print the largest folders. A folder is left out if one subfolder has two thirds of its bytes. */
 static void write_largest(const json_t *sizes, uint32_t rows_max, uint32_t width, FILE *out)
 {
     static const struct tn__column columns[] = {{.title = "LARGEST FOLDERS"}, SIZE_COLUMNS, {0}};

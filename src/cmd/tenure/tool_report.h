@@ -1,4 +1,4 @@
-/* What fills the store, and who uses it: the answers of Sizes and Activity
+/* Prints what fills the store and which clients use it: the responses of Sizes and Activity
  * (etcd/operator_messages.h), for `tenure du` and `tenure top`. */
 #ifndef TN_CMD_TOOL_REPORT_H
 #define TN_CMD_TOOL_REPORT_H
@@ -8,8 +8,8 @@
 #define TN_REPORT_SIZES_PATH "/v3/maintenance/sizes"
 #define TN_REPORT_ACTIVITY_PATH "/v3/maintenance/activity"
 
-/* The answers as --json prints them: with all fields, numbers as numbers, and each key both as
- * text and as NAME_base64. Both take over the answer. */
+/* Convert a response to the form that --json prints: with all fields, numbers as JSON numbers, and
+ * each key both as text and as NAME_base64. Both functions take ownership of `answer`. */
 json_t *tn__tool_report_sizes(json_t *answer);
 json_t *tn__tool_report_activity(json_t *answer);
 
@@ -17,7 +17,7 @@ json_t *tn__tool_report_activity(json_t *answer);
 void tn__tool_report_write(const json_t *sizes, const json_t *activity, uint32_t rows_max,
                            uint32_t width, FILE *out);
 
-/* `top --once`. */
+/* Run `tenure top --once`. */
 int tn__tool_report_once(struct tn__tool *tool);
 
 /* The request for the sizes that `top` shows. */

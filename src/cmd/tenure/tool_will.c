@@ -25,7 +25,8 @@ struct version {
     char login_token[TN_HTTP_TOKEN_BYTES_MAX + 1];
 };
 
-/* The tool may be killed while it writes. So it fills the spare version, and then sets `valid`. */
+/* The tool may be killed while it writes. So it fills the unused one of the two versions, and then
+ * points `valid` to it. */
 struct tn__will {
     _Atomic(struct version *) valid; /* NULL: there is nothing to release */
     struct version versions[2];
@@ -61,7 +62,7 @@ void tn__will_cancel(struct tn__keeper *keeper)
     }
 }
 
-/* Wait for the end of --at-least. False: the lock runs out sooner, or a signal asks the guardian to
+/* Wait for the end of --at-least. False: the lock expires sooner, or a signal asks the guardian to
  * end. The guardian blocks these signals. */
 static bool await_at_least(const struct version *last)
 {
@@ -90,7 +91,8 @@ static void execute(void *context)
     }
     keeper->will = NULL;
     keeper->wake = -1;
-    /* A waiter may have been granted the lock without having read that. */
+    /* The server may have granted the lock to a waiter that was killed before it read the
+     * answer. */
     keeper->state = last->state == TN_KEEPER_LOCKED ? TN_KEEPER_LOCKED : TN_KEEPER_ENDING;
     keeper->lease = last->lease;
     keeper->deadline = last->deadline;

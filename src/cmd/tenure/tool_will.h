@@ -1,4 +1,5 @@
-/* The will of `tenure lock`: what its guardian needs to release the lock if the tool is killed.
+/* The *will* of `tenure lock`: the data that its guardian (the supervisor process) needs to release
+ * the lock if the tool is killed.
  *
  * The guardian (cmd_guard.h) is forked before the wait, so it has the options, the endpoints and
  * the names of the TLS files. What changes later is in memory that both processes share. The tool
