@@ -7,24 +7,24 @@
 
 /* ---- Sizes and Search ------------------------------------------------------------------------ */
 
-/* Of one key, or of all keys that begin with `path`. */
+/* The size of one key, or of all keys that begin with `path`. */
 struct tn__etcd_size {
     struct tn__span path;
     uint64_t keys;
-    uint64_t bytes;         /* of the keys that exist, and their values */
-    uint64_t history_bytes; /* what earlier versions and deleted keys take of the quota */
-    uint64_t total_bytes;   /* what all of it takes of the quota */
+    uint64_t bytes;         /* bytes of the live keys and their values */
+    uint64_t history_bytes; /* quota used by earlier versions and deleted keys */
+    uint64_t total_bytes;   /* quota used in total */
     bool is_key;
     int64_t mod_revision; /* valid if `is_key` */
-    uint32_t depth;       /* how many of the entries before it are folders around it */
+    uint32_t depth;       /* nesting level: how many earlier entries are its parent folders */
 };
 
 struct tn__etcd_sizes_request {
     struct tn__span prefix;
     struct tn__span from;      /* only keys from this one on */
-    struct tn__span end;       /* only keys before this one; none: no such bound */
-    struct tn__span delimiter; /* the one byte that ends a folder's name; none: "/" */
-    uint32_t limit;            /* of the entries with depth 0; 0: only the total */
+    struct tn__span end;       /* only keys before this one; empty: no upper bound */
+    struct tn__span delimiter; /* the one byte that ends a folder's name; empty: "/" */
+    uint32_t limit;            /* maximum number of entries with depth 0; 0: only the total */
     bool by_size;
 };
 
@@ -32,7 +32,7 @@ struct tn__etcd_sizes_response {
     struct tn__etcd_header *header;
     struct tn__etcd_size *total;
     TN__ETCD_LIST(struct tn__etcd_size) entries;
-    struct tn__span next; /* `from` of the next page; none: this is the last one */
+    struct tn__span next; /* `from` for the next page; empty: this is the last page */
     bool is_partial; /* the user may not read all keys with the prefix; the others are left out */
 };
 
@@ -40,14 +40,14 @@ struct tn__etcd_search_request {
     struct tn__span prefix;
     struct tn__span from;
     struct tn__span text;
-    bool only_locks; /* only keys that end with their lease, as those of durable locks do */
+    bool only_locks; /* only keys that end with their lease id, as durable locks do */
 };
 
 struct tn__etcd_search_response {
     struct tn__etcd_header *header;
     TN__ETCD_LIST(struct tn__span) keys;
-    struct tn__span next; /* `from` of the next step; none: this was the last one */
-    uint64_t left;        /* keys from `next` on */
+    struct tn__span next; /* `from` for the next step; empty: the search is complete */
+    uint64_t left;        /* number of keys not searched yet */
 };
 
 /* ---- Activity -------------------------------------------------------------------------------- */
@@ -68,22 +68,22 @@ struct tn__etcd_client {
 /* A busy client or prefix. Its true usage is between `usage` and `usage` + `error`. */
 struct tn__etcd_talker {
     struct tn__etcd_client *client;
-    struct tn__span prefix; /* with a client: its main one, if `prefix_bytes` is not 0 */
+    struct tn__span prefix; /* with `client`: its main prefix, if `prefix_bytes` is not 0 */
     struct tn__etcd_usage *usage;
     struct tn__etcd_usage *error;
-    uint64_t prefix_bytes; /* at least so many of the client's bytes were for that prefix */
+    uint64_t prefix_bytes; /* a lower bound on the client's bytes for that prefix */
 };
 
 struct tn__etcd_slow_request {
     struct tn__span member;
-    uint64_t ago_ms; /* since its end */
+    uint64_t ago_ms; /* time since the request ended */
     struct tn__span method;
     struct tn__span key;
     struct tn__span range_end;
-    bool is_cut; /* `key` or `range_end` was longer */
+    bool is_cut; /* `key` or `range_end` is truncated */
     struct tn__etcd_client *client;
-    uint64_t count; /* slow requests of this client, method and prefix that it stands for */
-    uint32_t code;  /* of gRPC */
+    uint64_t count; /* number of slow requests with this client, method and prefix */
+    uint32_t code;  /* gRPC status code */
     uint64_t received_bytes;
     uint64_t sent_bytes;
     uint64_t total_us; /* the sum of the following five */
@@ -95,22 +95,22 @@ struct tn__etcd_slow_request {
 };
 
 struct tn__etcd_activity_request {
-    uint32_t minutes; /* 0: as many as are kept */
-    uint32_t limit;   /* of clients and of prefixes, for each kind of usage; 0: the most */
+    uint32_t minutes; /* how many minutes to report; 0: all that are kept */
+    uint32_t limit;   /* clients and prefixes to list for each measure; 0: the maximum */
 };
 
 struct tn__etcd_activity_response {
     struct tn__etcd_header *header;
-    uint64_t seconds; /* that the usage covers */
+    uint64_t seconds; /* the time span that the usage covers */
     TN__ETCD_LIST(struct tn__span) members;
     TN__ETCD_LIST(struct tn__span) missing; /* full members that have not reported */
     struct tn__etcd_usage *total;
     TN__ETCD_LIST(struct tn__etcd_talker) clients;
-    struct tn__etcd_usage *unlisted_client; /* no client that is not listed has used more */
+    struct tn__etcd_usage *unlisted_client; /* upper bound on the usage of any unlisted client */
     TN__ETCD_LIST(struct tn__etcd_talker) prefixes;
     struct tn__etcd_usage *unlisted_prefix;
     TN__ETCD_LIST(struct tn__etcd_slow_request) slow_requests; /* the slowest first */
-    bool is_partial; /* the user is not root, and gets only what concerns its keys */
+    bool is_partial; /* the user is not root, and sees only activity on keys that it may read */
 };
 
 #endif

@@ -16,7 +16,7 @@
 #define LIST(what) what, .repeated = true
 #define ONEOF(what) what, .in_oneof = true
 
-/* A row whose member is called as in the protocol, and one whose member is not. */
+/* ROW: the struct's member has the name of the protobuf field. NAMED: the names differ. */
 #define ROW(message, number, member, ...) NAMED(message, number, #member, member, __VA_ARGS__)
 #define NAMED(message, field_number, field_name, member, ...)                                      \
     {                                                                                              \
