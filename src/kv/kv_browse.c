@@ -1,8 +1,9 @@
 /* See kv_browse.h.
  *
- * The keys in their order are a line of bytes, on which each entry is one interval. A *probe* finds
- * the entry at an offset of that line. Probing at the end of each entry lists all of them. Probing
- * with a stride finds each entry that is at least as long as the stride. */
+ * Think of the sizes of all keys, in key order, as laid end to end on a line. Each entry (a key or
+ * a folder) is then one interval of that line. A *probe* finds the entry at an offset of that line.
+ * Probing at the end of each entry lists all of them. Probing with a stride finds each entry that
+ * is at least as long as the stride. */
 #include "kv/kv_browse.h"
 
 #include "base/assert.h"
@@ -10,16 +11,17 @@
 #include "kv/kv_range.h"
 #include "kv/kv_readable.h"
 
-/* A response ends early when its keys are so long. Limits on keys lie above a megabyte. */
+/* A response ends early when its keys add up to this size. One key can be longer than that. */
 #define BROWSED_BYTES_MAX ((size_t)1 << 20)
 
 /* ---- Sizes ----------------------------------------------------------------------------------- */
 
 struct sized_entry {
     struct tn__etcd_size size;
-    uint64_t begin; /* its interval */
+    uint64_t begin; /* the entry's interval on the line is [begin, end) */
     uint64_t end;
-    uint64_t total_before; /* the beginning of its interval among all keys, deleted ones included */
+    /* Like `begin`, but on the scale that includes history and deleted keys. */
+    uint64_t total_before;
 };
 
 struct sizing {
@@ -28,9 +30,9 @@ struct sizing {
     enum tn__kv_scale scale;
     uint8_t delimiter;
     uint32_t limit;
-    uint64_t stride; /* by size: 1/limit of the total */
+    uint64_t stride; /* for a listing by size: the total divided by `limit` */
     struct tn__etcd_sizes_response *response;
-    size_t paths_bytes; /* of the entries in the response */
+    size_t paths_bytes; /* total length of the paths in the response */
 };
 
 static struct tn__etcd_size size_of_sum(struct tn__span path, struct tn__kv_sum sum)
@@ -45,7 +47,7 @@ static struct tn__etcd_size size_of_sum(struct tn__span path, struct tn__kv_sum 
     };
 }
 
-/* The longest folder that has both keys. */
+/* The path of the deepest folder that contains both keys. */
 static struct tn__span common_folder(const struct tn__kv_key *a, const struct tn__kv_key *b,
                                      uint8_t delimiter)
 {
@@ -56,7 +58,7 @@ static struct tn__span common_folder(const struct tn__kv_key *a, const struct tn
     return (struct tn__span){a->bytes, count};
 }
 
-/* The entry at an offset, in the folder whose path has `path_bytes`. */
+/* Find the entry at `offset`, within the folder whose path is `path_bytes` long. */
 static struct sized_entry probe_entry(const struct sizing *sizing, size_t path_bytes,
                                       uint64_t offset)
 {
@@ -84,7 +86,7 @@ static struct sized_entry probe_entry(const struct sizing *sizing, size_t path_b
     return entry;
 }
 
-/* Append an entry to the response, with the longest path that has all its keys. */
+/* Append an entry to the response. Its path is the longest one that contains all its keys. */
 static struct tn__etcd_size *list_entry(struct sizing *sizing, const struct sized_entry *entry)
 {
     const struct tn__kv_readable *readable = &sizing->readable;
@@ -203,7 +205,7 @@ enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *
 
 /* ---- Search ---------------------------------------------------------------------------------- */
 
-/* Comparing so many bytes counts as one unit of work. */
+/* Comparing this many bytes counts as one unit of work. */
 #define SEARCHED_BYTES_PER_LOOK 256U
 
 static uint8_t fold_case(uint8_t byte)

@@ -1,4 +1,4 @@
-/* What operators ask of the keys: the sizes of folders, and a search in their names. Both need the
+/* Two queries for operators: the sizes of folders, and a search in the names of keys. Both need the
  * store's lock, do a bounded amount of work, and see only the keys that the client may read.
  * Responses have no header, and point into the arena and the store.
  *
@@ -17,11 +17,12 @@
  * An *entry* is a key directly in the folder of request->prefix, or one of its subfolders. A folder
  * that has a single entry is replaced by that entry.
  *
- * By name, the response has the first `limit` entries that have a key which exists.
+ * By name, the response has the first `limit` entries that contain a live key.
  *
- * By size, it has all entries if these are at most `limit`. Otherwise it has those that take at
+ * By size, it has all entries if there are at most `limit`. Otherwise it has those that take at
  * least 1/limit of the total. The largest is first, and each is followed by its own entries that
- * take so much. If no entry is so large, it has a few at equal distances as examples.
+ * also take at least 1/limit of the total. If no entry is that large, the response has a few evenly
+ * spaced entries as examples.
  *
  * Errors: as tn__kv_may_read(). The request has a limit of at most TN_KV_SIZES_LIMIT_MAX.
  */
@@ -31,7 +32,7 @@ enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *
 
 #define TN_KV_SEARCH_KEYS_MAX 100U /* in one response */
 #define TN_KV_SEARCH_TEXT_BYTES_MAX 255U
-#define TN_KV_SEARCHED_BYTES_MAX 4096U /* of each key */
+#define TN_KV_SEARCHED_BYTES_MAX 4096U /* only this much of each key is searched */
 
 /* One step of a search: do up to `looks_max` units of work, and return the keys that contain the
  * text. ASCII letters match in either case. Errors: as tn__kv_may_read(). */

@@ -4,7 +4,8 @@
 #include "base/assert.h"
 #include "kv/kv_range.h"
 
-/* Units of work of one descent that adds up weights. It reads half a leaf's keys. */
+/* Units of work charged for one descent of the tree that adds up weights. It reads half of a leaf's
+ * keys. */
 #define DESCENT_LOOKS 4U
 
 struct tn__span tn__kv_prefix_end(struct tn__span prefix, struct tn__arena *arena)
@@ -36,7 +37,7 @@ static struct tn__span later_key(struct tn__span a, struct tn__span b)
     return tn__span_compare(a, b) > 0 ? a : b;
 }
 
-/* `key` NULL: of all keys. */
+/* The sum of the keys before `key`, or of all keys if `key` is NULL. */
 static struct tn__kv_sum sum_in_store(struct tn__kv_store *store, const struct tn__span *key)
 {
     const struct tn__kv_place place = tn__kv_key_place(key != NULL ? *key : (struct tn__span){0});
@@ -44,7 +45,7 @@ static struct tn__kv_sum sum_in_store(struct tn__kv_store *store, const struct t
     return tn__kv_tree_sum(&store->keys, key != NULL ? &place : NULL);
 }
 
-/* Append what [from, end) has beyond the last part. */
+/* Append the range [from, end) as a new part, without what the last part covers already. */
 static void add_readable(struct tn__kv_readable *readable, struct tn__span from,
                          struct tn__span end)
 {
@@ -70,7 +71,7 @@ static struct tn__kv_place place_of_granted_range(const void *item)
     return tn__kv_key_place(((const struct tn__kv_grant *)item)->key);
 }
 
-/* Sort the permissions to read of all roles. */
+/* Insert the read permissions of all the user's roles into `grants`, which sorts them. */
 static void sort_read_grants(const struct tn__kv_store *store, const struct tn__kv_user *user,
                              struct tn__kv_tree *grants)
 {
@@ -118,7 +119,7 @@ enum tn__etcd_error tn__kv_readable_init(struct tn__kv_readable *readable, struc
 struct tn__kv_sum tn__kv_readable_before(const struct tn__kv_readable *readable,
                                          struct tn__span key)
 {
-    size_t low = 0; /* so many parts begin before the key */
+    size_t low = 0; /* the number of parts that begin before the key */
     for (size_t high = readable->parts.count; low < high;) {
         size_t middle = (low + high) / 2;
         bool is_before = tn__span_compare(readable->parts.at[middle].from, key) < 0;
@@ -137,7 +138,7 @@ struct tn__kv_sum tn__kv_readable_before(const struct tn__kv_readable *readable,
 const struct tn__kv_key *tn__kv_readable_at(const struct tn__kv_readable *readable,
                                             enum tn__kv_scale scale, uint64_t offset)
 {
-    size_t low = 0; /* so many parts end at or before the offset */
+    size_t low = 0; /* the number of parts that end at or before the offset */
     for (size_t high = readable->parts.count; low < high;) {
         size_t middle = (low + high) / 2;
         bool is_before = readable->parts.at[middle].up_to.weight.bytes[scale] <= offset;

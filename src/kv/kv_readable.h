@@ -12,22 +12,24 @@
 
 struct tn__kv_readable_part {
     struct tn__span from;
-    struct tn__span end;       /* none: all keys from `from` on */
-    struct tn__kv_sum skipped; /* of the keys before `from` that are in no part */
-    struct tn__kv_sum up_to;   /* of this part and the earlier ones */
+    struct tn__span end;       /* empty: the part has no upper bound */
+    struct tn__kv_sum skipped; /* sum of the keys before `from` that are in no part */
+    struct tn__kv_sum up_to;   /* sum of this part and the earlier ones */
 };
 
 struct tn__kv_readable {
     struct tn__kv_store *store;
     TN__ETCD_LIST(struct tn__kv_readable_part) parts; /* in order, and without overlaps */
-    struct tn__kv_sum sum;                            /* of all parts */
+    struct tn__kv_sum sum;                            /* sum of all parts */
 };
 
-/* The first key after all that begin with `prefix`, in the arena. None: there is no such key. */
+/* Return the first key after all keys that begin with `prefix`, allocated in `arena`. Empty: there
+ * is no such key. */
 struct tn__span tn__kv_prefix_end(struct tn__span prefix, struct tn__arena *arena);
 
-/* Take the keys with a prefix, from `from` on and before `end`. An empty span is no bound. Errors:
- * those of tn__kv_may_read(), but PERMISSION_DENIED only for a user that does not exist. */
+/* Select the keys in [from, end) that begin with `prefix` and that the client may read. An empty
+ * span means no bound. Errors: those of tn__kv_may_read(), but PERMISSION_DENIED only for a user
+ * that does not exist. */
 enum tn__etcd_error tn__kv_readable_init(struct tn__kv_readable *readable, struct tn__kv *kv,
                                          const struct tn__kv_client *client, struct tn__span prefix,
                                          struct tn__span from, struct tn__span end,
@@ -37,7 +39,8 @@ enum tn__etcd_error tn__kv_readable_init(struct tn__kv_readable *readable, struc
 struct tn__kv_sum tn__kv_readable_before(const struct tn__kv_readable *readable,
                                          struct tn__span key);
 
-/* The readable key that has the byte with this offset, which is below the weight of all. */
+/* Add up the weights of the readable keys in order, and return the key that contains the byte at
+ * `offset`. The offset must be below the total weight. */
 const struct tn__kv_key *tn__kv_readable_at(const struct tn__kv_readable *readable,
                                             enum tn__kv_scale scale, uint64_t offset);
 
