@@ -14,7 +14,7 @@ bool tn__lease_turns_is_hint(const struct tn_message *message)
 
 uint8_t tn__lease_turns_priority(const struct tn__lease_contender *contender)
 {
-    /* H3: no owner yields to a node that is gone after one refusal. */
+    /* H3: a node that only tries once gets the worst priority, so that no owner yields to it. */
     return contender->turn == TN_TURN_TRY ? TN__LEASE_PRIORITY_MAX : contender->priority;
 }
 
@@ -65,7 +65,8 @@ static void note_activity(const struct tn__lease_turn *turn, const struct tn_mes
     tn_member_set sender = tn__member_bit(turn->event->from);
     tn_member_set members = is_active ? *active | sender : *active & ~sender;
     if (message->kind == TN_MESSAGE_ACCEPT && !tn_ballot_is_none(message->lease)) {
-        /* H4: the former owner sends no Release, so its heir reports for it. */
+        /* H4: the former owner of a moved lease sends no Release. So the new owner's Accept marks
+         * the former owner as not active. */
         members &= ~tn__lease_member_of(turn->lease, tn_ballot_node(message->lease)) | sender;
     }
     *active = (uint16_t)members;
@@ -100,7 +101,7 @@ static void note_successor(const struct tn__lease_turn *turn, const struct tn_me
     bool withdraws = contender->passed_to == turn->lease->members[turn->event->from] &&
                      message->kind == TN_MESSAGE_RELEASE &&
                      (is_later || tn__lease_turns_is_hint(message));
-    if (contender->place == TN__CONTENDER_LEAVING) { /* P6: the Release has not left yet */
+    if (contender->place == TN__CONTENDER_LEAVING) { /* P6: the Release is not sent yet */
         contender->successor = withdraws ? 0 : contender->successor;
     } else if (withdraws || (message->kind == TN_MESSAGE_ACCEPT && is_later)) {
         contender->passed_to = 0;

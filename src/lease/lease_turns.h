@@ -1,4 +1,4 @@
-/* What the members know of each other's interest in a name, and whose turn is next (H5).
+/* Tracks which members want a name (a lease), and whose turn is next (H5).
  *
  * For each name a member is absent, waiting or active. Only its own messages change that status at
  * the others. A connection keeps their order, so all members agree once the messages have arrived.
@@ -13,8 +13,9 @@
  * A *hint* is a Prepare or Release whose ballot has the attempt number 0. It reports a status, and
  * does not reach the acceptor.
  *
- * Each node records the active members of every name in its table. Only a contender records the
- * waiting ones, so a waiter repeats its hint to each member that begins to contend.
+ * Each node records the active members of every name in its table. Only a contender (a node that
+ * competes for the name) records the waiting ones, so a waiter repeats its hint to each member that
+ * begins to contend.
  *
  * An owner that releases the name hands it over (H1) to the next waiting member, in the cyclic
  * order of the members. It stays active until it sees a later Accept, or the successor withdraws.
@@ -22,7 +23,7 @@
  * Invariants
  *   1  Safety does not depend on a status. A wrong one costs a collision or a back-off.
  *   2  A contender that takes turns reports each change of its status in the step that causes it,
- *      or in the next one if the step has no room. */
+ *      or in the next one if the step's output is full. */
 #ifndef TN_LEASE_LEASE_TURNS_H
 #define TN_LEASE_LEASE_TURNS_H
 
@@ -35,7 +36,8 @@ bool tn__lease_turns_is_hint(const struct tn_message *message);
 struct tn__lease_contender *tn__lease_turns_note(struct tn__lease_turn *turn,
                                                  const struct tn_message *message, uint32_t slot);
 
-/* Send the hint that an idle contender without a lease owes to other members, if it owes one. */
+/* If an idle contender without a lease has not reported its current status to all members, send
+ * them a hint. */
 void tn__lease_turns_report(struct tn__lease_turn *turn, uint32_t table,
                             struct tn__lease_contender *contender);
 
@@ -43,7 +45,7 @@ void tn__lease_turns_report(struct tn__lease_turn *turn, uint32_t table,
 uint8_t tn__lease_turns_priority(const struct tn__lease_contender *contender);
 
 /* The waiting voters that start before this node when the name is free and has no successor (H7).
- * The better priority goes first. Among equal ones, the higher ballot of the hint does. */
+ * The better priority goes first. Among equal priorities, the higher node id goes first. */
 tn_member_set tn__lease_turns_ahead(const struct tn_lease *lease,
                                     const struct tn__lease_contender *contender);
 

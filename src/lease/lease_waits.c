@@ -7,13 +7,14 @@
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
 
-/* The key of a contender in the heap while its review is due. It is before every timer. */
+/* A contender's key in the timer heap while its review is due. It sorts before every timer. */
 #define REVIEW_KEY 0U
 
 /* The random part of a wait doubles with each failure in a row, at most this often. */
 #define FAILURES_WIDEN_MAX 4U
 
-/* Retries without a back-off, in a row. It ends them also if the clock does not move. */
+/* The maximum number of retries in a row without a back-off. This ends them even if the clock does
+ * not advance. */
 #define RETRIES_MAX 16U
 
 static const struct tn_lease_table_options *wait_options(const struct tn__lease_turn *turn,
@@ -68,8 +69,9 @@ void tn__lease_wait_until(struct tn__lease_turn *turn, uint32_t table,
                           contender->retry_at <= turn->now ? REVIEW_KEY : contender->retry_at);
 }
 
-/* P5: wait for a lease with `remaining` time left, and for a random time more. H7: a contender that
- * waits for messages gives them one back-off at least. H1: a hand-over keeps its own timer. */
+/* P5: wait until a lease with `remaining` time left has ended, plus a random back-off. H7: a
+ * contender that waits for messages waits at least one further back-off for them. H1: during a
+ * hand-over, the timer stays as it is. */
 static void wait_for_lease(struct tn__lease_turn *turn, uint32_t table,
                            struct tn__lease_contender *contender, tn_time remaining)
 {
@@ -81,8 +83,8 @@ static void wait_for_lease(struct tn__lease_turn *turn, uint32_t table,
     tn__lease_waits_review(turn, table, contender);
 }
 
-/* The timer has fired. Unless a lease explains the wait, the members that the contender has waited
- * for are gone, or their messages were lost. */
+/* The timer has fired. If no other member's lease is in the way, the members that the contender has
+ * waited for are gone, or their messages were lost. So count them as absent. */
 static void forget_silent_members(struct tn__lease_turn *turn, uint32_t table,
                                   struct tn__lease_contender *contender)
 {
@@ -103,7 +105,7 @@ static bool stands_back(const struct tn__lease_turn *turn,
     return contender->passed_to != 0 || turn->now < contender->stand_back_until;
 }
 
-/* H7: the table in the header. */
+/* H7: may the contender start an attempt now? This is the table in lease_waits.h. */
 static bool has_turn(const struct tn__lease_turn *turn, uint32_t table,
                      const struct tn__lease_contender *contender)
 {
@@ -144,8 +146,8 @@ void tn__lease_waits_due(struct tn__lease_turn *turn, uint32_t table,
     }
     contender->retrying_since = 0;
     tn__lease_turns_report(turn, table, contender);
-    /* H5: a former owner rests until its timer, so that it still knows the waiters if it asks
-     * again. */
+    /* H5: a former owner stays in the table until its timer fires, so that it still knows the
+     * waiters if it wants the name again. */
     if (contender->wanted != 0 || !is_timeout) {
         tn__lease_table_place(names, contender, TN__CONTENDER_WAITING, contender->retry_at);
     } else {
@@ -176,7 +178,7 @@ static bool may_begin(const struct tn__lease_turn *turn, uint32_t table,
         return !stands_back(turn, contender) && contender->priority == 0 &&
                tn__lease_vote_remaining(turn, table, contender) == 0;
     }
-    /* L2: where no winner announces itself, only an attempt can find the answer to a try. */
+    /* L2: if winners do not announce themselves, a try can get its answer only from an attempt. */
     bool must_ask =
         contender->turn == TN_TURN_TRY && wait_options(turn, table)->observe == TN_OBSERVE_OWNER;
     return must_ask ? !stands_back(turn, contender) : has_turn(turn, table, contender);
@@ -226,7 +228,7 @@ void tn__lease_waits_after_release(struct tn__lease_turn *turn, uint32_t table,
         return;
     }
     if (contender->wanted == 0) {
-        contender->stand_back_until = 0; /* H2 is for a node that wants the name */
+        contender->stand_back_until = 0; /* H2 applies only to a node that wants the name */
     }
     contender->is_successor = 0;
     contender->retrying_since = 0;
@@ -235,11 +237,13 @@ void tn__lease_waits_after_release(struct tn__lease_turn *turn, uint32_t table,
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
-/* Does this release end an attempt in flight? An attempt that has sent Accept goes on, because it
- * may have won. An earlier one ends if it was refused for a lease that is no more. The successor
- * begins anew, because refusals may still be on their way. A contender that takes no turns stands
- * back for any successor (H1). The others do not, as a release may arrive after the name has moved
- * on. */
+/* Should this Release abort the contender's attempt in flight? An attempt that has sent Accept goes
+ * on, because it may have won. One that is still in Phase 1 is aborted in these cases:
+ *   - It was refused because of a lease that is now released.
+ *   - This node is the named successor. It starts again, because refusals may still be in flight.
+ *   - This contender takes no turns, and the Release names any successor (H1).
+ * A contender that takes turns ignores other successors, because the name may have moved on before
+ * the Release arrives. */
 static bool is_crossed(const struct tn__lease_turn *turn, const struct tn_message *release,
                        const struct tn__lease_contender *contender)
 {
@@ -259,24 +263,26 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
     contender->retries = 0;
     contender->retrying_since = 0;
     bool is_named = release->successor == tn__lease_self(turn->lease);
-    if (is_named) { /* H1 comes before H2 */
+    if (is_named) { /* a named successor does not stand back: H1 overrides H2 */
         contender->is_successor = 1;
         contender->stand_back_until = 0;
         contender->passed_to = 0;
     }
     if (!is_named && waits_for_messages(contender) &&
         tn__lease_expects_owner(turn, table, contender->name)) {
-        /* The sender has lost to the owner, or came before it. A try still needs its refusals. */
+        /* The sender has lost to the current owner, or held the name before it. So do not abort the
+         * attempt: a try still needs the refusals that it gets. */
         tn__lease_waits_review(turn, table, contender);
         return;
     }
     if (is_crossed(turn, release, contender)) {
-        /* P5: its refusals would have it wait for the released lease to run out. */
+        /* P5: the attempt's refusals would make the contender wait until the released lease
+         * expires. */
         tn__lease_proposer_abandon(&contender->proposer);
     } else if (contender->place != TN__CONTENDER_WAITING) {
         return;
     }
-    contender->refusals.attempt = 0; /* L2: those on their way may name the released lease */
+    contender->refusals.attempt = 0; /* L2: refusals in flight may name the released lease */
     if (waits_for_messages(contender)) {
         wait_for_lease(turn, table, contender, tn__lease_vote_remaining(turn, table, contender));
     } else if (is_named) {

@@ -1,8 +1,8 @@
 /* When an idle contender starts its next attempt (P5, H1 to H3, H7).
  *
- * Every idle contender has a timer, `retry_at`. It lies a random back-off after the end of the
- * lease in the way. A contender that takes no turns (TN_TURN_NONE), an heir (H4) and an owner whose
- * renewal has failed use only this timer.
+ * Every idle contender has a timer, `retry_at`. It fires a random back-off after the end of the
+ * lease that blocks the contender. A contender that takes no turns (TN_TURN_NONE), the new owner of
+ * a moved lease (H4) and an owner whose renewal has failed use only this timer.
  *
  * All other contenders wait for messages, and need the timer only after a fault (H7). After each
  * message about the name, such a contender is *reviewed* at the end of the step:
@@ -20,8 +20,8 @@
  * active rival and waits.
  *
  * An attempt can also fail while no member is known to be active. Then a message is still on its
- * way, or was lost. The contender tries again at once, and then after as long as these retries have
- * taken so far. It falls back on the timer when that wait reaches one back-off.
+ * way, or was lost. The contender retries at once. Before each further retry, it waits for as long
+ * as the retries have taken so far. It falls back on the timer when that wait reaches one back-off.
  *
  * When the timer fires, the members that the contender has waited for count as absent. */
 #ifndef TN_LEASE_LEASE_WAITS_H
@@ -29,7 +29,7 @@
 
 #include "lease/lease_machine.h"
 
-/* A random wait for retries; H3: the less preferred, the longer. */
+/* A random back-off before a retry. H3: a node with a worse priority waits longer. */
 tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
                            const struct tn__lease_contender *contender);
 
@@ -42,11 +42,12 @@ void tn__lease_wait_until(struct tn__lease_turn *turn, uint32_t table,
 void tn__lease_waits_review(struct tn__lease_turn *turn, uint32_t table,
                             struct tn__lease_contender *contender);
 
-/* The program has begun to want the name. Start an attempt and return true, or wait. */
+/* The program has requested the name. Start an attempt and return true, or wait. */
 bool tn__lease_waits_begin(struct tn__lease_turn *turn, uint32_t table,
                            struct tn__lease_contender *contender);
 
-/* An attempt has failed for this reason. Its refusals have named a lease for `remaining` more. */
+/* An attempt has failed for `reason`. The refusals have reported a lease with `remaining` time
+ * left. */
 void tn__lease_waits_after_failure(struct tn__lease_turn *turn, uint32_t table,
                                    struct tn__lease_contender *contender, enum tn_reason reason,
                                    tn_time remaining);
@@ -64,10 +65,12 @@ void tn__lease_waits_on_message(struct tn__lease_turn *turn, const struct tn_mes
 void tn__lease_waits_due(struct tn__lease_turn *turn, uint32_t table,
                          struct tn__lease_contender *contender);
 
-/* The end of a step: review the contenders that need it, as far as there is room. */
+/* Call this at the end of a step. It reviews the contenders that need it, as long as the step's
+ * output has capacity. */
 void tn__lease_waits_end_step(struct tn__lease_turn *turn);
 
-/* How much longer this node's own vote for another member closes the name to the contender. */
+/* How much longer this node's own vote for another member keeps the contender from getting the
+ * name. */
 tn_time tn__lease_vote_remaining(const struct tn__lease_turn *turn, uint32_t table,
                                  const struct tn__lease_contender *contender);
 
