@@ -88,11 +88,12 @@ size_t tn__durable_name_bytes(const char *key, size_t key_bytes);
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease);
 
-/* The lease that the end of a key names, if the key can be that of a client; else 0. */
+/* Return the lease id at the end of `key`, or 0 if the key does not have the form of a client's
+ * key. */
 int64_t tn__durable_lease_in(const char *key, size_t key_bytes);
 
-/* Decide whether the client at `position` holds the lock. The keys before it are all earlier keys,
- * or a window. */
+/* Decide whether the client at `position` holds the lock. The entries before it in `queue` are
+ * either all earlier keys, or only the nearest ones (a window). */
 struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
                                                size_t position);
 

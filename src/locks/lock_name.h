@@ -2,7 +2,7 @@
  *
  * A client's name has up to TN_LOCK_NAME_BYTES_MAX bytes of plain text (base/plain.h), and a lease
  * name up to TN_NAME_BYTES_MAX. A name that fits is its own lease name. A longer one is a *long
- * name*. Its *head* is its first 31 bytes, cut at a character:
+ * name*. Its *head* is its first 31 bytes, cut at a character boundary:
  *
  *   lease name     head, the byte 0x1f, the SHA-256 of the whole name
  *   abbreviation   head, "...", that digest as 64 hexadecimal digits in lower case
@@ -14,7 +14,8 @@
  *   1  No client can send the lease name of a long name, because 0x1f is not plain.
  *   2  No name that fits is an abbreviation, because an abbreviation has at least 95 bytes.
  *
- * Pure. Relies on the caller to compute the digest, and to lock no name that is an abbreviation. */
+ * Pure. The caller computes the digest, and must not lock a name that has the form of an
+ * abbreviation. */
 #ifndef TN_LOCKS_LOCK_NAME_H
 #define TN_LOCKS_LOCK_NAME_H
 
