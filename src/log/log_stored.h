@@ -1,4 +1,5 @@
-/* What a log knows of the disks of its members, apart from tn_log_status (log_stored.c). */
+/* Queries about what the members of a log have stored, in addition to tn_log_status
+ * (log_stored.c). */
 #ifndef TN_LOG_LOG_STORED_H
 #define TN_LOG_LOG_STORED_H
 
@@ -7,7 +8,8 @@
 /* The members that are known to have committed this slot, this one included. */
 tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot);
 
-/* V4: may damage have taken a promise of this member? Then it never votes in the group again. */
+/* V4: may damage to the disk have erased a promise of this member? If so, it never votes in the
+ * group again. */
 bool tn__log_has_lost_promise(const struct tn_log *log);
 
 #endif

@@ -4,10 +4,12 @@
 #include "base/assert.h"
 #include "log/log_machine.h"
 
-/* Witnesses rest again when the full voters have kept up for so many heartbeats. */
+/* The leader stops sending values to witnesses when all full voters have kept up for this many
+ * heartbeats. */
 #define AWAKE_HEARTBEATS 20U
 
-/* A member keeps up while it lacks at most so many windows. One of them may be in flight. */
+/* A member keeps up while it lags by at most this many windows of slots. One window may be in
+ * flight. */
 #define LAG_WINDOWS 2U
 
 /* ---- The rules ------------------------------------------------------------------------------- */
@@ -62,7 +64,7 @@ void tn__log_set_roles(struct tn_log *log, const struct tn__log_roles *roles)
     log->resting &= log->witnesses;
     if (!was_witness && tn__log_is_witness(log)) {
         tn_assert(log->proposer.phase == TN__LOG_IDLE);
-        log->resting = tn__log_bit(tn__log_self(log)); /* until a leader needs it */
+        log->resting = tn__log_bit(tn__log_self(log)); /* it rests until a leader needs it */
     }
     tn_assert(!was_witness || tn__log_is_witness(log));
     log->deadline = 0;
@@ -157,7 +159,8 @@ bool tn__log_is_changing(const struct tn_log *log)
     return has_configuration(log, &log->own) || has_configuration(log, &log->guests);
 }
 
-/* X4, in each configuration that is known. */
+/* X4: may the witnesses rest? The rule must hold in the current configuration and in each later
+ * one. */
 static bool may_rest(const struct tn_log *log)
 {
     const struct tn_log_configuration *end = &log->configurations.list[log->configurations.count];
@@ -174,7 +177,7 @@ void tn__log_witnesses_begin(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
     log->resting = 0;
-    if (log->witnesses != 0) { /* a new leader does not know yet who keeps up */
+    if (log->witnesses != 0) { /* a new leader does not know yet which members keep up */
         log->witnessing.rest_at = turn->now;
     }
 }
@@ -192,7 +195,8 @@ void tn__log_witnesses_due(struct tn__log_turn *turn)
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         struct tn__log_peer *peer = &log->peers[i];
         if (((resting ^ log->resting) & tn__log_bit(i)) != 0) {
-            /* It fetches what is committed (C2), and gets the rest by ACCEPT. */
+            /* This witness wakes or begins to rest. It fetches the committed slots itself (C2), and
+             * gets later ones by ACCEPT. */
             peer->acknowledged = tn__larger(peer->acknowledged, tn__log_committed(log));
             peer->next = peer->acknowledged + 1;
             peer->resend_at = TN_TIME_NEVER;
@@ -203,7 +207,7 @@ void tn__log_witnesses_due(struct tn__log_turn *turn)
     log->resting = resting;
     if (log->witnesses != 0 && witnessing->holders != tn__log_holders(log)) {
         witnessing->holders = tn__log_holders(log);
-        log->heartbeat_last = 0; /* the others count the copies by this list */
+        log->heartbeat_last = 0; /* send a heartbeat now: the others count copies by this list */
         turn->left = true;
     }
 }
@@ -224,7 +228,8 @@ static struct tn__log_copies copies_of(const struct tn_log *log)
     return copies;
 }
 
-/* The slots up to `stored` may be dropped by the offer's rule. */
+/* If the pending position `offer->next` is at most `stored`, it becomes ready to send. The current
+ * commit index then becomes the pending position. */
 static void renew_offer(const struct tn_log *log, struct tn__log_offer *offer,
                         const struct tn__log_copies *copies, uint64_t stored)
 {
@@ -256,7 +261,8 @@ void tn__log_offers_due(struct tn__log_turn *turn)
     }
     const struct tn__log_copies copies = copies_of(log);
     uint64_t safe = tn__log_copies_safe(&copies);
-    for (uint32_t i = 0; i < log->options.nodes_count; i++) { /* G10: a former member deletes */
+    /* G10: a former member deletes its log, so forget what it had stored. */
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         log->peers[i].stored = (copies.members & tn__log_bit(i)) != 0 ? log->peers[i].stored : 0;
     }
     if (witnessing->safe.ready.slot > safe) {
@@ -274,7 +280,8 @@ void tn__log_position_put(struct tn__log_turn *turn, uint32_t member,
     const struct tn_log *log = turn->log;
     uint64_t retained = tn__larger(log->peers[member].retained, 1);
     bool rests = (log->resting & tn__log_bit(member)) != 0;
-    /* A learner beside a single full member needs a position, though none is safe. */
+    /* Send the safe position (X3) if possible. If the group has only one full member, no position
+     * is safe, but a witness that is a learner still needs one (X5). */
     bool is_safe = log->witnessing.safe.ready.slot >= retained ||
                    (rests && (tn__log_now(log)->voters & tn__log_bit(member)) != 0);
     const struct tn__log_position *position =
@@ -357,7 +364,7 @@ void tn__log_witness_hears(struct tn__log_turn *turn, const struct tn_log_messag
     struct tn__log_position *given = &log->witnessing.given;
     bool rests = message->kind == TN_LOG_HEARTBEAT && (message->flags & TN_LOG_FLAG_MUTE) != 0;
     if (log->resting != 0 && !rests) {
-        log->fetching = 1; /* X4: all slots after its position, at once */
+        log->fetching = 1; /* X4: it is needed, so fetch all slots after its position at once */
     }
     log->resting = rests ? tn__log_bit(tn__log_self(log)) : 0;
     if (message->kind != TN_LOG_HEARTBEAT || message->entries_count == 0 ||
@@ -365,7 +372,8 @@ void tn__log_witness_hears(struct tn__log_turn *turn, const struct tn_log_messag
         return;
     }
     read_position(given, message, tn__log_entries_of(turn));
-    /* X5. A learner beside a single full member gets no safe position, and no values to repair. */
+    /* X5: a witness that is new or cannot catch up skips ahead to a position that is not safe. With
+     * only one full member, a learner gets no safe position, and no values to repair its log. */
     bool is_stuck = log->checkpoint_asked != 0 || (rests && log->damaged != 0);
     bool must_skip =
         (is_stuck || tn__log_is_new_witness(log)) && given->slot > tn__log_committed(log);
