@@ -94,7 +94,7 @@ void tn__tls_wire_free(struct tn__tls_wire *wire)
     BIO_meth_free(wire->method);
 }
 
-/* Make the input a copy of what is left of it, and of further bytes. */
+/* Replace the input by an owned copy of its unread bytes, followed by `bytes`. */
 static bool copy_input(struct tn__tls_wire *wire, const uint8_t *bytes, size_t length)
 {
     struct tn__buffer copy = {0};

@@ -1,6 +1,6 @@
-/* The encrypted side of a TLS session: a BIO that reads from lent memory, and appends to the
- * stream's own buffer. OpenSSL's memory BIOs would copy each byte once more in each direction, and
- * clear their whole buffer at each use. */
+/* The encrypted side of a TLS session: a BIO that reads from the caller's memory, and appends to
+ * the stream's own buffer. OpenSSL's memory BIOs would copy each byte once more in each direction,
+ * and clear their whole buffer at each use. */
 #ifndef TN_NET_TLS_WIRE_H
 #define TN_NET_TLS_WIRE_H
 
@@ -11,13 +11,13 @@
 
 struct tn__tls_wire {
     BIO_METHOD *method;
-    struct tn__span input;  /* not read yet; lent, or the end of `kept` */
+    struct tn__span input;  /* unread bytes, in the caller's memory or in `kept` */
     struct tn__buffer kept; /* has memory only while `input` lies in it */
     struct tn__buffer *output;
     bool lacks_memory; /* a write has failed */
 };
 
-/* `wire` is all zero. False: no memory. */
+/* Attach the BIO to `ssl`. `wire` must be all zero. False: no memory. */
 bool tn__tls_wire_attach(struct tn__tls_wire *wire, SSL *ssl, struct tn__buffer *output);
 
 /* Call after SSL_free(). */
