@@ -2,8 +2,8 @@
  *
  *   caller: begin_on_loop() --> the replica (base/member_change.h) --> end_request() --> semaphore
  *
- * A change of a group first reads the cluster log, linearizably. So it is never refused because
- * this node lacks a founding or a member that another one has reported. */
+ * A change of a group begins with a linearizable read of the cluster log. So this node knows each
+ * group and member that another node has already reported, and does not refuse them as unknown. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <semaphore.h>
@@ -18,13 +18,13 @@
 
 #define TIMEOUT_NS_DEFAULT (10 * TN_SECOND)
 
-/* Between two checks while the node opens and executes the cluster log. */
+/* The poll interval while the node opens and applies the cluster log. */
 #define POLL_NS 2000000L
 
 struct request {
     struct tn__member_change change; /* must be the first field */
     struct tn_node *node;
-    const char *name; /* of the member of the cluster that the order is about */
+    const char *name; /* the member of the cluster that the change is about */
     struct tn__text why;
     int result;
     sem_t ended;
@@ -77,7 +77,8 @@ static int begin_on_loop(struct tn_node *node, void *argument)
         return TN_ERROR_CLOSED;
     }
     if (request->name != NULL && request->change.order.kind != TN_ORDER_ADD) {
-        (void)tn__node_member_find(node, request->name, &request->change.order.member); /* else 0 */
+        /* An unknown name gives the id 0. */
+        (void)tn__node_member_find(node, request->name, &request->change.order.member);
     }
     request->change.report = end_request;
     tn__node_begin_change(node, &request->change);
@@ -197,7 +198,7 @@ static int change_group(struct tn_node *node, struct tn__members_order order, tn
     }
     int error = tn__node_is_served_here(node) ? TN_ERROR_WRONG_THREAD : read_cluster_log(&request);
     error = error == TN_OK ? run_request(&request, begin_on_loop) : error;
-    if (error != TN_OK && request.why.length == 0) { /* such a reason names no member */
+    if (error != TN_OK && request.why.length == 0) { /* the failure came before the change began */
         tn__node_group_refusal(node, &order, error, &request.why);
     }
     tn__node_why(why, why_size, text);
@@ -265,7 +266,7 @@ int tn_node_group_members(struct tn_node *node, uint32_t id, struct tn_group_mem
 }
 
 struct obstacle_query {
-    const char *name; /* of a member */
+    const char *name; /* the member's name, in a query about a member */
     uint32_t group;
     struct tn__obstacle found;
     struct tn_obstacle *obstacle;
@@ -310,7 +311,8 @@ static int member_obstacle_on_loop(struct tn_node *node, void *argument)
     for (uint32_t i = 0; i < node->config.members_count; i++) {
         if (node->config.ids[i] != 0 && strcmp(node->config.members[i].name, query->name) == 0) {
             error = TN_OK;
-            /* In a replacement two members have the name. The former one is the last to finish. */
+            /* During a replacement, two members have the same name. Prefer the obstacle of the
+             * leaving one, because its change ends last. */
             if (query->obstacle->name[0] == '\0' || (roster->leaving >> i & 1U) != 0) {
                 tn__node_describe_obstacle(node, obstacles[i], query->obstacle);
             }

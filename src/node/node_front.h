@@ -258,14 +258,16 @@ tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id);
  * node may apply a commit late if no local request waits for it: see tn__replica_await(). Call this
  * on the event loop's thread, inside a task queued by tn__node_errand(). */
 void tn__node_group_await(struct tn_node *node, uint32_t id, bool is_awaited);
-/* Like tn_group_read() with TN_READ_LATEST. When the read only waits for the execution of committed
- * entries any more, the event loop sets `*confirmed_at`. It must stay valid until `done` runs. */
+/* Like tn_group_read() with TN_READ_LATEST. The event loop sets `*confirmed_at` when the read only
+ * has to wait for committed entries to be applied. That variable must stay valid until `done`
+ * runs. */
 int tn__node_group_read(struct tn_group *group, tn_time timeout_ns, tn_read_callback done,
                         void *data, tn_time *confirmed_at);
-/* When this node learned that a proposal is committed; 0: it has not. On the event loop. */
+/* When this node learned that the proposal is committed; 0: not yet. Call it on the event loop's
+ * thread. */
 tn_time tn__node_committed_at(const struct tn_proposal *proposal);
-/* How long an entry has waited for this node's disk between two times: see store/write_times.h. On
- * the event loop, while a group is open. */
+/* How long a log entry has waited for this node's disk between `from` and `until`: see
+ * store/write_times.h. Call it on the event loop's thread, while a group is open. */
 tn_time tn__node_disk_time(const struct tn_node *node, tn_time from, tn_time until);
 /* Report progress while one log entry takes long to apply, so that this member does not count as
  * stuck. Call it on the thread that is applying the entry. */

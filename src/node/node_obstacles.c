@@ -32,7 +32,7 @@ void tn__node_describe_obstacle(const struct tn_node *node, struct tn__obstacle 
     tn__obstacle_add_remedy(&text, obstacle, roster);
 }
 
-/* Fixed members never change, and a node that has left does not learn of changes. */
+/* Does this node learn of membership changes? Not if the members are fixed, or if it has left. */
 static bool follows_changes(const struct tn_node *node)
 {
     return node->config.roster.version != 0 && !node->greeting.removed;
@@ -138,7 +138,8 @@ static struct tn__pending_change of_member(const struct tn__seen *seen, uint32_t
                                        .obstacle = obstacle};
 }
 
-/* A group on all members has no change of its own. */
+/* A group on all members changes only with the cluster, so only a lost quorum is reported for
+ * it. */
 static struct tn__pending_change of_group(const struct tn__seen *seen,
                                           const struct tn__seen_group *group)
 {
@@ -161,7 +162,7 @@ void tn__node_pending_changes(const struct tn_node *node, struct tn__pending_cha
     for (uint32_t i = 0; i < seen.roster->count; i++) {
         add_pending(pending, of_member(&seen, i));
     }
-    /* A node that is cut off can't tell how a group is. */
+    /* A node without a quorum does not know the state of the groups, so it reports none. */
     bool has_quorum = tn__plan_quorum(&seen, &seen.cluster).kind == TN_OBSTACLE_NONE;
     for (uint32_t i = 0; i < seen.groups_count && has_quorum; i++) {
         add_pending(pending, of_group(&seen, &seen.groups[i]));

@@ -15,16 +15,16 @@ void tn__node_describe_obstacle(const struct tn_node *node, struct tn__obstacle 
 void tn__node_member_obstacles(const struct tn_node *node,
                                struct tn__obstacle obstacles[TN_MEMBERS_MAX]);
 
-/* Append why an order about this member of the cluster has failed, and what to do. */
+/* Append why a change of this member of the cluster has failed, and what to do. */
 void tn__node_member_failure(const struct tn_node *node, const struct tn__members_order *order,
                              const char *name, int error, struct tn__text *why);
 
-/* A member with a pending change, or a group with one or without a quorum. */
+/* A member with a pending change, or a group that has a pending change or lacks a quorum. */
 struct tn__pending_change {
-    tn_node_id member; /* 0: it is a group */
-    uint32_t group;    /* its id */
-    /* It needs an operator. That is no warning for a learner that only lacks a third member, or
-     * room for one more witness, because a cluster may stay so on purpose. */
+    tn_node_id member; /* 0: the entry is about `group` */
+    uint32_t group;    /* the group's id */
+    /* The change needs an operator. False for a learner that only waits for a third member, or that
+     * would be one witness too many, because a cluster may stay like that on purpose. */
     bool is_blocked;
     struct tn__obstacle obstacle;
 };
@@ -32,9 +32,9 @@ struct tn__pending_change {
 #define TN_PENDING_LISTED_MAX 20U
 
 struct tn__pending_changes {
-    uint32_t count;                         /* of all */
-    uint32_t by_obstacle[TN_OBSTACLES_END]; /* the same, by kind */
-    /* The first ones: members before groups, and blocked ones before all others. */
+    uint32_t count;                         /* all pending changes, listed or not */
+    uint32_t by_obstacle[TN_OBSTACLES_END]; /* their number for each kind of obstacle */
+    /* The first changes. Blocked ones come first, and otherwise members come before groups. */
     struct tn__pending_change list[TN_PENDING_LISTED_MAX];
 };
 

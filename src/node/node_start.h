@@ -26,8 +26,9 @@ struct tn__node_opening {
      * and `learns_name` lets an empty directory adopt the other members' cluster name. */
     bool recalls_name;
     bool learns_name;
-    /* The option `bootstrap`, if set, follows from options of etcd that are given at each start. So
-     * it does not show that an empty data directory is expected. */
+    /* True if the option `bootstrap`, when set, was derived from etcd's options. Those are given at
+     * each start, so `bootstrap` then does not mean that the operator expects an empty data
+     * directory. */
     bool implies_bootstrap;
     /* Convert a data directory of etcd to tenure's format (state TN_START_TAKE_OVER). Before this
      * call, `node` has been configured without a member list. The call may block indefinitely. If

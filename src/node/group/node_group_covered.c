@@ -28,8 +28,9 @@ static bool has_covered(const struct tn__executor *executor)
     return false;
 }
 
-/* The log will reach the slot of a machine that is ahead, and then nothing shows that its state is
- * of another log. So the file GROUP.ahead keeps that slot, until a start finds another one. */
+/* A state machine whose stored slot is ahead of the log has its state from another log. Once the
+ * log has reached that slot, this could not be detected any more. So the file GROUP.ahead records
+ * the slot. It is deleted when a start finds the state machine at a different slot. */
 #define AHEAD_NAME_BYTES 16U
 
 static const struct tn__checkpoint_place *place_of_mark(const struct tn_group *group,
@@ -59,7 +60,7 @@ static int mark_ahead(const struct tn_group *group)
                           : error;
 }
 
-/* Does a machine still have the state that was found ahead? If not, the mark is removed. */
+/* Is a state machine still at the slot that GROUP.ahead records? If not, delete that file. */
 static bool is_marked_ahead(const struct tn_group *group)
 {
     char name[AHEAD_NAME_BYTES];

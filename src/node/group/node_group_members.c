@@ -10,7 +10,8 @@
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
 
-/* A founder may join the cluster a moment after the program has opened the group. */
+/* How long a group may wait for its founding before a warning is logged. One of its first members
+ * may join the cluster a moment after the program has opened the group. */
 #define UNFOUNDED_PATIENCE_NS (5 * TN_SECOND)
 #define UNFOUNDED_APART_NS (60 * TN_SECOND)
 
@@ -26,7 +27,8 @@ static bool has_left(const struct tn_node *node, uint32_t id)
     return here != NULL && here->part == TN_GROUP_DELETED;
 }
 
-/* A member that has the slots of a former group open takes no part in the new one. */
+/* Find the obstacle of a group. If the group was founded anew, and this member still has the former
+ * group open with committed slots, the new group counts as closed here. */
 static struct tn__obstacle find_obstacle(const struct tn_node *node, const struct tn__seen *seen,
                                          const struct tn__placement *placement)
 {
@@ -45,7 +47,8 @@ static struct tn__obstacle find_obstacle(const struct tn_node *node, const struc
     return status.committed != 0 ? closed : obstacle;
 }
 
-/* `cluster` and `seen` take long to gather, so a caller may use them for many groups. */
+/* `cluster` and `seen` are expensive to collect, so the caller passes them in, and may reuse them
+ * for many groups. */
 static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_members *cluster,
                                      const struct tn__seen *seen,
                                      const struct tn__placement *placement,
@@ -78,9 +81,9 @@ static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_membe
     return obstacle;
 }
 
-/* MAY STOP depends on all groups, and a program may ask for each group in turn. So the members of
- * the cluster serve for a moment, unless the roster or a connection changes. The health reports
- * from which they are made are older than that. */
+/* Return the cluster's members, cached for LISTED_NS or until the roster or a connection changes.
+ * Computing MAY STOP visits all groups, and a program may query each group in turn. The health
+ * reports that the list is based on are older than the cache anyway. */
 static const struct tn_members *list_cluster(struct tn_node *node, const struct tn__seen *seen)
 {
     if (tn__clock_now() >= node->members.listed_until ||
@@ -140,7 +143,8 @@ int tn__node_group_members_fill(struct tn_node *node, uint32_t id, struct tn_gro
 
 /* ---- Refusals -------------------------------------------------------------------------------- */
 
-/* Append the first of these names that no staying member has. False: there is none. */
+/* Report the first of the comma-separated `names` that is not a member, or that is leaving the
+ * cluster (unless `may_leave`). False: all names are valid. */
 static bool add_unknown(const struct tn__roster *roster, const char *names, bool may_leave,
                         struct tn__text *why)
 {

@@ -22,20 +22,22 @@ int tn__node_group_members_fill(struct tn_node *node, uint32_t id,
                                 struct tn_group_members *members);
 
 /* Call `on_group` for at most `limit` founded groups, from the id `first` on. Returns the id of the
- * next one, or TN_NO_GROUP. Call it only if the function above would not fail as busy. */
+ * next one, or TN_NO_GROUP. Precondition: tn__node_group_members_fill() does not return
+ * TN_ERROR_BUSY. */
 typedef void tn__on_listed_group(void *context, const struct tn_group_members *members,
                                  struct tn__obstacle obstacle);
 uint32_t tn__node_list_groups(struct tn_node *node, uint32_t first, uint32_t limit,
                               tn__on_listed_group *on_group, void *context);
 
-/* Why the replica has refused this change of a group with this error, and the way out. */
+/* Append to `why` the reason why a change of a group was refused with `error`, and what to do. */
 void tn__node_group_refusal(const struct tn_node *node, const struct tn__members_order *order,
                             int error, struct tn__text *why);
-/* The same for a change that has failed, with what it still waits for [loop]. */
+/* Like tn__node_group_refusal(), but names the obstacle of the failed change if it has one
+ * [loop]. */
 void tn__node_group_failure(const struct tn_node *node, const struct tn__member_change *change,
                             struct tn__text *why);
 
-/* The replica's world. */
+/* Callbacks for struct tn__replica_world. `context` is the node. */
 void tn__node_group_placed(void *context, uint32_t key);
 void tn__node_group_unfounded(void *context, uint32_t key, int error);
 

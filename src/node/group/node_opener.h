@@ -28,7 +28,7 @@ struct tn__opener_job {
     bool (*run)(void *context); /* false: the job failed, logged why, and will be retried */
     void *context;
     enum { TN_JOB_IDLE = 0, TN_JOB_QUEUED, TN_JOB_DONE } state;
-    bool is_repeated; /* since its last run began */
+    bool is_repeated; /* the job was queued again since its last run began */
     tn_time due;      /* time of the next try, by tn__clock_awake(); 0: not tried yet */
     struct tn__opener_job *next;
 };
@@ -46,7 +46,8 @@ int tn__node_opener_start(struct tn_node *node);
  * time does nothing. Any thread may call this. */
 void tn__node_opener_add(struct tn_node *node, struct tn__opener_job *job);
 
-/* Have `job` run once more after this call. A job that has failed keeps its pause. */
+/* Have `job` run once more after this call. A job that has failed still waits for its retry
+ * time. */
 void tn__node_opener_repeat(struct tn_node *node, struct tn__opener_job *job);
 
 /* Stop the background thread that opens consensus groups. The thread first runs each queued job

@@ -12,12 +12,13 @@
 /* ---- Opening groups -------------------------------------------------------------------------- */
 
 struct finding {
-    uint32_t wanted;        /* key */
-    struct tn_group *group; /* the open one of its id; NULL: there is none */
+    uint32_t wanted;        /* the key of the group to open */
+    struct tn_group *group; /* the open group with that id; NULL: there is none */
     bool is_outdated;       /* this node has a group of that id under a lower key */
 };
 
-/* A closed group of which nothing is stored has never voted, so it may take any higher key (V4). */
+/* Find this node's group with the wanted id. If that group is closed and has nothing on disk, it
+ * has never voted, so its key may simply be raised (V4). */
 static int find_on_loop(struct tn_node *node, void *argument)
 {
     struct finding *finding = argument;
@@ -98,7 +99,7 @@ void tn__node_witness_open(void *context, uint32_t key)
     uint32_t id = key & TN_GROUP_ID_MAX;
     if (node->groups == NULL || id == TN_CLUSTER_GROUP ||
         (node->groups->by_id[id] != NULL && node->groups->by_id[id]->key >= key)) {
-        return; /* the cluster log comes first, and is opened as at each member */
+        return; /* the cluster log is opened first, in the same way as at any member */
     }
     pthread_mutex_lock(&node->opener.worker.mutex);
     uint32_t at = 0;
@@ -131,7 +132,7 @@ bool tn__node_witness_note(struct tn_node *node, tn_node_id from, struct tn__spa
 {
     struct tn__buffer reply = {0};
     if (!tn__buffer_make_room(&reply, &tn__node_memory, bytes.count)) {
-        return true; /* it is lost, as on any network; no reply is longer than its request */
+        return true; /* drop the message, as a network may; no reply is longer than its request */
     }
     bool is_note = tn__etcd_witness_note(&node->witness.renewals, bytes, tn__clock_now(),
                                          &tn__node_memory, &reply);
