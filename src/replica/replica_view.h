@@ -1,4 +1,4 @@
-/* What the client API shows of a replica. It reads no field of the replica itself. */
+/* The replica's status for the client API, which must not read the replica's fields directly. */
 #ifndef TN_REPLICA_REPLICA_VIEW_H
 #define TN_REPLICA_REPLICA_VIEW_H
 

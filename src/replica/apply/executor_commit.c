@@ -1,24 +1,26 @@
-/* Runs of values, for machines that have commit() (K7).
+/* Batches the values of state machines that have commit() (K7). A batch is called a *run*.
  *
  * A run begins with the first value that such a machine executes. From then on the executor holds
- * back all that others could see: the answers, `executed`, `taken`, reads and checkpoints.
+ * back everything that clients or other threads could observe: the answers, `executed`, `taken`,
+ * reads and checkpoints.
  *
  *   no run --a value--> OPEN --the queue is empty, or a limit--> each machine commits --> no run
  *                                                                   |           ^
  *                            it has rolled back: its values are executed again --'
  *                            it has failed: commit() is called again
  *
- * A run ends before an entry that changes the leader or the members, as those are seen at once. */
+ * A run ends before an entry that changes the leader or the members, because such a change is
+ * visible at once. */
 #include "replica/apply/executor.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 
-/* A run ends when it holds back so many bytes of results. */
+/* A run ends when the results that it holds back reach this size. */
 #define RUN_RESULTS_BYTES_MAX (4U << 20)
 
-/* A longer buffer of results is freed after its run. */
+/* A result buffer above this size is freed after its run. */
 #define RUN_RESULTS_BYTES_KEPT (64U << 10)
 
 void tn__executor_join_run(struct tn__executor *executor, uint32_t place, uint64_t slot)
@@ -48,7 +50,8 @@ void tn__executor_hold_answer(struct tn__executor *executor, enum tn__log_answer
         return;
     }
     if (!tn__buffer_make_room(results, &options->memory, count)) {
-        tn_assert(answer == TN__LOG_ANSWER_REPEATED); /* tn_execution_reply() has made room */
+        /* tn_execution_reply() has reserved the memory for any result but a repeated one. */
+        tn_assert(answer == TN__LOG_ANSWER_REPEATED);
         answer = TN__LOG_ANSWER_NO_RESULT;
         count = 0;
     }
@@ -58,7 +61,8 @@ void tn__executor_hold_answer(struct tn__executor *executor, enum tn__log_answer
     }
     item->answer = (uint8_t)answer;
     item->result_bytes = count;
-    /* The loop may end the call at its deadline, while commit() fails. */
+    /* Report that the result comes later. If commit() keeps failing, the loop can then end the call
+     * at its deadline. */
     options->answered(options->context, item->caller, item->entry.slot, TN__LOG_ANSWER_LATER, NULL,
                       0);
 }
@@ -74,8 +78,8 @@ bool tn__executor_fits_run(const struct tn__executor *executor, const struct tn_
            executor->run.results.length < RUN_RESULTS_BYTES_MAX;
 }
 
-/* Give the machine the values that it has rolled back, until it asks for a retry. Their results are
- * known already. */
+/* Execute again the values that the machine has rolled back. Stop if it asks for a retry. The
+ * results of the first execution are kept. */
 static void execute_again(struct tn__executor *executor, uint32_t place)
 {
     struct tn__executor_run *run = &executor->run;

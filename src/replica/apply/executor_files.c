@@ -1,7 +1,8 @@
 /* Machines that keep their state in files of their own (K6).
  *
- * A checkpoint has only the slot of such a machine's last value. It is not saved before the machine
- * covers that slot, so the log is kept until the machine's files are durable:
+ * For such a machine, a checkpoint stores only the slot of its last value. The checkpoint is not
+ * saved before the machine's covered() has reached that slot. So the log is kept until the
+ * machine's files are durable:
  *
  *   the checkpoint is begun --> covered() is asked after each run --> the loop has it saved
  *
@@ -12,7 +13,7 @@
 
 #include "base/assert.h"
 
-/* While a checkpoint waits for an idle machine, covered() is asked so often. */
+/* How often covered() is polled while a checkpoint waits for an idle machine. */
 #define COVERED_POLL_NS (250 * TN_MILLISECOND)
 
 void tn__executor_await_covered(struct tn__executor *executor)

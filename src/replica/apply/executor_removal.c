@@ -1,5 +1,5 @@
-/* The member has left the group, so the executor's thread removes the checkpoint (G10). A file that
- * stays is found by the next opening, which deletes again. */
+/* After this member has left the group, the executor's thread deletes the group's checkpoint (G10).
+ * If the file remains, the next opening of the group finds it and deletes it. */
 #include "replica/apply/executor.h"
 
 bool tn__executor_begin_removal(struct tn__executor *executor)

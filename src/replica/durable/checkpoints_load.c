@@ -8,8 +8,8 @@
 #include "base/numbers.h"
 #include "base/text.h"
 
-/* The system state is that of the head's slot, or the file is none of ours. Bytes behind it are
- * fields of a later version. */
+/* Load the system state. It must match the slot and checksum in the checkpoint's header, or the
+ * file is malformed. Bytes after the state are fields of a newer version. */
 int tn__checkpoints_load_system(struct tn_checkpoint *from, struct tn__system_state *state)
 {
     const struct tn__checkpoint_head *head = tn__checkpoint_head(from);
@@ -58,7 +58,7 @@ int tn__checkpoints_open(struct tn_checkpoint **from, const struct tn__checkpoin
                          char *why, size_t why_size)
 {
     char name[TN_CHECKPOINT_NAME_BYTES];
-    tn__checkpoint_name(name, key, TN_CHECKPOINT_RECEIVED); /* half a copy */
+    tn__checkpoint_name(name, key, TN_CHECKPOINT_RECEIVED); /* an incomplete copy from a peer */
     (void)place->files.operations->unlink(place->files.context, place->directory, name);
     int error = tn__checkpoints_read(from, place, cluster_id, key, state, why, why_size);
     if (error != TN_OK) {
@@ -96,7 +96,8 @@ int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkp
     return error;
 }
 
-/* Into a copy first, as a struct of another version of the program may have another size. */
+/* Read into a temporary copy first, because another version of the program may have saved a struct
+ * of another size. */
 static int load_data(struct tn_checkpoint *from, const struct tn_state_machine *machine)
 {
     const struct tn__memory *memory = tn__checkpoint_memory(from);
@@ -123,13 +124,14 @@ static int load_machine(struct tn_checkpoint *from, uint32_t group,
         return load_data(from, machine);
     }
     if (machine->load == NULL) {
-        return TN_ERROR_INVALID; /* an earlier version of the program could save it */
+        /* An earlier version of the program saved it, but this one has no load(). */
+        return TN_ERROR_INVALID;
     }
     int error = machine->load(machine->data, group, from);
     return error == TN_OK && !tn__checkpoint_part_is_read(from) ? TN_ERROR_INVALID : error;
 }
 
-/* The place of the machine with this id; `machines_count`: there is none. */
+/* The index of the machine with this id; `machines_count`: there is none. */
 static uint32_t place_of_machine(const struct tn__checkpoint_target *target, uint64_t id)
 {
     uint32_t place = 0;
@@ -139,7 +141,8 @@ static uint32_t place_of_machine(const struct tn__checkpoint_target *target, uin
     return place;
 }
 
-/* Read a part of save_pairs(). slots[i] is set for each machine i that it names. */
+/* Read the (machine id, slot) pairs that save_pairs() has written. Set slots[i] for each machine i
+ * among them. */
 static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *target,
                       uint64_t slots[TN_MACHINES_MAX])
 {
@@ -160,8 +163,9 @@ static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *
     return error;
 }
 
-/* K6: a machine that does not cover the slot `needed` gets the files that came with the checkpoint.
- * Values that it has only executed do not count, as a start would find this checkpoint. */
+/* K6: if the machine's durable state is older than the slot `needed`, load the files that came with
+ * the checkpoint. Values that the machine has executed but not stored do not count, because a
+ * restart would begin from this checkpoint. */
 static int load_files(struct tn__checkpoint_target *target, const struct tn__checkpoint_head *head,
                       uint32_t place, uint64_t needed)
 {
@@ -202,8 +206,10 @@ static int load_covered(struct tn_checkpoint *from, struct tn__checkpoint_target
     return error;
 }
 
-/* last[i]: no later value is in the state of machine i. A machine that has had no value is loaded
- * in any case, as its state may not be the first one of the others. */
+/* Load the state of the machine `id`. last[i] is the last slot whose value can be in the saved
+ * state of machine i. A machine with covered() that has already executed that slot is skipped. A
+ * machine that has executed no value is always loaded, because its initial state may differ from
+ * that of the other members. */
 static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *target, uint32_t id,
                      const uint64_t *last)
 {

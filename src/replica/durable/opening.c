@@ -83,7 +83,7 @@ int tn__opening_start(struct tn__opening *opening, struct tn__executor **executo
     struct tn__system_state *state = &opening->state;
     struct tn__executor_options *options = &opening->executor;
     struct tn_checkpoint *from = opening->from;
-    if (opening->recovered.applied > state->slot) { /* a loss was accepted */
+    if (opening->recovered.applied > state->slot) { /* a loss of slots was accepted */
         state->slot = opening->recovered.applied;
         state->checksum = 0;
         if (state->once.reserved_upto < state->slot) { /* N4: a lost slot may be a client's id */

@@ -1,5 +1,6 @@
-/* A group is opened: its checkpoint and its log become a log machine and an executor, which the
- * world then gives to tn__replica_add(). Both worlds make these calls, on any thread:
+/* Opens a group: builds a log machine and an executor from its checkpoint and its log. The caller
+ * then passes them to tn__replica_add(). The runtime and the simulator both make these calls, on
+ * any thread:
  *
  *   begin --> log_bytes --> recover --> start --> end, also after an error */
 #ifndef TN_REPLICA_OPENING_H
@@ -8,7 +9,8 @@
 #include "replica/replica.h"
 
 struct tn__opening {
-    /* The world sets these. In the options, the opening sets what the disk and the roster know. */
+    /* The caller sets these. The opening fills in the options that come from the disk or the
+     * roster. */
     void *context;
     struct tn__recovery *recovery;
     const struct tn__roster *roster; /* NULL: `log` names the members */
@@ -19,19 +21,21 @@ struct tn__opening {
     struct tn__executor_options executor;
     const struct tn__memory *payloads;
     struct tn__recovery_source source;          /* `read` gets the opening as its context */
-    int (*watch)(const struct tn__opening *at); /* for judges: `recovered` is known; may be NULL */
+    /* Lets the simulator check `recovered`; may be NULL. */
+    int (*watch)(const struct tn__opening *at);
 
     struct tn__recovery_group *found;
     struct tn_checkpoint *from; /* NULL: the group has no whole checkpoint, and needs all its log */
-    bool is_checkpoint_damaged; /* `why` has the damage */
+    bool is_checkpoint_damaged; /* `why` describes the damage */
     struct tn__system_state state;
-    bool has_state; /* `state` is the opening's, and not yet the executor's */
+    bool has_state; /* the opening still owns `state`; later the executor does */
     struct tn_log_recovered recovered;
 };
 
 /* Read the checkpoint (K1). Errors: those of tn_log_options_complete() and of its file. */
 int tn__opening_begin(struct tn__opening *opening, char *why, size_t why_size);
-/* Take the window and the mode that the group keeps (G7). Returns the size of its log machine. */
+/* Apply the window and the mode that the group has stored (G7). Returns the size of its log
+ * machine, in bytes. */
 size_t tn__opening_log_bytes(struct tn__opening *opening);
 /* Make the log machine in `memory`. Errors: as tn__recovery_begin() and tn__recovery_fill(). */
 int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now);

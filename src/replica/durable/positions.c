@@ -16,7 +16,7 @@ void tn__positions_allow(struct tn__positions *positions, const struct tn__log_p
                          const struct tn_log_configurations *known)
 {
     if (position->slot < positions->next.slot) {
-        return; /* of a new leader, which has not seen yet what the former one has */
+        return; /* an older position, from a new leader that knows less than the former one */
     }
     positions->next = *position;
     positions->is_urgent = position->is_safe == 0 || positions->holders != 0 ||

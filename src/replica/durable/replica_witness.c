@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 
-/* What an entry needs in the log beside its value, about. */
+/* The approximate overhead of one entry in the log, in addition to its value. */
 #define WITNESSED_ENTRY_BYTES 64U
 
 void tn__replica_show_roles(struct tn__replica_group *group)
@@ -74,7 +74,7 @@ void tn__replica_begin_position(struct tn__replica_group *group)
     }
 }
 
-/* X3: the position is on the disk, so the log before it may go. */
+/* X3: the position is on disk, so drop the log up to it. */
 static void move_position(struct tn__replica_group *group, const struct tn__log_position *position)
 {
     const struct tn_log_recovered found = {.committed = position->slot,
@@ -98,7 +98,7 @@ void tn__replica_end_position(struct tn__replica_group *group)
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     group->release_at = TN_TIME_NEVER;
-    tn__executor_ask(group->executor); /* first, so that no end of a job goes unnoticed */
+    tn__executor_ask(group->executor); /* request the next report first, so that none is missed */
     if (!tn__executor_end_position(group->executor, status.committed, replica->now)) {
         return;
     }

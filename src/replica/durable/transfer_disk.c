@@ -7,12 +7,13 @@
 
 #include "base/assert.h"
 
-/* Pieces between two syncs, so that the last sync is short. */
+/* Sync after this many pieces, so that the last sync is short. */
 #define SYNC_PIECES 64U
 
 /* ---- Writing --------------------------------------------------------------------------------- */
 
-/* Piece 0: which file is it, and is it any good here? */
+/* Handle piece 0, the file's header. Check that it is the expected checkpoint and is new enough,
+ * and create the file. */
 static int begin_received_file(struct tn__transfer *transfer, const struct tn__piece *piece)
 {
     const struct tn__transfer_options *options = &transfer->options;
@@ -43,7 +44,8 @@ static int begin_received_file(struct tn__transfer *transfer, const struct tn__p
                           : error;
 }
 
-/* The last block is written. K6: the checkpoint may list files that follow it. */
+/* Call this when the checkpoint's last block is written. K6: the checkpoint may list files of state
+ * machines, whose pieces follow. */
 static int end_blocks(struct tn__transfer *transfer, uint64_t number)
 {
     const struct tn__files *files = &transfer->options.place.files;
@@ -145,8 +147,9 @@ static int open_sent(struct tn__transfer *transfer)
     return error;
 }
 
-/* The newest checkpoint, unless one is open already: then another receiver copies that. But one
- * that does not help this receiver must not stay open for as long as it asks. */
+/* Open the newest checkpoint, unless one is open already, which another receiver may be copying.
+ * But replace an open checkpoint that is too old for a new receiver. Otherwise its requests would
+ * keep the old file open for ever. */
 static int open_newest(struct tn__transfer *transfer)
 {
     const struct tn__files *files = &transfer->options.place.files;
@@ -171,7 +174,8 @@ static int open_newest(struct tn__transfer *transfer)
     return error;
 }
 
-/* The head and the blocks. A file without a block lacks one. */
+/* The number of pieces: the header, and one for each block. A file without any block counts as
+ * having one, which is then found missing. */
 static uint64_t count_pieces(const struct tn__sender *sender)
 {
     uint64_t first = tn__checkpoint_block_offset(&sender->head, 0);
@@ -249,7 +253,7 @@ static void read_pieces(struct tn__transfer *transfer)
         sender->job_count += error == TN_OK ? 1 : 0;
     }
     if (!sender->job_gone && error != TN_OK && error != TN_ERROR_NO_MEMORY) {
-        while (sender->job_count > 0) { /* no member can use a part of it */
+        while (sender->job_count > 0) { /* a damaged file is useless to any member, even in part */
             drop_piece(transfer, &sender->pieces[--sender->job_count]);
         }
         tn__transfer_close_sent(transfer);

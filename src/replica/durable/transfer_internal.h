@@ -38,7 +38,7 @@ static inline void close_file(const struct tn__transfer *transfer, tn__file *fil
     }
 }
 
-/* A file is known in messages by the first half of its random id. */
+/* Messages identify a file by the first half of its random id. The result is never 0. */
 static inline uint64_t id_of(const struct tn__checkpoint_head *head)
 {
     uint64_t id = tn__get_u64(head->id);

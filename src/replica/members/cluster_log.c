@@ -24,8 +24,9 @@ static void publish_decision(struct tn__cluster_log *cluster_log,
     }
 }
 
-/* The executor does not change a published decision. So the loop can count them before it takes
- * them, and a decision is always either published or in the table. */
+/* Move the published decisions into the table. The executor does not change a decision once it is
+ * published. So the loop can count the decisions and reserve memory before it removes them from the
+ * list. A decision is therefore always either in the list or in the table. */
 bool tn__cluster_log_take_decisions(struct tn__cluster_log *cluster_log,
                                     struct tn__group_table **table,
                                     struct tn__group_decision **taken)
@@ -95,7 +96,7 @@ uint32_t tn__founding_add_settings(uint8_t *bytes, uint32_t length, uint32_t win
     return length + FOUNDING_SETTINGS_BYTES;
 }
 
-/* How many groups this value names; 0: it is no such value. */
+/* The number of groups that this value founds; 0: the value is not a founding. */
 static uint32_t count_groups(const uint8_t *bytes, size_t length)
 {
     bool is_list = length >= FOUNDING_HEAD_BYTES && tn__get_u16(bytes) == 0;
@@ -109,7 +110,7 @@ static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *
                             size_t length, uint32_t count)
 {
     if (tn__get_u32(bytes + 4) < cluster_log->decided) {
-        return TN_EXECUTED; /* void: it is proposed once more, with the newest members */
+        return TN_EXECUTED; /* no effect: the roster has changed, so it is proposed again */
     }
     struct tn__group_decision *decision = new_decision(cluster_log->memory, count);
     if (decision == NULL) {
@@ -147,10 +148,12 @@ static int execute_level(struct tn__cluster_log *cluster_log, const uint8_t *byt
 {
     uint32_t level = tn__get_u32(bytes + 8);
     if (tn__get_u32(bytes + 4) < cluster_log->decided) {
-        return TN_EXECUTED; /* void: a member that has come since may not know the level */
+        /* No effect: a member that has joined since may not support the level. */
+        return TN_EXECUTED;
     }
     if (level > cluster_log->known) {
-        return TN_EXECUTE_UNKNOWN; /* this member has gone back after all had announced it */
+        /* This member was downgraded after all had announced the level. */
+        return TN_EXECUTE_UNKNOWN;
     }
     if (level > atomic_load(&cluster_log->level)) {
         atomic_store(&cluster_log->level, level);
@@ -194,8 +197,9 @@ static struct tn__group_decision *new_placement(const struct tn__memory *memory,
     return decision;
 }
 
-/* A roster whose version is not a later one is void: another change was decided first. The loop
- * relies on the order in which the parts are published (replica_placements.c). */
+/* Apply a roster, with its placement if it has one. If its version is not higher than the last one,
+ * another change was committed first, and this value has no effect. The loop relies on the order in
+ * which the parts are published (replica_placements.c). */
 static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *bytes, size_t count)
 {
     const struct tn__memory *memory = cluster_log->memory;
@@ -218,7 +222,7 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
     if (version > cluster_log->version) {
         cluster_log->version = version;
         publish_roster(cluster_log, roster);
-    } else { /* G4: it is from before the recovery */
+    } else { /* G4: this roster is older than the recovery */
         (void)memory->allocate(memory->context, roster, 0);
     }
     if (decision != NULL) {

@@ -10,10 +10,10 @@
 
 /* G5: the first members of a group. */
 struct tn__founding {
-    uint32_t version; /* of the roster that founds it; and its: */
+    uint32_t version; /* version of the founding roster, which gives the members below */
     tn_member_set voters;
     tn_member_set learners;
-    uint16_t window_slots; /* G7: of the group; 0: each member takes both from its options */
+    uint16_t window_slots; /* G7; 0: each member takes window and mode from its options */
     uint8_t mode;
 };
 
@@ -46,13 +46,14 @@ static inline uint32_t tn__group_table_count(const struct tn__group_table *table
     return table != NULL ? table->count : 0;
 }
 
-/* Make room for so many further entries. False: there is no memory, and nothing has changed. */
+/* Reserve capacity for `count` further entries. False: there is no memory, and nothing has
+ * changed. */
 bool tn__group_table_reserve(struct tn__group_table **table, uint32_t count,
                              const struct tn__memory *memory);
 void tn__group_table_free(struct tn__group_table *table, const struct tn__memory *memory);
 
-/* Apply the next decision of the log. The table has room for its keys. A decision that founds a
- * group is void for it if an earlier one has done so. */
+/* Apply the next decision of the cluster log. The caller has reserved capacity for its keys. If an
+ * earlier decision has founded one of its groups, a second founding has no effect on that group. */
 void tn__group_table_apply(struct tn__group_table *table,
                            const struct tn__group_decision *decision);
 

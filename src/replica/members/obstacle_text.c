@@ -35,7 +35,7 @@ static struct wording of_delay(enum tn__obstacle_kind kind)
     }
 }
 
-/* These have another remedy in a group of a program. */
+/* The obstacles that have a different remedy in a program's group. */
 static struct wording in_group(enum tn__obstacle_kind kind)
 {
     switch (kind) {

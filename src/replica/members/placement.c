@@ -6,7 +6,7 @@
 #include "lease/quorum.h"
 #include "replica/members/membership.h"
 
-/* X2 */
+/* X2: each majority of the voters must include a full member. */
 static bool can_govern(const struct tn__roster *roster, tn_member_set voters)
 {
     return voters != 0 && tn__has_full_majorities(voters, roster->witnesses);
@@ -78,8 +78,9 @@ void tn__placement_abandon(const struct tn__placement *from, const struct tn__ro
 
 /* ---- Questions ------------------------------------------------------------------------------- */
 
-/* An earlier configuration may have the same members. While a step is open, only the version shows
- * that no proposal for an earlier placement can follow. */
+/* An earlier configuration may have the same members. So until the placement is marked as followed,
+ * the version must match too. Only that shows that no proposal for an earlier placement can still
+ * be committed. */
 bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,
                            const struct tn_log_configuration *newest)
 {
@@ -89,8 +90,9 @@ bool tn__placement_governs(const struct tn__placement *placement, const struct t
            (placement->is_followed != 0 || newest->version >= placement->version);
 }
 
-/* After a start, a member may have an older placement than its log of the group: it was added
- * again. The data of a dissolved group stay until a program deletes them. */
+/* After a start, the placement may be older than the group's log, because the member was added
+ * again. It must not delete then. The data of a dissolved group stays until a program deletes
+ * it. */
 bool tn__placement_releases(const struct tn__placement *placement, uint32_t place,
                             uint32_t configuration)
 {

@@ -11,9 +11,9 @@
  *                                     v  a majority of the voters has stored that (J10)
  *                                  outside          it deletes its log and its checkpoint
  *
- * A program or an operator adds and removes. The planner has all other steps (planner.h).
- * A member that leaves the cluster leaves its groups, and a newcomer of its name takes
- * them over. The roster keeps that member until no placement has it.
+ * A program or an operator adds and removes. The planner takes all other steps (planner.h). A
+ * member that leaves the cluster leaves its groups, and a new member with the same name replaces it
+ * there. The roster keeps that member until no placement has it.
  *
  * Pure. */
 #ifndef TN_REPLICA_PLACEMENT_H
@@ -24,18 +24,21 @@
 #include "base/roster.h"
 
 struct tn__placement {
-    uint32_t key;          /* of the group */
-    uint32_t version;      /* of the roster that was decided with it; 0: on all members */
+    uint32_t key;          /* the group's key */
+    uint32_t version;      /* version of the roster decided with it; 0: on all members */
     tn_member_set members; /* 0: the group is dissolved */
     tn_member_set voters;
     tn_member_set leaving;
-    uint32_t is_followed; /* 1: these members govern the group's log, and have stored that (J10) */
+    /* 1: the group's log uses these members, and they have stored that (J10). */
+    uint32_t is_followed;
 };
 
 /* A group that follows the roster, as a placement of version 0. */
 struct tn__placement tn__placement_of_all(const struct tn__roster *roster, uint32_t key);
 
-/* What a placement means under a roster of its version or a later one (G11, G4). */
+/* *Resolve* a placement: adjust it to a roster of its version or a later one. Members that leave
+ * the cluster also leave the group, and their replacements are added (G11). After a recovery, only
+ * the survivor remains (G4). */
 struct tn__placement tn__placement_resolve(const struct tn__placement *decided,
                                            const struct tn__roster *roster);
 
@@ -46,19 +49,21 @@ struct tn__placement tn__placement_resolve(const struct tn__placement *decided,
 int tn__placement_found(const struct tn__roster *roster, uint32_t key, tn_member_set members,
                         struct tn__placement *to);
 
-/* Add some members, and have others leave. */
+/* Return the placement with `added` as further members, and with `removed` marked as leaving. */
 struct tn__placement tn__placement_change(const struct tn__placement *from, tn_member_set added,
                                           tn_member_set removed);
 
-/* The member in this place has deleted the group. With the last full voter it is dissolved. */
+/* The member with index `place` has deleted the group, so mark it as leaving. If it was the last
+ * full voter, the group is dissolved. */
 void tn__placement_abandon(const struct tn__placement *from, const struct tn__roster *roster,
                            uint32_t place, struct tn__placement *to);
 
-/* Is this the configuration that the placement demands? */
+/* Does the log's configuration `newest` have the members that the placement requires? */
 bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,
                            const struct tn_log_configuration *newest);
 
-/* G10: may a member delete its part of a group whose newest configuration has this version? */
+/* G10: may the member with index `place` delete its data of the group? `configuration` is the
+ * version of the newest configuration in its log. */
 bool tn__placement_releases(const struct tn__placement *placement, uint32_t place,
                             uint32_t configuration);
 

@@ -9,8 +9,8 @@
  *       22      2  flag 1: the window, likewise
  *       24         the next roster
  *
- * The value is void if its roster is. One that founds a group is also void if an earlier value has
- * founded that. */
+ * The value has no effect if its roster has none. A value that founds a group also has no effect if
+ * an earlier value has founded that group. */
 #ifndef TN_REPLICA_PLACEMENT_LIST_H
 #define TN_REPLICA_PLACEMENT_LIST_H
 
@@ -28,7 +28,7 @@ struct tn__placement_value {
 void tn__placement_value_write(uint8_t bytes[TN_PLACEMENT_VALUE_BYTES],
                                const struct tn__placement_value *value);
 
-/* Read all but the version. False: these bytes do not begin with a valid placement. */
+/* Decode all fields except the version. False: these bytes do not begin with a valid placement. */
 bool tn__placement_value_read(const uint8_t *bytes, size_t count,
                               struct tn__placement_value *value);
 

@@ -1,13 +1,15 @@
 /* The next step of a change: see planner.h.
  *
- * Each check_*() function returns DONE if its condition holds, and else WAIT. No function plans for
- * another member. It returns TN_OBSTACLE_TURN instead, and tn__plan_next() follows that. */
+ * Each check_*() function returns DONE if its condition holds, and else WAIT. If another member's
+ * change must come first, a function returns TN_OBSTACLE_TURN with that member. tn__plan_next()
+ * then plans for that member. */
 #include "replica/members/planner.h"
 
 #include "base/feature_level.h"
 #include "lease/quorum.h"
 
-/* A leaver may wait for its group, that for a newcomer, and the newcomer for another leaver. */
+/* Bounds a chain of waits. A leaving member may wait for its group, the group for a new member, and
+ * the new member for another leaving one. */
 #define TURNS_MAX 6U
 
 static const struct tn__step done = {.kind = TN_STEP_DONE};
@@ -32,8 +34,8 @@ static bool is_placed(const struct tn__seen_group *group)
     return group->placement.version != 0;
 }
 
-/* The groups, and then the cluster log, for `index` up to and including seen->groups_count. NULL:
- * that log does not follow the roster, or is not open here. */
+/* Iterate over the logs that are on all members: the groups, and at `index` == seen->groups_count
+ * the cluster log. NULL: that log has members of its own, or is not open here. */
 static const struct tn__seen_group *log_on_all(const struct tn__seen *seen, uint32_t index)
 {
     const struct tn__seen_group *group =
@@ -64,7 +66,8 @@ static struct tn__step under_way(const struct tn__seen_group *group)
 
 /* ---- Soundness ------------------------------------------------------------------------------- */
 
-/* Are all of these members sound? A group on all members loses a member only with the cluster. */
+/* Are all of these members sound? To remove one from a group on all members, it must be removed
+ * from the cluster. So that obstacle names the cluster. */
 static struct tn__step check_sound(const struct tn__seen *seen, const struct tn__seen_group *group,
                                    tn_member_set members)
 {
@@ -116,7 +119,7 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
     tn_member_set voters = group->log.voters;
     tn_member_set away = soundness->absent;
     for (uint32_t i = 0; i < seen->roster->count && !is_cluster(group); i++) {
-        away &= ~seen->reached[i]; /* else only this node's link to it is down */
+        away &= ~seen->reached[i]; /* another member reaches it, so only this node's link is down */
     }
     tn_member_set missing = away | soundness->faulty | soundness->damaged;
     bool has_quorum = is_majority(~missing, voters);
@@ -127,7 +130,8 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
         has_quorum = has_quorum && (voters & ~missing & possible_leaders(seen->roster)) != 0;
     }
     voters &= tn__roster_members(seen->roster);
-    /* If none is missing, the full voters have lost their votes in the cluster, and can't lead. */
+    /* If no voter is missing, the cause is that the full voters have lost their votes in the
+     * cluster, and can't lead. */
     missing = voters & ((missing & voters) != 0 ? missing : ~seen->roster->witnesses);
     return has_quorum || group->placement.members == 0
                ? done.why
@@ -139,15 +143,17 @@ static bool is_lost(const struct tn__seen *seen, const struct tn__seen_group *gr
     return tn__plan_quorum(seen, group).kind != TN_OBSTACLE_NONE;
 }
 
-/* Z1. A newcomer counts only if all present voters do. */
+/* Z1: is `counted` a majority of both `voters` and `after`? A new voter counts only if all current
+ * voters are in `counted`. */
 static bool keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after)
 {
     return is_majority(counted, voters) &&
            is_majority((voters & ~counted) == 0 ? counted : counted & voters, after);
 }
 
-/* W3: a WAL is marked as repaired only when all of its groups are. A lost group never is, nor is
- * one in which the member has lost its promise (V4). */
+/* W3: find the obstacle that delays the repair of these members. A WAL is marked as repaired only
+ * when all of its groups are. A group without a quorum is never repaired, nor is one in which the
+ * member has lost its promise (V4). */
 static struct tn__step await_repair(const struct tn__seen *seen, tn_member_set members)
 {
     for (uint32_t i = 0; i < seen->groups_count; i++) {
@@ -210,8 +216,8 @@ static struct tn__step check_stored(const struct tn__seen *seen, const struct tn
                                            : check_sound(seen, group, storing_voters(seen, group));
 }
 
-/* Can the decided voters take over? A damaged voter comes back only with the help of the present
- * voters (W3). `learners` have to catch up first (X8). */
+/* Can the voters of the placement take the log over? A damaged voter can be repaired only by the
+ * current voters (W3). `learners` have to catch up first (X8). */
 static struct tn__step check_reach(const struct tn__seen *seen, const struct tn__seen_group *group,
                                    tn_member_set learners)
 {
@@ -227,7 +233,7 @@ static struct tn__step check_reach(const struct tn__seen *seen, const struct tn_
                : step;
 }
 
-/* Bring a log to its decided members. */
+/* The next step that gives a log the members that the cluster log has decided for it. */
 static struct tn__step plan_log(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     const struct tn__placement *placement = &group->placement;
@@ -265,7 +271,8 @@ static struct tn__step plan_log(const struct tn__seen *seen, const struct tn__se
                                       TN_STEP_CONFIGURE, group, 0);
 }
 
-/* The same for a step that depends on the log. */
+/* Like plan_log(), for a caller that only waits for the log. A step becomes
+ * TN_OBSTACLE_UNDER_WAY. */
 static struct tn__step check_log(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     struct tn__step step = plan_log(seen, group);
@@ -273,8 +280,8 @@ static struct tn__step check_log(const struct tn__seen *seen, const struct tn__s
 }
 
 enum {
-    WITH_LOST = 1,   /* also the groups that are lost */
-    WITH_STORED = 2, /* J10 */
+    WITH_LOST = 1,   /* also check groups that lack a quorum */
+    WITH_STORED = 2, /* the configuration must also be stored (J10) */
 };
 
 /* Does each log on all members have the roster's members? */
@@ -296,7 +303,8 @@ static struct tn__step check_logs(const struct tn__seen *seen, uint32_t demands)
     return is_done(step) && !have_moved ? under_way(&seen->cluster) : step;
 }
 
-/* One of `actors` has the next step. It waits while it has a group on all members closed. */
+/* One of `actors` must take the next step, but cannot while a group on all members is closed there.
+ * Return that obstacle, or else `otherwise`. */
 static struct tn__step wait_for_actor(const struct tn__seen *seen, tn_member_set actors,
                                       struct tn__step otherwise)
 {
@@ -315,16 +323,16 @@ static struct tn__step wait_for_actor(const struct tn__seen *seen, tn_member_set
 
 /* ---- Further conditions for the voters of the cluster ---------------------------------------- */
 
-/* The members that stay, and have the name of this leaver. */
+/* The replacement of a leaving member: the member that has the same name and stays. 0: none. */
 static tn_member_set successor_of(const struct tn__roster *roster, tn_member_set leaver)
 {
     int32_t place = tn__roster_find_name(roster, roster->names[__builtin_ctz(leaver)]);
     return tn__member_bit((uint32_t)place) & ~roster->leaving;
 }
 
-/* G11: only a voter of the cluster gets a group's lease. May the group need this leaver for that? A
- * sound leaver stays while some majority has no other leader. Until a placement is followed, its
- * log may have one voter less. */
+/* G11: may the group need this leaving member as its leader? Only a voter of the cluster can get a
+ * group's lease. A sound member keeps that vote while some majority of the group has no other
+ * possible leader. Until a placement is followed, the group's log may have one voter less. */
 static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_group *group,
                             tn_member_set leaver)
 {
@@ -345,8 +353,9 @@ static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_g
            (is_sound && !tn__has_full_majorities(placement->voters, ~others));
 }
 
-/* May the voters of the cluster become `after`, as far as a log on all members goes? It first gets
- * the present voters, unless it is lost, or waits for the removal of an unsound member. */
+/* Does this log, which is on all members, allow the cluster's voters to become `after`? The log
+ * must first have the current voters. That is not required if it has lost its quorum, or if it
+ * waits for the removal of an unsound member. */
 static struct tn__step check_follower(const struct tn__seen *seen,
                                       const struct tn__seen_group *group, tn_member_set after)
 {
@@ -362,14 +371,15 @@ static struct tn__step check_follower(const struct tn__seen *seen,
     if (group->log.is_disputed) {
         return waiting(seen, TN_OBSTACLE_SETTINGS, group->placement.key, 0);
     }
-    /* A program may open its groups when its member votes. The group itself waits for that. */
+    /* A program may open its groups only once its member votes. So ignore that the group is closed
+     * at a new voter. The group's own change waits until it is open. */
     struct tn__seen_group opened = *group;
     opened.soundness.closed &= voters;
     opened.log.able |= ~voters;
     return has_quorum ? check_majorities(seen, &opened, after) : done;
 }
 
-/* G1 */
+/* G1: do the members' startup lists allow these voters (old_lists.h)? */
 static bool keeps_lists(const struct tn__seen *seen, tn_member_set voters)
 {
     const struct tn__members_view *view = &seen->view;
@@ -414,7 +424,8 @@ static tn_member_set candidates_of(const struct tn__seen *seen, const struct tn_
            ~seen->roster->followers & ~seen->roster->held;
 }
 
-/* X2: would this witness be one too many, also after the other pending changes? */
+/* X2: would a vote for this witness make witnesses a majority, even after the other pending
+ * changes? */
 static bool is_surplus(const struct tn__seen *seen, const struct tn__seen_group *group,
                        tn_member_set member)
 {
@@ -448,7 +459,8 @@ static struct tn__step check_goal(const struct tn__seen *seen, const struct tn__
                : done;
 }
 
-/* Z2: the candidates that get their votes before this full leaver loses its vote, or its log. */
+/* Z2: the learners that must get their votes before this leaving full member loses its vote, or its
+ * log. */
 static tn_member_set awaited_by(const struct tn__seen *seen, const struct tn__seen_group *group,
                                 tn_member_set leaver)
 {
@@ -462,7 +474,8 @@ static tn_member_set awaited_by(const struct tn__seen *seen, const struct tn__se
     return awaited;
 }
 
-/* X2 forbids a step now. These members change that, by their own pending changes. */
+/* X2 forbids a step now. Return the members whose pending changes will allow it: leaving witnesses,
+ * or else full learners. */
 static tn_member_set making_room(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     const struct tn__placement *placement = &group->placement;
@@ -487,13 +500,13 @@ static struct tn__step change_vote(const struct tn__seen *seen, const struct tn_
     return step_if(group->log.leads, kind, group, member);
 }
 
-/* G3 */
+/* G3: the step that marks a learner as ready to vote. */
 static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set member)
 {
     if ((seen->own & member) != 0 && seen->calling != TN_CALLING_UNKNOWN) {
         return (struct tn__step){.kind = TN_STEP_READY, .member = member};
     }
-    const struct tn__step logs = check_logs(seen, 0); /* they have to name the learner */
+    const struct tn__step logs = check_logs(seen, 0); /* the logs must list the learner first */
     if (seen->closed_of_all == TN_NO_GROUP && tn__obstacle_needs_operator(logs.why.kind)) {
         return logs;
     }
@@ -569,8 +582,9 @@ static struct tn__step take_vote(const struct tn__seen *seen, const struct tn__s
 
 /* ---- The end of a change --------------------------------------------------------------------- */
 
-/* The step of a member of the cluster. A witness may lack a group, so it can't tell when. An
- * unsound member gets help, but does not wait for it: the others may take it for sound. */
+/* A step that a member of the cluster takes for itself. The coordinator takes it for a witness,
+ * which may lack a group and so cannot know when the step is due. The coordinator also acts for an
+ * unsound member. That member does not wait for this, because the others may see it as sound. */
 static struct tn__step own_step(const struct tn__seen *seen, enum tn__step_kind kind,
                                 tn_member_set member)
 {
@@ -583,7 +597,7 @@ static struct tn__step own_step(const struct tn__seen *seen, enum tn__step_kind 
                : wait_for_actor(seen, member, under_way(&seen->cluster));
 }
 
-/* G6 */
+/* G6: a promotion is complete when all logs have stored it. */
 static struct tn__step confirm_promotion(const struct tn__seen *seen, tn_member_set member)
 {
     struct tn__step step = check_logs(seen, WITH_STORED);
@@ -593,7 +607,9 @@ static struct tn__step confirm_promotion(const struct tn__seen *seen, tn_member_
     return is_done(step) ? own_step(seen, TN_STEP_CONFIRM, member) : step;
 }
 
-/* J10, G11. A member that won't come back can't help to store anything. */
+/* J10, G11: the step that drops a leaving member from the roster. If that member will not come
+ * back, the step does not wait until the logs have stored the change, because the member cannot
+ * help with that. */
 static struct tn__step release_from_cluster(const struct tn__seen *seen, tn_member_set member)
 {
     for (uint32_t i = 0; i < seen->groups_count; i++) {
@@ -613,13 +629,14 @@ static struct tn__step release_from_cluster(const struct tn__seen *seen, tn_memb
     if (!is_done(step)) {
         return step;
     }
-    if (seen->level < TN_FEATURE_MEMBER_ORDERS && !is_gone) { /* only the leaver can tell */
+    if (seen->level < TN_FEATURE_MEMBER_ORDERS && !is_gone) { /* only the leaver knows when */
         return step_if((member & seen->own) != 0, TN_STEP_RELEASE, &seen->cluster, member);
     }
     return own_step(seen, TN_STEP_RELEASE, member);
 }
 
-/* G10, Z2. The log of a member that was replaced is no copy. */
+/* G10, Z2: the step that drops a leaving member from a group. It waits until the added members
+ * vote, unless the member was replaced. The log of a replaced member does not count as a copy. */
 static struct tn__step release_from_group(const struct tn__seen *seen,
                                           const struct tn__seen_group *group, tn_member_set member)
 {
@@ -634,7 +651,8 @@ static struct tn__step release_from_group(const struct tn__seen *seen,
 
 /* ---- One step for many members --------------------------------------------------------------- */
 
-/* A group is settled although a learner needs a further order, unless a leaver waits with it. */
+/* Does this learner count as settled? It does if it needs a further request to get its vote, and no
+ * leaving voter waits for it. */
 static bool rests(const struct tn__seen *seen, const struct tn__seen_group *group,
                   tn_member_set candidate)
 {
@@ -673,8 +691,9 @@ static struct tn__step plan_member(const struct tn__seen *seen, const struct tn_
                : done;
 }
 
-/* The first step of these members, or else the first obstacle. An unsound leaver goes first, and a
- * sound one last. A full member votes before a witness, which would have to keep the log. */
+/* Return the first possible step for these members, or else the first obstacle. An unsound leaving
+ * member goes first, and a sound one last. A full member gets its vote before a witness, which
+ * would otherwise have to keep the log. */
 static struct tn__step plan_members(const struct tn__seen *seen, const struct tn__seen_group *group,
                                     tn_member_set members)
 {

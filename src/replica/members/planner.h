@@ -4,9 +4,10 @@
  *                                    +--> tn__plan_next() -+--> WAIT, with the obstacle
  *   health reports, logs, leases ---'                      '--> DONE
  *
- * The cluster is one more group, whose steps have further conditions. Each step has one actor, and
- * the planner returns a step only to that node. The others get WAIT. A step is a value of the
- * cluster log, which is void if a newer roster was decided first. So an old view does no harm.
+ * The planner treats the cluster as one more group, whose steps have further conditions. Each step
+ * has one *actor*, the node that proposes it, and the planner returns the step only to that node.
+ * The others get WAIT. A step is a value of the cluster log, and has no effect if a newer roster
+ * was committed first. So planning from an outdated view does no harm.
  *
  *   step         of        actor
  *   READY        cluster   the learner (G3). FALL_BEHIND takes it back, for a held one
@@ -20,7 +21,7 @@
  *
  * The coordinator acts for a member of the cluster that is a witness, or is not sound.
  *
- * planner_orders.h accepts orders by dry runs of tn__plan_next(). Pure. */
+ * planner_orders.h accepts requested changes (*orders*) by dry runs of tn__plan_next(). Pure. */
 #ifndef TN_REPLICA_PLANNER_H
 #define TN_REPLICA_PLANNER_H
 
@@ -32,7 +33,7 @@
 /* Why members can't vote in a log. A member is *sound* there if it is in none of the first four. */
 struct tn__soundness {
     tn_member_set absent;  /* not connected to this node */
-    tn_member_set faulty;  /* TN_OBSTACLE_DISK */
+    tn_member_set faulty;  /* its disk has a fault: TN_OBSTACLE_DISK */
     tn_member_set damaged; /* the other voters repair its log */
     tn_member_set closed;
     tn_member_set behind; /* it waits for a checkpoint */
@@ -40,66 +41,70 @@ struct tn__soundness {
 
 /* This node's copy of a log. */
 struct tn__seen_log {
-    /* Of the next slot. If the log is not open here, as its members report them. */
+    /* The voters of the next slot. If the log is not open here, they come from its members'
+     * reports. */
     tn_member_set voters;
-    /* Three sets that only a leader knows: the members that this configuration lacks, those that
-     * answer heartbeats, and those that have stored what X8 demands. At other nodes the sets are
-     * empty, all members, and the voters. */
+    /* Only a leader knows these three sets. `unnamed`: the members that the newest configuration
+     * lacks. `able`: those that answer heartbeats. `caught_up`: those that have stored enough to
+     * vote (X8). At other nodes, `unnamed` is empty, `able` has all members, and `caught_up` has
+     * the voters. */
     tn_member_set unnamed;
     tn_member_set able;
     tn_member_set caught_up;
     bool is_disputed; /* G7: the settings of its members differ, or are not compared yet */
-    /* If not, the fields below are false. A placed group counts as open only at its leader. */
+    /* The log is open at this node. If not, the fields below are false. A placed group counts as
+     * open only at its leader. */
     bool is_open;
     bool leads;
     bool is_changing; /* a configuration is proposed, and not committed yet */
     bool is_followed; /* the newest configuration has the decided members */
-    bool is_in_force; /* it governs the next slot */
-    bool is_stored;   /* J10: a majority of its voters has stored that */
-    bool is_known;    /* Z5: they would go on with it, if one member stopped now */
+    bool is_in_force; /* the newest configuration applies to the next slot */
+    bool is_stored;   /* J10: a majority of its voters has stored that configuration */
+    bool is_known;    /* Z5: the voters would keep that configuration if one member stopped now */
 };
 
 struct tn__seen_group {
     struct tn__placement placement; /* resolved. The cluster's has the key TN_NO_GROUP */
     struct tn__soundness soundness;
     struct tn__seen_log log;
-    tn_member_set only_copy; /* X6: no other member that stays is known to have all of it */
-    tn_member_set unheard;   /* witnesses whose positions may show that this node has it, too */
-    tn_member_set stuck;     /* of a dry run: leavers that can't leave */
+    tn_member_set only_copy; /* X6: members that may have the only complete copy */
+    tn_member_set unheard;   /* witnesses that have not sent their positions yet */
+    tn_member_set stuck;     /* in a dry run: leaving members that can't leave */
 };
 
 struct tn__seen {
     const struct tn__roster *roster;
     struct tn__members_view view;
-    struct tn__soundness common;   /* what holds in each log */
+    struct tn__soundness common;   /* the problems that affect all logs */
     struct tn__seen_group cluster; /* with the cluster log */
     /* The groups that are open here or placed. `scratch` has room for one more. */
     struct tn__seen_group *groups;
     struct tn__seen_group *scratch;
     uint32_t groups_count;
-    bool is_current; /* else the node lacks placements, and `groups` is empty */
+    bool is_current; /* false: the node lacks placements, and `groups` is empty */
 
     uint32_t level;         /* the feature level */
-    uint32_t closed_group;  /* it has data here, and is not open; TN_NO_GROUP: there is none */
+    uint32_t closed_group;  /* a group with data here that is not open; TN_NO_GROUP: none */
     uint32_t closed_of_all; /* the same, among the groups on all members */
 
     tn_member_set unconfirmed; /* their disks are not known to have stored this roster */
-    tn_member_set fragile;     /* W3: a restart would find damage, which needs the others */
+    tn_member_set fragile;     /* W3: a restart would find damage that needs a repair */
     tn_member_set restarting;  /* in their restart wait */
     tn_member_set unfit;       /* they have reported a serious trouble (health.h) */
-    tn_member_set gone;        /* absent for so long that they won't end their removal themselves */
-    tn_member_set reached[TN_MEMBERS_MAX]; /* by place: whom that one reports as connected, or 0 */
+    tn_member_set gone;        /* absent so long that others complete their removal */
+    /* By member index: the members that it reports as connected, or 0. */
+    tn_member_set reached[TN_MEMBERS_MAX];
 
     tn_member_set moved;  /* J5: the voters that vote on leases in the newest version */
     bool may_change;      /* J6: the voters may change now */
-    bool may_change_soon; /* or in a moment */
+    bool may_change_soon; /* the same, within a short time */
     bool is_recent;       /* this node has learned the roster a moment ago */
-    uint64_t ceiling;     /* J6: of the next version, if `may_change` */
+    uint64_t ceiling;     /* J6: ballot ceiling for the next version, if `may_change` */
 
-    tn_member_set own; /* this node's member. In a dry run, each one */
+    tn_member_set own; /* this node's member; in a dry run, all members */
     bool coordinates;
     bool has_caught_up;       /* G3: this learner has what the voters have */
-    enum tn__calling calling; /* TN_CALLING_UNKNOWN: it is not ready, or has not been for long */
+    enum tn__calling calling; /* TN_CALLING_UNKNOWN: this learner has not kept up for long enough */
     bool has_never_voted;
 };
 
@@ -128,18 +133,20 @@ enum tn__step_kind {
 struct tn__step {
     enum tn__step_kind kind;
     tn_member_set member;    /* one bit. 0: the step is about the whole log */
-    struct tn__obstacle why; /* of WAIT */
+    struct tn__obstacle why; /* the obstacle, if `kind` is WAIT */
 };
 
 #define TN_ALL_MEMBERS UINT32_MAX
 
-/* The next step in the changes of these members, in a group or in seen->cluster. DONE: they have
- * none, the group has a quorum, and its log has followed. For the cluster, so has each log on all
- * members. A step of another member's change is not returned, but may be the obstacle. */
+/* The next step in the changes of these members, in a group or in seen->cluster. DONE means that
+ * these members have no pending change, the group has a quorum, and its log has the decided
+ * members. For the cluster, each log on all members must have them too. A step of another member's
+ * change is not returned, but may be the obstacle. */
 struct tn__step tn__plan_next(const struct tn__seen *seen, const struct tn__seen_group *group,
                               tn_member_set members);
 
-/* Make the roster or the placement that a step proposes. Not for steps of a log. */
+/* Make the roster or the placement that a step proposes. Do not pass CONFIGURE or ENROL, which go
+ * into the group's own log. */
 void tn__plan_apply_to_roster(const struct tn__seen *seen, struct tn__step step,
                               struct tn__roster *roster);
 struct tn__placement tn__plan_apply_to_placement(const struct tn__seen_group *group,
@@ -159,7 +166,7 @@ struct tn__obstacle tn__plan_obstacle(const struct tn__seen *seen,
                                       const struct tn__seen_group *group, tn_member_set members);
 
 /* TN_OBSTACLE_NO_QUORUM if the group is *lost*: it can't commit before a voter comes back. A voter
- * that only has it closed does not count as missing. Else TN_OBSTACLE_NONE. */
+ * at which the group is only closed does not count as missing. Else TN_OBSTACLE_NONE. */
 struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen,
                                     const struct tn__seen_group *group);
 
@@ -169,7 +176,8 @@ tn_member_set tn__plan_awaited(const struct tn__seen *seen, const struct tn__see
 /* J10, X6: are enough voters of the log sound to store its newest configuration? */
 bool tn__plan_can_store(const struct tn__seen *seen, const struct tn__seen_group *group);
 
-/* Z5: the members of which any one may stop now, and the others still decide everything. */
+/* Z5: the members that may stop now. Without any one of them, the others can still commit in each
+ * log. */
 tn_member_set tn__plan_may_stop(const struct tn__seen *seen);
 
 #endif

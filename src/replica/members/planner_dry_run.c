@@ -12,7 +12,7 @@ struct dry_run {
     struct tn__roster roster;
 };
 
-/* This node leads the log, and all that sound members can do has happened. */
+/* Assume that this node leads the log, and that the sound members have done all their work. */
 static void refresh_log(const struct tn__seen *seen, struct tn__seen_group *group)
 {
     if (group->placement.version == 0) {
@@ -56,7 +56,8 @@ static void copy_group(const struct dry_run *run, const struct tn__seen *seen, b
                        struct tn__seen_group from, struct tn__seen_group *to)
 {
     if (from.placement.version != 0) {
-        from.placement.version = seen->roster->version; /* it has its successors already */
+        /* The placement has the replacements of leaving members already. */
+        from.placement.version = seen->roster->version;
         from.placement = tn__placement_resolve(&from.placement, &run->roster);
     }
     from.soundness.closed = from.soundness.behind = 0;
@@ -66,7 +67,8 @@ static void copy_group(const struct dry_run *run, const struct tn__seen *seen, b
     refresh_log(&run->seen, to);
 }
 
-/* Other groups than the order's matter only if a member of theirs leaves the cluster. */
+/* Copy the node's view for a dry run. Groups other than the order's are copied only if one of their
+ * members leaves the cluster. */
 static void begin_run(struct dry_run *run, const struct tn__seen *seen,
                       const struct tn__order_plan *plan, const struct tn__seen_group *group,
                       bool has_order, bool is_all_sound)
@@ -85,7 +87,7 @@ static void begin_run(struct dry_run *run, const struct tn__seen *seen,
     if (group != NULL) {
         struct tn__seen_group changed = *group;
         changed.placement = has_order ? plan->placement : group->placement;
-        changed.placement.version |= has_order; /* it is on all members no more */
+        changed.placement.version |= has_order; /* the order gives it members of its own */
         copy_group(run, seen, is_all_sound, changed, &copy->groups[copy->groups_count++]);
     }
     for (uint32_t i = 0; i < seen->groups_count; i++) {
@@ -136,8 +138,9 @@ static void finish_run(struct dry_run *run)
     }
 }
 
-/* Set group->stuck. Returns the obstacle of a leaver that was not in it before. The wait for a
- * third member is allowed, and names the order that it needs. */
+/* Set group->stuck to the leaving members that can't leave. Returns the obstacle of one that was
+ * not stuck before. A wait for a third member does not count, because its remedy tells the operator
+ * what to do. */
 static struct tn__obstacle note_stuck(const struct tn__seen *seen, struct tn__seen_group *group)
 {
     struct tn__obstacle found = {0};
@@ -186,8 +189,8 @@ struct tn__obstacle tn__plan_dead_end(const struct tn__seen *seen,
                         : why;
 }
 
-/* A lost group does not refuse the removal of its member from the cluster, unless it keeps that
- * member's vote there (G11). */
+/* A group without a quorum does not block the removal of its member from the cluster, unless the
+ * group needs that member to keep its vote in the cluster (G11). */
 struct tn__obstacle tn__plan_kept_vote(const struct tn__seen *seen,
                                        const struct tn__order_plan *plan,
                                        const struct tn__seen_group *group, tn_member_set leavers)

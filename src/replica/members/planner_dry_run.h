@@ -1,5 +1,5 @@
-/* Dry runs of tn__plan_next(). Each log follows at once, and each sound
- * learner catches up. The runs use seen->scratch. Pure. */
+/* Dry runs of tn__plan_next(). They assume that each log applies a change at once, and that each
+ * sound learner catches up. The runs use seen->scratch. Pure. */
 #ifndef TN_REPLICA_PLANNER_DRY_RUN_H
 #define TN_REPLICA_PLANNER_DRY_RUN_H
 
@@ -9,7 +9,8 @@
  * members that are not connected. */
 struct tn__seen tn__plan_ideal_view(const struct tn__roster *roster, struct tn__members_view view);
 
-/* `plan` has the proposal of an order. `group`: the one of plan->placement, or NULL. */
+/* In the functions below, `plan` has the proposal for a requested change. `group` is the group of
+ * plan->placement, or NULL. */
 
 /* Z3: the obstacle at which a change would stay for ever because of the order, even if all members
  * were sound. */
@@ -17,7 +18,8 @@ struct tn__obstacle tn__plan_dead_end(const struct tn__seen *seen,
                                       const struct tn__order_plan *plan,
                                       const struct tn__seen_group *group);
 
-/* Z1: the unsound member for which one of `leavers` would keep a vote. */
+/* Z1: the obstacle, such as an unsound member, that would keep one of `leavers` from losing its
+ * vote. */
 struct tn__obstacle tn__plan_kept_vote(const struct tn__seen *seen,
                                        const struct tn__order_plan *plan,
                                        const struct tn__seen_group *group, tn_member_set leavers);

@@ -32,7 +32,7 @@ int tn__plan_await_reading(const struct tn__seen *seen, struct tn__order_plan *p
                : answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
 }
 
-/* The order is taken. It is over when the planner has no step left for these members. */
+/* The order is committed. It is complete when the planner has no step left for these members. */
 static int await_end(const struct tn__seen *seen, const struct tn__seen_group *group,
                      tn_member_set members, struct tn__order_plan *plan)
 {
@@ -81,8 +81,8 @@ static int propose(const struct tn__seen *seen, const struct tn__seen_group *gro
     return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
 }
 
-/* X6, G11: withdraw the proposal if a group's data would go with a member. `removed` begin to
- * leave. `replaced` are taken for lost, so they can't hand a group over. */
+/* X6, G11: withdraw the proposal if a group's data would be lost with a member. `removed` are the
+ * members that begin to leave. `replaced` count as lost, so they can't hand a group over. */
 static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_member_set replaced,
                        struct tn__order_plan *plan)
 {
@@ -130,8 +130,9 @@ int tn__plan_admission(const struct tn__seen *seen, const struct tn__newcomer *n
 
 /* ---- Members of the cluster ------------------------------------------------------------------ */
 
-/* G6: withdraw the proposal of a strict order unless this member's vote is the next to change, and
- * can do so at once. If that is a matter of moments, the caller repeats the order. */
+/* G6: a strict order (of etcd's API) does not queue. So withdraw the proposal unless this member's
+ * vote is the next to change, and can change at once. If the wait is only short, the caller repeats
+ * the order. */
 static int demand_turn(const struct tn__seen *seen, tn_member_set member,
                        struct tn__order_plan *plan)
 {
@@ -140,7 +141,8 @@ static int demand_turn(const struct tn__seen *seen, tn_member_set member,
     leader.roster = roster;
     leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
     leader.cluster.log.leads = true;
-    /* These only delay an order that is taken, as do placed groups and closed ones. */
+    /* Ignore what only delays an accepted order: these three conditions, placed groups, and closed
+     * groups. */
     leader.unconfirmed = leader.fragile = leader.restarting = leader.groups_count = 0;
     leader.groups = seen->scratch;
     for (uint32_t i = 0; i < seen->groups_count; i++) {
@@ -164,7 +166,7 @@ static int plan_removal(const struct tn__seen *seen, tn_member_set member, bool 
                         struct tn__order_plan *plan)
 {
     const struct tn__roster *roster = seen->roster;
-    if (roster->voters == member) { /* a learner is no successor */
+    if (roster->voters == member) { /* the last voter can't leave, even if there is a learner */
         return answer_with(seen, plan, TN_ERROR_LAST_VOTER, TN_OBSTACLE_LAST_VOTER, TN_NO_GROUP,
                            member);
     }
@@ -243,7 +245,8 @@ static int stay_in_groups(const struct tn__seen *seen, tn_member_set member,
     return TN_OK;
 }
 
-/* Z4. A leaver stays, and a learner leaves. The order's two sets note which it has proposed. */
+/* Z4: cancel a member's change. A leaving member stays, and a learner leaves. The order's
+ * `added_places` and `removed_places` record which of the two was proposed. */
 static int cancel_member(const struct tn__seen *seen, struct tn__members_order *order,
                          uint32_t place, struct tn__order_plan *plan)
 {
@@ -318,8 +321,8 @@ static bool has_order(const struct tn__placement *placement, const struct tn__me
            (order->removed_places & staying) == 0;
 }
 
-/* The names are resolved until the cluster has taken the order. Later, a removed member may be gone
- * from the roster, and its name may be another one's. */
+/* Each attempt resolves the names again, but only until the order is committed. After that, a
+ * removed member may be gone from the roster, and another member may have its name. */
 static int change_group(const struct tn__seen *seen, const struct tn__seen_group *group,
                         struct tn__members_order *order, struct tn__order_plan *plan)
 {

@@ -1,10 +1,11 @@
-/* Whether an order is accepted (Z1, Z3), what it proposes, and when it is over.
+/* Decides whether a requested membership change (an *order*) is accepted (Z1, Z3), what to propose
+ * for it, and when it is complete.
  *
  * An order only changes the goal: it marks a member as leaving, or adds a learner. Before that is
  * proposed, tn__plan_next() runs to its end on a copy of what the node sees:
  *
- *   with all members sound    A leaver that gets stuck, and did not without the order, refuses it.
- *   with them as they are     For a removal: a leaver that keeps a vote refuses it.
+ *   with all members sound    The order is refused if it makes a leaving member get stuck.
+ *   with them as they are     A removal is refused if the leaving member would keep a vote.
  *
  * The caller repeats an order until it has a final result. Pure. */
 #ifndef TN_REPLICA_PLANNER_ORDERS_H
@@ -20,7 +21,7 @@ struct tn__order_plan {
     } proposes;
     struct tn__roster roster;
     struct tn__placement placement;
-    struct tn__obstacle why; /* of a wait or a refusal; some errors have none */
+    struct tn__obstacle why; /* why the order waits or is refused; some errors have none */
 };
 
 /* All three return TN_OK if the order is carried out, and TN_ERROR_BUSY if the caller has to
@@ -33,7 +34,7 @@ struct tn__order_plan {
 int tn__plan_admission(const struct tn__seen *seen, const struct tn__newcomer *newcomer,
                        bool is_announced, struct tn__order_plan *plan);
 
-/* An order about a member of the cluster, but for TN_ORDER_ADD. Errors: TN_ERROR_NOT_FOUND;
+/* An order about a member of the cluster, except TN_ORDER_ADD. Errors: TN_ERROR_NOT_FOUND;
  * TN_ERROR_INVALID (no valid address); TN_ERROR_LAST_VOTER (also: witnesses would be a majority);
  * TN_ERROR_ONLY_COPY (a group needs the member); TN_ERROR_HELD (a strict order can't be carried out
  * at once); TN_ERROR_CONFLICT (another version, an old list, a cancelled removal, or nothing can be
@@ -49,8 +50,8 @@ int tn__plan_group_order(const struct tn__seen *seen, const struct tn__seen_grou
                          bool has_leader, struct tn__members_order *order,
                          struct tn__order_plan *plan);
 
-/* The answer to an order while the cluster log is not read: TN_ERROR_BUSY. Without a quorum it is
- * never read, so that is the obstacle then (Z4). */
+/* The result of an order while this node has not read the cluster log: TN_ERROR_BUSY. Without a
+ * quorum that log can never be read, so the obstacle is then the missing quorum (Z4). */
 int tn__plan_await_reading(const struct tn__seen *seen, struct tn__order_plan *plan);
 
 #endif

@@ -44,8 +44,8 @@ static tn_member_set needed_among(const struct tn__seen *seen, tn_member_set vot
     return needed;
 }
 
-/* Until the voters have stored a change, they may need each former voter too (J10). In a
- * placed group, any learner may be one. */
+/* The members that the group needs now. Until the voters have stored a change, they may also need
+ * each former voter (J10). In a placed group, any learner may be a former voter. */
 static tn_member_set needed_by(const struct tn__seen *seen, const struct tn__seen_group *group,
                                tn_member_set fit, tn_member_set upcoming)
 {

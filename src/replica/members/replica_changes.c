@@ -13,7 +13,8 @@
 
 /* ---- One attempt ----------------------------------------------------------------------------- */
 
-/* `result` is the planner's. */
+/* Propose what the plan contains. If it contains nothing, return `result`, which is the
+ * planner's. */
 static int propose_plan(struct tn__replica *replica, const struct tn__order_plan *plan, int result)
 {
     if (plan->proposes == TN_PROPOSE_PLACEMENT) {
@@ -102,7 +103,8 @@ static int plan_group_order(struct tn__replica *replica, const struct tn__seen *
     error = error == TN_OK ? tn__plan_group_order(seen, &group, has_leader, order, plan) : error;
     if (order->kind == TN_ORDER_CHANGE_GROUP && !order->is_taken && change->version != 0 &&
         error == TN_ERROR_BUSY) {
-        /* The caller saw the change decided in that version, and only waits for its end. */
+        /* The caller has seen this change committed in `change->version`, and only waits for its
+         * end. So do not propose it again. */
         plan->proposes = TN_PROPOSE_NOTHING;
         plan->why = (struct tn__obstacle){0};
         return seen->roster->version < change->version ? TN_ERROR_BUSY : TN_ERROR_CONFLICT;
@@ -111,7 +113,8 @@ static int plan_group_order(struct tn__replica *replica, const struct tn__seen *
 }
 
 /* A refused order must have no effect. But an earlier attempt's proposal can commit as long as the
- * roster keeps the version from which it was made. So long the caller gets TN_ERROR_BUSY. */
+ * roster keeps the version from which it was made. During that time the caller gets
+ * TN_ERROR_BUSY. */
 static int try_change(struct tn__replica *replica, const struct tn__seen *seen,
                       struct tn__member_change *change)
 {

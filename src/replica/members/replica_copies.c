@@ -31,16 +31,17 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     tn_member_set full =
         (status.voters | status.learners) & tn__roster_members(roster) & ~roster->witnesses;
     int32_t leader = tn__roster_find(roster, status.leader);
-    /* A leader lists itself. Without it the list is of a former one. */
+    /* A leader includes itself in this set. A set without the current leader is from a former
+     * one. */
     tn_member_set listed = tn__log_holders(group->log);
     if (roster->witnesses != 0 && leader >= 0 && ((connected & listed) >> leader & 1U) != 0) {
-        /* For one round trip after a new connection, the list lacks that member. */
+        /* After this member has connected, the leader's set lacks it for one round trip. */
         uint32_t self = replica->frames.options.self;
         bool has_all = status.committed >= status.ahead && has_state(group, &status, self);
         copies.holders = (listed | (has_all ? tn__member_bit(self) : 0)) & full;
     }
     if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
-        full &= stored; /* until a leader says that another member has caught up */
+        full &= stored; /* only these have the data, until a leader reports another member */
     }
     for (uint32_t i = 0, is_told = copies.holders != 0; i < roster->count && !is_told; i++) {
         bool holds = (full >> i & 1U) != 0 && has_state(group, &status, i);
@@ -77,7 +78,8 @@ struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
     return fewest;
 }
 
-/* Just after a start, this member may not know yet that it lacks slots. */
+/* Just after a start, this member may not know yet that it lacks slots. So it also needs the
+ * positions of the witnesses (`unheard`). */
 tn_member_set tn__replica_only_copies(const struct tn__replica_group *group, tn_member_set *unheard)
 {
     const struct tn__replica *replica = group->replica;

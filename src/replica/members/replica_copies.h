@@ -1,26 +1,27 @@
-/* Who has a copy of each group (X5, X6).
+/* Finds the members that have a copy of each group's data (X5, X6).
  *
- * The leader of a group with witnesses sends the full members that keep up with each heartbeat.
+ * In a group with witnesses, each heartbeat of the leader lists the full members that keep up.
  * Without such a leader, a member counts itself and the connected full members of the group, unless
- * they report that they are damaged or behind. A witness, a skipped slot and a member that leaves
- * are no copy. */
+ * they report that they are damaged or behind. A witness, a skipped slot and a leaving member do
+ * not count as a copy. */
 #ifndef TN_REPLICA_REPLICA_COPIES_H
 #define TN_REPLICA_REPLICA_COPIES_H
 
 #include "replica/replica.h"
 
 struct tn__copies {
-    uint32_t group;        /* its key; TN_NO_GROUP: this member has none but the cluster log */
-    tn_member_set holders; /* they have the group's state, and stay */
-    tn_member_set awaited; /* no connected member has all of the log, and one of these has */
+    uint32_t group;        /* the group's key; TN_NO_GROUP: this member has only the cluster log */
+    tn_member_set holders; /* members that have the group's state, and are not leaving */
+    tn_member_set awaited; /* if no connected member has the whole log: those that may have it */
 };
 
-/* Of the group with the fewest. */
+/* The copies of the group that has the fewest. */
 struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica);
 
 /* The members that may have the only copy of this group. Without witnesses there is none: each
- * majority has the state, and the rules for voters cover that. `unheard` gets the witnesses whose
- * positions this member needs to rule that out. */
+ * majority has the state, and the rules for voters cover that. `unheard` gets the witnesses that
+ * have not sent their positions yet. Until they do, this member cannot be sure that its own copy is
+ * complete. */
 tn_member_set tn__replica_only_copies(const struct tn__replica_group *group,
                                       tn_member_set *unheard);
 

@@ -6,12 +6,13 @@
 #include "base/numbers.h"
 #include "replica/durable/replica_witness.h"
 
-/* Between two checks while a deletion waits for the executor. */
+/* The poll interval while a deletion waits for the executor. */
 #define DELETION_POLL_NS (50 * TN_MILLISECOND)
 
 /* ---- What the cluster log has decided -------------------------------------------------------- */
 
-/* A key of an id also concerns a group that is open under an earlier one, or under the next. */
+/* Have the next poll visit the group that a decision about `key` concerns. That group may be open
+ * here under an earlier key of the same id, or under the next key. */
 static void make_due(struct tn__replica *replica, uint32_t key)
 {
     struct tn__replica_group *group = tn__replica_here(replica, key);
@@ -26,7 +27,8 @@ static void make_due(struct tn__replica *replica, uint32_t key)
 }
 
 /* The executor publishes the roster, the decision about groups and `decided`, in this order. The
- * loop takes them in the reverse order. So each comes with all that was published before it. */
+ * loop takes them in the reverse order. So when the loop sees one of them, it also sees all that
+ * was published earlier. */
 bool tn__replica_take_placements(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
@@ -39,7 +41,8 @@ bool tn__replica_take_placements(struct tn__replica *replica)
     members->decided = decided;
     for (const struct tn__group_decision *at = taken; at != NULL; at = at->next) {
         if (at->founds) {
-            members->proposed_until = 0; /* a value was decided: the next one need not wait */
+            /* A founding is committed, so the next proposal need not wait. */
+            members->proposed_until = 0;
         }
         for (uint32_t i = 0; i < at->count; i++) {
             make_due(replica, at->keys[i]);
@@ -88,7 +91,9 @@ bool tn__replica_has_deleted(const struct tn__replica *replica,
            recovery->groups[id]->key > placement->key;
 }
 
-/* After a start the placements may be older than the group's log, so a log with voters counts. */
+/* Find a placed group that has this id under an earlier key, and still has members. After a start,
+ * the placements may be older than the group's log. So if that log already has voters, the group is
+ * founded, and the result is false. */
 static bool find_predecessor(const struct tn__replica_group *group, struct tn__placement *placement)
 {
     struct tn_log_status status;
@@ -109,8 +114,9 @@ bool tn__replica_awaits_dissolution(const struct tn__replica_group *group)
 
 /* ---- The peers of a group -------------------------------------------------------------------- */
 
-/* The founders of a group without a list while it awaits a dissolution. So long it is no group on
- * all members, which each change of the cluster would wait for. */
+/* A placeholder for the founders of a group that has no list of founders, and waits until its
+ * predecessor is dissolved. Without it, the group would count as one on all members, and each
+ * change of the cluster would wait for it. */
 static const char no_founders_yet[] = "";
 
 static void resolve_group(struct tn__replica_group *group)
@@ -133,7 +139,8 @@ static void resolve_group(struct tn__replica_group *group)
                                                    : UINT32_MAX;
 }
 
-/* A halted executor has set its own refusal, and that one stays. */
+/* Refuse proposals and reads while this member is outside the group. A halted executor has set its
+ * own error, which stays. */
 static void refuse_calls_outside(struct tn__replica_group *group)
 {
     if (group->executor == NULL || tn__executor_halted(group->executor) != TN_HALT_NONE) {
@@ -202,7 +209,8 @@ static void drop_witnessed(struct tn__replica_group *group, const struct tn_log_
     tn__replica_look_at_group(group, replica->now + DELETION_POLL_NS);
 }
 
-/* A damaged log may have more committed slots on the disk than its machine knows of. */
+/* Drop the whole log. If it is damaged, the disk may have more committed slots than the log machine
+ * knows of. */
 static void drop_own_log(struct tn__replica_group *group, uint64_t committed)
 {
     struct tn__replica *replica = group->replica;
@@ -226,7 +234,7 @@ static void delete_part(struct tn__replica_group *group)
         if (group->is_witnessed) {
             drop_witnessed(group, &status, &known);
         } else if (status.committed == 0 && status.state == TN_LOG_STATE_DAMAGED) {
-            drop_own_log(group, 0); /* the rest of an earlier deletion */
+            drop_own_log(group, 0); /* finish an earlier deletion */
         } else if (status.committed != 0) {
             group->part = TN_GROUP_DELETING;
             tn__executor_halt(group->executor, TN_HALT_LEFT);
@@ -313,8 +321,9 @@ static bool next_of_deleter(const struct tn__replica *replica, const struct tn__
     return !tn__placement_excludes(&placement, self) && next->leaving != placement.leaving;
 }
 
-/* G4: the lost members may have decided the last placement that the survivor's roster names. The
- * first roster after the recovery shows that the log has no more. */
+/* G4: after a recovery, the survivor's roster may refer to a placement that only the lost members
+ * had in their logs. Propose a new roster. When it is committed, all members know that the log has
+ * no further placement. */
 static bool close_recovery(struct tn__replica *replica)
 {
     struct tn__roster next = replica->members.roster;
@@ -322,7 +331,7 @@ static bool close_recovery(struct tn__replica *replica)
         return false;
     }
     next.version++;
-    (void)tn__replica_propose_members(replica, &next); /* it is repeated until it is decided */
+    (void)tn__replica_propose_members(replica, &next); /* a failed proposal is repeated */
     return true;
 }
 
@@ -340,7 +349,7 @@ bool tn__replica_tidy_placements(struct tn__replica *replica)
                  tn__replica_here(replica, decided->key) == NULL;
     }
     if (is_due) {
-        (void)tn__replica_propose_placement(replica, &value); /* it is repeated, too */
+        (void)tn__replica_propose_placement(replica, &value); /* a failed proposal is repeated */
     }
     return is_due;
 }

@@ -4,13 +4,13 @@
  *                          ^                                |
  *                          '-- the leader's next step <-----'
  *
- * A start executes the cluster log from its first slot, and a greeting may bring a roster sooner
- * than that log does. So the placements are *current* only when the log is executed up to the
- * roster's last placement. Until then each group keeps the members that it knows, no configuration
- * is proposed, and a group without a log waits.
+ * A start executes the cluster log from its first slot, and a peer's handshake may bring a roster
+ * sooner than that log does. So the placements are *current* only when the log is executed up to
+ * the roster's last placement. Until then each group keeps the members that it knows, no
+ * configuration is proposed, and a group without a log waits.
  *
  * A member outside a group exchanges no message of it, and refuses proposals and reads. If it has
- * a part of the group, it deletes that (G10):
+ * data of the group, it deletes that data (G10):
  *
  *   KEPT --outside, with committed slots--> DELETING --no job is under way--> DELETED
  *                                           the executor halts               no log, no checkpoint
@@ -29,7 +29,7 @@ static inline bool tn__replica_knows_placements(const struct tn__replica *replic
     return replica->members.decided >= replica->members.roster.placed;
 }
 
-/* Has this node taken all that it knows to be committed in the cluster log? */
+/* Has this node applied all entries of the cluster log that it knows to be committed? */
 bool tn__replica_has_read_cluster_log(const struct tn__replica *replica);
 
 /* The members of the group with this id, under its newest key. Errors: TN_ERROR_BUSY (the
@@ -40,7 +40,7 @@ int tn__replica_placement(const struct tn__replica *replica, uint32_t id,
 /* The lowest id of a founded group, from `first` on. TN_NO_GROUP: there is none. */
 uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t first);
 
-/* Has this member deleted the group of this placement, under its key? */
+/* Has this member deleted the group of this placement? It then has a higher key for that id. */
 bool tn__replica_has_deleted(const struct tn__replica *replica,
                              const struct tn__placement *placement);
 
@@ -51,7 +51,8 @@ static inline bool tn__replica_is_outside(const struct tn__replica_group *group)
            tn__placement_excludes(&group->placement, group->replica->frames.options.self);
 }
 
-/* Does the group rely on this member? Then its damage is a trouble of the member. */
+/* Does the group rely on this member? If so, damage to its log is reported as a health problem of
+ * the member. */
 static inline bool tn__replica_is_relied_on(const struct tn__replica_group *group)
 {
     const struct tn__placement *placement = &group->placement;
@@ -67,29 +68,33 @@ static inline bool tn__replica_is_placed(const struct tn__replica_group *group)
     return group->placement.version != 0 || group->founders != NULL;
 }
 
-/* G5: this member has deleted a placed group that still has members, and opened the id again. A
- * founding would supersede that group, so none is proposed until it is dissolved. */
+/* G5: has this member deleted a placed group that still has members, and then opened its id again?
+ * A new founding would supersede the old group, so none is proposed until that group is
+ * dissolved. */
 bool tn__replica_awaits_dissolution(const struct tn__replica_group *group);
 
-/* Take the foundings and the placements that the cluster log has executed. Take its roster next.
- * False: there is no memory for them, so try again. */
+/* Collect the foundings and placements that the cluster log has applied. The caller must collect
+ * that log's roster afterwards. False: there is no memory for them, so try again. */
 bool tn__replica_take_placements(struct tn__replica *replica);
 
 /* Give a new group its placement, before its first event. */
 void tn__replica_begin_placement(struct tn__replica_group *group);
 
-/* A roster has come. If its placements have not, each group without a log waits for them. */
+/* Call this when a new roster arrives. If its placements have not arrived yet, each group without a
+ * log waits for them. */
 void tn__replica_await_placements(struct tn__replica *replica);
 
-/* Give the due groups their placements, and delete what this member has left. */
+/* Update the placement of each group that this poll visits, and delete the data of groups that this
+ * member has left. */
 void tn__replica_apply_placements(struct tn__replica *replica);
 
-/* Propose that this member leaves a group that it has deleted, or that a recovery is over. False:
- * neither is due. */
+/* Propose that this member leaves a group that it has deleted, or that a recovery is complete.
+ * False: neither is needed. */
 bool tn__replica_tidy_placements(struct tn__replica *replica);
 
-/* G4: a survivor may have slots of a group, and lack its founding in the cluster log. A newcomer
- * would found that group a second time. Propose to name such groups. False: there is none. */
+/* G4: the survivor of a recovery may have slots of a group whose founding is missing from its
+ * cluster log. A new member would found that group a second time. So propose a value that lists
+ * such groups. False: there is none. */
 bool tn__replica_name_recovered(struct tn__replica *replica);
 
 /* Returns as tn__replica_decide(), or TN_ERROR_NO_QUORUM, or TN_ERROR_VERSION. */

@@ -10,13 +10,14 @@
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_health.h"
 
-/* How long each voter has before the next one is a coordinator, too. */
+/* How long the roster must stay unchanged before the next voter also acts as a coordinator. */
 #define TURN_NS (5 * TN_SECOND)
 
-/* A member that has left and is not connected for so long will not come back for its farewell. */
+/* If a leaving member is not connected for this long, the others complete its removal without
+ * it. */
 #define FAREWELL_NS (10 * TN_SECOND)
 
-/* A strict order waits for so long for its turn, instead of being refused. */
+/* A strict order (of etcd's API) waits up to this long for its turn, instead of being refused. */
 #define SOON_NS (2 * TN_SECOND)
 
 bool tn__replica_coordinates(const struct tn__replica *replica, tn_member_set connected,
@@ -38,8 +39,10 @@ struct tn_log_configuration tn__replica_newest_configuration(const struct tn__re
     return configurations.list[configurations.count - 1];
 }
 
-/* A member that leaves had no vote in the configurations before its vote, either. So while one is
- * about to go, only the version tells. A leader of feature level 1 would not propose it. */
+/* A leaving member that has lost its vote also had no vote before its promotion, so an old
+ * configuration may look like the required one. While there is such a member, only the version can
+ * tell them apart. This does not apply at feature level 1, where a leader would not propose a
+ * configuration only for its version. */
 bool tn__replica_is_followed(const struct tn__replica_group *group,
                              const struct tn_log_configuration *newest)
 {
@@ -66,7 +69,8 @@ bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
            !has_returned && are_listed;
 }
 
-/* A log that can't be written stays at an old configuration. */
+/* Is this member's disk faulty? Its log then can't be written, and stays at an old
+ * configuration. */
 static bool is_stuck(const struct tn__seen_group *group, uint32_t place)
 {
     return (group->soundness.faulty >> place & 1U) != 0;
@@ -87,12 +91,13 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
         log->voters = tn__members_meant(roster, status.voters, status.configuration);
     }
     if (is_placed && status.able == 0) {
-        return; /* its placement shows how far it is */
+        return; /* a placed group's progress shows in its placement */
     }
     log->is_open = true;
     log->is_in_force = status.voters != 0 && newest.first_slot <= status.committed + 1; /* G5 */
     log->is_followed = status.voters != 0 && tn__replica_is_followed(here, &newest);
-    /* At level 1, a leaver that is behind may have a configuration from before its vote. */
+    /* At feature level 1, a leaving member that lags may only know a configuration from before its
+     * promotion. */
     bool may_be_old = tn__replica_level(here->replica) < TN_FEATURE_MEMBER_ORDERS &&
                       newest.version < roster->version && status.committed < status.stored;
     log->is_stored = status.stored + 1 >= newest.first_slot && !may_be_old;
@@ -122,7 +127,8 @@ static void note_state(struct tn__soundness *soundness, tn_member_set member,
     soundness->faulty |= state == TN_GROUP_FAULTY ? member : 0;
 }
 
-/* `key`: of the log. `group` has its placement, and the soundness that is common to all logs. */
+/* Add what the members report about the log `key`. `group` already has its placement, and the
+ * soundness that is common to all logs. */
 static void see_members(const struct tn__replica *replica, uint32_t key,
                         struct tn__seen_group *group)
 {
@@ -142,7 +148,7 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
         }
     }
     note_state(&group->soundness, tn__member_bit(self), tn__replica_own_state(here).state);
-    group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: they open on demand */
+    group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: opened on demand */
     if (here != NULL && here->proposals != NULL && here->peers != 0 &&
         !tn__replica_is_dormant(here)) {
         see_log(here, group);
@@ -231,7 +237,7 @@ static void see_disk(struct tn__seen *seen, tn_member_set member, uint32_t flags
     seen->unconfirmed |= version < seen->roster->version ? member : 0;
 }
 
-/* Below the level of group reports, a trouble of a member counts in each of its logs. */
+/* Below TN_FEATURE_GROUP_REPORTS, a member's health problem counts for all of its logs. */
 static void see_member(const struct tn__replica *replica, uint32_t place, bool sees_all,
                        struct tn__seen *seen)
 {
@@ -261,7 +267,8 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
     }
 }
 
-/* J6 does not depend on which member changes. */
+/* May the voters of leases change (J6)? That does not depend on which member changes, so ask about
+ * a dummy member. */
 static void see_leases(const struct tn__replica *replica, struct tn__seen *seen)
 {
     tn_member_set other = seen->roster->voters | (tn_member_set)1 << TN_MEMBERS_MAX;
@@ -286,7 +293,7 @@ static void see_cluster(const struct tn__replica *replica, struct tn__seen *seen
     see_members(replica, replica->members.group, cluster);
     seen->unconfirmed |= cluster->soundness.closed; /* a member opens that log by itself */
     cluster->soundness.closed = 0;
-    if (roster->witnesses != 0 && seen->closed_group != TN_NO_GROUP) { /* X6: it can't tell */
+    if (roster->witnesses != 0 && seen->closed_group != TN_NO_GROUP) { /* X6: copies are unknown */
         cluster->only_copy = roster->voters & ~roster->witnesses & seen->common.absent;
     }
 }
@@ -360,7 +367,7 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
     const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
     if (quorum.kind != TN_OBSTACLE_NONE && cluster.kind != TN_OBSTACLE_NONE) {
-        quorum = cluster; /* the group's remedy needs the cluster */
+        quorum = cluster; /* the cluster must regain its quorum first */
     }
     tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
     return quorum.kind != TN_OBSTACLE_NONE || changing == 0

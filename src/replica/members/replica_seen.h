@@ -8,15 +8,16 @@
 
 enum tn__seen_scope {
     TN_SEE_NO_GROUP,
-    TN_SEE_DUE_GROUPS, /* those of the present poll (replica_steps.c) */
+    TN_SEE_DUE_GROUPS, /* the groups that the current poll visits (replica_steps.c) */
     TN_SEE_ALL_GROUPS,
 };
 
 /* `seen` is valid until the next event, and must be freed. Without memory it is not current. */
 void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen);
-/* The same for the steps, orders and obstacles of groups. These depend on other groups only while
- * the cluster changes. At other times seen->groups has only those of `scope`, and this node's
- * own troubles and closed groups are left out. */
+/* Like tn__replica_see(), but only for planning the steps, orders and obstacles of groups. These
+ * depend on other groups only while the cluster's members change. At other times seen->groups has
+ * only the groups of `scope`, and this node's own health problems and closed groups are left
+ * out. */
 void tn__replica_see_part(const struct tn__replica *replica, enum tn__seen_scope scope,
                           struct tn__seen *seen);
 void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *seen);
@@ -26,7 +27,7 @@ struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
                                             const struct tn__seen *seen,
                                             const struct tn__placement *placement);
 
-/* For people: what the change of a member of the cluster waits for, or that of a group. A group
+/* For display: what the change of a member of the cluster waits for, or that of a group. A group
  * without a quorum has that obstacle even without a change. TN_OBSTACLE_NONE: it is settled. */
 struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place);
 struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
@@ -37,8 +38,9 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
 
 struct tn_log_configuration tn__replica_newest_configuration(const struct tn__replica_group *group);
 
-/* Is the newest configuration here one that the group may still have? Not while a newcomer replays
- * those from before its time, or a member that has deleted its log and comes back. */
+/* Can this member's newest configuration of the group still be the current one? Not while a new
+ * member replays the configurations from before it joined. Nor while a member that has deleted its
+ * log is fetching it again. */
 bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
                                    const struct tn_log_status *status);
 
@@ -53,8 +55,8 @@ bool tn__replica_is_changing(const struct tn__replica *replica);
 /* replica_changes.c: propose the pending changes again, or end them. */
 void tn__replica_step_changes(struct tn__replica *replica, const struct tn__seen *seen);
 
-/* The coordinator is the full voter with the lowest place that this node sees connected. The next
- * one helps it when the roster has not changed for a while. */
+/* The coordinator is the full voter with the lowest member index that this node sees connected. The
+ * next one helps it when the roster has not changed for a while. */
 bool tn__replica_coordinates(const struct tn__replica *replica, tn_member_set connected,
                              tn_member_set voters);
 

@@ -8,8 +8,8 @@
  *
  * A poll visits the groups that are *due*: those that were opened, were named by the cluster log,
  * or have a plan that is not DONE. So a change of one group costs no work in the others. All groups
- * are due while the cluster's members change. They also are at most ALL_DUE_NS after any poll,
- * because a connection or a report may have cost a group its quorum.
+ * are due while the cluster's members change. All groups also become due at most ALL_DUE_NS after
+ * any poll, because a connection or a report may have cost a group its quorum.
  *
  * Invariant: while the plan of the cluster or of an open group is not DONE, look_at is not
  * NEVER. */
@@ -22,7 +22,7 @@
 #include "replica/peers/replica_health.h"
 #include "replica/peers/replica_status.h"
 
-/* A learner is ready when it has kept up for so long (G3). */
+/* A learner is ready when it has kept up for this long (G3). */
 #define KEEPS_UP_NS TN_SECOND
 
 /* The interval while a change waits for an operator. */
@@ -32,7 +32,8 @@
 
 /* ---- This node as a learner (G3) ------------------------------------------------------------- */
 
-/* The configuration of a group that names this member comes after its admission. */
+/* Has this learner caught up in the group? The group's configuration must list it, and must not be
+ * older than its admission. */
 static bool keeps_up_in(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
@@ -77,7 +78,8 @@ static void see_own_learning(struct tn__replica *replica, struct tn__seen *seen)
 
 /* ---- This node's addresses ------------------------------------------------------------------- */
 
-/* The next roster, if it lacks this node's peer addresses or its client URL. */
+/* If the roster lacks this node's peer addresses or its client URL, write an updated one to `next`
+ * and return true. */
 static bool update_own_entry(const struct tn__replica *replica, struct tn__roster *next)
 {
     const struct tn__replica_members *members = &replica->members;
@@ -109,8 +111,9 @@ static void propose_configuration(struct tn__replica_group *group, tn_member_set
                                                             .version = version});
 }
 
-/* Only a leader knows who votes, and reports how far the others are. A free group gets one by a
- * proposal without effect. A proposal that waits already does as well. */
+/* Make a group in mode FREE elect a leader, because only a leader knows who votes and how far the
+ * others are. Any proposal causes an election, so propose the current configuration again, unless a
+ * proposal is waiting already. */
 static void elect_leader(struct tn__replica_group *group, const struct tn__seen *seen)
 {
     const struct tn__replica *replica = group->replica;
@@ -125,7 +128,8 @@ static void elect_leader(struct tn__replica_group *group, const struct tn__seen 
     }
 }
 
-/* Does the cluster need the leaders of the logs on all members? A held learner does, too. */
+/* Must the logs on all members have leaders? They must while the cluster's members change, and
+ * while a learner is held (waits for an operator's promotion). */
 static bool needs_leaders(const struct tn__seen *seen)
 {
     return !seen->is_current || (tn__plan_changing(seen->roster) | seen->roster->held) != 0;
@@ -140,7 +144,7 @@ static struct tn__step take_step(struct tn__replica *replica, const struct tn__s
     if (step.kind == TN_STEP_CONFIGURE) {
         propose_configuration(here, placement->voters, placement->members & ~placement->voters,
                               seen->roster->version);
-    } else if (step.kind == TN_STEP_ENROL) { /* the roster's version would mean "followed" */
+    } else if (step.kind == TN_STEP_ENROL) { /* an older version, or it would count as followed */
         propose_configuration(here, group->log.voters, placement->members & ~group->log.voters,
                               seen->roster->version - 1);
     } else if (step.kind > TN_STEP_WAIT && group == &seen->cluster) {
@@ -261,12 +265,13 @@ void tn__replica_do_members(struct tn__replica *replica)
     compare_settings(replica, connected);
     tn__replica_report_news(replica);
     if (update_own_entry(replica, &next)) {
-        (void)tn__replica_propose_members(replica, &next); /* it plans the next poll */
+        (void)tn__replica_propose_members(replica, &next); /* this schedules the next poll */
     }
     tn__replica_see_part(
         replica, tn__replica_are_all_due(replica) ? TN_SEE_ALL_GROUPS : TN_SEE_DUE_GROUPS, &seen);
     if (!seen.is_current) {
-        tn__replica_make_all_due(replica); /* this poll can't serve the groups */
+        /* This poll lacks the placements, so the next one must visit all groups. */
+        tn__replica_make_all_due(replica);
     }
     see_own_learning(replica, &seen);
     take_steps(replica, &seen);

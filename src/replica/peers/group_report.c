@@ -44,7 +44,7 @@ bool tn__group_report_valid(struct tn__span note)
         (note.count - TN_GROUP_REPORT_HEAD_BYTES) % TN_GROUP_REPORT_RANGE_BYTES != 0) {
         return false;
     }
-    uint64_t end = 0; /* of the former range */
+    uint64_t end = 0; /* the end of the previous range */
     for (size_t at = TN_GROUP_REPORT_HEAD_BYTES; at < note.count;
          at += TN_GROUP_REPORT_RANGE_BYTES) {
         uint64_t first = tn__get_u32(note.at + at);

@@ -1,9 +1,10 @@
 /* A member's report on its logs, for the planner (replica/members/planner.h). From
- * TN_FEATURE_GROUP_REPORTS on, it follows each health report (health.h), and is valid as long.
+ * TN_FEATURE_GROUP_REPORTS on, it follows each health report (health.h), and is valid for as long
+ * as that report.
  *
  *   offset  bytes  field (little-endian)
  *        0      8  TN_GROUP_REPORT_KIND
- *        8      4  a roster version: the sender's disk has answered since it learned that one
+ *        8      4  the newest roster version that the sender's disk has confirmed
  *       12      4  enum tn__disk_flag; unknown bits are ignored
  *       16  10 * n ranges of groups, by rising key:
  *                    the first key 4, the number of keys 2, enum tn__group_state 2, voters 2
@@ -50,7 +51,7 @@ size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
 bool tn__is_group_report(struct tn__span note);
 bool tn__group_report_valid(struct tn__span note);
 
-/* These take a valid report. */
+/* The functions below require a valid report. */
 uint32_t tn__group_report_version(struct tn__span report);
 uint32_t tn__group_report_flags(struct tn__span report);
 struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t key);

@@ -56,15 +56,16 @@ struct tn__health {
     uint32_t own;                      /* all troubles in the last report of this member */
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
-    tn_member_set unreached[TN_MEMBERS_MAX]; /* whom each member has reported as not connected */
+    /* The peers that each member reports as disconnected. */
+    tn_member_set unreached[TN_MEMBERS_MAX];
 
-    tn_member_set have_group_reports; /* the same for group_report.h */
+    tn_member_set have_group_reports; /* members that sent a group report (group_report.h) */
     struct tn__buffer group_reports[TN_MEMBERS_MAX];
     uint32_t confirmed; /* the roster version in this member's last group report */
-    uint32_t sent;      /* the checksum of its last two reports */
+    uint32_t sent;      /* checksum of the last health and group reports sent */
 };
 
-/* The connection to this member has ended, and with it its reports. */
+/* Discard a member's reports, because its connection has ended. */
 static inline void tn__health_forget(struct tn__health *health, uint32_t place)
 {
     health->have_reported &= ~((tn_member_set)1 << place);

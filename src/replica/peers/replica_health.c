@@ -85,7 +85,8 @@ bool tn__replica_cannot_catch_up(const struct tn__replica *replica)
     return cannot;
 }
 
-/* The cluster log has no lease, so the shortest one measures a hang. */
+/* The cluster log has no lease, so the shortest lease duration is the measure for a hanging
+ * disk. */
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
 {
     struct tn_lease_status lease = {0};
@@ -134,7 +135,8 @@ static size_t write_group_report(struct tn__replica *replica, bool checks_all, u
     return length;
 }
 
-/* A poll checks only the groups that it visits. The repeated report checks all. */
+/* `repeats`: this is the periodic report, which checks all groups. Otherwise check only the groups
+ * that the current poll visits, and send only if something has changed. */
 static void send_reports(struct tn__replica *replica, bool repeats)
 {
     const struct tn__frames_options *options = &replica->frames.options;

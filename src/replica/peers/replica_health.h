@@ -5,18 +5,19 @@
 #include "replica/peers/group_report.h"
 #include "replica/replica.h"
 
-/* What this member reports of a group; NULL is a closed one. */
+/* What this member reports about a group. `group` NULL: the group is closed. */
 struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *group);
 
-/* Does the disk refuse a checkpoint that is copied, or a witness's position? The WAL may still have
- * room then. */
+/* Has the disk failed to store a checkpoint from a peer, or a witness's position? The WAL may still
+ * have free space then. */
 bool tn__replica_cannot_catch_up(const struct tn__replica *replica);
 
 /* What this member reports of its disk: enum tn__disk_flag. */
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica);
 
-/* The newest roster version since which this member's disk has answered. Each roster is a write of
- * the cluster log, so a disk that hangs shows here before a step relies on it. */
+/* The newest roster version that this member's disk has confirmed: no write of the cluster log was
+ * pending after the member learned that version. Each roster is such a write, so a hanging disk
+ * shows here before a step relies on that disk. */
 uint32_t tn__replica_confirmed(const struct tn__replica *replica);
 
 /* Send the reports now, if they differ from the last ones. */
@@ -25,7 +26,7 @@ void tn__replica_report_news(struct tn__replica *replica);
 /* A health report or a group report has come from this member. False: it is malformed. */
 bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struct tn__span note);
 
-/* Of a member in health.have_group_reports. */
+/* The last group report of `member`, which must be in health.have_group_reports. */
 static inline struct tn__span tn__replica_group_report(const struct tn__replica *replica,
                                                        uint32_t member)
 {

@@ -21,7 +21,7 @@ static tn_member_set find_other_members(const struct tn__replica_group *group)
     for (uint32_t i = 0; i < options->members_count && i < TN_MEMBERS_MAX; i++) {
         others |= options->members[i] != 0 && i != options->self ? tn__member_bit(i) : 0;
     }
-    others &= ~replica->members.roster.witnesses; /* they have no settings, and never lead */
+    others &= ~replica->members.roster.witnesses; /* witnesses have no settings, and never lead */
     return others & group->peers;
 }
 
@@ -188,8 +188,9 @@ static void adopt_settings(struct tn__replica_group *group, const struct tn_log_
     }
 }
 
-/* A witness has no options for a group, so it would read a change with the wrong window. It reads
- * changes before the record only as a founder: a later one gets them with its position. */
+/* Must the group record its settings before its members change? A witness has no options for a
+ * group, so it would apply a change with the wrong window. Only a witness that is one of the first
+ * members is affected: a later one gets the settings with its position. */
 static bool must_record_first(const struct tn__replica_group *group)
 {
     const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
