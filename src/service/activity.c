@@ -9,12 +9,12 @@
 #include "base/plain.h"
 
 #define ACTIVITY_MINUTE_NS (60 * TN_SECOND)
-#define CLIENT_PART_BYTES 48U /* with its zero */
+#define CLIENT_PART_BYTES 48U /* including the terminating zero */
 
 _Static_assert(3 * CLIENT_PART_BYTES - 1 <= TN_HITTER_NAME_BYTES_MAX, "a client's name fits");
 
 struct tn__activity_minute {
-    uint64_t number;  /* its beginning divided by a minute */
+    uint64_t number;  /* the minute's start time, in minutes */
     tn_time begun_at; /* when it had its first request */
     struct tn__usage total;
     struct tn__hitters clients;
@@ -184,7 +184,8 @@ static struct tn__activity_minute *new_summary(struct tn__arena *arena)
     return take_for_report(arena, NULL, sizeof(struct tn__activity_minute));
 }
 
-/* `prefixes`: for the subjects of clients; NULL: the items are prefixes. */
+/* Convert a table to messages. For a table of clients, `prefixes` resolves each client's main
+ * prefix. NULL: `hitters` is itself the table of prefixes. */
 static struct tn__etcd_talker *talkers_of(const struct tn__hitters *hitters,
                                           struct tn__hitters *prefixes, struct tn__arena *arena)
 {
@@ -328,7 +329,8 @@ static void merge_report(struct tn__activity_minute *summary, uint64_t seed,
     tn__usage_add(&summary->total, &total);
 }
 
-/* If its keys were cut, a request may have been about any key that begins like both of them. */
+/* May the user see this slow request? If its key or range end is truncated, the request may have
+ * covered any key with their common prefix. */
 static bool shows_slow(const struct tn__activity_filter *filter,
                        const struct tn__etcd_slow_request *slow)
 {
@@ -371,7 +373,7 @@ void tn__activity_sum(const struct tn__activity *activity,
             struct tn__etcd_slow_request slow = reports[i].slow_requests.at[k];
             slow.member = reports[i].members.at[0];
             slow.client = filter == NULL ? slow.client : NULL;
-            slow.count = filter == NULL ? slow.count : 0; /* it includes other keys */
+            slow.count = filter == NULL ? slow.count : 0; /* the count includes hidden keys */
             if (filter == NULL || shows_slow(filter, &slow)) {
                 insert_slow(sum, slow);
             }

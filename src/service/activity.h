@@ -1,10 +1,10 @@
 /*
- * What the clients of one member have done lately: the busiest clients and prefixes of each minute
+ * Statistics of the recent requests at one member: the busiest clients and prefixes of each minute
  * (heavy_hitters.h), and the slow requests (slow_log.h). No decision of the service depends on it.
  *
  *   a call's usage --> etcd_account.c --> this minute's tables --> report --> etcd_activity.c
  *
- * A minute gets memory when it has a request, and gives it back when it is too old.
+ * The tables of a minute are allocated at its first request, and freed when they are too old.
  */
 #ifndef TN_SERVICE_ACTIVITY_H
 #define TN_SERVICE_ACTIVITY_H
@@ -13,16 +13,16 @@
 #include "etcd/operator_messages.h"
 #include "service/slow_log.h"
 
-#define TN_ACTIVITY_MINUTES 15U /* whole ones, in addition to the present one */
+#define TN_ACTIVITY_MINUTES 15U /* whole minutes kept, in addition to the current one */
 #define TN_ACTIVITY_PREFIX_BYTES_MAX 64U
-#define TN_ACTIVITY_TALKERS_MAX 16U /* of each measure, in a report */
-#define TN_ACTIVITY_SLOW_MAX 24U    /* in a report */
+#define TN_ACTIVITY_TALKERS_MAX 16U /* clients or prefixes per measure, in a report */
+#define TN_ACTIVITY_SLOW_MAX 24U    /* slow requests in a report */
 
 /* Where a client's connection comes from. */
 struct tn__client_origin {
     const char *address;     /* without the port; NULL: not known */
-    const char *certificate; /* the name in it; NULL: none */
-    uint64_t hash;           /* of both */
+    const char *certificate; /* the name in the client's certificate; NULL: none */
+    uint64_t hash;           /* hash of `address` and `certificate` */
 };
 
 struct tn__activity_minute;
@@ -30,7 +30,8 @@ struct tn__activity_minute;
 struct tn__activity {
     const struct tn__memory *memory; /* never fails */
     uint64_t seed;                   /* secret, so that no client can choose its hash */
-    struct tn__activity_minute *minutes[TN_ACTIVITY_MINUTES + 1]; /* NULL: it had no request */
+    /* NULL: no request in that minute. */
+    struct tn__activity_minute *minutes[TN_ACTIVITY_MINUTES + 1];
     struct tn__usage total;                                       /* since the start */
     struct tn__slow_log slow;
 };
@@ -38,12 +39,12 @@ struct tn__activity {
 /* Free the minutes that are too old. TN_TIME_NEVER: all of them. */
 void tn__activity_expire(struct tn__activity *activity, tn_time now);
 
-/* The part of a key that it is counted for: up to the end of its second folder, or of its only one.
- * A key that is in no folder counts for itself. */
+/* The prefix to which a key's usage is charged: its first two folders, or its only one. A key that
+ * is in no folder is its own prefix. */
 struct tn__span tn__activity_prefix(struct tn__span key);
 
-/* A client as the name of an item: address, user and certificate, each escaped, cut to 47 bytes and
- * separated by a zero. Returns the length. */
+/* Encode a client as a name for heavy_hitters.h: address, user and certificate, separated by zero
+ * bytes. Each part is escaped, and cut to 47 bytes. Returns the length. */
 uint8_t tn__client_name(const struct tn__etcd_client *client,
                         uint8_t name[TN_HITTER_NAME_BYTES_MAX]);
 struct tn__etcd_client tn__client_of_name(struct tn__span name);
@@ -61,7 +62,7 @@ void tn__activity_count_key(struct tn__activity *activity, struct tn__span key,
 /* ---- Reports --------------------------------------------------------------------------------- */
 
 /* Fill in usage and slow requests of this member, for the present minute and `minutes` before it.
- * The report points only into the arena, which has no bound. */
+ * All memory of the report comes from `arena`, which must have no size limit. */
 void tn__activity_report(const struct tn__activity *activity, uint32_t minutes, tn_time now,
                          struct tn__arena *arena, struct tn__etcd_activity_response *report);
 

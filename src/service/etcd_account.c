@@ -16,7 +16,7 @@ static const struct tn__etcd_request_op *first_operation(const struct tn__etcd_t
                                     : NULL;
 }
 
-/* A transaction counts for its first operation, or else for its first comparison. */
+/* A transaction is charged to the key of its first operation, or else of its first comparison. */
 static void find_txn_subject(struct tn__etcd_account *account,
                              const struct tn__etcd_txn_request *txn)
 {
@@ -38,7 +38,7 @@ static void find_txn_subject(struct tn__etcd_account *account,
     }
 }
 
-/* The key of a leader is its name, a slash and its lease. */
+/* An election's leader key is the election's name, a slash and the lease id. */
 static struct tn__span key_of_leader(const struct tn__etcd_leader_key *leader)
 {
     return leader != NULL ? leader->key : (struct tn__span){0};
@@ -72,8 +72,9 @@ void tn__etcd_account_request(struct tn__etcd_call *call)
     }
 }
 
-/* Probes and logins for tenure's own API have no method. An open page would otherwise be the
- * busiest client of a quiet cluster. */
+/* Is this call counted? Health probes and logins for tenure's own API are not: they have no method.
+ * Activity and Sizes are not either, or an open status page would be the busiest client of a quiet
+ * cluster. */
 static bool is_accounted(const struct tn__etcd_route *route)
 {
     return route != NULL && route->method != NULL && route->serve != tn__etcd_activity &&
@@ -110,7 +111,7 @@ void tn__etcd_account_watcher(struct tn__etcd_call *call, struct tn__span key,
 
 /* ---- Time ------------------------------------------------------------------------------------ */
 
-/* A stream has no duration to speak of, unless it is the answer to a range. */
+/* Can this call count as slow? The duration of a stream means nothing, except for RangeStream. */
 static bool is_timed(const struct tn__etcd_route *route)
 {
     return (route->traits & TN_ETCD_STREAMS) == 0 || route->serve == tn__etcd_range_stream;
@@ -141,7 +142,8 @@ void tn__etcd_make_timed(struct tn__etcd_call *call)
     account->sending_since = account->sending_since != 0 ? ended_at : 0;
 }
 
-/* The phases add up to `took`. They can overlap, as when a client leaves during a step. */
+/* Split the call's duration `took` into phases. The measured phases can overlap, for example when a
+ * client leaves during a step. So they are cut to add up to `took`. */
 static struct tn__phases phases_of_call(struct tn__etcd_call *call, tn_time took)
 {
     struct tn__service *service = call->service;

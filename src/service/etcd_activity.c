@@ -4,10 +4,10 @@
  *   call --> QUERY to each connected member --> REPORT --> the last one, or a timeout --> answer
  *
  * The call waits in service->gathering. No majority is needed, and the answer names the members
- * that are missing in it. Peers send all they have. The member that was called checks the user's
- * rights.
+ * that are missing in it. Peers send their reports unfiltered. The member that was called checks
+ * the user's rights.
  *
- * Both notes are sent from feature level TN_FEATURE_ACTIVITY on:
+ * Both messages are sent from feature level TN_FEATURE_ACTIVITY on:
  *
  *   offset  bytes  field
  *        0      8  TN_ACTIVITY_QUERY or TN_ACTIVITY_REPORT
@@ -27,7 +27,7 @@
 #define ACTIVITY_WAIT_NS (500 * TN_MILLISECOND)
 #define ACTIVITY_INVALID_ARGUMENT 3U /* gRPC status code */
 
-/* What making a report or a sum is charged with. */
+/* The units of work that are charged for making a report or a sum. */
 #define ACTIVITY_LOOKS 200U
 
 /* A number takes at most 11 bytes, and a nested message or a text 3 in addition to its bytes. */
@@ -42,7 +42,7 @@ _Static_assert(TN_FRAME_HEADER_BYTES + 512 +
 struct report_gathering {
     uint64_t id;
     tn_time until;
-    tn_node_id awaited[TN_MEMBERS_MAX]; /* by place in the roster; 0: no report is awaited */
+    tn_node_id awaited[TN_MEMBERS_MAX]; /* by member index; 0: no report is awaited */
     uint32_t awaited_count;
     tn_node_id reporters[TN_MEMBERS_MAX];
     struct tn__etcd_activity_response reports[TN_MEMBERS_MAX];

@@ -1,7 +1,7 @@
 /* See etcd_backpressure.h. */
 #include "service/etcd_backpressure.h"
 
-/* Does the client hold at least `part` of `whole` parts of its share? */
+/* Does the client hold at least the fraction `part` / `whole` of its share of memory? */
 static bool holds_part(const struct tn__etcd_client_load *load, uint64_t part, uint64_t whole)
 {
     return (2 * whole - part) * load->held_blocks >= part * load->free_blocks;

@@ -1,4 +1,5 @@
-/* When a gRPC client is held back, by how much of its share of memory it holds.
+/* Backpressure on a gRPC client, by the fraction of its share of memory that it holds. A narrow or
+ * wide window is a small or large HTTP/2 flow-control window.
  *
  *   a quarter   the windows of its streams become narrow, until it holds less than an eighth. Short
  *               messages still pass. Of the long ones, only the oldest gets a wide window
@@ -16,7 +17,7 @@
 
 /* One connection of a client. */
 struct tn__etcd_client_load {
-    uint32_t held_blocks; /* by all connections of the client */
+    uint32_t held_blocks; /* memory blocks that all connections of the client hold */
     uint32_t free_blocks;
     bool has_commands; /* a command or a read of the connection waits for the log */
     bool has_turns;    /* a call of the connection waits for its turn */
@@ -25,11 +26,12 @@ struct tn__etcd_client_load {
 
 enum tn__etcd_windows {
     TN_ETCD_WINDOWS_WIDE,
-    TN_ETCD_WINDOWS_OLDEST_WIDE, /* narrow, but for the oldest message that has come in part */
+    TN_ETCD_WINDOWS_OLDEST_WIDE, /* narrow, except for the oldest partly received message */
     TN_ETCD_WINDOWS_NARROW,
 };
 
-/* False: the windows are wide, so the caller need not search for a partial message. */
+/* Does the client hold enough memory for backpressure? If not, the windows are wide, and the caller
+ * need not search for a partly received message. */
 bool tn__etcd_holds_much(const struct tn__etcd_client_load *load);
 
 enum tn__etcd_windows tn__etcd_windows(const struct tn__etcd_client_load *load,

@@ -6,7 +6,8 @@
 
 #define BROWSE_INVALID_ARGUMENT 3U /* gRPC status code */
 
-/* A step of a search is a call of its own, so it is longer than other steps. */
+/* Each step of a search is a separate call, so it gets the work budget of this many normal
+ * steps. */
 #define SEARCH_STEPS 4U
 
 static void answer_browsed(struct tn__etcd_call *call, enum tn__etcd_error error,

@@ -12,15 +12,15 @@
 /* Bytes of a long response, and of the events for a watcher or an observer of an election. */
 #define TN_ETCD_STEP_BYTES (48U << 10)
 
-/* One watch stream: requests that it takes, watchers that it serves, and their work together, in
- * multiples of options.step_looks_max. */
+/* Limits for one step of a watch stream: the requests that it reads, the watchers that it serves,
+ * and their total work in multiples of options.step_looks_max. */
 #define TN_ETCD_STEP_WATCH_REQUESTS 256U
 #define TN_ETCD_STEP_WATCHERS 64U
 #define TN_ETCD_STEP_WATCH_FACTOR 4U
 
-#define TN_ETCD_STEP_FREED_WATCHERS 500U /* of closed streams */
-#define TN_ETCD_STEP_FREED_VERSIONS 256U /* of keys, after a compaction */
-#define TN_ETCD_STEP_TIMED_CALLS 1000U   /* that are checked for their timeouts */
-#define TN_ETCD_STEP_EXPIRED_LEASES 500U /* that one command revokes */
+#define TN_ETCD_STEP_FREED_WATCHERS 500U /* watchers of closed streams to free */
+#define TN_ETCD_STEP_FREED_VERSIONS 256U /* key versions to free after a compaction */
+#define TN_ETCD_STEP_TIMED_CALLS 1000U   /* calls to check for a timeout */
+#define TN_ETCD_STEP_EXPIRED_LEASES 500U /* leases that one command revokes */
 
 #endif

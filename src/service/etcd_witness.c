@@ -11,7 +11,7 @@ bool tn__etcd_witness_note(struct tn__etcd_witness *witness, struct tn__span byt
     if (!tn__note_read(bytes, &note)) {
         return false;
     }
-    if (note.kind == TN_NOTE_HOLD) { /* one without leases only checks for a quorum */
+    if (note.kind == TN_NOTE_HOLD) { /* a HOLD without leases only checks for a quorum */
         witness->held_at = note.count > 0 ? tn__larger(witness->held_at, now) : witness->held_at;
         tn__note_begin(reply, memory, TN_NOTE_HELD, note.id, 0);
     } else if (note.kind == TN_NOTE_ASK_VOTERS) {

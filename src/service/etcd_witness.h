@@ -1,8 +1,8 @@
 /* A witness's part in the renewal of leases (X7; etcd_renewals.h).
  *
- * A witness has no store, so it knows no lease. It keeps one time: that of the last HOLD with a
- * renewal, or of its start. No renewal that it has acknowledged is younger, so the time since then
- * is a safe age for each lease. */
+ * A witness has no store, so it knows no lease. It keeps one timestamp: when it last got a HOLD
+ * message with a renewal, or else when it started. It has acknowledged no renewal since. So it can
+ * safely report the time since then as the age of each lease. */
 #ifndef TN_SERVICE_ETCD_WITNESS_H
 #define TN_SERVICE_ETCD_WITNESS_H
 
@@ -14,7 +14,8 @@ struct tn__etcd_witness {
     tn_time held_at;
 };
 
-/* A former process may have acknowledged a renewal just before. */
+/* The state at startup. An earlier run of this witness may have acknowledged a renewal just before
+ * `now`. */
 static inline struct tn__etcd_witness tn__etcd_witness_start(tn_time now)
 {
     return (struct tn__etcd_witness){.held_at = now};

@@ -22,7 +22,8 @@ static void index_hitter(struct tn__hitters *hitters, uint32_t place)
     hitters->index[at % (2 * TN_HITTERS_MAX)] = (uint16_t)(place + 1);
 }
 
-/* It may be negative during a merge, which adds the other floor last. */
+/* An upper bound on an item's true usage. It may be negative during a merge, because the other
+ * table's floor is added last. */
 static int64_t upper_bound_of(const struct tn__hitters *hitters, uint32_t place, uint32_t measure)
 {
     const struct tn__hitter *item = &hitters->items[place];
@@ -79,7 +80,7 @@ static void prune_hitters(struct tn__hitters *hitters, uint32_t kept, bool by_co
         if (stays[place]) {
             struct tn__hitter *item = &hitters->items[hitters->count];
             memmove(item, &hitters->items[place], sizeof(*item));
-            item->slack = tn__usage_minus(item->slack, &rise); /* its error stays */
+            item->slack = tn__usage_minus(item->slack, &rise); /* keep the item's error unchanged */
             index_hitter(hitters, hitters->count++);
         }
     }

@@ -3,8 +3,8 @@
  * and El Abbadi, for four measures at once.
  *
  * While the table has space, all counts are exact. When it is full, only the TN_HITTERS_KEPT
- * largest items of each measure stay. `floor` then bounds what a name can have had before it is
- * inserted.
+ * largest items of each measure stay. `floor` then bounds the usage that a name may have had before
+ * its insertion.
  *
  * Invariants, for each measure:
  *   1. The true usage of an item is between its count and its count plus its error.
@@ -68,10 +68,10 @@ static inline void tn__majority_add(struct tn__majority *vote, struct tn__majori
 #define TN_HITTER_NAME_BYTES_MAX 143U
 
 struct tn__hitter {
-    uint64_t hash; /* stands for the name: equal hashes are one item */
+    uint64_t hash; /* identifies the name: names with equal hashes are one item */
     struct tn__usage count;
-    struct tn__usage slack;      /* the error minus the table's floor; it wraps around */
-    struct tn__majority subject; /* of a client: the hash of the prefix with most of its bytes */
+    struct tn__usage slack;      /* the error minus the table's floor, modulo 2^64 */
+    struct tn__majority subject; /* for a client: the hash of its main prefix, by bytes */
     uint8_t name_bytes;
     uint8_t name[TN_HITTER_NAME_BYTES_MAX];
 };
@@ -79,11 +79,11 @@ struct tn__hitter {
 struct tn__hitters {
     uint32_t count;
     struct tn__usage floor;
-    uint16_t index[2 * TN_HITTERS_MAX]; /* open addressing; 0: free, else 1 + a place in `items` */
+    uint16_t index[2 * TN_HITTERS_MAX]; /* open addressing; 0: free, else 1 + index in `items` */
     struct tn__hitter items[TN_HITTERS_MAX];
 };
 
-/* It does not touch the memory of the items. */
+/* Empty the table. The memory of `items` is not touched. */
 void tn__hitters_init(struct tn__hitters *hitters);
 
 /* NULL: there is no such item. */
@@ -97,7 +97,7 @@ static inline struct tn__hitter *tn__hitters_find(struct tn__hitters *hitters, u
     }
 }
 
-/* Add an item that was not found, with a count of zero. Other items may move or go. */
+/* Add an item that was not found, with a count of zero. Other items may be moved or evicted. */
 struct tn__hitter *tn__hitters_insert(struct tn__hitters *hitters, uint64_t hash,
                                       struct tn__span name);
 
@@ -118,7 +118,8 @@ struct tn__hitter *tn__hitters_merge_item(struct tn__hitters *hitters, uint64_t 
 /* Merge all of another table. */
 void tn__hitters_merge(struct tn__hitters *hitters, uint64_t seed, const struct tn__hitters *other);
 
-/* Keep only the `kept` items with the highest counts of each measure. At most TN_HITTERS_KEPT. */
+/* Keep only the `kept` items with the highest counts of each measure. `kept` is at most
+ * TN_HITTERS_KEPT. */
 void tn__hitters_truncate(struct tn__hitters *hitters, uint32_t kept);
 
 #endif

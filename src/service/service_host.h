@@ -50,10 +50,10 @@ struct tn__etcd_ask {
     tn_time begun_at;
     bool may_happen; /* an attempt ended with TN_ERROR_UNKNOWN, so it may still commit */
     void *attempt;   /* private data of the I/O layer for the proposal or read in flight */
-    /* Where the time of the attempt that has just ended went, as far as the host knows. The host
-     * may set it before tn__service_outcome(). NULL: nothing is known. */
+    /* The duration of the attempt that has just ended, split into phases. The host may set it
+     * before tn__service_outcome(). NULL: unknown. */
     const struct tn__phases *explained;
-    struct tn__phases spent;     /* the sum of these */
+    struct tn__phases spent;     /* the sum of `explained` over all attempts */
     struct tn__etcd_ask *before; /* previous in service->proposed or in the backlog */
     /*
      * The next operation in service->proposed or in the backlog. For a read: the next one in
@@ -143,7 +143,7 @@ struct tn__service_host {
     void (*propose)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
     /* Cancel a running attempt of `ask`. tn__service_outcome() is still called for it. */
     void (*cancel)(void *context, struct tn__etcd_ask *ask);
-    /* Add to `phases` where the time of the running attempt went so far. It may be NULL. */
+    /* Add the phases of the running attempt so far to `phases`. This callback may be NULL. */
     void (*explain)(void *context, const struct tn__etcd_ask *ask, struct tn__phases *phases);
     /* Has the store executed all that is committed? False if that is not known at once. */
     bool (*is_current)(void *context);

@@ -328,7 +328,7 @@ struct tn__etcd_version_count {
     uint64_t begun[2];                        /* calls begun: [0] unary, [1] streaming */
 };
 
-/* The types of requests whose times etcd 3.7 shows in a histogram. */
+/* The request types for which etcd 3.7 has a latency histogram. */
 enum tn__etcd_timed {
     TN_ETCD_TIMED_RANGE = 0,
     TN_ETCD_TIMED_READONLY_TXN,
@@ -352,7 +352,7 @@ struct tn__etcd_request_times {
 
 /* Metrics for the clients of this member, since its start. */
 struct tn__etcd_counters {
-    struct tn__etcd_request_times requests[TN_ETCD_TIMED_END][2]; /* [1]: they have succeeded */
+    struct tn__etcd_request_times requests[TN_ETCD_TIMED_END][2]; /* [0]: failed, [1]: succeeded */
     uint64_t failed_commands; /* proposals that failed or timed out */
     uint64_t failed_reads;    /* linearizable reads that failed or timed out */
     uint64_t repeated_reads;  /* retries of linearizable reads */

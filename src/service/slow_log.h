@@ -20,15 +20,15 @@
 #define TN_SLOW_PER_PERIOD 8U
 #define TN_SLOW_KEY_BYTES_MAX 128U
 
-/* Lines in the operator's log within one minute. */
+/* The maximum number of log lines about slow requests in one minute. */
 #define TN_SLOW_LINES_MAX 10U
 
 /* Where the time of a request goes. */
 enum tn__phase {
-    TN_PHASE_WAITING = 0, /* for a turn, a leader or earlier requests: all that is not below */
-    TN_PHASE_DISK,        /* of this member */
-    TN_PHASE_NETWORK,     /* for the request's bytes, and for the other members with their disks */
-    TN_PHASE_EXECUTION,   /* of this request, and of the commands that were committed before it */
+    TN_PHASE_WAITING = 0, /* for a turn, a leader or earlier requests; all time in no other phase */
+    TN_PHASE_DISK,        /* waiting for this member's disk */
+    TN_PHASE_NETWORK,     /* receiving the request; waiting for peers and their disks */
+    TN_PHASE_EXECUTION,   /* executing this request and the commands committed before it */
     TN_PHASE_SENDING,     /* until the client has taken the response */
     TN_PHASES_END,
 };
@@ -50,9 +50,9 @@ struct tn__slow_request {
     struct tn__phases phases;
     uint64_t received_bytes;
     uint64_t sent_bytes;
-    const char *method; /* a constant */
-    uint32_t code;      /* of gRPC */
-    bool is_cut;        /* `key` or `range_end` was longer */
+    const char *method; /* a string constant */
+    uint32_t code;      /* gRPC status code */
+    bool is_cut;        /* `key` or `range_end` is truncated */
     struct tn__slow_key key;
     struct tn__slow_key range_end;
     uint8_t client_bytes;
@@ -61,19 +61,19 @@ struct tn__slow_request {
 
 struct tn__slow_log {
     struct tn__slow_request periods[TN_SLOW_PERIODS][TN_SLOW_PER_PERIOD];
-    tn_time lines_until; /* the end of the minute that `lines_count` is of */
+    tn_time lines_until; /* the end of the minute that `lines_count` counts */
     uint32_t lines_count;
-    uint64_t omitted_count; /* requests without a line since the last line */
+    uint64_t omitted_count; /* slow requests that were not logged since the last line */
 };
 
-/* Requests come in the order of their ends. */
+/* Record a slow request. The caller adds requests in the order in which they end. */
 void tn__slow_log_add(struct tn__slow_log *log, const struct tn__slow_request *request);
 
 /* Get up to `most` entries of the last hour, the slowest first. Returns their number. */
 uint32_t tn__slow_log_list(const struct tn__slow_log *log, tn_time now,
                            const struct tn__slow_request **listed, uint32_t most);
 
-/* Write the request's line for the operator's log. False: it gets none, as there were too many. */
+/* Write the log line for a slow request. False: the limit of lines is reached, so do not log it. */
 bool tn__slow_log_line(struct tn__slow_log *log, const struct tn__slow_request *request,
                        struct tn__text *line);
 
