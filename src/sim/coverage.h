@@ -8,13 +8,13 @@
 /* The states of members, and then those of etcd's server. */
 #define TN_COVERAGE_ROWS ((uint32_t)TN_CHANGES_COUNT + (uint32_t)TN_SERVED_COUNT)
 
-/* A state is judged from so many seeds in its scope on. */
+/* A state's rate is checked only if at least this many seeds can reach it. */
 #define TN_COVERAGE_SEEDS_MIN 500U
 
 struct tn__coverage_row {
-    uint64_t seeds;              /* in the state's scope */
+    uint64_t seeds;              /* seeds that can reach the state */
     uint64_t seeds_reached;      /* at any time */
-    uint64_t seeds_under_faults; /* that reached it before the healing */
+    uint64_t seeds_under_faults; /* seeds that reached it while faults were injected */
     uint64_t times_under_faults;
 };
 
@@ -27,9 +27,9 @@ const struct tn__rare_state *tn__coverage_state(uint32_t row);
 
 void tn__coverage_add(struct tn__coverage *coverage, const struct tn__simulation_result *result);
 
-/* Was this state reached too seldom by seeds of this request? The floors hold for runs of the
- * default length. In other runs one seed must reach the state. With a fixed number of nodes, or
- * with faults left off, some states can't be reached, so none is judged. */
+/* Was this state reached too seldom by seeds of this request? The minimum rates (floors) apply to
+ * runs of the default length. In other runs one seed must reach the state. With a fixed number of
+ * nodes, or with faults left off, some states can't be reached, so none is judged. */
 bool tn__coverage_is_missed(const struct tn__coverage *coverage, uint32_t row,
                             const struct tn__simulation_request *request);
 

@@ -1,5 +1,5 @@
 /* Rare states that a long campaign must reach while faults happen. A campaign that seldom reaches
- * one shows little about it, so it fails.
+ * such a state hardly tests it, so that campaign fails.
  *
  * To add a state, add a row, and count it in tn__world_counts.changes where it is seen. */
 #ifndef TN_SIM_RARE_STATES_H
@@ -20,7 +20,8 @@ enum tn__scope {
     TN_SCOPES_COUNT,
 };
 
-/* Name, scope, floor, sentence. A floor is at most half of the measured rate. */
+/* X(name, scope, floor, description). The floor is the minimum rate. Set it to at most half of the
+ * measured rate. */
 #define TN_CHANGE_TABLE(X)                                                                         \
     X(HELD, MEMBERS, 45, "a learner is ready, and stays a learner")                                \
     X(PROMOTED, MEMBERS, 20, "a promotion is answered")                                            \
@@ -66,8 +67,8 @@ enum tn__change {
 struct tn__rare_state {
     const char *text;
     enum tn__scope scope;
-    /* Of 1,000 seeds in the scope, so many must reach the state under faults. 0: one seed must
-     * reach it, at any time. */
+    /* How many of 1,000 seeds in the scope must reach the state while faults are injected. 0: one
+     * seed must reach it, at any time. */
     uint32_t floor;
 };
 

@@ -1,6 +1,6 @@
 /* Faults that last to the end of a run. A member stays dead or cut off, or keeps a disk that hangs
- * or is full. Neither the healing nor a restart ends such a fault. Only a new machine in the
- * member's place does.
+ * or is full. Neither the end of fault injection (the *healing*) nor a restart ends such a fault.
+ * Only a new machine in the member's place does.
  *
  * A fault may begin at any moment, also during a change of members, if the voters keep a sound
  * majority at that moment. A group on some members may lose its majority.
@@ -16,7 +16,7 @@ static const enum tn__fault lasting_faults[] = {TN_FAULT_DEAD, TN_FAULT_CUT_OFF,
 
 /* ---- Which member may fail ------------------------------------------------------------------- */
 
-/* The places whose members may never vote again, or only after a majority has repaired them. */
+/* The members that may never vote again, or only after a majority has repaired them. */
 static tn_member_set find_unsound(struct tn__faults *faults)
 {
     tn_maybe(tn__faults_all_sound(faults));
@@ -63,9 +63,10 @@ static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_
     tn__faults_watch_connections(faults);
 }
 
-/* A leader whose disk hangs stops all writes in two kinds of group. runtime.md, of a free one:
- * "Free groups have no lease, and keep their leader." Of one with a witness, whose disk is never
- * ahead: "A majority of the other voters must have been ahead of its disk for one lease time." */
+/* Would this process stay leader of a group if its disk hung? That would stop all writes, and
+ * happens in two kinds of group. One is a free group. runtime.md: "Free groups have no lease, and
+ * keep their leader." The other is a group with a witness, whose disk is never ahead: "A majority
+ * of the other voters must have been ahead of its disk for one lease time." */
 static bool would_keep_the_lead(const struct tn__world *world, uint32_t process)
 {
     bool would = false;

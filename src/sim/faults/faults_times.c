@@ -48,8 +48,9 @@ void tn__faults_retime_all(struct tn__faults *faults)
     }
 }
 
-/* lease.md, Q5: "A node keeps the time in its node file until all members are connected and ask for
- * its new one." A member with a failing disk can't store the new time. */
+/* May a member still use the old lease duration? lease.md, Q5: "A node keeps the time in its node
+ * file until all members are connected and ask for its new one." A member with a failing disk can't
+ * store the new time. */
 static bool may_keep_old_time(const struct tn__faults *faults)
 {
     return tn__faults_lasting(faults) != 0;

@@ -1,5 +1,6 @@
-/* The voters of a world of leases change (J1 to J10). A model of the log decides that, one change
- * at a time, while other faults happen. operator.h changes the members of a cluster of whole nodes.
+/* Changes the voters in a simulation that has only leases (J1 to J10). A model of the log commits
+ * one change at a time, while other faults happen. operator.h changes the members of a cluster of
+ * whole nodes.
  *
  *   any node proposes the next change ---> decided, some ---> each node executes it,
  *                                          time later         some time later
@@ -8,7 +9,7 @@
  * nothing. After a restart a node executes the records again, from the first one on. A node may
  * also go straight to the newest record, as from a checkpoint (J8). Nodes that do not vote run on
  * beside the others, and want the same names. A node that was removed may vote again later, with
- * what it remembers: that is harder than J10, which rules it out. */
+ * its old state. That is a harder test than the product needs, because J10 rules it out. */
 #include "lease/lease_voters.h"
 #include "lease/quorum.h"
 #include "sim/faults/faults_internal.h"
@@ -59,7 +60,7 @@ static void propose(struct tn__faults *faults)
         (faults->options.careless == 0 &&
          !tn__lease_propose_voters(faults->world->processes[process].lease, voters,
                                    tn__world_local(faults->world, process), &request)) ||
-        request.configuration <= newest_record(faults)->configuration) { /* J6: void */
+        request.configuration <= newest_record(faults)->configuration) { /* J6: it is outdated */
         return;
     }
     faults->voters.proposal = request;

@@ -1,16 +1,18 @@
-/* The operator's poll, the newcomer, and when all is over. See operator.h. */
+/* The simulated operator's main loop, the admission of new members, and the check that all its work
+ * is done. See operator.h. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "sim/faults/faults_internal.h"
 
-/* No newcomer is introduced from this id on. An announced one uses two. */
+/* No new member is added once the member ids reach this. A member that is announced first uses two
+ * ids. */
 #define ID_MAX (TN_TRUTH_IDS_MAX - 3)
 
 #define ORDERS_AFTER_HEALING_MAX 6U
 #define ADMISSION_NS (10 * TN_SECOND)
 
-/* Just after a change the script polls this often. */
+/* For SCRIPT_HASTE_NS after a change, the replacement script polls at this interval. */
 #define SCRIPT_POLL_NS (10 * TN_MILLISECOND)
 #define SCRIPT_HASTE_NS (300 * TN_MILLISECOND)
 
@@ -89,7 +91,7 @@ static void ask_for_admission(struct tn__faults *faults, uint32_t process)
     if (error == TN_OK) {
         start_newcomer(faults, place);
     } else if (error == TN_ERROR_CONFLICT && world->admission.kind == TN_OBSTACLE_NONE) {
-        /* The runtime has a text of its own for this, with the same remedy. */
+        /* The runtime reports this error without an obstacle, but with the remedy of this one. */
         faults->op.refusal = (struct tn__obstacle){TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, 0};
     } else if (!asks_again) {
         faults->op.refusal = world->admission;
@@ -110,7 +112,8 @@ void tn__operator_answered(struct tn__faults *faults, const struct tn__operator_
     if (order->kind == TN_ORDER_ADD) {
         op->newcomer.state = error == TN_OK ? TN_NEWCOMER_ASKS : TN_NEWCOMER_NONE;
     }
-    /* G6. Below this level the manual says: "keep a removed member connected until it ends". */
+    /* G6: destroy the machine as soon as its removal is acknowledged. Below this feature level the
+     * manual says: "keep a removed member connected until it ends". */
     if (order->kind == TN_ORDER_REMOVE && error == TN_OK && process != TN_WORLD_NONE &&
         faults->world->processes[call->process].node_file.record.level >=
             TN_FEATURE_MEMBER_ORDERS) {
@@ -130,8 +133,9 @@ static bool is_retired(const struct tn__faults *faults, uint32_t process)
            tn__truth_is_quiet(truth, truth->notice_ns);
 }
 
-/* While faults happen, a machine is stopped for a time. Later it stays so until an obstacle names
- * it, or no server is left to show one (operations.md: "Start it again"). */
+/* Is it time to start a stopped machine? While faults are injected, it is stopped for a limited
+ * time. Afterwards it stays down until an obstacle names it, or until no server is left to show an
+ * obstacle (operations.md: "Start it again"). */
 static bool is_start_due(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;
@@ -160,7 +164,8 @@ static void run_machines(struct tn__faults *faults)
     }
 }
 
-/* A full member that runs, as a witness sends clients elsewhere. TN_WORLD_NONE: none is found. */
+/* Pick a running full member, because a witness sends clients elsewhere. TN_WORLD_NONE: none is
+ * found. */
 static uint32_t pick_endpoint(struct tn__faults *faults)
 {
     uint32_t process = tn__world_someone(faults->world, &faults->random);
@@ -235,7 +240,7 @@ void tn__faults_operate(struct tn__faults *faults, const struct tn__members_trut
 void tn__operator_heal(struct tn__faults *faults)
 {
     if (faults->op.truth != NULL) {
-        /* By then each node must know of the faults that last. */
+        /* Wait until each node must have noticed the permanent faults. */
         faults->op.order_at = faults->world->now + faults->op.truth->notice_ns + TN_SECOND;
     }
 }

@@ -1,4 +1,4 @@
-/* The simulated operator of a cluster whose members change, for the files of the plan of faults.
+/* The simulated operator of a cluster whose members change, for the files of fault injection.
  *
  *   operator.c             its poll, the newcomer, and when all is over
  *   operator_calls.c       its calls: of the library, or by etcd's API
@@ -8,9 +8,10 @@
  *   operator_recovery.c    a lost majority, and `tenure recover`
  *   operator_programs.c    what programs do for groups that move
  *
- * The operator gives orders while faults happen, and a few more after the healing, beside the
- * faults that last. It reads the members at a running node, as a user would. Only the limit of the
- * losses uses what is true (judges/members_truth.h). */
+ * The operator requests membership changes (*orders*) while faults are injected. It gives a few
+ * more afterwards, when only the permanent faults remain. It reads the members at a running node,
+ * as a user would. Only the limit on lost machines uses the simulator's true state
+ * (judges/members_truth.h). */
 #ifndef TN_SIM_OPERATOR_H
 #define TN_SIM_OPERATOR_H
 
@@ -29,10 +30,10 @@ struct tn__operator_call {
     struct tn__member_change change; /* must be the first field */
     enum tn__operator_call_state state;
     struct tn__faults *faults;
-    uint32_t process; /* has the call, while it has this restart word */
+    uint32_t process; /* the call ends if this process restarts */
     uint64_t restart_word;
-    tn_time abandoned_at;            /* the operator waits no longer */
-    struct tn__world_stream *stream; /* of etcd's API; NULL: it is a call of the library */
+    tn_time abandoned_at;            /* when the operator stops waiting for the answer */
+    struct tn__world_stream *stream; /* for a call of etcd's API; NULL: a call of the library */
     char added[2 * TN_WORLD_NODES_MAX];
     char removed[2 * TN_WORLD_NODES_MAX];
 };
@@ -70,16 +71,16 @@ struct tn__operator {
     const struct tn__members_truth *truth; /* NULL: the members do not change */
     struct tn__operator_call calls[TN_OPERATOR_CALLS];
     struct tn__operator_newcomer newcomer;
-    uint32_t names_count;        /* of newcomers with a new name, so far */
-    uint32_t orders_left;        /* after the healing */
-    tn_time order_at;            /* of the next order */
-    tn_time remedy_at;           /* of the next remedy, at the earliest */
-    tn_time patience_ns;         /* it waits until nothing has changed for so long */
-    struct tn__obstacle refusal; /* of the last order that was refused, or has timed out */
-    tn_node_id moves_from; /* the only member, which is to leave when it has a successor; 0: none */
-    uint32_t replacements; /* that the script still makes (Z5) */
+    uint32_t names_count;        /* new names that were given out so far */
+    uint32_t orders_left;        /* orders still to give after fault injection ends */
+    tn_time order_at;            /* time of the next order */
+    tn_time remedy_at;           /* earliest time of the next remedy */
+    tn_time patience_ns;         /* a remedy waits until nothing has changed for this long */
+    struct tn__obstacle refusal; /* obstacle of the last refused or timed-out order */
+    tn_node_id moves_from; /* the only member, to be removed once it has a successor; 0: none */
+    uint32_t replacements; /* members that the script has yet to replace (Z5) */
     tn_member_set stopped; /* processes that the operator keeps down */
-    tn_time start_at[TN_WORLD_NODES_MAX]; /* of each of them, while faults happen */
+    tn_time start_at[TN_WORLD_NODES_MAX]; /* when each is started again, during faults */
 };
 
 /* ---- operator.c ------------------------------------------------------------------------------ */
@@ -89,15 +90,16 @@ void tn__operator_heal(struct tn__faults *faults);
 const char *tn__operator_unfinished(const struct tn__faults *faults, uint32_t *process);
 
 /* Set up a machine, which then asks for admission. It is a full member that joins by itself, unless
- * the caller changes that. `predecessor`: the place whose name and address it gets in `roster`; -1:
- * it gets a new name. False: another newcomer still asks, or the ids are used up. */
+ * the caller changes that. It gets the name and address of the member with index `predecessor` in
+ * `roster`, or a new name if that is -1. False: another newcomer still asks, or the ids are used
+ * up. */
 bool tn__operator_introduce(struct tn__faults *faults, const struct tn__roster *roster,
                             int32_t predecessor);
 
-/* Are a place and an id free for a newcomer? */
+/* Are a member index and an id free for a new member? */
 bool tn__operator_has_room(const struct tn__faults *faults, const struct tn__roster *roster);
 
-/* The answer of a call. TN_ERROR_TIMEOUT also stands for a call that got none. */
+/* Handle the result of a call. A call without an answer has the error TN_ERROR_TIMEOUT. */
 void tn__operator_answered(struct tn__faults *faults, const struct tn__operator_call *call);
 
 /* ---- operator_calls.c ------------------------------------------------------------------------ */
@@ -120,20 +122,21 @@ void tn__operator_write_names(const struct tn__roster *roster, tn_member_set mem
 /* ---- operator_orders.c ----------------------------------------------------------------------- */
 
 void tn__operator_give_order(struct tn__faults *faults, uint32_t process);
-/* Ask whether a member may stop. The script then replaces it. */
+/* One step of a script that replaces members one after another. If MAY STOP is true for a member,
+ * the script replaces it at once. */
 void tn__operator_run_script(struct tn__faults *faults, uint32_t process);
 /* Is this group dissolved, and does the operator mean to found it anew? */
 bool tn__operator_founds_anew(const struct tn__faults *faults, uint32_t group);
-/* Order that for one group. False: there is none. */
+/* Order the new founding of one such group. False: there is none. */
 bool tn__operator_found_anew(struct tn__faults *faults, uint32_t process);
-/* One of these places, at random. -1: the set is empty. */
+/* Pick one of these member indexes at random. -1: the set is empty. */
 int32_t tn__operator_pick(struct tn__faults *faults, tn_member_set places);
 
 /* ---- operator_remedies.c --------------------------------------------------------------------- */
 
 /* Read the obstacles at a process. After the last order, apply a remedy when one is due. */
 void tn__operator_remedy(struct tn__faults *faults, uint32_t process);
-/* Apply one at once. False: no obstacle needs an operator. */
+/* Apply a remedy at once. False: no obstacle needs an operator. */
 bool tn__operator_take_advice(struct tn__faults *faults, uint32_t process);
 bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t process);
 
@@ -141,7 +144,8 @@ bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t pro
 
 /* May this process lose its data, or get a fault that lasts? */
 bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process);
-/* Z5: does a MAY STOP of this process rest on all that has happened? */
+/* Z5: does this process know of all failures and changes so far, so that its MAY STOP must be
+ * right? */
 bool tn__operator_is_informed(const struct tn__faults *faults, uint32_t process);
 /* The places of this roster whose machines are lost, or were never set up. */
 tn_member_set tn__operator_lost(const struct tn__faults *faults, const struct tn__roster *roster);
@@ -152,8 +156,8 @@ void tn__operator_start(struct tn__faults *faults, uint32_t process);
 
 /* ---- operator_recovery.c --------------------------------------------------------------------- */
 
-/* After the healing: all machines but one are lost, and the operator gives no more orders. Returns
- * that one. TN_WORLD_NONE: none can survive, and nothing has happened. */
+/* After fault injection has ended, destroy all machines but one. The operator gives no more orders.
+ * Returns the survivor. TN_WORLD_NONE: no machine is fit to survive, and none was destroyed. */
 uint32_t tn__operator_lose_majority(struct tn__faults *faults);
 /* Try to remove a lost voter. Does the refusal name `tenure recover`? */
 bool tn__operator_is_told_to_recover(struct tn__faults *faults);

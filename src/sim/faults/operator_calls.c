@@ -19,7 +19,8 @@ static void read_answers(void *context, uint64_t whom)
     tn__operator_end_calls(context);
 }
 
-/* The answer comes in the middle of a turn, so the operator acts right after it. */
+/* The answer arrives in the middle of the node's turn, so the operator handles it right after that
+ * turn. */
 static void take_answer(struct tn__operator_call *call)
 {
     call->state = TN_OPERATOR_CALL_ANSWERED;
@@ -141,7 +142,7 @@ static void send_addition(struct tn__operator_call *call,
 
 /* ---- Beginning a call ------------------------------------------------------------------------ */
 
-/* NULL: all are pending, or the feature level has no strict calls. */
+/* NULL: all call slots are in use, or the feature level has no strict calls. */
 static struct tn__operator_call *new_call(struct tn__faults *faults, uint32_t process,
                                           enum tn__order_kind kind, bool is_strict)
 {

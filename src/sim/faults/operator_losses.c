@@ -1,8 +1,9 @@
 /* Machines that are stopped for long, or lost with their disks.
  *
  * A machine can be lost at any time, also in the middle of a change. A group with members of its
- * own may lose its majority by that. Only two predicates below limit the losses, and the disks that
- * lie. Each has the sentence of the manual that allows it. Sets of members are bits of ids. */
+ * own may lose its majority by that. Only the two predicates below limit the losses, including
+ * disks that lose synced data. Each quotes the sentence of the manual that justifies it. Sets of
+ * members are bit masks by member id. */
 #include "sim/faults/faults_internal.h"
 
 #define STOP_NS (4 * TN_SECOND)

@@ -1,5 +1,5 @@
-/* What the operator orders. It picks an order and its members at random, and asks no question
- * first: the cluster has to refuse what is unwise, or to wait. */
+/* What the operator orders. It picks an order and its members at random, and does not check whether
+ * it is safe: the cluster has to refuse what is unwise, or to wait. */
 #include "sim/faults/faults_internal.h"
 
 #define SCRIPT_REPLACEMENTS 3U
@@ -22,7 +22,7 @@ static const struct tn__roster *roster_at(const struct tn__faults *faults, uint3
     return tn__world_roster(faults->world, process);
 }
 
-/* The process of any member; TN_WORLD_NONE: the machine of the one that is picked is lost. */
+/* The process of a random member; TN_WORLD_NONE: that member's machine is lost. */
 static uint32_t pick_machine(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = roster_at(faults, process);
@@ -40,7 +40,7 @@ static bool order_removal(struct tn__faults *faults, uint32_t process)
     return tn__operator_order(faults, process, TN_ORDER_REMOVE, member, is_strict);
 }
 
-/* The slip that matters most: a voter is in trouble, and the operator removes another one. */
+/* The most dangerous mistake: a voter has a problem, and the operator removes a different one. */
 static bool remove_wrong_member(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = roster_at(faults, process);
@@ -61,7 +61,7 @@ static bool order_promotion(struct tn__faults *faults, uint32_t process)
            tn__operator_order(faults, process, TN_ORDER_PROMOTE, roster->ids[place], true);
 }
 
-/* Mostly of a member whose change is pending. */
+/* Cancel a member's change. Usually picks a member that has a pending one. */
 static bool order_cancelling(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = roster_at(faults, process);
@@ -74,7 +74,8 @@ static bool order_cancelling(struct tn__faults *faults, uint32_t process)
            tn__operator_order(faults, process, TN_ORDER_CANCEL, roster->ids[place], false);
 }
 
-/* A witness or a follower joins by itself. etcd's API gives a calling only with an announcement. */
+/* A witness or a follower joins by itself. Through etcd's API, a member gets a requested role only
+ * if MemberAdd announces it first. */
 static bool add_member(struct tn__faults *faults, uint32_t process)
 {
     struct tn__operator_newcomer *newcomer = &faults->op.newcomer;
@@ -210,7 +211,7 @@ static bool change_group(struct tn__faults *faults, uint32_t process)
            tn__operator_order_group(faults, process, TN_ORDER_CHANGE_GROUP, group, added, removed);
 }
 
-/* Mostly of a group whose change is pending. */
+/* Cancel a group's change. Usually does so only if one is pending. */
 static bool cancel_group(struct tn__faults *faults, uint32_t process)
 {
     uint32_t group = pick_group(faults);
@@ -227,7 +228,8 @@ static bool have_programs_one_setting(const struct tn__faults *faults)
     return faults->shape->varies == 0;
 }
 
-/* Seldom if it is not founded anew, as a run shows little without its groups. */
+/* Dissolve a group. Do so only rarely if it will not be founded again, because a run tests little
+ * without its groups. */
 static bool dissolve_group(struct tn__faults *faults, uint32_t process)
 {
     uint32_t group = pick_group(faults);
@@ -243,7 +245,8 @@ bool tn__operator_founds_anew(const struct tn__faults *faults, uint32_t group)
            faults->world->keys[group] / TN_GROUP_KEY_STEP < FOUNDINGS_ANEW_MAX;
 }
 
-/* It does not wait for the deletions, so some members still have the former group. */
+/* The operator does not wait until the dissolved group is deleted, so some members still have
+ * it. */
 bool tn__operator_found_anew(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = roster_at(faults, process);

@@ -8,7 +8,8 @@
 #include "replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"
 
-/* The operator takes the first remedy when nothing has changed for so long, at most. */
+/* The operator applies a remedy when nothing has changed for a random time. This bounds the random
+ * part of that time. */
 #define PATIENCE_NS (4 * TN_SECOND)
 
 /* An obstacle, as the operator has read it at a process. */
@@ -17,8 +18,8 @@ struct notice {
     uint32_t process;
     const struct tn__roster *roster;
     struct tn__obstacle obstacle;
-    tn_member_set member; /* the place of the member that it names, or none */
-    uint32_t machine;     /* of that member; TN_WORLD_NONE: it is lost, or none is named */
+    tn_member_set member; /* the member that the obstacle names, or none */
+    uint32_t machine;     /* that member's process; TN_WORLD_NONE: it is lost, or none is named */
     bool is_of_group;     /* the commands of `tenure groups` apply */
 };
 
@@ -61,7 +62,8 @@ static tn_member_set find_staying(const struct notice *notice)
                : tn__roster_members(notice->roster) & ~notice->roster->leaving;
 }
 
-/* A group that has all full voters needs a new one. False: no machine is left for it. */
+/* Add a full member. If the group has all full voters already, add one to the cluster. False: no
+ * machine is left for it. */
 static bool add_full_member(const struct notice *notice)
 {
     const struct tn__roster *roster = notice->roster;
@@ -79,10 +81,11 @@ static bool add_full_member(const struct notice *notice)
 
 /* ---- Bringing a member back ------------------------------------------------------------------ */
 
-/* Z1 keeps the cluster's quorum beside a fault that lasts, so the operator ends such a fault only
- * in two cases. A disk that is full fails only when a file has to grow, maybe after the step
- * (recovery.md: "Free space on the file system"). And below this feature level a member does not
- * confirm that its disk answers (members.md: "Only then does it use the level"). */
+/* Z1 keeps the cluster's quorum despite a permanent fault. So the operator repairs such a fault
+ * only in two cases, in which the planner could not know of it. A disk that is full fails only when
+ * a file has to grow, maybe after the step (recovery.md: "Free space on the file system"). And
+ * below this feature level a member does not confirm that its disk answers (members.md: "Only then
+ * does it use the level"). */
 static bool may_have_failed_unnoticed(const struct tn__faults *faults, uint32_t machine)
 {
     return tn__faults_ails(faults, TN_FAULT_STAYS_FULL, machine) ||
@@ -155,8 +158,9 @@ static void keep_a_voter_in_group(const struct notice *notice)
     }
 }
 
-/* A user would add a machine, but a simulated cluster has only so many. Below the feature level of
- * cancelling, that leaves the remedy that came before the removal: "Repair it", or "Start it". */
+/* A user would add a machine, but the simulator may have none left. Below TN_FEATURE_CANCELLING the
+ * removal can't be cancelled either. The operator then applies the remedy from before the removal:
+ * "Repair it", or "Start it". */
 static void keep_a_voter_in_cluster(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
@@ -219,7 +223,7 @@ static void apply(const struct notice *notice)
 static void apply_remedy(struct tn__faults *faults, uint32_t process, struct tn__obstacle obstacle)
 {
     const struct tn__roster *roster = tn__world_roster(faults->world, process);
-    if (obstacle.group != TN_NO_GROUP) { /* the text names the id */
+    if (obstacle.group != TN_NO_GROUP) { /* the user sees the group's id, not its key */
         obstacle.group = tn__world_index_of(obstacle.group);
     }
     int32_t place = obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
@@ -236,7 +240,8 @@ static void apply_remedy(struct tn__faults *faults, uint32_t process, struct tn_
 
 /* ---- Which obstacle -------------------------------------------------------------------------- */
 
-/* A user would add a third machine. A simulated cluster has only so many places and ids. */
+/* A user would add a third machine. But the simulator has a limited number of machines and member
+ * ids. */
 static bool lacks_machine(const struct tn__faults *faults, uint32_t process,
                           struct tn__obstacle obstacle)
 {
@@ -244,7 +249,7 @@ static bool lacks_machine(const struct tn__faults *faults, uint32_t process,
            !tn__operator_has_room(faults, tn__world_roster(faults->world, process));
 }
 
-/* One at random of those that need an operator. Kind TN_OBSTACLE_NONE: there is none. */
+/* Pick a random obstacle among those that need an operator. TN_OBSTACLE_NONE: there is none. */
 static struct tn__obstacle pick_obstacle(struct tn__faults *faults, uint32_t process)
 {
     struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
@@ -292,8 +297,9 @@ static bool has_sound_server(const struct tn__world *world)
     return has;
 }
 
-/* A member with a fault may show old obstacles. But there may be no other server. And below this
- * feature level only that member knows of its disk (operations.md: "run tenure status there"). */
+/* Should the operator read the obstacles at this process? A faulty member may show outdated ones.
+ * It is asked anyway if there is no other server, or below TN_FEATURE_HEALTH, where only that
+ * member knows of its disk's fault (operations.md: "run tenure status there"). */
 static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;
@@ -310,7 +316,8 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     if (!faults->is_calm || op->orders_left > 0 || now < op->remedy_at ||
         !tn__truth_is_quiet(op->truth, op->patience_ns) || op->newcomer.state != TN_NEWCOMER_NONE ||
         !is_worth_asking(faults, process)) {
-        tn_maybe(pick_obstacle(faults, process).kind == TN_OBSTACLE_NONE); /* for the judge */
+        /* Read the obstacles anyway, so that the judge checks them. */
+        tn_maybe(pick_obstacle(faults, process).kind == TN_OBSTACLE_NONE);
         return;
     }
     op->patience_ns = op->truth->notice_ns / 2 + tn__faults_below(faults, PATIENCE_NS);

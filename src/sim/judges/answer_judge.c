@@ -1,4 +1,4 @@
-/* See answer_judge.h. Sets of members are bits of ids. */
+/* See answer_judge.h. Sets of members are bit masks by member id. */
 #include "sim/judges/answer_judge.h"
 
 #include <stdlib.h>
@@ -7,8 +7,8 @@
 #include "sim/judges/log_judge_internal.h"
 #include "sim/judges/obstacle_truth.h"
 
-/* Besides some lease times, a step waits at most for the next coordinator, for an absent leaver,
- * and for elections. */
+/* The longest wait of a step, not counting some lease durations. It allows for the next
+ * coordinator, an absent leaving member, and elections. */
 #define WAIT_NS_MAX (40 * TN_SECOND)
 
 struct tn__answer_judge {

@@ -1,6 +1,6 @@
-/* The judge of what a node answers about changes of members. It compares each answer that the
- * simulated operator gets with what is true of the members (members_truth.h). An answer of a node
- * that lacks the newest roster is not judged.
+/* Checks a node's answers about membership changes. It compares each answer that the simulated
+ * operator gets with the true state of the members (members_truth.h). An answer of a node that
+ * lacks the newest roster is not judged.
  *
  *   Z3.ends      An obstacle whose remedy is to wait ends in time, once the network is healed.
  *   Z4.named     A pending change has an obstacle.
@@ -19,7 +19,8 @@
 
 struct tn__answer_judge;
 
-/* It observes a world whose members change, after `truth`. Free it with free(). */
+/* Create the checker, after `truth`. It does nothing unless the members change. Free it with
+ * free(). */
 struct tn__answer_judge *tn__answer_judge_new(const struct tn__members_truth *truth);
 
 #endif

@@ -65,8 +65,8 @@ static bool must_converge(const struct tn__world *world, uint32_t process, uint3
             world->processes[process].groups[group].log != NULL);
 }
 
-/* The fault of a disk shows only at a write. Until then, a member that has executed all slots
- * serves its group as a sound one does. */
+/* A disk fault shows only at the next write. Until then, a member that has executed all slots
+ * serves its group like a sound one. */
 static bool is_fault_latent(const struct tn__world *world, uint32_t process, uint32_t group,
                             uint64_t committed)
 {

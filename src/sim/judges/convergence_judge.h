@@ -1,5 +1,5 @@
 /* Checks that the sound members of each group have come to the same state. Each must have executed
- * the whole log, and inv.P6 sees to it that they are equal then. A leased group must have a
+ * the whole log, and inv.P6 checks that their states are then equal. A leased group must have a
  * leader. */
 #ifndef TN_SIM_CONVERGENCE_JUDGE_H
 #define TN_SIM_CONVERGENCE_JUDGE_H

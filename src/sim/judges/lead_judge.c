@@ -43,7 +43,8 @@ static bool is_prompt(const struct trial *trial, const struct tn__world_process 
 }
 
 /* Return the voters without a lasting fault, if each one is healthy enough to lead. Otherwise
- * return 0. log.md, S4: "This needs feature level 3". */
+ * return 0. Each must also be at the feature level that S4 needs (log.md: "This needs feature level
+ * 3"). */
 static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world *world = trial->world;
@@ -115,7 +116,7 @@ static uint64_t count_refusals(const struct tn__world *world)
 
 /* The elections of a trial in which the vote has split. */
 struct splits {
-    uint64_t refusals; /* of all acceptors, at the last poll */
+    uint64_t refusals; /* total over all acceptors, at the last poll */
     tn_time last_at;   /* when the last split was noticed */
     uint32_t count;
 };
@@ -151,8 +152,8 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
         tn__world_hand_over(world, leader, trial->group, world->processes[stuck].id);
     }
     /* The member with the stuck state machine can still win the leader lease until it detects its
-     * lag (lag.h). One of the three lease times is that of the acceptors, which keep a vote of a
-     * failed election for so long (P5). */
+     * lag (lag.h). The limit is three lease durations. One of them is the acceptors' duration,
+     * because they keep the vote of a failed election for that long (P5). */
     tn_time detected = world->now + 3 * times->lease_ns / 2;
     tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns;
     struct splits splits = {.refusals = count_refusals(world)};

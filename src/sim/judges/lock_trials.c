@@ -92,8 +92,8 @@ static bool do_attempts_end_early(const struct tn__lock_trials *trials)
     return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
 }
 
-/* lease.md, of lock.prompt: "This needs all members to vote and to run 0.4.0 or later, and
- * `resend_ns` to be at least three message delays." */
+/* Is the check lock.prompt off? lease.md says: "This needs all members to vote and to run 0.4.0 or
+ * later, and `resend_ns` to be at least three message delays." */
 static bool may_stay_free(const struct tn__lock_trials *trials)
 {
     return trials->world->lasting != 0 || do_attempts_end_early(trials);
@@ -141,7 +141,8 @@ static void leave(struct tn__lock_trials *trials, uint32_t number)
     if (entrant->is_waiting || entrant->is_holding) {
         entrant->is_waiting = entrant->is_holding = false;
         judge_promptness(trials);
-        if (trials->free_since != TN_TIME_NEVER) { /* the lock may have been on its way to it */
+        /* The lock may have been on its way to this client. */
+        if (trials->free_since != TN_TIME_NEVER) {
             trials->free_since = trials->world->now;
         }
         tn__lock_clients_leave(trials->clients, number);
@@ -271,8 +272,8 @@ static bool are_answered(const struct tn__lock_trials *trials)
 }
 
 /* lease.md, C3: "A lease that opens with less than two thirds of its time left is renewed before
- * the grant". Two round trips can take that long on a fast clock, if a shortened lease time has
- * stayed. */
+ * the grant". Two round trips can take that long on a fast clock, if the member still uses a
+ * shortened lease duration. */
 static bool may_renew_first(const struct tn__lock_trials *trials, uint32_t process)
 {
     return 16 * trials->options.delay_ns > trials->world->processes[process].replica->lease_ns[0];

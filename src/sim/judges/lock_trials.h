@@ -1,4 +1,5 @@
-/* Tests of the lock guarantees after the healing: one winner, fairness, and no needless wait.
+/* Tests of the lock guarantees, after fault injection has ended: one winner, fairness, and no
+ * needless wait.
  *
  * A test runs the clients of lock_clients.h on a lock that no other client uses, until they have
  * their answers. Each client asks one cluster member. That member must win the lock by a majority

@@ -6,13 +6,13 @@
 #include "check/linear.h"
 #include "sim/judges/log_judge_internal.h"
 
-/* After the run no process is to blame alone. */
+/* A violation that is found after the run belongs to no single process. */
 #define OBJECT(rule, ...) tn__world_object(judge->world, TN_WORLD_NONE, rule, __VA_ARGS__)
 
 #define SEARCH_BUDGET 200000U
 
-/* The operations of a group, as check/linear.h wants them; returns how many. Each sum of a counter
- * counts as a value that was put there. */
+/* Convert a group's operations for check/linear.h, and return their number. Each sum of a counter
+ * is treated as a write of that value. */
 static size_t history_of(const struct tn__log_judge *judge, uint32_t key,
                          struct tn__linear_operation *history)
 {
@@ -25,7 +25,7 @@ static size_t history_of(const struct tn__log_judge *judge, uint32_t key,
         if (operation->key != key || operation->kind == TN_LOG_OPERATION_STALE ||
             operation->kind == TN_LOG_OPERATION_REGISTER ||
             (!done && (is_read || operation->slot == 0))) {
-            continue; /* what never took effect says nothing */
+            continue; /* an operation that never took effect does not matter */
         }
         history[count++] = (struct tn__linear_operation){
             .called = operation->called,

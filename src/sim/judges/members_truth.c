@@ -10,7 +10,7 @@
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)
 
-/* A write that takes longer may be taken for a trouble of the disk. */
+/* A node may report a write that takes longer than this as a disk problem. */
 #define SLOW_WRITE_NS (100 * TN_MILLISECOND)
 
 /* ---- What is decided ------------------------------------------------------------------------- */
@@ -305,7 +305,8 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
             truth->processes[i].damaged_since[sight->group] = 0;
         }
     } else if (sight->kind == TN_SIGHT_RECOVERED && sight->recovered->damaged == 0) {
-        /* A disk that has lied makes its member unsound, but no earlier answer false. */
+        /* Ignore a damaged log. A disk that has lost synced data makes its member unsound, but does
+         * not make an earlier answer false. */
         truth->processes[sight->process].stored[sight->group] = sight->recovered->committed;
     } else if (sight->kind == TN_SIGHT_DURABLE) {
         see_stored(truth, sight, sight->record->committed);

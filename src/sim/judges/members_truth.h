@@ -1,4 +1,4 @@
-/* What is true of the members of a simulated cluster: what the cluster log has decided, what each
+/* The true state of the members of a simulated cluster: what the cluster log has decided, what each
  * disk has, and which member has been unsound for how long. The judges of the promises Z1 to Z6
  * (docs/members.md) compare the planner's decisions with it. It shares no code with the planner.
  *
@@ -11,7 +11,8 @@
  *   doubtful   The observer may think so. The member has had any trouble within `notice_ns`, or
  *              the network is not healed yet.
  *
- * Sets of members are bits of ids here, not of places: bit 0 stands for member id 1. */
+ * Sets of members are bit masks by member id here, not by member index: bit 0 stands for member id
+ * 1. */
 #ifndef TN_SIM_MEMBERS_TRUTH_H
 #define TN_SIM_MEMBERS_TRUTH_H
 
@@ -34,14 +35,14 @@ enum tn__truth_trouble {
 
 /* A time that is named `since` is 0 while its condition does not hold. */
 struct tn__truth_process {
-    tn_time apart_since[TN_TRUTH_IDS_MAX]; /* from each member, while this process runs */
+    tn_time apart_since[TN_TRUTH_IDS_MAX]; /* disconnected from each member, while it runs */
     tn_time apart_at[TN_TRUTH_IDS_MAX];    /* when that was last seen */
-    tn_time stalled_since;                 /* one write of its log is pending */
+    tn_time stalled_since;                 /* the same write of its log is still pending */
     tn_time damaged_since[TN_WORLD_GROUPS_MAX];
     tn_time troubled_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_TROUBLES]; /* when each was last seen */
     tn_time runs_since;                   /* its start, or the end of its pause */
-    uint64_t batch;                       /* the last one that it has written */
-    uint64_t stored[TN_WORLD_GROUPS_MAX]; /* its disk calls this slot committed */
+    uint64_t batch;                       /* the last batch that it has written */
+    uint64_t stored[TN_WORLD_GROUPS_MAX]; /* the commit index on its disk */
 };
 
 struct tn__members_truth {
@@ -49,11 +50,11 @@ struct tn__members_truth {
     const struct tn__log_judge *logs;
     const struct tn__roster *roster; /* the newest one that is decided */
     tn_time notice_ns;
-    tn_time healed_at;  /* TN_TIME_NEVER: faults still begin */
+    tn_time healed_at;  /* when fault injection ended; TN_TIME_NEVER: not yet */
     tn_time changed_at; /* when `roster` was decided */
     tn_time moved_at;   /* when a process last started, ended or went on after a pause */
     tn_time sampled_at;
-    uint32_t version; /* of the roster at `changed_at` */
+    uint32_t version; /* the roster's version at `changed_at` */
     struct tn__truth_process processes[TN_WORLD_NODES_MAX];
 };
 
@@ -63,14 +64,15 @@ struct tn__true_group {
     uint32_t members; /* 0: it is dissolved */
     uint32_t voters;
     uint32_t leaving;
-    uint32_t log_voters; /* of the newest configuration in its own log */
+    uint32_t log_voters; /* the voters of the newest configuration in its own log */
 };
 
-/* It observes a world whose members change, after `logs`. Free it with free(). */
+/* Create the tracker, after `logs`. It does nothing unless the members change. Free it with
+ * free(). */
 struct tn__members_truth *tn__members_truth_new(struct tn__world *world,
                                                 const struct tn__log_judge *logs);
 
-/* From now on frames arrive soon, and no fault begins. */
+/* Record that fault injection has ended: frames arrive promptly, and no new fault begins. */
 void tn__members_truth_heal(struct tn__members_truth *truth);
 
 static inline uint32_t tn__truth_bit(tn_node_id id)
@@ -84,7 +86,7 @@ static inline bool tn__truth_is_majority(uint32_t members, uint32_t voters)
     return 2 * __builtin_popcount(members & voters) > __builtin_popcount(voters);
 }
 
-/* The members in these places of a roster. */
+/* Convert a set of member indexes in `roster` to a set of member ids. */
 uint32_t tn__truth_ids(const struct tn__roster *roster, tn_member_set places);
 
 /* The process that has the directory of this member; TN_WORLD_NONE: no machine has it. */
@@ -95,7 +97,8 @@ uint32_t tn__truth_lost(const struct tn__members_truth *truth);
 
 struct tn__true_group tn__truth_group(const struct tn__members_truth *truth, uint32_t group);
 
-/* The two answers above, for the process `observer` and the log of `group`. */
+/* The unsound and the doubtful members (see the top of this file), for the process `observer` and
+ * the log of `group`. */
 uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer,
                            uint32_t group);
 uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,
@@ -105,15 +108,16 @@ uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t obse
 uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group, uint32_t troubles);
 
-/* The same without the doubt before the healing: those that have had such a trouble lately. */
+/* The members that have recently had one of these troubles. Unlike tn__truth_troubled(), this does
+ * not count all members as troubled while faults are injected. */
 uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32_t observer,
                                    uint32_t group, uint32_t troubles);
 
 /* Has the network been healed for `span`, without a new roster, a start or a crash? */
 bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span);
 
-/* Can the group commit without the members `gone`, also after a restart of all others? These need a
- * majority of each configuration that their disks do not show to be over. */
+/* Can the group commit without the members `gone`, also after a restart of all others? The others
+ * need a majority of each configuration that, according to their disks, may still be in force. */
 bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, uint32_t gone);
 
 #endif

@@ -1,4 +1,4 @@
-/* See obstacle_truth.h. Sets of members are bits of ids. */
+/* See obstacle_truth.h. Sets of members are bit masks by member id. */
 #include "sim/judges/obstacle_truth.h"
 
 #include "sim/judges/log_judge_internal.h"
@@ -133,7 +133,7 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
     case TN_OBSTACLE_LEAVES_CLUSTER:
     case TN_OBSTACLE_NOTHING_PENDING:
         return is_true_of_cancelling(claim, obstacle);
-    default: /* a delay, which is judged by its end */
+    default: /* a mere delay: answer_judge.c checks that it ends */
         return true;
     }
 }

@@ -5,8 +5,8 @@
 
 #include "sim/judges/members_truth.h"
 
-/* `observer`: the process that names it, and has the newest roster. `order`: the one that it
- * refuses, or NULL. */
+/* `observer` is the process that reports the obstacle, and has the newest roster. `order` is the
+ * change that it refuses, or NULL. */
 bool tn__obstacle_is_true(const struct tn__members_truth *truth, uint32_t observer,
                           struct tn__obstacle obstacle, const struct tn__members_order *order);
 

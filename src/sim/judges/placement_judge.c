@@ -11,7 +11,7 @@ struct tn__placement_judge {
     struct tn__world *world;
     const struct tn__log_judge *logs;
     const struct tn__witness_judge *witnesses;
-    uint64_t deleted[TN_WORLD_GROUPS_MAX][TN_WORLD_NODES_MAX]; /* the last slot; 0: none */
+    uint64_t deleted[TN_WORLD_GROUPS_MAX][TN_WORLD_NODES_MAX]; /* last slot deleted; 0: none */
 };
 
 static uint32_t own_bit(const struct tn__placement_judge *judge, const struct tn__sight *sight)
@@ -46,7 +46,7 @@ static bool is_stored(const struct tn__placement_judge *judge, uint32_t group, u
 static void see_deleted(struct tn__placement_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__judged_group *group = &judge->logs->groups[sight->group];
-    uint32_t next = group->configurations_count; /* the first without its vote */
+    uint32_t next = group->configurations_count; /* the first configuration without its vote */
     while (next > 1 && (group->configurations[next - 1].voters & own_bit(judge, sight)) == 0) {
         next--;
     }
@@ -76,7 +76,8 @@ static void see_vote(struct tn__placement_judge *judge, const struct tn__sight *
     judge->world->counts.changes[TN_CHANGE_RETURNED] += deleted != 0;
 }
 
-/* A later change may be decided already. So the log must have had these voters at some time. */
+/* Check a change of a group that was reported as complete. A later change may be committed already,
+ * so check the configuration that the log had before that one. */
 static void see_group_changed(struct tn__placement_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__members_order *order = sight->order;
@@ -100,7 +101,8 @@ static void see_group_changed(struct tn__placement_judge *judge, const struct tn
                    roster->ids[i]);
         }
     }
-    if (at > 0 && !is_stored(judge, order->group, at)) { /* a former voter may be stopped now */
+    /* The operator may now stop a former voter. */
+    if (at > 0 && !is_stored(judge, order->group, at)) {
         BROKEN("G8.answer", "the change of group %u is not stored", order->group);
     }
     judge->world->counts.changes[TN_CHANGE_GROUP_MOVED] += order->added_places != 0;

@@ -1,6 +1,6 @@
-/* Checks that the sound members serve their clients after the healing, also beside members whose
- * faults last. It asks each sound member itself, so answers of other members can't hide one that
- * serves nothing.
+/* Checks that the sound members serve their clients after fault injection has ended, even while
+ * other members have permanent faults. It asks each sound member itself, so answers of other
+ * members can't hide one that serves nothing.
  *
  *   progress  in each of its groups, each sound member commits a write and answers a latest read
  *             within the bound

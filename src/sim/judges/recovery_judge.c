@@ -12,11 +12,12 @@
 #define OBJECT(rule, ...) tn__world_object(judge->world, judge->survivor, rule, __VA_ARGS__)
 
 struct recovered_group {
-    uint64_t *digests; /* by slot: of the value that it must have; 0: any */
+    uint64_t *digests; /* by slot: digest of the value that it must have; 0: any */
     uint64_t digests_count;
     uint64_t kept; /* the last slot whose value the survivor had */
-    uint32_t key;  /* at the survivor */
-    /* Both are set if the survivor had missed a change of the placement: what it knew counts. */
+    uint32_t key;  /* the group's key at the survivor */
+    /* The allowed outcomes for the group. Both are set if the survivor had missed a change of the
+     * placement, because the recovery uses what the survivor knew. */
     bool may_stay;
     bool may_dissolve;
 };
@@ -25,7 +26,7 @@ struct tn__recovery_judge {
     struct tn__world *world;
     const struct tn__members_truth *truth;
     uint32_t survivor; /* TN_WORLD_NONE: the first cluster still runs */
-    uint64_t token;    /* the highest of that cluster */
+    uint64_t token;    /* the highest fencing token of the first cluster */
     struct recovered_group groups[TN_WORLD_GROUPS_MAX];
 };
 

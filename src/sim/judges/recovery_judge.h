@@ -15,7 +15,7 @@
 
 struct tn__recovery_judge; /* Opaque. */
 
-/* It observes a new world whose members change. */
+/* Create the checker, before a simulation with membership changes starts. */
 struct tn__recovery_judge *tn__recovery_judge_new(const struct tn__members_truth *truth);
 void tn__recovery_judge_free(struct tn__recovery_judge *judge);
 
@@ -24,7 +24,7 @@ void tn__recovery_judge_begin(struct tn__recovery_judge *judge, uint32_t survivo
 
 /* Have all members executed the same slots? */
 bool tn__recovery_judge_is_at_rest(const struct tn__recovery_judge *judge);
-/* Then judge their states and groups. */
+/* Check the members' states and groups. Call this when all have executed the same slots. */
 void tn__recovery_judge_end(struct tn__recovery_judge *judge);
 
 #endif

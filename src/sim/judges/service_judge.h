@@ -44,7 +44,8 @@
 #define TN_GUARDED_LETTER 's'
 #define TN_SIM_USER "user"
 
-/* The rare states of the server: name, floor, sentence (sim/rare_states.h). */
+/* The server's rare states that a campaign must reach: name, minimum rate, description
+ * (sim/rare_states.h). */
 #define TN_SERVED_TABLE(X)                                                                         \
     X(WRITE, 480, "a write is answered")                                                           \
     X(READ, 480, "a read is answered")                                                             \

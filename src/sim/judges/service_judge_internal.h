@@ -108,8 +108,9 @@ struct tn__judged_call {
     tn_time owed;
 };
 
-/* A member whose fault lasts must end its calls in time, but need not serve them. recovery.md, of a
- * full disk: "Until then it stores no writes, and its watchers get no events and no error." */
+/* A member with a permanent fault must end its calls in time, but need not serve them. recovery.md
+ * says about a full disk: "Until then it stores no writes, and its watchers get no events and no
+ * error." */
 static inline bool tn__judged_is_at_faulty_member(const struct tn__judged_call *call)
 {
     return tn__world_stays_faulty(call->stream->world, call->stream->options.process);

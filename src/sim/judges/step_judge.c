@@ -1,4 +1,4 @@
-/* See step_judge.h. Sets of members are bits of ids. */
+/* See step_judge.h. Sets of members are bit masks by member id. */
 #include "sim/judges/step_judge.h"
 
 #include <stdlib.h>
@@ -84,7 +84,7 @@ static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *s
     uint32_t demoted = leavers & group.voters & group.log_voters &
                        ~tn__truth_ids(roster, next->voters) &
                        ~tn__truth_doubtful(judge->truth, sight->process, index);
-    /* A member that leaves the cluster takes its log along. */
+    /* A member that leaves the cluster loses its log in any case, so it is not counted. */
     uint32_t released = leavers & judge->have_voted[index] & ~tn__truth_lost(judge->truth) &
                         ~tn__truth_ids(roster, next->members | roster->leaving);
     if (awaited != 0 && demoted != 0) {

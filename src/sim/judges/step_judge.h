@@ -1,6 +1,6 @@
-/* The judge of the steps of a membership change. It judges each step when a node proposes it, by
- * what is true of the members then (members_truth.h). A proposal on an older roster is void, and is
- * not judged.
+/* Checks each step of a membership change when a node proposes it, against the true state of the
+ * members at that time (members_truth.h). A proposal on an older roster has no effect, and is not
+ * checked.
  *
  *   Z1.sound    No unsound member gets a vote, in the cluster or in a group.
  *   Z1.quorum   The voters change only if the sound ones are a majority before the step and,
@@ -15,7 +15,8 @@
 
 struct tn__step_judge;
 
-/* It observes a world whose members change, after `truth`. Free it with free(). */
+/* Create the checker, after `truth`. It does nothing unless the members change. Free it with
+ * free(). */
 struct tn__step_judge *tn__step_judge_new(const struct tn__members_truth *truth);
 
 #endif

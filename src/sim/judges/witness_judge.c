@@ -16,9 +16,10 @@ struct tn__witness_judge {
     uint32_t witnesses;
     uint32_t leaving;
     uint64_t stored[TN_WORLD_GROUPS_MAX]
-                   [IDS_MAX]; /* the most that each disk has called committed */
-    uint64_t left_at[TN_WORLD_GROUPS_MAX][TN_WORLD_NODES_MAX]; /* G10: a witness's last slot */
-    uint32_t configurations_count[TN_WORLD_GROUPS_MAX];        /* that are judged */
+                   [IDS_MAX]; /* the highest commit index that each disk has stored */
+    /* G10: a witness's last slot when it left. */
+    uint64_t left_at[TN_WORLD_GROUPS_MAX][TN_WORLD_NODES_MAX];
+    uint32_t configurations_count[TN_WORLD_GROUPS_MAX]; /* checked so far */
 };
 
 static void note_stored(struct tn__witness_judge *judge, const struct tn__sight *sight,
@@ -44,7 +45,7 @@ uint32_t tn__witness_judge_holders(const struct tn__witness_judge *judge, uint32
     return holders & ~judge->witnesses;
 }
 
-/* Those that vote on each slot from this one on, as far as the log is decided. */
+/* The members that vote on each slot from `slot` on, as far as the log is committed. */
 static uint32_t lasting_voters(const struct tn__judged_group *group, uint64_t slot)
 {
     uint32_t voters = UINT32_MAX;
@@ -66,7 +67,7 @@ static void see_position(struct tn__witness_judge *judge, const struct tn__sight
     uint32_t voters = lasting_voters(&judge->logs->groups[sight->group], slot + 1);
     bool is_safe = executor->positions.holders == 0;
     if (slot <= judge->left_at[sight->group][sight->process]) {
-        return; /* G10: it deletes what it had when it left the group */
+        return; /* G10: the witness deletes the slots that it had when it left the group */
     }
     if (holders == 0) {
         BROKEN("X5", "no full member has stored " SLOT " of a position", slot);
@@ -101,7 +102,8 @@ static bool has_full_majorities(const struct tn__witness_judge *judge, uint32_t 
     return __builtin_popcount(voters & judge->witnesses) < __builtin_popcount(voters) / 2 + 1;
 }
 
-/* X8 is for the configurations that a leader has made with witnesses, or for a placement (G9). */
+/* Check the new configurations. X8 applies only to those that follow a configuration with
+ * witnesses, or that belong to a placement (G9). */
 static void see_configurations(struct tn__witness_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__judged_group *group = &judge->logs->groups[sight->group];
@@ -113,7 +115,7 @@ static void see_configurations(struct tn__witness_judge *judge, const struct tn_
         }
         bool is_placed = group->placed_in != 0 && one->version >= group->placed_in;
         if (one->from <= 2) {
-            continue; /* the founders */
+            continue; /* the group's first configuration */
         }
         if ((!is_placed && (one[-1].voters & judge->witnesses) == 0) ||
             tn__world_decides_members(&judge->world->options, sight->group)) {
@@ -164,7 +166,7 @@ static void see_for_witnesses(void *context, const struct tn__sight *sight)
         note_left(judge, sight);
     } else if (sight->kind == TN_SIGHT_COMMIT) {
         if (tn__world_is_outside(judge->world, sight->process, sight->group)) {
-            note_left(judge, sight); /* a position from before has reached its disk */
+            note_left(judge, sight); /* it has stored a position from before it left */
         }
         see_configurations(judge, sight);
     } else if (sight->process != TN_WORLD_NONE &&

@@ -1,4 +1,5 @@
-/* The judge of witnesses. It shares no code with their rules, and knows what each disk has.
+/* Checks the invariants of witnesses. It shares no code with their implementation, and tracks what
+ * each disk has stored.
  *
  *   X1  a witness sends nothing that a leader sends, and executes only the cluster log
  *   X2  each majority of each roster and each configuration has a full member
@@ -12,11 +13,11 @@
 
 struct tn__witness_judge;
 
-/* It observes the world after `logs`. Free it with free(). */
+/* Create the checker, after `logs`. Free it with free(). */
 struct tn__witness_judge *tn__witness_judge_new(struct tn__world *world,
                                                 const struct tn__log_judge *logs);
 
-/* The full members whose disks have called this slot committed: bit 0 stands for member id 1. */
+/* The full members whose disks have stored this slot as committed. Bit 0 stands for member id 1. */
 uint32_t tn__witness_judge_holders(const struct tn__witness_judge *judge, uint32_t group,
                                    uint64_t slot);
 

@@ -1,5 +1,5 @@
-/* Verbs for a cluster whose members change. Such a change takes hundreds of messages, so they
- * arrive by themselves, and the story shows only what an operator sees. */
+/* Scenario commands for membership changes. Such a change takes hundreds of messages. So these are
+ * delivered automatically, and the scenario shows only what an operator sees. */
 #include <string.h>
 
 #include <tenure/error.h>
@@ -76,7 +76,7 @@ static void ignore_report(struct tn__member_change *change, tn_time now)
     (void)now;
 }
 
-/* Wait until the cluster has taken the order. The change then goes on without the story. */
+/* Wait until the cluster has committed the order. The change then goes on in the background. */
 static void give_order(struct tn__story *story, const struct tn__members_order *order)
 {
     struct tn__world *world = story->world;

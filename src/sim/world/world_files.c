@@ -1,16 +1,18 @@
-/* The registers as a machine with commit() and files of its own (K6, K7).
+/* The simulator's state machine (a set of registers), in the variant that has commit() and files of
+ * its own (K6, K7).
  *
  *   execute --> `staged` --commit--> `registers` --now and then--> the database, which is durable
  *
- * A commit may fail, or roll back. The database is one value of the directory, so it changes
- * atomically. Only for another member is it written to the simulated disk. */
+ * A commit may fail, or roll back. The database is one field of the simulated directory, so it
+ * changes atomically. It is written to the simulated disk only when another member needs a copy. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "sim/world/world_internal.h"
 
-/* A file has so many zeros after the database that it has one piece or several. */
+/* The file is padded with a varying number of zeros, so that it is sent in one piece or in
+ * several. */
 struct database_file {
     struct tn__world_database database;
     uint8_t zeros[1900];
@@ -59,7 +61,7 @@ static uint64_t covered(void *data, uint32_t index)
 {
     const struct tn__world_group *group = data;
     tn_maybe(index == group->index);
-    if (happens(group, 4)) { /* as by a thread of the machine */
+    if (happens(group, 4)) { /* simulates a background thread of the machine */
         make_durable(group);
     }
     return database_of(group)->slot;

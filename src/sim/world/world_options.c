@@ -52,7 +52,7 @@ void tn__sim_choose_options(struct tn__world_group *group, struct tn__opening *o
         draw_options(group, world->changes != 0 && is_recorded, options);
     }
     if (is_program && tn__world_is_witness(process->world, process->index)) {
-        draw_options(group, true, options); /* it knows nothing of the programs */
+        draw_options(group, true, options); /* a witness does not know the programs' options */
     }
 }
 
