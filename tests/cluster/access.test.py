@@ -29,7 +29,7 @@ ALL_KEYS = "user with all keys"
 # What a permission file must give. None: nothing.
 LOCK, WRITE, OPERATE = "lock", "write", "operate"
 
-# `fields`: for each name its value, and in etcd's API also its number.
+# `fields` maps each name to its value. In etcd's API it also gives the protobuf field number.
 Route = collections.namedtuple("Route", "verb path method user file fields")
 KEY, NAME, NO_LEASE = {"key": (1, b"k")}, {"name": (1, b"k")}, {"lease": (2, 99)}
 LEADER = {"leader": (1, {**NAME, "key": (2, b"k/2"), "rev": (3, 1), "lease": (4, 99)})}
@@ -147,7 +147,7 @@ def as_json(value):
 
 
 def as_protobuf(fields):
-    """For numbers and lengths below 128."""
+    """Encodes the fields as protobuf. Works only for numbers and lengths below 128."""
     out = b""
     for number, value in fields.values():
         value = value[0] if isinstance(value, list) else value

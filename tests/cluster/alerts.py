@@ -41,8 +41,8 @@ ETCD_CONDITIONS = {
 
 
 class Monitor:
-    """Reports its checks to `suite`. They are skipped without Prometheus, and beside etcd, whose
-    small database file is mostly free pages."""
+    """Reports its checks to `suite`. They are skipped without Prometheus, and if the servers are
+    etcd, whose small database file is mostly free pages."""
 
     def __init__(self, store, suite):
         self.store = store

@@ -24,7 +24,8 @@ def openssl(words):
 
 
 def issue(name, authority, years, end=None):
-    """`authority` None: a CA. Only `openssl ca` takes dates of the past in all versions."""
+    """Issues a certificate, or a CA's if `authority` is None. Uses `openssl ca`, the only command
+    that accepts past dates in all versions."""
     extension = "subjectAltName=IP:127.0.0.1" if authority else "basicConstraints=CA:true"
     openssl(f"req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
             f"-addext {extension} -keyout {name}.key -out {name}.csr")

@@ -21,7 +21,7 @@ TLS = ["--ca", str(folder / "ca.pem"), "--cert", str(folder / "client.pem"),
 
 
 def write_config(path, keys):
-    """JSON's values are YAML's too."""
+    """Writes a YAML file. JSON values are valid YAML."""
     path.write_text("".join(f"{key}: {json.dumps(value)}\n" for key, value in keys.items()))
     return ["--config-file", str(path)]
 
@@ -38,7 +38,8 @@ def check_serves(name, flags, urls):
 
 
 def test_k3s():
-    """RKE2 is alike. Both keep files in the data directory, and listen on loopback first."""
+    """The configuration of k3s; RKE2's is similar. Both keep files in the data directory, and
+    listen on loopback first."""
     data = folder / "k3s"
     data.mkdir()
     (data / "name").write_text("server-1a2b3c4d")

@@ -145,7 +145,7 @@ def the_only_member_of_a_group_stays():
     closed = [nodes[name].group(Counter(), 7, members="a,b,d") for name in "abd"]
     for group in closed:
         group.propose(b"", PATIENCE)
-    for group in closed:  # it does not have c, so it holds up nothing
+    for group in closed:  # c is not in this group, so the group blocks nothing
         group.close()
     nodes["a"].found_group(6, "a,b,c", PATIENCE)
     expect("a_removal_names_the_group_that_is_open_nowhere",

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What the clients of a durable lock send, as a proxy sees it: the cost of a release and of a
-renewal. The proxy also has the ways of etcd 3.7 and of etcd's JSON gateway."""
+renewal. The proxy also imitates etcd 3.7 and etcd's JSON gateway."""
 # timeout: 180
 import http.client
 import http.server

@@ -101,7 +101,8 @@ def normal_operation():
 
 
 def single_servers():
-    """A lost directory looks like a first start, unless the operator has asked for one."""
+    """A lost directory looks like a first start, so it gets a warning unless the operator has asked
+    for a first start."""
     listed, by_etcd = (f"127.0.0.1:{port}" for port in free_ports(2))
     for name, flags, warns in (
             ("no_option", [], True),

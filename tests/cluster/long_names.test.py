@@ -131,7 +131,8 @@ def check_restart():
 
 
 def check_many():
-    """More names pass than a member keeps without need (TN_LONG_NAMES_KEPT)."""
+    """More names are used than the number of unused names that a member keeps
+    (TN_LONG_NAMES_KEPT)."""
     held = sorted(f"many/{FOLDER}{i}" for i in range(100))
     for name in held:
         hold(0, name)

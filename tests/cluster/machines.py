@@ -124,7 +124,7 @@ class NoDigest(Counts):
         pass
 
 
-# Each with words of its report.
+# Each faulty machine, with words that its report must contain.
 FAULTY = [(Clock, "the clock"), (Process, "another process"), (OrderOfSet, "order of a set"),
           (Forgets, "leaves something out"), (Merges, "replace the whole state"),
           (Raises, "KeyError"), (Ahead, "before a crash"), (WrongPath, "other: it does not exist"),

@@ -68,7 +68,7 @@ def a_child_does_not_keep_the_wait_of_a_dead_parent(name, kind):
 
 
 def an_error_can_be_sent_to_another_process(name, kind):
-    """Else multiprocessing.Pool waits for ever for the result of the worker."""
+    """An error must survive pickling, or multiprocessing.Pool waits for ever for the worker."""
     with kind.rival(name):
         error = pickle.loads(pickle.dumps(failure_of(kind.lock(name, wait=0).acquire)))
     assert isinstance(error, tenure.LockTaken) and error.code == "held" and name in str(error)
@@ -143,7 +143,7 @@ def on_lost_may_be_a_coroutine_function(name, _kind):
 
 
 def a_long_step_makes_the_renewal_early(name, _kind):
-    """Else the renewal comes after 20 s, and check(39) fails until then."""
+    """The usual renewal would come only after 20 s, and check(39) would fail until then."""
     fake = Answers(lambda body: (200, granted(valid_ms=40000)))
     with tenure.Client(fake.endpoint).lock(name) as lock:
         lock.held(39)

@@ -74,7 +74,7 @@ class Member:
 
 
 def propose_with_chosen_id(group, client, sequence):
-    """As a program in C does that has not registered."""
+    """Proposes with a chosen client id, as a C program does that has not registered."""
     options = tenure_node._ProposeOptions(machine=1, client=client, sequence=sequence)
     return tenure_node._library().tn_group_propose_wait(
         group._handle.pointer, b"chosen", 6, ctypes.byref(options), None, 0, None)

@@ -16,7 +16,8 @@ LIMIT = int(2 * cluster.PATIENCE)
 
 
 def fork(function, *arguments):
-    """The id of a child that calls the function. Its status is 0 if that has returned."""
+    """Forks a child that calls the function, and returns its process id. The child's exit status is
+    0 if the function has returned."""
     sys.stdout.flush()
     child = os.fork()
     if child == 0:

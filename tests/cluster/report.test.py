@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Who fills the store, and who made it slow: `tenure du`, `tenure top --once`, the lines of the
-log, and /v1/history."""
+"""What fills the store, and which client made it slow: `tenure du`, `tenure top --once`, the lines
+of the log, and /v1/history."""
 # needs: bin/tenured bin/tenure tests/slow_disk.so
 import http.client
 import json

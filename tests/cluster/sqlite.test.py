@@ -72,7 +72,7 @@ def statements(shells):
 
 
 def kills(shells):
-    """No constraint hides a statement that is executed twice."""
+    """The table has no constraint that would hide a statement that is executed twice."""
     numbers, acknowledged, stop = itertools.count(1), [], threading.Event()
 
     def insert(shell):

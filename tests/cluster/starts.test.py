@@ -96,7 +96,7 @@ def test_founding():
 
 
 def test_new_addresses():
-    """Nobody can dial a member that has moved, and the founder has the lowest id."""
+    """No peer can dial a member whose address has changed, and the founder has the lowest id."""
     for name, port in zip("ab", cluster.free_ports(2)):
         stop(name)
         PEER[name] = port

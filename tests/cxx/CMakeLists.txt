@@ -1,5 +1,5 @@
-# What uses tenure.hpp: its test, and the example. Only GCC is sure to come with a C++ compiler that
-# fits the C compiler's objects.
+# The programs that use tenure.hpp: its test, and the example. Only GCC is sure to come with a C++
+# compiler that fits the C compiler's objects.
 add_custom_target(cxx_programs)
 if(CMAKE_CROSSCOMPILING OR NOT CMAKE_C_COMPILER_ID STREQUAL GNU)
     return()

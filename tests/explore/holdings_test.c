@@ -47,8 +47,8 @@ static const struct founders with_two_groups[] = {{1, 0, {ON_ALL, A}},     {2, 0
                                                   {3, 0, {ON_ALL, B | C}}, {3, 0, {A | B, B | C}},
                                                   {3, C, {ON_ALL, A | C}}, {0}};
 
-/* What breaks on the way to the end of all changes; NULL: nothing. `settling` has the states from
- * which that way is known. */
+/* Run without further faults until all changes end. Returns the invariant that breaks on the way;
+ * NULL: none. `settling` has the states that are already known to reach the end. */
 static const char *settle(struct search *settling, struct holdings *state)
 {
     uint32_t known = settling->count;
@@ -84,7 +84,7 @@ static void reach_successors(struct search *search, uint32_t index)
     }
 }
 
-/* What some execution breaks. `first` says what may happen. */
+/* Returns an invariant that some execution breaks. `first` has the budgets of faults and orders. */
 static const char *explore(struct founders founders, struct holdings first)
 {
     struct search search = search_new(sizeof(first));
@@ -113,8 +113,8 @@ static const char *explore(struct founders founders, struct holdings first)
     return broken != NULL ? broken : "none";
 }
 
-/* Search each way to split so many orders between the cluster and the groups, in the clusters of at
- * most so many founders. */
+/* Search each way to split `orders` between the cluster and the groups, in the clusters with at
+ * most `most` founders. */
 static void assert_sound(const struct founders *all, uint32_t most, uint8_t orders,
                          struct holdings first)
 {

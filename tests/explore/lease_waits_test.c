@@ -46,7 +46,7 @@ struct frame {
 struct state {
     uint32_t machines[MEMBERS_MAX];
     uint16_t links[MEMBERS_MAX][MEMBERS_MAX][LINK_FRAMES_MAX]; /* index + 1; 0: the end */
-    uint8_t requests[MEMBERS_MAX];                             /* that are left */
+    uint8_t requests[MEMBERS_MAX];                             /* requests that are left */
     uint8_t wants[MEMBERS_MAX];
     uint8_t give_ups;
     uint8_t releases;

@@ -1,6 +1,6 @@
 /* Exhaustive search of one renewal of a key's lease in a cluster with witnesses (X7, and P1 of
  * docs/renewals.md). The leader and the voters change, and members restart, at any moments. No
- * leader may take the lease for older than an acknowledged renewal.
+ * leader may count the lease's age from before an acknowledged renewal.
  *
  * The witnesses run the real code. Full members are modelled by Y2 and Y6 to Y9. Time has two
  * values: before the renewal is sent, and from then on. */
@@ -30,20 +30,20 @@ enum lack { LACKS_NONE, LACKS_START, LACKS_FULL_MAJORITIES, LACKS_SECOND_CHANGE 
 /* Sets of members are bits. */
 struct cluster {
     uint8_t lack;
-    uint8_t changes_left; /* of the voters */
+    uint8_t changes_left; /* changes of the voters that may still happen */
     uint8_t restarts_left;
     uint8_t now;
     uint8_t voters;
     uint8_t leader;
     uint8_t is_surveying;
-    uint8_t told;       /* the voters that have answered the leader's survey */
-    uint8_t lowest_age; /* of their answers */
+    uint8_t told;       /* the voters that have answered the leader's lease age query */
+    uint8_t lowest_age; /* the lowest age in their answers */
     uint8_t is_holding; /* the leader awaits answers to its HOLD */
     uint8_t held;
     uint8_t is_acknowledged;
     uint8_t sure;
     uint8_t changed;             /* sure members that have seen one change of the voters since */
-    uint8_t renewed_at[MEMBERS]; /* as each member believes */
+    uint8_t renewed_at[MEMBERS]; /* the time of the last renewal, as each member knows it */
 };
 
 /* The value of the witness's reply, if that has one. */

@@ -41,7 +41,7 @@ def pages_of(root):
 
 
 def not_in_the_page(root):
-    """The lines of the README's marked text that the page lacks, ranges and ROW aside."""
+    """The lines of the README's marked text that the page lacks. Ranges and ROW are ignored."""
     readme, page = pages_of(root)
     page = page[slice(*tables.marked(page, "etcd"))]
     known = re.sub(r"(?m) \([\d.,]+–[\d.,]+\)| (`[\w-]+`|ROW) \|$", "", page).splitlines()

@@ -16,7 +16,7 @@ BUILD = pathlib.Path(os.environ["TN_BUILD_DIR"])
 
 
 def symbols_in(folder):
-    """Of the tests whose objects are in folders with this ending, without their main()."""
+    """The symbols of the tests whose objects are in folders with this ending, except main()."""
     objects = [found[1] for entry in json.loads((BUILD / "compile_commands.json").read_text())
                if (found := re.search(rf"-o (\S+{folder}/\S+_test\.c\.o)", entry["command"]))]
     lines = subprocess.check_output(["nm", "-g", "--defined-only", "-A", *objects], cwd=BUILD,

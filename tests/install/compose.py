@@ -6,7 +6,7 @@
 This stands in for a container engine. Each service has a host of its name. Its command is process 1
 in a read-only copy of the image's files, with the variables of image and service, and with its
 volumes. A published port is the container's port at the host's address. Capabilities, the system
-call filter and the restart policy are not played.
+call filter and the restart policy are not simulated.
 """
 import json
 import pathlib

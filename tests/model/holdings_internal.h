@@ -1,4 +1,4 @@
-/* The inside of holdings_model.h.
+/* Internals of holdings_model.h.
  *
  *   holdings_view.c      the state as it is, and as the planner sees it
  *   holdings_model.c     the steps of members and logs, and the faults

@@ -56,7 +56,7 @@ void holdings_judge_step(struct holdings *state, const struct tn__placement *pla
     }
 }
 
-/* Z5: whichever member says that another one may stop, the rest goes on without it. */
+/* Z5: if any member reports that another one may stop, the rest can go on without that one. */
 static bool may_stop_is_true(const struct holdings *state)
 {
     tn_member_set may_stop = 0;
@@ -103,8 +103,8 @@ const char *holdings_judge(const struct holdings *state)
     return state->unnoticed != 0 || may_stop_is_true(state) ? NULL : "Z5";
 }
 
-/* Each full member votes that is to vote, and each witness. In a group, a witness may stay a
- * learner if X2 demands that. */
+/* Does each member that should vote have its vote? In a group, a witness may stay a learner if X2
+ * demands that. */
 static bool has_all_votes(const struct holdings *state, tn_member_set members, tn_member_set voters)
 {
     tn_member_set learners = members & ~(voters | state->followers | state->held);

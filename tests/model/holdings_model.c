@@ -14,7 +14,7 @@ static struct holdings_group *group_of(struct holdings *state, uint32_t argument
                : NULL;
 }
 
-/* A step that counts on a lost member is as good as a loss just after it. */
+/* A step that relies on a lost member is equivalent to losing that member just after the step. */
 static void note_risk(struct holdings *state)
 {
     for (uint32_t i = 0; i < state->groups_count; i++) {
@@ -84,7 +84,7 @@ static bool step_group(struct holdings *state, uint32_t key)
     if (step.kind == TN_STEP_CONFIGURE) {
         return propose(state, &group.placement, group.placement.voters, state->roster.version);
     }
-    if (step.kind == TN_STEP_ENROL) { /* only the order of versions counts here, so make room */
+    if (step.kind == TN_STEP_ENROL) { /* only the order of versions matters, so free one */
         return propose(state, &group.placement, group.log.voters, state->roster.version++);
     }
     const struct tn__placement next = tn__plan_apply_to_placement(&group, step);
@@ -225,7 +225,8 @@ static bool notice(struct holdings *state, uint32_t unused)
     return is_any_unnoticed;
 }
 
-/* A group may lose more than it can bear, also of the voters that are decided or proposed. */
+/* A fault may take more members than a group tolerates. The decided and the proposed voters count
+ * too. */
 static void note_loss(struct holdings *state, uint32_t key)
 {
     struct holdings_group *group = &state->groups[key];
@@ -269,7 +270,7 @@ static bool lose_machine(struct holdings *state, uint32_t member)
 
 /* ---- All steps ------------------------------------------------------------------------------- */
 
-/* The members take the first ones by themselves. */
+/* The first OWN_EVENTS events are the steps that members take by themselves. */
 enum { OWN_EVENTS = 6, OF_GROUPS = 10 * HOLDINGS_GROUPS };
 
 #define USES(field) offsetof(struct holdings, field)

@@ -1,5 +1,5 @@
-/* A model of a cluster and two of its groups, of which each member holds everything, only votes, or
- * nothing.
+/* A model of a cluster and two of its groups. In each group, a member either holds all data, or
+ * only votes (a witness), or takes no part.
  *
  * The decisions are the real code: the planner with its orders (replica/members/planner.h), and X3
  * of log/log_witness.h. The logs are modelled. The cluster log decides at once while a majority of
@@ -10,7 +10,7 @@
  * Views are stale in three ways. A member sees a log as far as it has stored it. A failure may stay
  * unnoticed for any time. And a member that has been outside a group may act on that for ever.
  *
- * Members are places from 0 on, and no place is given twice. */
+ * Members are numbered from 0, and no number is reused. */
 #ifndef TN_TESTS_HOLDINGS_MODEL_H
 #define TN_TESTS_HOLDINGS_MODEL_H
 
@@ -51,20 +51,22 @@ struct holdings_group {
     struct holdings_configuration log[HOLDINGS_SLOTS + 1]; /* from 1 on */
     struct holdings_configuration proposed[2];             /* in their order */
     uint8_t is_followed;
-    uint8_t is_doomed; /* 1: a fault has taken more than the group can lose */
+    uint8_t is_doomed; /* 1: faults have taken more members than the group tolerates */
     uint8_t last;
     uint8_t since; /* the slot of the newest configuration; later ones have a value */
-    uint8_t stored[HOLDINGS_PLACES];     /* as committed; of a witness: its position */
-    uint8_t outside_in[HOLDINGS_PLACES]; /* the last version without it that it may still act on */
+    /* Commit index on each disk; for a witness, its position. */
+    uint8_t stored[HOLDINGS_PLACES];
+    /* The last version without this member that it may still act on. */
+    uint8_t outside_in[HOLDINGS_PLACES];
 };
 
 struct holdings {
     uint8_t lack;         /* enum holdings_lack */
-    uint8_t listed_count; /* so many first names are a list, with which their members start (G1) */
+    uint8_t listed_count; /* the number of first names in the members' startup list (G1) */
     uint8_t is_prompt;    /* 1: members that are up store and delete at once */
     uint8_t is_stale;     /* 1: failures are not noticed at once */
 
-    /* What is left to happen. */
+    /* Budgets: how many events of each kind may still happen. */
     uint8_t group_orders;  /* add, remove or replace a member of a group, or cancel that */
     uint8_t roster_orders; /* the same in the cluster, with each role; or promote */
     uint8_t faults;        /* a member fails and comes back, loses a log, or is lost for good */
@@ -73,9 +75,9 @@ struct holdings {
 
     uint8_t is_hurt; /* 1: there has been a fault */
     uint8_t unused;
-    uint8_t broken; /* by the last step: an index of the model's invariants; 0: none */
+    uint8_t broken; /* the invariant that the last step broke, as an index; 0: none */
     uint8_t founded;
-    uint8_t places_count;           /* that were given */
+    uint8_t places_count;           /* member indexes given out so far */
     uint8_t names[HOLDINGS_PLACES]; /* the first place that had this name */
     struct holdings_configuration roster;
     uint16_t ready;
@@ -93,7 +95,7 @@ struct holdings {
     struct holdings_group groups[HOLDINGS_GROUPS];
 };
 
-/* False: it can't be taken. Then the state is undefined. */
+/* Returns false if the step can't be taken. The state is then undefined. */
 typedef bool holdings_step(struct holdings *state, uint32_t argument);
 
 struct holdings_event {
@@ -106,7 +108,7 @@ struct holdings_event {
 /* The last one has no name. An argument has a digit for the group, and one for each member. */
 extern const struct holdings_event holdings_events[];
 
-/* Found a cluster of so many voters. Then found each group; `founders` 0: on all members. */
+/* Found a cluster of `count` voters. Then found each group; `founders` 0: on all members. */
 void holdings_found(struct holdings *state, uint32_t count, uint32_t witnesses);
 void holdings_found_group(struct holdings *state, uint32_t founders);
 

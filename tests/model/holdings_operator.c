@@ -8,7 +8,7 @@
 
 enum role { FULL, WITNESS, FOLLOWER, CALLED_VOTER, CALLED_LEARNER };
 
-/* A refusal has a remedy too, and that one may be refused again. */
+/* Bounds a chain of remedies: a remedy may be refused, and that refusal has a remedy too. */
 #define REMEDIES_MAX 4U
 
 /* ---- Orders. Each returns whether it is accepted --------------------------------------------- */
@@ -226,8 +226,8 @@ static bool apply_chain(struct holdings *state, struct tn__obstacle why)
     return false;
 }
 
-/* Z3: without faults, only a learner waits for a further order, and a leaver only for a learner. An
- * order does not know whether a learner is to stay one. */
+/* Z3: without faults, only a learner waits for a further order, and a leaver only for a learner.
+ * The check of an order cannot know whether a learner is meant to stay a learner. */
 static bool is_dead_end(const struct holdings *state, struct tn__obstacle why)
 {
     tn_member_set member = why.member != 0 ? BIT(why.member - 1U) : 0;

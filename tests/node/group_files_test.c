@@ -29,7 +29,7 @@
     }
 
 struct member {
-    struct ledger ledger; /* first: its functions get the member */
+    struct ledger ledger; /* first, so that the ledger's functions can get the member */
     struct tn_group *group;
     const char *further_name; /* pin_files() also adds the ledger under this name */
     _Atomic int commit_error;
@@ -43,7 +43,7 @@ static struct cluster cluster;
 static struct member members[MEMBERS];
 static struct tn_state_machine inner;
 static _Atomic uint32_t answers;
-static _Atomic uint64_t first_slot; /* of these answers */
+static _Atomic uint64_t first_slot; /* the slot of the first of these answers */
 static char why[512];
 
 static int commit(void *data, uint32_t group, uint64_t slot)
@@ -151,7 +151,7 @@ static void on_answer(void *data, const struct tn_proposal_result *result)
     answers += result->error == TN_OK;
 }
 
-/* Member 0 proposes to add 1 to account 1, so many times. */
+/* Member 0 proposes `count` times to add 1 to account 1. */
 static void propose(uint32_t count)
 {
     const struct tn_propose_options options = {.machine = 1, .timeout_ns = CLUSTER_PATIENCE_NS};

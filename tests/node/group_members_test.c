@@ -24,7 +24,7 @@ static struct tn_node *node(uint32_t index)
     return cluster.cluster.nodes[index].node;
 }
 
-/* Voters by their names, all others in capitals. */
+/* Write the members' names: voters in lower case, all others in capitals. */
 static void write_names(const struct tn_group_members *members, char *text)
 {
     for (uint32_t i = 0; i < members->count; i++) {

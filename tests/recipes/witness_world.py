@@ -33,7 +33,8 @@ class WitnessWorld(ManualWorld):
         eventually("a command has its output", shows)
 
     def store_for(self, name):
-        """What a program of tests/cluster needs: a folder, and the addresses of the servers."""
+        """Returns what a program of tests/cluster needs: a folder, and the addresses of the
+        servers."""
         folder = SHARED / name
         folder.mkdir()
         return types.SimpleNamespace(folder=folder, full_hosts=lambda: [

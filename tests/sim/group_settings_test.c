@@ -164,7 +164,8 @@ static void await_order(struct story *story, struct tn__members_order order)
     }
 }
 
-/* The founding names no window, and c states none. The witness has another one than the rest. */
+/* The founding has no window size, and c sends none. The witness has a different one than the
+ * others. */
 static void
 G7_a_group_that_an_operator_founds_with_a_witness_records_before_it_changes(void **state)
 {

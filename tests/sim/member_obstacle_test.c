@@ -55,7 +55,8 @@ static void begin(uint32_t count, const char *founders)
     story_pass(&story, 5 * TN_SECOND);
 }
 
-/* The voter without which this process calls group 0 lost; 0: none is named; -1: it is not lost. */
+/* The missing voter that this process names when it reports group 0 as lost. 0: it names none. -1:
+ * the group is not lost. */
 static int32_t missing_at(uint32_t process)
 {
     const struct tn__replica *replica = story.world->processes[process].replica;

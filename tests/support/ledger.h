@@ -33,15 +33,16 @@ enum ledger_fault {
 
 struct ledger_state {
     uint64_t balances[LEDGER_ACCOUNTS]; /* 0: closed */
-    uint64_t closings;                  /* each tenth one opens account 0 */
-    uint64_t slot;                      /* in the file: of the last value */
+    /* Accounts closed so far; each tenth closing opens account 0. */
+    uint64_t closings;
+    uint64_t slot; /* the slot of the last value, as stored in the file */
 };
 
 struct ledger {
     enum ledger_fault fault;
     struct ledger_state state;
     uint64_t commits;
-    uint64_t first_slot; /* in the file, when it was opened or loaded */
+    uint64_t first_slot; /* the file's slot when it was opened or loaded */
     char directory[512];
 };
 

@@ -20,7 +20,7 @@ struct search {
     uint32_t capacity;
     uint8_t *states;
     struct search_step *steps;
-    uint32_t *table; /* twice the capacity; an index plus 1 */
+    uint32_t *table; /* hash table of twice the capacity; entries are an index plus 1 */
 };
 
 struct search search_new(size_t state_bytes);

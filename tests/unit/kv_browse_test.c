@@ -100,7 +100,8 @@ static void change_keys(uint32_t count)
     }
 }
 
-/* The changes of the compaction's own revision stay for watchers, so that one creates a key. */
+/* A compaction keeps the changes of its own revision for watchers. So let that revision create a
+ * key. */
 static void compact_all(void)
 {
     (void)delete_range(&stage, keys[0].name, "");

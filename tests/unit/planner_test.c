@@ -344,7 +344,7 @@ static int give_order(struct tn__seen *seen, const char *order, struct tn__order
     return tn__plan_member_order(seen, &change, plan);
 }
 
-/* An accepted order is shown by who leaves then. */
+/* An accepted order is shown as the members that are then leaving. */
 static void tell_order(struct tn__seen *seen, const char *order, struct tn__text *text)
 {
     static struct tn__order_plan plan;

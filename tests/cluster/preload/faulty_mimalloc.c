@@ -1,5 +1,6 @@
-/* A library for LD_PRELOAD by which any mimalloc reports the version 3.0.1. With TN_STAYS_MIMALLOC
- * each block seems to be from mimalloc, as if the C library's allocator could not be chosen. */
+/* A library for LD_PRELOAD by which any mimalloc reports the version 3.0.1. With TN_STAYS_MIMALLOC,
+ * each block seems to come from mimalloc, as if the switch to the C library's allocator had
+ * failed. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdbool.h>
