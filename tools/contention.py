@@ -26,7 +26,8 @@ def without_waiting(measured: Cost, stretch: float) -> Cost:
 
 
 class Meter:
-    """Samples the stretch on a thread of its own, until the process ends."""
+    """A thread samples how long one processor second takes (the stretch), until the process
+    ends."""
 
     def __init__(self) -> None:
         self.samples: list[float] = []

@@ -85,7 +85,7 @@ def version_of(root: pathlib.Path) -> str:
 
 
 def result_of(folder: pathlib.Path, step: str) -> str:
-    """Begins with "passed", "FAILED" or "not run"."""
+    """Returns a text that begins with "passed", "FAILED" or "not run"."""
     path = folder / f"{step}.result"
     return path.read_text().strip() if path.exists() else "not run"
 

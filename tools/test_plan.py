@@ -36,7 +36,8 @@ class Cost:
         return max(LOAD_MIN, self.processor_seconds / self.seconds)
 
     def slowed(self, factor: float) -> "Cost":
-        """In a build that computes so many times slower. Waiting takes no longer there."""
+        """The cost in a build that computes `factor` times slower. Time spent waiting stays the
+        same."""
         more = (factor - 1) * self.processor_seconds
         return Cost(self.seconds + more, self.processor_seconds + more)
 
@@ -81,13 +82,13 @@ def read_inputs(source: pathlib.Path, sets: dict[str, str]) -> dict[str, list[st
 
 
 def with_unchanged_inputs(inputs: dict[str, list[str]], changed: set[str] | None) -> list[str]:
-    """No program if the changed files are unknown."""
+    """The programs whose inputs have not changed. Empty if the changed files are unknown."""
     return [name for name, patterns in inputs.items() if changed is not None
             and not any(fnmatch.filter(changed, pattern) for pattern in patterns)]
 
 
 def read_costs(path: pathlib.Path) -> dict[str, Cost]:
-    """The last line of each program counts."""
+    """Reads the cost of each program. If a program has several lines, the last one counts."""
     try:
         return {name: Cost(float(seconds), float(used)) for name, seconds, used in rows_of(path)}
     except ValueError as error:

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Prints a public header with its plain comments as Doxygen's.
 
-The first comment describes the file. One behind a declaration describes that, and any other one
-the next declaration. Headings and the tables of sizes at the end are left out.
+The first comment describes the file. A comment after a declaration, on its line, describes that
+declaration. Any other comment describes the next declaration. Headings and the tables of sizes at
+the end are left out.
 """
 import pathlib
 import re
@@ -13,7 +14,7 @@ INDENTED = re.compile(r"(?:^  .*\n)+", re.MULTILINE)
 
 
 def escaped(text: str) -> str:
-    """Doxygen must find no command, link or HTML outside code in backticks."""
+    """Escapes the text outside backticks, so that Doxygen finds no command, link or HTML in it."""
     parts = text.split("`")
     parts[::2] = [re.sub(r"([\\@#<>&%|]|::|--)", r"\\\1", part) for part in parts[::2]]
     return "`".join(parts)
