@@ -281,6 +281,8 @@ static void see_stored(struct tn__members_truth *truth, const struct tn__sight *
 {
     uint64_t *stored = &truth->processes[sight->process].stored[sight->group];
     *stored = tn__larger(*stored, slot);
+    truth->have_stored[sight->group] |=
+        slot != 0 ? tn__truth_bit(truth->world->processes[sight->process].id) : 0;
 }
 
 static void see_for_truth(void *context, const struct tn__sight *sight)
@@ -300,6 +302,7 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
     } else if (!tn__log_judge_is_newest(truth->logs, sight)) {
         return;
     } else if (sight->kind == TN_SIGHT_FOUNDED_ANEW) {
+        truth->have_stored[sight->group] = 0;
         for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
             truth->processes[i].stored[sight->group] = 0;
             truth->processes[i].damaged_since[sight->group] = 0;

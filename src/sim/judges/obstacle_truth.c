@@ -62,7 +62,8 @@ static bool is_voter(const struct claim *claim)
 static bool is_only_copy(const struct claim *claim)
 {
     uint32_t doubtful = tn__truth_doubtful(claim->truth, claim->observer, claim->log);
-    return (claim->member & claim->group.members & ~claim->witnesses) != 0 &&
+    bool has_copy = is_voter(claim) || (claim->member & claim->truth->have_stored[claim->log]) != 0;
+    return has_copy && (claim->member & claim->group.members & ~claim->witnesses) != 0 &&
            (find_keepers(claim) & ~doubtful) == 0;
 }
 
