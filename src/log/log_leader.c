@@ -389,7 +389,8 @@ static tn_time begin_time(const struct tn_log *log, tn_time now)
 }
 
 /* W4: a leader with a full disk refuses every value. In a free group no lease ends its leadership,
- * so it steps down by itself, if the other voters can elect another leader. */
+ * so it steps down by itself, if the other voters can elect another leader. A candidate gives up in
+ * any case: it does not know who votes, and can't store what it lacks. */
 static bool blocks_free_group(const struct tn_log *log)
 {
     if (log->full == 0 || tn__log_is_leased(log)) {
@@ -399,7 +400,8 @@ static bool blocks_free_group(const struct tn_log *log)
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         others |= i != tn__log_self(log) && log->peers[i].votes != 0 ? tn__log_bit(i) : 0;
     }
-    return tn__log_configuration_quorum(tn__log_now(log), others);
+    return log->proposer.phase == TN__LOG_PREPARING ||
+           tn__log_configuration_quorum(tn__log_now(log), others);
 }
 
 /* N1: the tenure is over, or the configuration no longer names this node or this mode. */
