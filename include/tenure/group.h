@@ -154,11 +154,11 @@ TN_EXPORT int tn_group_close(struct tn_group *group);
  * This cannot be undone. If you open the id again, a new group starts with slot 1. Your program
  * must delete the data of its state machines itself.
  *
- * Always delete a group at all members. A member that has deleted a group has lost its votes. So
- * members vote together only if they have deleted the group the same number of times. Until then,
- * each of them reports a warning once a minute. A member that deletes a group with members of its
- * own leaves it for good, and waits up to 10 s until the cluster knows. With the last one the
- * group is dissolved. Until then, an opening at that member founds nothing: it stays outside.
+ * Always delete a group at all members. A member that has deleted a group has lost its votes, and
+ * can't join that group again. Its next opening founds nothing until the group is dissolved. A
+ * group with members of its own is dissolved when the last of them deletes it. From feature level 4
+ * on, one on all members is dissolved when a majority has deleted it, or each full voter. The call
+ * waits up to 10 s until the cluster knows.
  *
  * `why` (may be NULL) gets a text with the reason of an error. Errors: TN_ERROR_BUSY (the group is
  * open, or the disk takes long), TN_ERROR_NOT_FOUND (the log has no such group), TN_ERROR_DISK_FULL

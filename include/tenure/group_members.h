@@ -74,7 +74,8 @@ TN_EXPORT int tn_node_group_found(struct tn_node *node, uint32_t id, const char 
  * members, and have a majority. A group that has followed the cluster does so no more.
  *
  * Further errors: TN_ERROR_ONLY_COPY (no full member that can vote would stay); TN_ERROR_CONFLICT
- * (this change was cancelled, or a later one has undone it). */
+ * (this change was cancelled, a later one has undone it, or an added member has deleted the
+ * group). */
 TN_EXPORT int tn_node_group_change(struct tn_node *node, uint32_t id, const char *added,
                                    const char *removed, tn_time timeout_ns, char *why,
                                    size_t why_size);

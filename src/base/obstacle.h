@@ -24,6 +24,7 @@
     X(NOT_CONNECTED, "not_connected")                                                              \
     X(DISK, "disk")           /* full, failed or hanging; or a promise is lost (V4) */             \
     X(CLOSED, "closed")       /* the member does not have the group open */                        \
+    X(DELETED, "deleted")     /* the member has deleted the group, with its promise */             \
     X(SETTINGS, "settings")   /* G7 */                                                             \
     X(NO_QUORUM, "no_quorum") /* the member is one of the voters that are missing */               \
     X(THIRD_MEMBER, "third_member")                                                                \

@@ -10,6 +10,8 @@
 
 #include <cmocka.h>
 
+#include <tenure/changes.h>
+
 #include "node/node_internal.h"
 #include "os/clock.h"
 #include "support/group_cluster.h"
@@ -57,7 +59,7 @@ static struct tn_group_members await_members(uint32_t index, const char *wanted)
 static void await_level(uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        for (tn_time since = 0; tn_node_feature_level(node(i)) < 3;) {
+        for (tn_time since = 0; tn_node_feature_level(node(i)) < 4;) {
             assert_true(cluster_patience(&since));
         }
     }
@@ -362,7 +364,7 @@ static void G5_a_member_that_deletes_a_group_founds_none_over_it(void **state)
     cluster_stop(&cluster.cluster, C);
     group_cluster_start(&cluster, C);
     assert_int_equal(try_add(C, CLUSTER_PATIENCE_NS), TN_ERROR_NOT_IN_GROUP);
-    assert_int_equal(change(A, "c", NULL), TN_ERROR_CONFLICT); /* it has lost the group's key */
+    expect_refusal(change(A, "c", NULL), TN_ERROR_CONFLICT, "c has deleted group 3");
     await_members(A, "ab");
     close_and_delete(A);
     close_and_delete(B); /* the last one, so the opening at c counts now */
@@ -371,6 +373,59 @@ static void G5_a_member_that_deletes_a_group_founds_none_over_it(void **state)
     group_cluster_open(&cluster, A);
     assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
     assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 2);
+    group_cluster_end(&cluster);
+}
+
+static void await_obstacle(uint32_t index, const char *name)
+{
+    struct tn_obstacle obstacle = {0};
+    for (tn_time since = 0; strcmp(obstacle.name, name) != 0 && cluster_patience(&since);) {
+        (void)tn_node_group_obstacle(node(index), cluster.options.id, &obstacle);
+    }
+    assert_string_equal(obstacle.name, name);
+}
+
+static void G5_one_deletion_does_not_end_a_group_on_all_members(void **state)
+{
+    (void)state;
+    const char *const lists[] = {"c", NULL};
+    begin(3, NULL);
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 7), 7);
+    close_and_delete(C);
+    for (uint32_t i = 0; i < 2; i++) {
+        cluster.options.members = lists[i];
+        cluster_stop(&cluster.cluster, C); /* so it opens before it has read the cluster log */
+        group_cluster_start(&cluster, C);
+        /* This follows in the cluster log whatever the opening has proposed. */
+        assert_int_equal(tn_node_group_found(node(C), 4 + i, "c", CLUSTER_PATIENCE_NS, NULL, 0), 0);
+        assert_int_equal(try_add(C, 200 * TN_MILLISECOND), TN_ERROR_NO_QUORUM);
+        assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 8 + i);
+        await_obstacle(A, "deleted");
+        await_obstacle(C, "deleted");
+        close_group(C);
+    }
+    assert_int_equal(change(A, NULL, "c"), TN_OK); /* the remedy */
+    await_members(B, "ab");
+    assert_int_equal(group_cluster_add(&cluster, B, 'n', 1), 10);
+    group_cluster_end(&cluster);
+}
+
+/* c is away, and b does not open the id again. */
+static void G5_a_majority_of_deletions_ends_a_group_on_all_members(void **state)
+{
+    (void)state;
+    begin(3, NULL);
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+    group_cluster_await_equal(&cluster, 1);
+    group_cluster_stop(&cluster, C);
+    close_and_delete(A);
+    cluster.options.members = "a";
+    group_cluster_open(&cluster, A);
+    close_and_delete(B);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
+    await_members(B, "a");
     group_cluster_end(&cluster);
 }
 
@@ -394,6 +449,19 @@ static void a_placed_group_that_all_members_delete_begins_anew(void **state)
     group_cluster_end(&cluster);
 }
 
+static void a_group_that_its_only_member_deletes_begins_anew(void **state)
+{
+    (void)state;
+    begin(1, "a");
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+    close_and_delete(A);
+    await_members(A, "");
+    group_cluster_open(&cluster, A);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
+    group_cluster_end(&cluster);
+}
+
 /* The group needs the votes that a has deleted, so a can't leave it. */
 static void G5_a_group_without_a_quorum_stays_until_it_is_dissolved(void **state)
 {
@@ -408,8 +476,10 @@ static void G5_a_group_without_a_quorum_stays_until_it_is_dissolved(void **state
     assert_int_equal(try_add(A, 300 * TN_MILLISECOND), TN_ERROR_NO_QUORUM);
     assert_int_equal(tn_node_group_members(node(A), 3, &members), TN_OK);
     assert_int_equal(members.count, 2);
+    await_obstacle(A, "no_quorum");
+    await_obstacle(B, "no_quorum");
+    assert_int_equal(tn_node_group_dissolve(node(B), 3, CLUSTER_PATIENCE_NS, NULL, 0), TN_OK);
     close_group(C);
-    dissolve(A);
     assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
     await_members(C, "a");
     assert_int_equal(try_delete(C), TN_OK); /* it has the former group, outside the new one */
@@ -568,7 +638,10 @@ int main(void)
         cmocka_unit_test(a_dissolved_group_frees_its_member_and_is_founded_anew),
         cmocka_unit_test(G10_a_former_member_serves_a_group_that_is_founded_anew),
         cmocka_unit_test(G5_a_member_that_deletes_a_group_founds_none_over_it),
+        cmocka_unit_test(G5_one_deletion_does_not_end_a_group_on_all_members),
+        cmocka_unit_test(G5_a_majority_of_deletions_ends_a_group_on_all_members),
         cmocka_unit_test(a_placed_group_that_all_members_delete_begins_anew),
+        cmocka_unit_test(a_group_that_its_only_member_deletes_begins_anew),
         cmocka_unit_test(G5_a_group_without_a_quorum_stays_until_it_is_dissolved),
         cmocka_unit_test(a_member_that_still_has_the_former_group_is_an_obstacle),
         cmocka_unit_test(a_program_adds_a_member_before_it_starts),

@@ -84,6 +84,27 @@ static void a_range_ends_at_a_gap_another_state_or_other_voters(void **state)
     expect(UINT32_MAX, TN_GROUP_CLOSED, 0);
 }
 
+static void deleted_groups_are_added_in_any_order(void **state)
+{
+    (void)state;
+    const uint32_t deleted[] = {TN_GROUP_KEY_STEP + 1, 9, 0, 4};
+    length = tn__group_report_begin(bytes, 1, 0);
+    add(2, TN_GROUP_SOUND, 0);
+    add(3, TN_GROUP_SOUND, 0);
+    add(5, TN_GROUP_BEHIND, 3);
+    assert_false(tn__group_report_has_erased(report()));
+    for (size_t i = 0; i < 4; i++) {
+        length = tn__group_report_add_erased(bytes, length, deleted[i]);
+        assert_true(tn__group_report_valid(report()) && tn__group_report_has_erased(report()));
+    }
+    for (size_t i = 0; i < 4; i++) {
+        expect(deleted[i], TN_GROUP_ERASED, 0);
+    }
+    expect(1, TN_GROUP_CLOSED, 0);
+    expect(3, TN_GROUP_SOUND, 0);
+    expect(5, TN_GROUP_BEHIND, 3);
+}
+
 static void neighbours_in_one_state_need_one_range(void **state)
 {
     (void)state;
@@ -107,6 +128,7 @@ static void all_groups_fit_when_they_are_scattered(void **state)
     add(TN_STORE_GROUP, TN_GROUP_BEHIND, 0);
     add(TN_CLUSTER_GROUP, TN_GROUP_SOUND, 0);
     assert_int_equal(length, TN_GROUP_REPORT_BYTES_MAX);
+    assert_int_equal(tn__group_report_add_erased(bytes, length, 0), length);
     assert_true(tn__group_report_valid(report()));
     for (uint32_t i = 0; i < TN_GROUPS_MAX; i++) {
         expect(APART * i, TN_GROUP_CLOSED, 0);
@@ -150,8 +172,8 @@ static void a_malformed_range_is_refused(void **state)
 {
     (void)state;
     enum { KEY = 0, COUNT = 4, STATE = 6, VOTERS = 8 };
-    assert_true(is_valid_with(STATE, TN_GROUP_FAULTY));
-    assert_false(is_valid_with(STATE, TN_GROUP_FAULTY + 1));
+    assert_true(is_valid_with(STATE, TN_GROUP_ERASED));
+    assert_false(is_valid_with(STATE, TN_GROUP_ERASED + 1));
     assert_true(is_valid_with(VOTERS, (1U << TN_MEMBERS_MAX) - 1));
     assert_false(is_valid_with(VOTERS, 1U << TN_MEMBERS_MAX));
     assert_true(is_valid_with(KEY, 3));
@@ -166,6 +188,7 @@ int main(void)
         cmocka_unit_test(a_report_has_the_documented_bytes),
         cmocka_unit_test(each_group_is_closed_in_an_empty_report),
         cmocka_unit_test(a_range_ends_at_a_gap_another_state_or_other_voters),
+        cmocka_unit_test(deleted_groups_are_added_in_any_order),
         cmocka_unit_test(neighbours_in_one_state_need_one_range),
         cmocka_unit_test(all_groups_fit_when_they_are_scattered),
         cmocka_unit_test(a_note_that_is_cut_off_is_refused),

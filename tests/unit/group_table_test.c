@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/feature_level.h"
 #include "base/group_keys.h"
 #include "replica/members/membership.h"
 
@@ -15,6 +16,7 @@ static bool has_memory;
 static struct tn__cluster_log cluster_log;
 static struct tn__group_table *table;
 static struct tn__roster roster;
+static uint32_t level;
 
 static void *resize(void *context, void *block, size_t bytes)
 {
@@ -45,6 +47,7 @@ static int begin(void **state)
                                  .cluster_id = {1}};
     has_memory = true;
     table = NULL;
+    level = TN_FEATURE_HOLDINGS;
     tn__cluster_log_init(&cluster_log, &memory, &roster, 3);
     return 0;
 }
@@ -59,7 +62,8 @@ static int end(void **state)
 
 static void execute(const uint8_t *bytes, uint32_t length)
 {
-    const struct tn_execution execution = {.bytes = bytes, .bytes_count = length};
+    const struct tn_execution execution = {
+        .bytes = bytes, .bytes_count = length, .feature_level = level};
     const struct tn_state_machine machine = tn__cluster_log_machine(&cluster_log);
     assert_int_equal(machine.execute(machine.data, &execution), TN_EXECUTED);
 }
@@ -117,6 +121,28 @@ static void G8_the_first_founding_and_the_last_placement_count(void **state)
     assert_int_equal(tn__placements_find(table, &roster, 2).members, 1);
     assert_int_equal(tn__founding_of(table, 3)->voters, 1);
     assert_int_equal(tn__placements_find(table, &roster, 3).members, 4);
+}
+
+static void G5_a_founding_over_a_group_on_all_members_is_void(void **state)
+{
+    (void)state;
+    const uint32_t step = TN_GROUP_KEY_STEP;
+    found_on_all(1);
+    found_on_all(step + 1); /* below the level it counts */
+    level = TN_FEATURE_GROUP_REPORTS;
+    found_on_all(2 * step + 1);
+    place(3 * step + 1, 1, true);
+    found_on_all(step + 2); /* the entry before it has another id */
+    assert_true(take());
+    assert_int_equal(tn__foundings_last_key(table, 1), step + 1);
+    assert_int_equal(tn__foundings_last_key(table, 2), step + 2);
+    place(step + 1, 0, false);
+    place(3 * step + 1, 1, true);
+    roster.voters = 0; /* G4: a survivor names a group that has begun */
+    found_on_all(2 * step + 2);
+    assert_true(take());
+    assert_int_equal(tn__foundings_last_key(table, 1), 3 * step + 1);
+    assert_int_equal(tn__foundings_last_key(table, 2), 2 * step + 2);
 }
 
 static void an_id_has_its_highest_key_and_is_listed_once(void **state)
@@ -178,6 +204,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TABLE_TEST(an_empty_table_has_each_group_on_all_members),
         TABLE_TEST(G8_the_first_founding_and_the_last_placement_count),
+        TABLE_TEST(G5_a_founding_over_a_group_on_all_members_is_void),
         TABLE_TEST(an_id_has_its_highest_key_and_is_listed_once),
         TABLE_TEST(the_table_grows_and_keeps_all_groups),
         TABLE_TEST(without_memory_the_decisions_stay_published),

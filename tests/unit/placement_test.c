@@ -9,6 +9,9 @@
 
 #include <tenure/error.h>
 
+#include "base/feature_level.h"
+#include "base/group_keys.h"
+#include "replica/members/deletion.h"
 #include "replica/members/membership.h"
 
 enum { A = 1, B = 2, C = 4, D = 8, ALL = 15 };
@@ -105,11 +108,77 @@ static void an_added_member_replaces_none_and_leaves_a_place_for_its_node(void *
     assert_int_equal(tn__members_announce(&roster, &added, &view, &next), TN_ERROR_FULL);
 }
 
+/* Member a is the one that proposes. */
+static void G5_what_a_deletion_leads_to(void **state)
+{
+    (void)state;
+    enum outcome { NOTHING, LEAVES, DISSOLVED, VACATED };
+    static const struct {
+        uint32_t version;
+        tn_member_set members, voters, leaving, witnesses, deleters;
+        enum outcome outcome;
+    } rows[] = {
+        {0, A, A, 0, 0, A, VACATED},
+        {0, A | B, A | B, 0, 0, A, NOTHING},
+        {0, A | B | C, A | B | C, 0, 0, A, NOTHING},
+        {0, A | B | C, A | B | C, 0, 0, A | B, VACATED},
+        {0, A | B | C, A | B | C, 0, 0, B | C, NOTHING},
+        {0, A | B | C, A | B | C, 0, C, A, NOTHING},
+        {0, ALL, A | B | C, 0, 0, A | D, NOTHING}, /* a learner does not count */
+        {0, ALL, ALL, 0, 0, A | B, NOTHING},
+        {1, A, A, 0, 0, A, DISSOLVED},
+        {1, A | B | C, A | B | C, 0, 0, A, LEAVES},
+        {1, A | B | C, A | B | C, A, 0, A, NOTHING},
+        {1, A | B | C, A | B | C, B, C, A, DISSOLVED},
+        {1, B | C, B | C, 0, 0, A, NOTHING},
+        {1, A | B, B, B, 0, A, LEAVES},                /* it was to replace the only voter */
+        {1, ALL, A | B | C, A | B | C, 0, A, NOTHING}, /* d replaces all three */
+        {1, A | B | D, A | B, B, 0, A | B, DISSOLVED}, /* the learner has no source any more */
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const struct tn__roster roster = cluster_of(4, rows[i].witnesses);
+        struct tn__placement from = placed_on(rows[i].members, rows[i].voters, rows[i].leaving);
+        struct tn__placement next;
+        from.version = rows[i].version;
+        enum outcome outcome = NOTHING;
+        if (tn__deletion_next(&from, &roster, rows[i].deleters, 0, &next)) {
+            outcome = tn__deletion_has_vacated(&next) ? VACATED : DISSOLVED;
+            outcome = next.members != 0 && next.leaving == (from.leaving | A) ? LEAVES : outcome;
+        }
+        if (outcome != rows[i].outcome) {
+            fail_msg("row %zu has the outcome %d", i, (int)outcome);
+        }
+    }
+}
+
+static void G5_what_may_be_deleted_and_what_may_be_founded(void **state)
+{
+    (void)state;
+    const uint32_t next = TN_GROUP_KEY_STEP;
+    const struct tn__roster roster = cluster_of(3, 0);
+    const struct tn__placement on_all = tn__placement_of_all(&roster, 0);
+    const struct tn__placement dissolved = placed_on(0, 0, 0);
+    struct tn__placement placed = placed_on(B | C, B | C, 0);
+    assert_true(tn__deletion_holds_up(&placed, next, TN_FEATURE_HOLDINGS));
+    assert_true(tn__deletion_holds_up(&on_all, next, TN_FEATURE_GROUP_REPORTS));
+    assert_false(tn__deletion_holds_up(&on_all, next, TN_FEATURE_HOLDINGS));
+    assert_false(tn__deletion_holds_up(&on_all, 0, TN_FEATURE_GROUP_REPORTS));
+    assert_false(tn__deletion_holds_up(&dissolved, next, TN_FEATURE_GROUP_REPORTS));
+    assert_true(tn__deletion_is_allowed(&on_all, 0, 0));
+    assert_true(tn__deletion_is_allowed(&dissolved, 0, 0));
+    assert_true(tn__deletion_is_allowed(&placed, 0, 1));
+    assert_false(tn__deletion_is_allowed(&placed, 0, 0));
+    placed.key = next; /* a has a former group */
+    assert_true(tn__deletion_is_allowed(&placed, 0, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G10_a_member_that_has_a_later_configuration_deletes_nothing),
         cmocka_unit_test(G11_a_successor_takes_over_and_a_survivor_goes_on_alone),
+        cmocka_unit_test(G5_what_a_deletion_leads_to),
+        cmocka_unit_test(G5_what_may_be_deleted_and_what_may_be_founded),
         cmocka_unit_test(X2_each_majority_of_a_group_has_a_full_voter),
         cmocka_unit_test(an_added_member_replaces_none_and_leaves_a_place_for_its_node),
     };

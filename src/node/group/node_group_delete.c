@@ -1,6 +1,6 @@
-/* Closed groups: their last writes are waited for, and they are deleted. recovery.h decides
- * both. This file has the waiting, the log and the files: the checkpoint of a deleted group goes
- * last, or at the next start. */
+/* Closed groups: their last writes are waited for, and they are deleted. recovery.h and
+ * deletion.h decide. This file has the waiting, the log and the files: the checkpoint of a deleted
+ * group goes last, or at the next start. */
 #define _GNU_SOURCE
 #include "node/group/node_group_delete.h"
 
@@ -11,6 +11,7 @@
 #include "base/sizes.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
+#include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 
 /* Another key is reported so often, once it has lasted longer than a new member needs to find the
@@ -95,6 +96,8 @@ static int settle_on_loop(struct tn_node *node, void *argument)
                                     &closed->deleted);
     if (closed->deleted != TN_NO_GROUP) {
         tn__store_drop(closed->store, closed->deleted);
+        tn__node_turn_begin(node);
+        tn__replica_announce_deletion(node->replica, node->now);
     }
     return error;
 }
@@ -125,26 +128,16 @@ static int delete_on_loop(struct tn_node *node, void *argument)
 {
     struct closed *closed = argument;
     struct tn_log_record record;
+    struct tn__placement placement;
     if (node->stopping) {
         return TN_ERROR_CLOSED;
     }
-    struct tn__placement placement;
-    int error = tn__replica_placement(node->replica, closed->id, &placement);
-    if (error == TN_ERROR_BUSY) {
-        return error;
-    }
-    bool has_members = error == TN_OK && placement.version != 0 && placement.members != 0;
-    uint32_t key = closed->store->recovery.groups[closed->id]->key;
-    closed->goes_on = has_members && key > placement.key;
-    /* With a higher key it could not join the group again. It deletes its part by itself (G10). */
-    if (has_members && key == placement.key &&
-        tn__placement_excludes(&placement, node->config.self)) {
-        return TN_ERROR_NOT_IN_GROUP;
-    }
-    error = tn__recovery_delete(&closed->store->recovery, closed->id, &record);
+    closed->goes_on = tn__replica_is_deleted_early(node->replica, closed->id, &placement);
+    struct tn__recovery *recovery = &closed->store->recovery;
+    int error = tn__replica_check_deletion(node->replica, recovery->groups[closed->id]->key);
+    error = error == 0 ? tn__recovery_delete(recovery, closed->id, &record) : error;
     if (error == 0) {
         tn__node_turn_begin(node);
-        tn__replica_look_at_members(node->replica, node->now); /* it leaves a placed group */
         tn__store_append(closed->store, &record, NULL);
     }
     return error;
@@ -181,19 +174,12 @@ static int delete_group(struct tn_node *node, uint32_t id, char *why, size_t why
     return error == 0 ? tn__group_settle(groups, id, &was_deleted, why, why_size) : error;
 }
 
-/* TN_ERROR_BUSY: the cluster log can decide that this member leaves, and has not done so yet. */
 static int has_left_on_loop(struct tn_node *node, void *argument)
 {
     const struct closed *closed = argument;
-    struct tn__placement placement;
-    if (node->stopping || node->greeting.removed || !tn__replica_has_quorum(node->replica)) {
-        return TN_OK;
-    }
-    int error = tn__replica_placement(node->replica, closed->id, &placement);
-    bool stays = error == TN_OK && placement.version != 0 &&
-                 tn__replica_has_deleted(node->replica, &placement) &&
-                 ((placement.members & ~placement.leaving) >> node->config.self & 1U) != 0;
-    return stays ? TN_ERROR_BUSY : error;
+    bool waits = !node->stopping && !node->greeting.removed &&
+                 tn__replica_awaits_deletion(node->replica, closed->id);
+    return waits ? TN_ERROR_BUSY : TN_OK;
 }
 
 int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size_t why_size)
@@ -227,10 +213,8 @@ static int find_cluster_log_on_loop(struct tn_node *node, void *argument)
     struct closed *closed = argument;
     struct tn__placement placement;
     if (!node->stopping && node->groups != NULL &&
-        tn__replica_placement(node->replica, closed->id, &placement) == TN_OK &&
-        placement.version != 0 && placement.members != 0 &&
-        tn__replica_has_deleted(node->replica, &placement) &&
-        tn__replica_has_quorum(node->replica)) {
+        tn__replica_is_deleted_early(node->replica, closed->id, &placement) &&
+        placement.version != 0 && tn__replica_has_quorum(node->replica)) {
         closed->cluster_log = node->groups->by_id[TN_CLUSTER_GROUP];
     }
     return TN_OK;

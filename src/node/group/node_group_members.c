@@ -26,25 +26,6 @@ static bool has_left(const struct tn_node *node, uint32_t id)
     return here != NULL && here->part == TN_GROUP_DELETED;
 }
 
-/* A member that has the slots of a former group open takes no part in the new one. */
-static struct tn__obstacle find_obstacle(const struct tn_node *node, const struct tn__seen *seen,
-                                         const struct tn__placement *placement)
-{
-    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
-    const struct tn_group *group =
-        node->groups != NULL ? node->groups->by_id[placement->key & TN_GROUP_ID_MAX] : NULL;
-    struct tn_log_status status;
-    if (obstacle.kind != TN_OBSTACLE_NONE || placement->version == 0 || group == NULL ||
-        !group->here || group->key >= placement->key || (placement->members & seen->own) == 0) {
-        return obstacle;
-    }
-    tn_log_status(group->log, node->now, &status);
-    const struct tn__obstacle closed = {.kind = TN_OBSTACLE_CLOSED,
-                                        .group = placement->key,
-                                        .member = seen->roster->ids[node->config.self]};
-    return status.committed != 0 ? closed : obstacle;
-}
-
 /* `cluster` and `seen` take long to gather, so a caller may use them for many groups. */
 static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_members *cluster,
                                      const struct tn__seen *seen,
@@ -52,7 +33,7 @@ static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_membe
                                      struct tn_group_members *members)
 {
     const struct tn__roster *roster = &node->config.roster;
-    const struct tn__obstacle obstacle = find_obstacle(node, seen, placement);
+    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
     *members =
         (struct tn_group_members){.group = placement->key & TN_GROUP_ID_MAX,
                                   .version = roster->version,
@@ -259,7 +240,7 @@ static struct tn__group_members_report report_of(const struct tn_group *group,
     for (uint32_t i = 0; i < seen->roster->count; i++) {
         report.ids[i] = (placement->members >> i & 1U) != 0 ? seen->roster->ids[i] : 0;
     }
-    const struct tn__obstacle obstacle = find_obstacle(node, seen, placement);
+    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
     bool is_member = (placement->members & seen->own) != 0;
     report.flags = IS_KNOWN | (placement->version != 0) * IS_PLACED |
                    (obstacle.kind == TN_OBSTACLE_NONE) * IS_SETTLED | is_member * IS_MEMBER |

@@ -2,6 +2,7 @@
 #include "replica/members/membership.h"
 
 #include "base/bytes.h"
+#include "base/feature_level.h"
 
 /* ---- Decisions about groups ------------------------------------------------------------------ */
 
@@ -17,8 +18,11 @@ static struct tn__group_decision *new_decision(const struct tn__memory *memory, 
 }
 
 static void publish_decision(struct tn__cluster_log *cluster_log,
-                             struct tn__group_decision *decision)
+                             struct tn__group_decision *decision, uint32_t level)
 {
+    /* A founding without voters names a group that has begun already. */
+    decision->needs_dissolution =
+        level >= TN_FEATURE_GROUP_REPORTS && decision->founding.voters != 0;
     decision->next = atomic_load(&cluster_log->decisions);
     while (!atomic_compare_exchange_weak(&cluster_log->decisions, &decision->next, decision)) {
     }
@@ -106,7 +110,7 @@ static uint32_t count_groups(const uint8_t *bytes, size_t length)
 }
 
 static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *bytes,
-                            size_t length, uint32_t count)
+                            size_t length, uint32_t count, uint32_t level)
 {
     if (tn__get_u32(bytes + 4) < cluster_log->decided) {
         return TN_EXECUTED; /* void: it is proposed once more, with the newest members */
@@ -128,7 +132,7 @@ static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *
         founding->window_slots = tn__get_u16(bytes + keys_end);
         founding->mode = bytes[keys_end + 2];
     }
-    publish_decision(cluster_log, decision);
+    publish_decision(cluster_log, decision, level);
     return TN_EXECUTED;
 }
 
@@ -196,7 +200,8 @@ static struct tn__group_decision *new_placement(const struct tn__memory *memory,
 
 /* A roster whose version is not a later one is void: another change was decided first. The loop
  * relies on the order in which the parts are published (replica_placements.c). */
-static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *bytes, size_t count)
+static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *bytes, size_t count,
+                          uint32_t level)
 {
     const struct tn__memory *memory = cluster_log->memory;
     struct tn__placement_value value;
@@ -222,7 +227,7 @@ static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *by
         (void)memory->allocate(memory->context, roster, 0);
     }
     if (decision != NULL) {
-        publish_decision(cluster_log, decision);
+        publish_decision(cluster_log, decision, level);
     }
     cluster_log->decided = version;
     return TN_EXECUTED;
@@ -233,13 +238,15 @@ static int execute_change(void *data, const struct tn_execution *execution)
     struct tn__cluster_log *cluster_log = data;
     uint32_t groups = count_groups(execution->bytes, execution->bytes_count);
     if (groups > 0) {
-        return execute_founding(cluster_log, execution->bytes, execution->bytes_count, groups);
+        return execute_founding(cluster_log, execution->bytes, execution->bytes_count, groups,
+                                execution->feature_level);
     }
     if (execution->bytes_count == TN_LEVEL_VALUE_BYTES &&
         tn__get_u32(execution->bytes) == LEVEL_VALUE_MARK) {
         return execute_level(cluster_log, execution->bytes);
     }
-    return execute_roster(cluster_log, execution->bytes, execution->bytes_count);
+    return execute_roster(cluster_log, execution->bytes, execution->bytes_count,
+                          execution->feature_level);
 }
 
 void tn__cluster_log_init(struct tn__cluster_log *cluster_log, const struct tn__memory *memory,

@@ -75,6 +75,19 @@ static struct tn__group_entry *find_or_insert(struct tn__group_table *table, uin
     return entry;
 }
 
+/* Is the id's last founded key below this entry's that of a group on all members? */
+static bool follows_group_on_all(const struct tn__group_table *table,
+                                 const struct tn__group_entry *entry)
+{
+    uint32_t first = count_below(table, sort_key(entry->key & TN_GROUP_ID_MAX));
+    for (uint32_t at = (uint32_t)(entry - table->entries); at > first; at--) {
+        if (table->entries[at - 1].is_founded) {
+            return table->entries[at - 1].placement.version == 0;
+        }
+    }
+    return false;
+}
+
 void tn__group_table_apply(struct tn__group_table *table, const struct tn__group_decision *decision)
 {
     for (uint32_t i = 0; i < decision->count; i++) {
@@ -83,6 +96,9 @@ void tn__group_table_apply(struct tn__group_table *table, const struct tn__group
             continue;
         }
         if (decision->founds) {
+            if (decision->needs_dissolution && follows_group_on_all(table, entry)) {
+                continue;
+            }
             entry->is_founded = true;
             entry->founding = decision->founding;
         }

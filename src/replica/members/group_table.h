@@ -21,6 +21,7 @@ struct tn__founding {
 struct tn__group_decision {
     struct tn__group_decision *next; /* in a list */
     bool founds;
+    bool needs_dissolution; /* of a group on all members that has the id (deletion.h) */
     struct tn__founding founding;
     struct tn__placement placement; /* version 0: none */
     uint32_t count;
@@ -52,7 +53,8 @@ bool tn__group_table_reserve(struct tn__group_table **table, uint32_t count,
 void tn__group_table_free(struct tn__group_table *table, const struct tn__memory *memory);
 
 /* Apply the next decision of the log. The table has room for its keys. A decision that founds a
- * group is void for it if an earlier one has done so. */
+ * group is void for it if an earlier one has done so, or if a dissolution that it needs is missing.
+ * A placed group needs no such check, as each placement voids the proposals that lack it. */
 void tn__group_table_apply(struct tn__group_table *table,
                            const struct tn__group_decision *decision);
 

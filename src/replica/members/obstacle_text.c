@@ -85,6 +85,10 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_CLOSED:
         return (struct wording){"& is not open at @", "Have its program open the group (anew, if "
                                                       "it has left it before), or delete it"};
+    case TN_OBSTACLE_DELETED:
+        return (struct wording){"@ has deleted &, and can't take part in it again",
+                                "Go on without it (tenure groups remove # @), restart it with an "
+                                "empty data directory, or delete the group at all members"};
     case TN_OBSTACLE_SETTINGS:
         return (struct wording){"the members of & differ in its window or mode",
                                 "Start each with the group's first options: see their logs"};

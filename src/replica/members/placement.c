@@ -67,15 +67,6 @@ struct tn__placement tn__placement_change(const struct tn__placement *from, tn_m
     return to;
 }
 
-void tn__placement_abandon(const struct tn__placement *from, const struct tn__roster *roster,
-                           uint32_t place, struct tn__placement *to)
-{
-    *to = tn__placement_change(from, 0, tn__member_bit(place));
-    if ((to->voters & ~to->leaving & ~roster->witnesses) == 0) {
-        *to = (struct tn__placement){.key = from->key};
-    }
-}
-
 /* ---- Questions ------------------------------------------------------------------------------- */
 
 /* An earlier configuration may have the same members. While a step is open, only the version shows

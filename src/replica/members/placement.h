@@ -50,10 +50,6 @@ int tn__placement_found(const struct tn__roster *roster, uint32_t key, tn_member
 struct tn__placement tn__placement_change(const struct tn__placement *from, tn_member_set added,
                                           tn_member_set removed);
 
-/* The member in this place has deleted the group. With the last full voter it is dissolved. */
-void tn__placement_abandon(const struct tn__placement *from, const struct tn__roster *roster,
-                           uint32_t place, struct tn__placement *to);
-
 /* Is this the configuration that the placement demands? */
 bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,
                            const struct tn_log_configuration *newest);

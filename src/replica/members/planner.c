@@ -74,6 +74,9 @@ static struct tn__step check_sound(const struct tn__seen *seen, const struct tn_
     if ((members & soundness->absent) != 0) {
         return waiting(seen, TN_OBSTACLE_NOT_CONNECTED, removes, members & soundness->absent);
     }
+    if ((members & soundness->deleted) != 0) {
+        return waiting(seen, TN_OBSTACLE_DELETED, key, members & soundness->deleted);
+    }
     if ((members & soundness->faulty) != 0) {
         return waiting(seen, TN_OBSTACLE_DISK, removes, members & soundness->faulty);
     }

@@ -35,7 +35,8 @@ struct tn__soundness {
     tn_member_set faulty;  /* TN_OBSTACLE_DISK */
     tn_member_set damaged; /* the other voters repair its log */
     tn_member_set closed;
-    tn_member_set behind; /* it waits for a checkpoint */
+    tn_member_set behind;  /* it waits for a checkpoint */
+    tn_member_set deleted; /* it has deleted the group, and so is `faulty` there for good */
 };
 
 /* This node's copy of a log. */

@@ -334,6 +334,10 @@ static int change_group(const struct tn__seen *seen, const struct tn__seen_group
         }
     }
     tn_member_set added = order->added_places;
+    if ((added & group->soundness.deleted) != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, group->placement.key,
+                           added & group->soundness.deleted);
+    }
     if (has_order(&group->placement, order)) {
         order->is_taken = true;
         return await_end(seen, group, added | order->removed_places, plan);
@@ -360,6 +364,10 @@ static int cancel_group(const struct tn__seen *seen, const struct tn__seen_group
     if ((leavers & ~placement->voters) != 0) {
         return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
                            leavers & ~placement->voters);
+    }
+    if ((leavers & group->soundness.deleted) != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, key,
+                           leavers & group->soundness.deleted);
     }
     if (leave_cluster != 0 && (leavers | learners) == (leavers & leave_cluster)) {
         return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,

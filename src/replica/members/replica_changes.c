@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 #include "replica/members/planner_orders.h"
+#include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
 
@@ -97,7 +98,8 @@ static int plan_group_order(struct tn__replica *replica, const struct tn__seen *
     if (order->kind == TN_ORDER_FOUND_GROUP) {
         return order_founding(replica, order, &placement, error == TN_OK);
     }
-    const struct tn__seen_group group = tn__replica_see_group(replica, seen, &placement);
+    struct tn__seen_group group = tn__replica_see_group(replica, seen, &placement);
+    group.soundness.deleted = tn__replica_deleters(replica, placement.key); /* also outside it */
     bool has_leader = tn__replica_find_leader(replica, placement.key) != 0;
     error = error == TN_OK ? tn__plan_group_order(seen, &group, has_leader, order, plan) : error;
     if (order->kind == TN_ORDER_CHANGE_GROUP && !order->is_taken && change->version != 0 &&

@@ -26,8 +26,8 @@
  * highest key that the cluster log names for its id. The member has never voted under a higher key
  * than its own (V4), and it has nothing under its own that it could lose.
  *
- * A member that has deleted a placed group founds none under its next key until that group is
- * dissolved. The proposer's check is enough: a placement that is decided first voids the founding.
+ * A member that has deleted a group founds none under its next key until that group is dissolved
+ * (deletion.h). If its view is old, the founding is void: see tn__group_table_apply().
  *
  * A member that has left a group keeps its promise there (G10), so its machine is not blank. If it
  * is in the group of a higher key, its group halts as if it left once more. The next opening has
@@ -37,6 +37,7 @@
 #include "base/assert.h"
 #include "convert/former_groups.h"
 #include "lease/quorum.h"
+#include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 
 /* The ballot of slot 1. It is below all that a proposer can have. */
@@ -218,6 +219,7 @@ bool tn__replica_found_groups(struct tn__replica *replica)
     struct unnamed_groups unnamed = {0};
     bool all = true;
     bool has_proposed = false;
+    struct tn__placement former;
     if (!tn__replica_knows_placements(replica)) {
         return false;
     }
@@ -231,7 +233,7 @@ bool tn__replica_found_groups(struct tn__replica *replica)
         }
         bool is_former = tn__former_group_has_founders(&members->roster, group->id);
         if (group->peers == 0 || (!is_former && is_founded(group)) ||
-            tn__replica_awaits_dissolution(group)) {
+            tn__replica_awaits_dissolution(group, &former)) {
             continue;
         }
         const struct tn__founding *founding = tn__founding_of(members->placements, group->id);

@@ -5,6 +5,8 @@
 
 #include "base/numbers.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/members/deletion.h"
+#include "replica/members/replica_deletions.h"
 
 /* Between two checks while a deletion waits for the executor. */
 #define DELETION_POLL_NS (50 * TN_MILLISECOND)
@@ -79,34 +81,6 @@ uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t firs
     return tn__foundings_next_id(replica->members.placements, first);
 }
 
-bool tn__replica_has_deleted(const struct tn__replica *replica,
-                             const struct tn__placement *placement)
-{
-    const struct tn__recovery *recovery = replica->recovery;
-    uint32_t id = placement->key & TN_GROUP_ID_MAX;
-    return recovery != NULL && id < recovery->groups_count && recovery->groups[id] != NULL &&
-           recovery->groups[id]->key > placement->key;
-}
-
-/* After a start the placements may be older than the group's log, so a log with voters counts. */
-static bool find_predecessor(const struct tn__replica_group *group, struct tn__placement *placement)
-{
-    struct tn_log_status status;
-    if (group->id < TN_GROUP_KEY_STEP ||
-        tn__replica_placement(group->replica, group->id & TN_GROUP_ID_MAX, placement) != TN_OK) {
-        return false;
-    }
-    tn_log_status(group->log, group->replica->now, &status);
-    return status.voters == 0 && placement->key < group->id && placement->version != 0 &&
-           placement->members != 0;
-}
-
-bool tn__replica_awaits_dissolution(const struct tn__replica_group *group)
-{
-    struct tn__placement predecessor;
-    return find_predecessor(group, &predecessor);
-}
-
 /* ---- The peers of a group -------------------------------------------------------------------- */
 
 /* The founders of a group without a list while it awaits a dissolution. So long it is no group on
@@ -116,8 +90,9 @@ static const char no_founders_yet[] = "";
 static void resolve_group(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
+    struct tn__placement former;
     group->placement = tn__placements_find(members->placements, &members->roster, group->id);
-    if (tn__replica_awaits_dissolution(group)) {
+    if (tn__replica_awaits_dissolution(group, &former)) {
         group->founders = group->founders != NULL ? group->founders : no_founders_yet;
         group->peers = 0;
         return;
@@ -139,10 +114,10 @@ static void refuse_calls_outside(struct tn__replica_group *group)
     if (group->executor == NULL || tn__executor_halted(group->executor) != TN_HALT_NONE) {
         return;
     }
-    struct tn__placement predecessor;
-    if (tn__replica_is_outside(group) ||
-        (find_predecessor(group, &predecessor) &&
-         tn__placement_excludes(&predecessor, tn__replica_self(group->replica)))) {
+    struct tn__placement former;
+    if ((tn__replica_is_outside(group) && !tn__deletion_has_vacated(&group->placement)) ||
+        (tn__replica_awaits_dissolution(group, &former) &&
+         tn__placement_excludes(&former, tn__replica_self(group->replica)))) {
         tn__proposals_halt(group->proposals, TN_ERROR_NOT_IN_GROUP);
         tn__reads_halt(&group->reads, TN_ERROR_NOT_IN_GROUP);
     } else {
@@ -301,18 +276,6 @@ int tn__replica_propose_placement(struct tn__replica *replica,
     return tn__replica_decide(replica, bytes, length);
 }
 
-static bool next_of_deleter(const struct tn__replica *replica, const struct tn__placement *decided,
-                            struct tn__placement *next)
-{
-    uint32_t self = replica->frames.options.self;
-    if (!tn__replica_has_deleted(replica, decided)) {
-        return false;
-    }
-    const struct tn__placement placement = tn__placement_resolve(decided, &replica->members.roster);
-    tn__placement_abandon(&placement, &replica->members.roster, self, next);
-    return !tn__placement_excludes(&placement, self) && next->leaving != placement.leaving;
-}
-
 /* G4: the lost members may have decided the last placement that the survivor's roster names. The
  * first roster after the recovery shows that the log has no more. */
 static bool close_recovery(struct tn__replica *replica)
@@ -329,16 +292,10 @@ static bool close_recovery(struct tn__replica *replica)
 bool tn__replica_tidy_placements(struct tn__replica *replica)
 {
     struct tn__placement_value value = {0};
-    bool is_due = false;
     if (!tn__replica_knows_placements(replica)) {
         return close_recovery(replica);
     }
-    const struct tn__group_table *table = replica->members.placements;
-    for (uint32_t i = 0; i < tn__group_table_count(table) && !is_due; i++) {
-        const struct tn__placement *decided = &table->entries[i].placement;
-        is_due = decided->version != 0 && next_of_deleter(replica, decided, &value.placement) &&
-                 tn__replica_here(replica, decided->key) == NULL;
-    }
+    bool is_due = tn__replica_next_of_deletions(replica, &value.placement);
     if (is_due) {
         (void)tn__replica_propose_placement(replica, &value); /* it is repeated, too */
     }

@@ -40,10 +40,6 @@ int tn__replica_placement(const struct tn__replica *replica, uint32_t id,
 /* The lowest id of a founded group, from `first` on. TN_NO_GROUP: there is none. */
 uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t first);
 
-/* Has this member deleted the group of this placement, under its key? */
-bool tn__replica_has_deleted(const struct tn__replica *replica,
-                             const struct tn__placement *placement);
-
 /* Is this member outside the group, or has it left since the group was opened? */
 static inline bool tn__replica_is_outside(const struct tn__replica_group *group)
 {
@@ -67,10 +63,6 @@ static inline bool tn__replica_is_placed(const struct tn__replica_group *group)
     return group->placement.version != 0 || group->founders != NULL;
 }
 
-/* G5: this member has deleted a placed group that still has members, and opened the id again. A
- * founding would supersede that group, so none is proposed until it is dissolved. */
-bool tn__replica_awaits_dissolution(const struct tn__replica_group *group);
-
 /* Take the foundings and the placements that the cluster log has executed. Take its roster next.
  * False: there is no memory for them, so try again. */
 bool tn__replica_take_placements(struct tn__replica *replica);
@@ -84,8 +76,7 @@ void tn__replica_await_placements(struct tn__replica *replica);
 /* Give the due groups their placements, and delete what this member has left. */
 void tn__replica_apply_placements(struct tn__replica *replica);
 
-/* Propose that this member leaves a group that it has deleted, or that a recovery is over. False:
- * neither is due. */
+/* Propose what a deletion demands, or that a recovery is over. False: neither is due. */
 bool tn__replica_tidy_placements(struct tn__replica *replica);
 
 /* G4: a survivor may have slots of a group, and lack its founding in the cluster log. A newcomer

@@ -7,6 +7,7 @@
 #include "lease/quorum.h"
 #include "log/log_stored.h"
 #include "replica/members/replica_copies.h"
+#include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_health.h"
 
@@ -119,7 +120,8 @@ static void note_state(struct tn__soundness *soundness, tn_member_set member,
     soundness->closed |= state == TN_GROUP_CLOSED ? member : 0;
     soundness->behind |= state == TN_GROUP_BEHIND ? member : 0;
     soundness->damaged |= state == TN_GROUP_DAMAGED ? member : 0;
-    soundness->faulty |= state == TN_GROUP_FAULTY ? member : 0;
+    soundness->faulty |= state >= TN_GROUP_FAULTY ? member : 0;
+    soundness->deleted |= state == TN_GROUP_ERASED ? member : 0;
 }
 
 /* `key`: of the log. `group` has its placement, and the soundness that is common to all logs. */
@@ -141,7 +143,9 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
             group->log.voters = reported.voters;
         }
     }
-    note_state(&group->soundness, tn__member_bit(self), tn__replica_own_state(here).state);
+    bool is_erased = here == NULL && tn__replica_has_deleted(replica, key);
+    note_state(&group->soundness, tn__member_bit(self),
+               is_erased ? TN_GROUP_ERASED : tn__replica_own_state(here).state);
     group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: they open on demand */
     if (here != NULL && here->proposals != NULL && here->peers != 0 &&
         !tn__replica_is_dormant(here)) {
@@ -343,6 +347,12 @@ void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *s
 
 /* ---- For people ------------------------------------------------------------------------------ */
 
+static struct tn__obstacle blame(const struct tn__seen *seen, enum tn__obstacle_kind kind,
+                                 uint32_t key, tn_member_set members)
+{
+    return (struct tn__obstacle){kind, key, seen->roster->ids[__builtin_ctz(members)]};
+}
+
 struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place)
 {
     tn_member_set member = tn__plan_changing(seen->roster) & tn__member_bit(place);
@@ -355,12 +365,19 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
 {
     const struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
     if (placement->version != 0) {
-        return tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
+        const struct tn__obstacle why = tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
+        bool is_outdated = why.kind == TN_OBSTACLE_NONE && (placement->members & seen->own) != 0 &&
+                           tn__replica_serves_former(replica, placement->key);
+        return is_outdated ? blame(seen, TN_OBSTACLE_CLOSED, placement->key, seen->own) : why;
     }
     struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
     const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
     if (quorum.kind != TN_OBSTACLE_NONE && cluster.kind != TN_OBSTACLE_NONE) {
         quorum = cluster; /* the group's remedy needs the cluster */
+    }
+    tn_member_set deleters = group.soundness.deleted & ~placement->leaving;
+    if (quorum.kind == TN_OBSTACLE_NONE && deleters != 0) {
+        return blame(seen, TN_OBSTACLE_DELETED, placement->key, deleters);
     }
     tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
     return quorum.kind != TN_OBSTACLE_NONE || changing == 0

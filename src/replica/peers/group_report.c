@@ -1,6 +1,8 @@
 /* See group_report.h. */
 #include "replica/peers/group_report.h"
 
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/bytes.h"
 
@@ -10,6 +12,14 @@ size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, uint32_t flags)
     tn__put_u32(bytes + 8, version);
     tn__put_u32(bytes + 12, flags);
     return TN_GROUP_REPORT_HEAD_BYTES;
+}
+
+static void put_range(uint8_t *range, uint32_t key, struct tn__reported_group group)
+{
+    tn__put_u32(range, key);
+    tn__put_u16(range + 4, 1);
+    tn__put_u16(range + 6, (uint16_t)group.state);
+    tn__put_u16(range + 8, (uint16_t)group.voters);
 }
 
 size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
@@ -26,10 +36,22 @@ size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
         }
     }
     tn_assert(length + TN_GROUP_REPORT_RANGE_BYTES <= TN_GROUP_REPORT_BYTES_MAX);
-    tn__put_u32(bytes + length, key);
-    tn__put_u16(bytes + length + 4, 1);
-    tn__put_u16(bytes + length + 6, (uint16_t)group.state);
-    tn__put_u16(bytes + length + 8, (uint16_t)group.voters);
+    put_range(bytes + length, key, group);
+    return length + TN_GROUP_REPORT_RANGE_BYTES;
+}
+
+size_t tn__group_report_add_erased(uint8_t *bytes, size_t length, uint32_t key)
+{
+    size_t at = length;
+    if (length == TN_GROUP_REPORT_BYTES_MAX) {
+        return length;
+    }
+    while (at > TN_GROUP_REPORT_HEAD_BYTES &&
+           tn__get_u32(bytes + at - TN_GROUP_REPORT_RANGE_BYTES) > key) {
+        at -= TN_GROUP_REPORT_RANGE_BYTES;
+    }
+    memmove(bytes + at + TN_GROUP_REPORT_RANGE_BYTES, bytes + at, length - at);
+    put_range(bytes + at, key, (struct tn__reported_group){.state = TN_GROUP_ERASED});
     return length + TN_GROUP_REPORT_RANGE_BYTES;
 }
 
@@ -49,7 +71,7 @@ bool tn__group_report_valid(struct tn__span note)
          at += TN_GROUP_REPORT_RANGE_BYTES) {
         uint64_t first = tn__get_u32(note.at + at);
         uint16_t count = tn__get_u16(note.at + at + 4);
-        if (first < end || count == 0 || tn__get_u16(note.at + at + 6) > TN_GROUP_FAULTY ||
+        if (first < end || count == 0 || tn__get_u16(note.at + at + 6) > TN_GROUP_ERASED ||
             tn__get_u16(note.at + at + 8) >> TN_MEMBERS_MAX != 0) {
             return false;
         }
@@ -66,6 +88,15 @@ uint32_t tn__group_report_version(struct tn__span report)
 uint32_t tn__group_report_flags(struct tn__span report)
 {
     return tn__get_u32(report.at + 12);
+}
+
+bool tn__group_report_has_erased(struct tn__span report)
+{
+    size_t at = TN_GROUP_REPORT_HEAD_BYTES;
+    while (at < report.count && tn__get_u16(report.at + at + 6) != TN_GROUP_ERASED) {
+        at += TN_GROUP_REPORT_RANGE_BYTES;
+    }
+    return at < report.count;
 }
 
 struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t key)

@@ -35,6 +35,7 @@ enum tn__group_state {
     TN_GROUP_BEHIND,  /* it waits for a checkpoint */
     TN_GROUP_DAMAGED, /* the other voters repair its log (W3) */
     TN_GROUP_FAULTY,  /* its log has stopped, or has lost a promise (V4) */
+    TN_GROUP_ERASED,  /* it has deleted the group, which is not dissolved (deletion.h) */
 };
 
 struct tn__reported_group {
@@ -46,6 +47,8 @@ struct tn__reported_group {
 size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, uint32_t flags);
 size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
                             struct tn__reported_group group);
+/* Then add the groups that the sender has deleted, in any order. A full report stays as it is. */
+size_t tn__group_report_add_erased(uint8_t *bytes, size_t length, uint32_t key);
 
 bool tn__is_group_report(struct tn__span note);
 bool tn__group_report_valid(struct tn__span note);
@@ -53,6 +56,7 @@ bool tn__group_report_valid(struct tn__span note);
 /* These take a valid report. */
 uint32_t tn__group_report_version(struct tn__span report);
 uint32_t tn__group_report_flags(struct tn__span report);
+bool tn__group_report_has_erased(struct tn__span report);
 struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t key);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "lease/quorum.h"
 #include "log/log_stored.h"
+#include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
 
@@ -131,7 +132,7 @@ static size_t write_group_report(struct tn__replica *replica, bool checks_all, u
         }
         length = tn__group_report_add(bytes, length, group->id, group->reported);
     }
-    return length;
+    return tn__replica_report_deletions(replica, bytes, length);
 }
 
 /* A poll checks only the groups that it visits. The repeated report checks all. */
@@ -203,7 +204,8 @@ bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struc
         kept->length = note.count;
         health->have_group_reports |= tn__member_bit(member);
     }
-    if (replica->members.look_at != TN_TIME_NEVER) { /* a change may wait for it */
+    /* A change may wait for it, or a deletion. */
+    if (replica->members.look_at != TN_TIME_NEVER || tn__group_report_has_erased(note)) {
         tn__replica_look_at_members(replica, replica->now);
     }
     return true;
