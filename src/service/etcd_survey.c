@@ -163,7 +163,7 @@ static void enter_age_query_state(struct tn__service *service, enum tn__etcd_sur
     struct tn__etcd_survey *survey = &service->renewals.survey;
     tn__note_drop(&survey->page, service->options.memory);
     survey->state = state;
-    survey->again_at = service->now;
+    survey->again_at = survey->begun_at = service->now;
     survey->slot = service->renewals.standing.committed; /* Y5 */
     survey->last_lease = 0;
     survey->gives_up = false;
@@ -183,6 +183,11 @@ static bool can_end_outage(const struct tn__service *service)
 static void finish_age_query(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
+    if (survey->state == TN_ETCD_SURVEY_ASKS_LEADER) {
+        /* Each age is now the leader's, or dates from a touch during the query. So none includes
+         * an earlier outage, also if this member has not yet seen the leader lease (Y13). */
+        survey->outage_at = tn__larger(survey->outage_at, survey->begun_at);
+    }
     enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
     survey->has_finished = true;
     if (can_end_outage(service)) {

@@ -104,6 +104,7 @@ struct tn__etcd_survey {
      */
     tn_time outage_at;
     tn_time polled_at; /* when this member last checked whether the leader lease has lapsed */
+    tn_time begun_at;  /* when the query entered its present state */
     uint64_t slot;
     /*
      * This member asks its peers for the leases' renewal times in lease id order. This is the id of
@@ -249,8 +250,8 @@ struct tn__etcd_feed {
     enum tn__etcd_notification telling;
     struct tn__etcd_entry *next; /* the next subscriber to notify; NULL: none is left */
     int64_t seen;                /* all changes up to this revision are dispatched */
-    int64_t ticked;              /* `seen` at the last once-a-second tick */
-    int64_t released;            /* `seen` at the tick before the last one */
+    int64_t ticked;              /* `seen` at the last tick, or less: see tn__etcd_feed_keep() */
+    int64_t released;            /* `ticked` as the last tick has found it */
     /*
      * The store can skip revisions, for example by loading a checkpoint. After a skip, this is the
      * first revision of which subscribers were not notified.

@@ -392,10 +392,15 @@ static void change_leader(struct tn__simulation *simulation, uint32_t process)
     struct tn__world *world = simulation->world;
     tn__service_clients_rest(simulation->callers, true);
     run_for(simulation, tn__random_below(&world->random, TN_SIM_TTL_MAX * TN_SECOND / 2));
+    tn_time restart_ns = stretched(simulation, table_of(simulation)->restart_wait_ns) +
+                         command_ns(&simulation->swarm);
     if (simulation->swarm.trial == TN_TRIAL_RESTART) {
         tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
-        run_for(simulation, stretched(simulation, table_of(simulation)->restart_wait_ns) +
-                                command_ns(&simulation->swarm));
+        run_for(simulation, restart_ns);
+    } else if (simulation->swarm.trial == TN_TRIAL_ROLLING) {
+        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+        tn_assert(tn__world_start(world, process) == TN_OK);
+        tn_maybe(comes_true(simulation, restart_ns, is_whole));
     }
     tn__service_judge_unsettle(simulation->service);
     for (uint32_t i = 0; i < world->nodes_count; i++) {

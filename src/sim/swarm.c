@@ -282,7 +282,7 @@ static void draw_store(uint64_t *random, struct tn__swarm *swarm)
     swarm->faults.episode_ns = PICK(random, 500, 1000, 2000) * TN_MILLISECOND;
     swarm->faults.names_count = swarm->locks.count = swarm->clients.count = 0;
     swarm->spares_last_crash = tn__random_below(random, 4) != 0;
-    swarm->trial = (enum tn__trial)PICK(random, TN_TRIAL_RESTART, TN_TRIAL_RESTART,
+    swarm->trial = (enum tn__trial)PICK(random, TN_TRIAL_RESTART, TN_TRIAL_ROLLING,
                                         TN_TRIAL_RESTART, TN_TRIAL_LONG, TN_TRIAL_HAND_OVER,
                                         TN_TRIAL_COLD, TN_TRIAL_ALONE, TN_TRIAL_STALL);
 }

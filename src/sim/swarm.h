@@ -23,6 +23,7 @@ enum tn__workload {
 /* What happens to a cluster with etcd's server after the faults, one thing alone. */
 enum tn__trial {
     TN_TRIAL_RESTART = 0, /* a member restarts, and is made the leader */
+    TN_TRIAL_ROLLING,     /* the same, as soon as that member is ready */
     TN_TRIAL_HAND_OVER,
     TN_TRIAL_ALONE, /* all members but one stand still */
     TN_TRIAL_STALL, /* a member executes nothing */

@@ -38,6 +38,7 @@ struct member {
     uint64_t upto;    /* it executes no later slot */
     bool takes_steps; /* it is busy with a long command in the slot after `upto` */
     bool is_up;
+    bool awaits_announcement; /* it does not know that the leader lease is held */
     bool gains; /* its clock runs fast by DRIFT_PPM */
     struct tn__etcd_ask *reads[4];
 };
@@ -155,7 +156,7 @@ static void host_view(void *context, struct tn__group_view *view)
     };
     standing->committed = owns ? world.committed : standing->executed;
     standing->version = owns && member->record == world.owner_record ? world.owner_record : 0;
-    standing->tenure = world.owner != NOBODY ? world.tenures : 0;
+    standing->tenure = world.owner != NOBODY && !member->awaits_announcement ? world.tenures : 0;
     standing->led_at = member->stage.now;
     standing->voters.count = (uint16_t)__builtin_popcount(member->voters);
     for (uint32_t i = 0; i < MEMBERS; i++) {

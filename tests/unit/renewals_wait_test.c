@@ -285,6 +285,23 @@ static void Y13_an_outage_lasts_until_the_owner_is_ready(void **state)
     expect_end_in_time();
 }
 
+/* B learns the ages from A, but A stops before B has seen a renewal of the leader lease. */
+static void Y13_the_outage_of_a_restarted_member_dates_from_its_survey(void **state)
+{
+    (void)state;
+    pass(TTL / 2);
+    stop(B);
+    start(B, UINT64_MAX);
+    world.members[B].awaits_announcement = true;
+    pass_ms(100);
+    assert_true(tn__service_is_sure(&world.members[B].service));
+    stop(A);
+    pass_without_a_leader(3 * TTL);
+    world.members[B].awaits_announcement = false;
+    lead(C);
+    expect_end_in_time();
+}
+
 static int begin(void **state)
 {
     (void)state;
@@ -310,6 +327,7 @@ int main(void)
         STORY(Y13_the_leader_after_next_knows_that_too),
         STORY(Y13_a_member_that_was_paused_has_seen_no_leader),
         STORY(Y13_an_outage_lasts_until_the_owner_is_ready),
+        STORY(Y13_the_outage_of_a_restarted_member_dates_from_its_survey),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
