@@ -204,6 +204,15 @@ void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer 
     tn__etcd_unlock(service);
 }
 
+bool tn__etcd_tick_pace(const struct tn__etcd_call *call, const struct tn__etcd_long_answer *answer,
+                        struct tn__etcd_pace *pace)
+{
+    bool has_read = pace->out_at != call->out_at;
+    pace->out_at = call->out_at;
+    return (has_read || answer->events != NULL) &&
+           call->service->now < pace->served_at + LONG_ANSWER_PAUSE_NS;
+}
+
 void tn__etcd_end_long(struct tn__etcd_long_answer *answer)
 {
     if (answer->events != NULL) {

@@ -56,6 +56,22 @@ bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer
  * compaction. So fail the watch call if they are compacted and its client has stopped reading. */
 void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
+/* How a stream's client reads. */
+struct tn__etcd_pace {
+    tn_time served_at; /* the stream's last turn in which it could write */
+    size_t out_at;     /* call->out_at at the last tick; SIZE_MAX: it has had such a turn since */
+};
+
+static inline struct tn__etcd_pace tn__etcd_pace_served(tn_time now)
+{
+    return (struct tn__etcd_pace){.served_at = now, .out_at = SIZE_MAX};
+}
+
+/* Called once a second. Is the client still reading? It must have taken bytes since the last call,
+ * or be within a long response. One that needs too long for a single part does not count. */
+bool tn__etcd_tick_pace(const struct tn__etcd_call *call, const struct tn__etcd_long_answer *answer,
+                        struct tn__etcd_pace *pace);
+
 /* Free the long watch response, if one is in progress. The caller holds the store's lock. */
 void tn__etcd_end_long(struct tn__etcd_long_answer *answer);
 

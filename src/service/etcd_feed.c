@@ -268,6 +268,14 @@ void tn__etcd_feed_soon(struct tn__service *service)
     service->feed.step_at = service->now + 1;
 }
 
+void tn__etcd_feed_keep(struct tn__service *service, int64_t revision)
+{
+    struct tn__etcd_feed *feed = &service->feed;
+    if (revision < feed->ticked) {
+        feed->ticked = revision > feed->released ? revision : feed->released;
+    }
+}
+
 void tn__etcd_feed_tick(struct tn__service *service)
 {
     struct tn__etcd_feed *feed = &service->feed;

@@ -20,7 +20,8 @@
  *
  * Compaction. The cursor keeps the history ahead of it readable. While followers have pending
  * events, it also keeps what it has passed in the last one or two seconds. So a compaction cancels
- * only a follower that has left an event unread for longer.
+ * only a follower that has left an event unread for longer. A stream whose client is busy reading
+ * other answers extends that time (tn__etcd_feed_keep()).
  *
  * The cursor skips revisions (a *jump*) when the store loads a checkpoint, or raises its revision
  * after a disaster recovery (TN_KV_RAISE). Each follower that may have missed an event becomes
@@ -70,6 +71,10 @@ static inline bool tn__etcd_has_news(const struct tn__etcd_follower *follower)
 {
     return follower->state == TN_ETCD_FOLLOWER_WOKEN || follower->state == TN_ETCD_FOLLOWER_BEHIND;
 }
+
+/* Keep the changes after `revision` readable for one more tick, as far as they still are. Call it
+ * in the tick of a call. */
+void tn__etcd_feed_keep(struct tn__service *service, int64_t revision);
 
 /* ---- With the store's lock ------------------------------------------------------------------- */
 

@@ -247,13 +247,15 @@ static void take_tick(struct tn__service *service)
         tn__activity_expire(&service->activity, service->now);
         if (service->is_open) {
             tn__etcd_find_fitness(service);
-            tn__etcd_feed_tick(service);
         }
     }
     for (uint32_t i = 0; i < TN_ETCD_STEP_TIMED_CALLS && service->unticked != NULL; i++) {
         struct tn__etcd_call *call = service->unticked;
         service->unticked = call->older;
         tn__etcd_tick(call);
+    }
+    if (service->unticked == NULL && service->is_open) { /* the calls have said what to keep */
+        tn__etcd_feed_tick(service);
     }
     bool goes_on = service->calls != NULL || service->is_open;
     tn_time next_at = service->unticked != NULL ? 0 : service->ticked_at + TN_ETCD_TICK_NS;

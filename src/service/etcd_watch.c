@@ -13,6 +13,9 @@
  * Room. Before each message the stream asks whether its client has room. If not, the turn ends, and
  * the watcher keeps its place in the history and in the line.
  *
+ * Compaction. While the client reads, the feed keeps the history for the watchers that wait for
+ * their turn. A watcher that is still behind after some answers of its own has no such claim.
+ *
  * No event of the service looks at all watchers of a stream. They are even freed in steps. */
 #include "service/etcd_events.h"
 #include "service/etcd_feed.h"
@@ -23,6 +26,9 @@
 
 /* Bytes of events in one answer to a watcher that takes fragments. */
 #define FRAGMENTED_BYTES (12U << 20)
+
+/* The answers in which a watcher must catch up, so that the history is kept for it. */
+#define CATCH_UP_ANSWERS_MAX 8U
 
 /* A place in a ring of watchers, or its head. Alone it points to itself. */
 struct ring {
@@ -36,9 +42,12 @@ struct watcher {
     struct tn__etcd_entry by_id;
     struct ring turn;  /* in `line` while it has news; else maybe in `early` */
     struct ring quiet; /* in `quiet`, if `progress_notify` was set */
+    struct ring claim; /* in `claims`, while the history is kept for it */
+    int64_t claimed;   /* then: it needs the changes after this revision */
     int64_t id;
     uint32_t rights;      /* tn__kv_rights() when it was found that the client may watch this */
     bool takes_fragments; /* `fragment` was set */
+    uint8_t answers_left; /* until its claim ends */
     tn_time told_at;      /* when the last message was sent */
     uint8_t keys[];       /* the bytes of its range */
 };
@@ -51,6 +60,7 @@ struct tn__etcd_watch {
     struct ring line;  /* watchers that have news, the next to look first */
     struct ring early; /* those that may begin behind the next revision */
     struct ring quiet; /* those that get progress, by `told_at` */
+    struct ring claims; /* those for which the history is kept, by `claimed` */
     size_t bytes;      /* of all watchers */
     int64_t next_id;
     int64_t known; /* the highest revision that the client has got, or may know by other ways */
@@ -60,6 +70,7 @@ struct tn__etcd_watch {
     bool is_skipping;  /* it is in the list service->skipping_watches, by `next_skipping` */
     struct tn__etcd_watch *next_skipping;
     struct tn__etcd_long_answer answer;
+    struct tn__etcd_pace pace;
 };
 
 /* ---- Rings ----------------------------------------------------------------------------------- */
@@ -162,8 +173,12 @@ static struct watcher *find_watcher(struct tn__etcd_watch *watch, const int64_t 
 static void wake_watcher(struct tn__etcd_follower *follower)
 {
     struct tn__etcd_watch *watch = follower->owner;
+    struct watcher *watcher = (struct watcher *)(void *)follower;
     tn_assert(tn__etcd_has_news(follower));
-    join_ring(&watch->line, &((struct watcher *)(void *)follower)->turn);
+    join_ring(&watch->line, &watcher->turn);
+    join_ring(&watch->claims, &watcher->claim);
+    watcher->claimed = watch->service->feed.seen;
+    watcher->answers_left = CATCH_UP_ANSWERS_MAX;
     watch->service->watch_count.behind += 1;
     if (watch->call != NULL && !watch->call->has_more) {
         tn__etcd_queue(watch->call);
@@ -180,6 +195,7 @@ static bool is_early(const struct watcher *watcher, int64_t revision)
 static void rest_watcher(struct tn__etcd_watch *watch, struct watcher *watcher, int64_t revision)
 {
     tn_assert(watcher->follower.state == TN_ETCD_FOLLOWER_SYNCED);
+    leave_ring(&watcher->claim);
     if (is_early(watcher, revision)) {
         join_ring(&watch->early, &watcher->turn);
     } else {
@@ -205,6 +221,7 @@ static void remove_watcher(struct tn__etcd_watch *watch, struct watcher *watcher
     tn__etcd_index_remove(&watch->ids, &watcher->by_id);
     leave_ring(&watcher->turn);
     leave_ring(&watcher->quiet);
+    leave_ring(&watcher->claim);
     watch->bytes -= bytes;
     if (watch->call != NULL) {
         (void)tn__etcd_keep(watch->call, watch->bytes);
@@ -252,6 +269,7 @@ static struct watcher *add_watcher(struct tn__etcd_call *call,
     made->follower.owner = watch;
     begin_ring(&made->turn, made);
     begin_ring(&made->quiet, made);
+    begin_ring(&made->claim, made);
     if (create->progress_notify) {
         join_ring(&watch->quiet, &made->quiet);
     }
@@ -434,6 +452,9 @@ static bool begin_answer(struct tn__etcd_watch *watch, struct watcher *watcher,
     tn__etcd_account_watcher(watch->call, moved->key, &before);
     note_revision(watch, header.revision);
     note_message(watch, watcher);
+    if (watcher->answers_left > 0 && --watcher->answers_left == 0) {
+        leave_ring(&watcher->claim);
+    }
     return true;
 }
 
@@ -634,6 +655,9 @@ static void go_on_watch(struct tn__etcd_call *call)
         has_more = serve_line(call) || watch->has_requests;
     }
     tn__etcd_unlock(call->service);
+    if (!watch->lacks_room) {
+        watch->pace = tn__etcd_pace_served(call->service->now);
+    }
     call->has_more = has_more && (!watch->lacks_room || call->out.length > 0);
 }
 
@@ -645,6 +669,10 @@ static void tick_watch(struct tn__etcd_call *call)
     if (first_of_ring(&watch->line) != NULL && tn__etcd_try_lock(call->service)) {
         skip_other_changes(watch);
         tn__etcd_unlock(call->service);
+    }
+    const struct watcher *oldest = first_of_ring(&watch->claims);
+    if (tn__etcd_tick_pace(call, &watch->answer, &watch->pace) && oldest != NULL) {
+        tn__etcd_feed_keep(call->service, oldest->claimed);
     }
     tn__etcd_tick_long(call, &watch->answer);
     if (watch->wants_progress || find_quiet(watch) != NULL) {
@@ -704,6 +732,7 @@ void tn__etcd_watch(struct tn__etcd_call *call)
     begin_ring(&watch->line, NULL);
     begin_ring(&watch->early, NULL);
     begin_ring(&watch->quiet, NULL);
+    begin_ring(&watch->claims, NULL);
     call->detail = watch;
     call->family = &watch_family;
     call->service->watch_count.streams += 1;

@@ -444,6 +444,84 @@ static void a_watcher_behind_its_long_answer_outlasts_a_compaction(void **state)
     }
 }
 
+/* The client reads one part a second. The second watcher has one event, the third is BEHIND. */
+static void watchers_that_wait_for_a_long_answer_outlast_a_compaction(void **state)
+{
+    (void)state;
+    struct client client;
+    struct tn__etcd_watch_create_request others[] = {{.key = text("m")}, {.key = text("n")}};
+    put_long_keys();
+    WATCH(&client, .key = text("k"), .range_end = text("l"), .prev_kv = true);
+    for (size_t i = 0; i < 2; i++) {
+        send_request(&client,
+                     (struct tn__etcd_watch_request){.which = 1, .create_request = &others[i]});
+    }
+    delete_long_keys();
+    while (client.deletes_count == 0) {
+        tn__service_room(&client.call, world.stage.now);
+    }
+    put_often("m", 1);
+    put_often("n", 1000);
+    put_often("other", 1);
+    compact_all();
+    tell_change();
+    for (uint32_t i = 0; i < 4; i++) {
+        pass(TN_SECOND);
+        tn__service_room(&client.call, world.stage.now);
+    }
+    assert_true(client.deletes_count < LONG_KEYS);
+    take_turns(&client);
+    assert_true(client.puts_count == 1001 && client.cancels_count == 0);
+    leave(&client);
+}
+
+/* The client takes a byte a second of an earlier answer. */
+static void a_client_that_reads_keeps_its_events_for_a_bounded_time(void **state)
+{
+    (void)state;
+    for (uint32_t seconds = 10; seconds <= 30; seconds += 20) {
+        struct client client;
+        WATCH(&client, .key = text("k"));
+        put_often("k", 1);
+        put_often("other", 1);
+        compact_all();
+        tell_change();
+        client.call.out.length = 1000;
+        for (client.call.out_at = 1; client.call.out_at <= seconds; client.call.out_at++) {
+            pass(TN_SECOND);
+        }
+        client.call.out.length = client.call.out_at = 0;
+        take_turns(&client);
+        assert_int_equal(client.puts_count, seconds == 10);
+        assert_int_equal(client.cancels_count, seconds == 30);
+        leave(&client);
+    }
+}
+
+/* Each of 16 deletions is a long answer, and the stream gets one turn a second. */
+static void a_watcher_that_does_not_catch_up_holds_no_compaction_back(void **state)
+{
+    (void)state;
+    static char value[200000];
+    struct client client;
+    memset(value, 'v', sizeof(value) - 1);
+    for (uint32_t i = 0; i < 32; i++) {
+        (void)put(&world.stage, key_of(i), value);
+    }
+    WATCH(&client, ALL_KEYS);
+    for (uint32_t i = 2; i <= 32; i += 2) {
+        assert_int_equal(delete_range(&world.stage, "k", key_of(i)), 2);
+    }
+    compact_all();
+    tell_change();
+    while (client.call.has_more) {
+        tn__service_room(&client.call, world.stage.now);
+        pass(TN_SECOND);
+    }
+    assert_true(client.deletes_count == 2 * 8 && client.cancels_count == 1);
+    leave(&client);
+}
+
 /* The deletion is a long answer. The put is in the compacted revision, so it is not missed. */
 static void a_slow_watcher_passes_the_changes_between_its_events(void **state)
 {
@@ -603,6 +681,9 @@ int main(void)
         OPEN(a_client_that_does_not_read_costs_nothing),
         OPEN(a_long_revision_is_one_answer_that_is_made_in_steps),
         OPEN(a_watcher_behind_its_long_answer_outlasts_a_compaction),
+        OPEN(watchers_that_wait_for_a_long_answer_outlast_a_compaction),
+        OPEN(a_client_that_reads_keeps_its_events_for_a_bounded_time),
+        OPEN(a_watcher_that_does_not_catch_up_holds_no_compaction_back),
         OPEN(a_slow_watcher_passes_the_changes_between_its_events),
         OPEN(a_long_answer_outlasts_a_compaction_unless_its_client_stops),
         OPEN(a_client_without_room_waits_at_its_place),
