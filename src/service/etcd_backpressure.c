@@ -12,15 +12,19 @@ bool tn__etcd_holds_much(const struct tn__etcd_client_load *load)
     return holds_part(load, 1, load->is_narrow ? 8 : 4);
 }
 
+bool tn__etcd_admits_long(const struct tn__etcd_client_load *load)
+{
+    return !load->has_commands || !holds_part(load, 1, 2);
+}
+
 enum tn__etcd_windows tn__etcd_windows(const struct tn__etcd_client_load *load,
                                        bool has_partial_message)
 {
     if (!tn__etcd_holds_much(load) || (!load->has_commands && !has_partial_message)) {
         return TN_ETCD_WINDOWS_WIDE;
     }
-    return has_partial_message && (!load->has_commands || !holds_part(load, 1, 2))
-               ? TN_ETCD_WINDOWS_OLDEST_WIDE
-               : TN_ETCD_WINDOWS_NARROW;
+    return has_partial_message && tn__etcd_admits_long(load) ? TN_ETCD_WINDOWS_OLDEST_WIDE
+                                                             : TN_ETCD_WINDOWS_NARROW;
 }
 
 bool tn__etcd_reads_connection(const struct tn__etcd_client_load *load)

@@ -2,7 +2,8 @@
  *
  *   a quarter   the windows of its streams become narrow, until it holds less than an eighth. Short
  *               messages still pass. Of the long ones, only the oldest gets a wide window
- *   half        none gets a wide window while a command or a read of the connection waits
+ *   half        none gets a wide window while a command or a read of the connection waits. Long
+ *               compressed requests stay compressed meanwhile, as windows do not slow them down
  *   two thirds  its connections are not read while their calls wait. That takes several
  *               connections, or thousands of calls
  *
@@ -34,6 +35,9 @@ bool tn__etcd_holds_much(const struct tn__etcd_client_load *load);
 
 enum tn__etcd_windows tn__etcd_windows(const struct tn__etcd_client_load *load,
                                        bool has_partial_message);
+
+/* May a long request take its memory: get a wide window, or be decompressed? */
+bool tn__etcd_admits_long(const struct tn__etcd_client_load *load);
 
 bool tn__etcd_reads_connection(const struct tn__etcd_client_load *load);
 

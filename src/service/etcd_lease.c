@@ -448,6 +448,19 @@ static void renew_again(struct tn__etcd_call *call)
     take_renewals(call);
 }
 
+/* A stream lasts for months, so the call's arena must not keep what reading a message takes. */
+static enum tn__etcd_input next_renewal(struct tn__etcd_call *call,
+                                        struct tn__etcd_lease_keep_alive_request *lease)
+{
+    struct tn__arena arena;
+    tn__etcd_arena_init(call->service, &arena);
+    *lease = (struct tn__etcd_lease_keep_alive_request){0};
+    enum tn__etcd_input input =
+        tn__etcd_next_message(call, &tn__etcd_lease_keep_alive_request_type, &arena, lease);
+    tn__arena_clear(&arena);
+    return input;
+}
+
 /* Take all messages that have come, and renew their leases. While the call is in the line, further
  * messages wait. */
 static void take_renewals(struct tn__etcd_call *call)
@@ -455,15 +468,13 @@ static void take_renewals(struct tn__etcd_call *call)
     struct wishes *wishes = wishes_of(call);
     struct tn__etcd_header header;
     struct tn__etcd_lease_keep_alive_response renewed[AGAIN_MAX];
-    struct tn__etcd_lease_keep_alive_request lease = {0};
+    struct tn__etcd_lease_keep_alive_request lease;
     enum tn__etcd_input input = TN_ETCD_INPUT_NONE;
     size_t old_count = wishes->leases.count;
-    while ((input = tn__etcd_next_message(call, &tn__etcd_lease_keep_alive_request_type,
-                                          &call->arena, &lease)) == TN_ETCD_INPUT_MESSAGE) {
+    while ((input = next_renewal(call, &lease)) == TN_ETCD_INPUT_MESSAGE) {
         if (!add_lease(call, lease)) {
             return;
         }
-        lease = (struct tn__etcd_lease_keep_alive_request){0};
     }
     wishes->has_all = input == TN_ETCD_INPUT_END;
     if (wishes->has_all && wishes->leases.count == 0) {

@@ -11,8 +11,11 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <zlib.h>
 
 #include "api/port/api.h"
+#include "api/v3/etcd_grpc.h"
+#include "http/grpc.h"
 #include "node/node_internal.h"
 #include "os/clock.h"
 #include "support/client_port.h"
@@ -481,6 +484,99 @@ static void a_burst_of_puts_or_reads_is_served(void **state)
     assert_int_equal(send_burst("/etcdserverpb.KV/Range"), BURST_CALLS);
 }
 
+/* ---- gzip ------------------------------------------------------------------------------------ */
+
+#define PADDING_BYTES 2000000U
+#define PACKED_CALLS 40U /* unpacked, they exceed the client's share of 64 MiB */
+
+static uint8_t packed[4096];
+static size_t packed_bytes;
+
+/* Make `packed`: a message of gRPC with `fields`, and a long field that the server ignores. */
+static void pack(const char *fields)
+{
+    static const uint8_t lead[] = {0x7a, 0x80, 0x89, 0x7a}; /* field 15 with PADDING_BYTES */
+    static uint8_t contents[16 + PADDING_BYTES];
+    size_t length = strlen(fields);
+    memset(contents, 0, sizeof(contents));
+    memcpy(contents, fields, length + 1);
+    memcpy(contents + length, lead, sizeof(lead));
+    z_stream stream = {.next_in = contents,
+                       .avail_in = (uInt)(length + sizeof(lead) + PADDING_BYTES),
+                       .next_out = packed + TN__GRPC_PREFIX_BYTES,
+                       .avail_out = sizeof(packed) - TN__GRPC_PREFIX_BYTES};
+    assert_int_equal(deflateInit2(&stream, 6, Z_DEFLATED, MAX_WBITS + 16, 8, Z_RLE), Z_OK);
+    assert_int_equal(deflate(&stream, Z_FINISH), Z_STREAM_END);
+    tn__grpc_prefix_write((uint32_t)stream.total_out, packed);
+    packed[0] = 1; /* it is compressed */
+    packed_bytes = TN__GRPC_PREFIX_BYTES + stream.total_out;
+    assert_int_equal(deflateEnd(&stream), Z_OK);
+}
+
+/* All calls arrive, and get a turn, before the loop can commit the first one. */
+static int receive_packed_puts(struct tn_node *node, void *context)
+{
+    struct http2_client *client = context;
+    const struct tn__api *api = node->front.context;
+    struct tn__connection *connection = NULL;
+    for (uint32_t i = 0; i < api->slots_count; i++) {
+        struct tn__connection *one = api->connections[i];
+        bool is_newer = one != NULL && one->state == TN_API_GRPC &&
+                        (connection == NULL || one->grpc->begun_at > connection->grpc->begun_at);
+        connection = is_newer ? one : connection;
+    }
+    for (uint32_t i = 0; i < PACKED_CALLS && connection != NULL; i++) {
+        http2_begin_gzip(client, "/etcdserverpb.KV/Put");
+        http2_frame(client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, client->stream, packed,
+                    packed_bytes);
+        tn__grpc_take(connection, client->out, client->out_length);
+        tn__grpc_go_on(connection);
+        client->out_length = 0;
+    }
+    return connection != NULL;
+}
+
+static void a_burst_of_compressed_puts_is_served(void **state)
+{
+    (void)state;
+    struct http2_client client;
+    pack("\n\1g");
+    connect_with(&client, INT32_MAX);
+    http2_frame(&client, NGHTTP2_PING, 0, 0, "12345678", 8);
+    assert_true(http2_flush(&client));
+    while (client.acks == 0) {
+        assert_true(http2_receive(&client, true));
+    }
+    struct tn_node *node = client_port_cluster.nodes[0].node;
+    assert_int_equal(tn__node_call(node, receive_packed_puts, &client, true), 1);
+    while (client.overs < PACKED_CALLS) {
+        assert_true(http2_receive(&client, true));
+    }
+    assert_int_equal(client.heads, PACKED_CALLS);
+    http2_close(&client);
+}
+
+static void a_stream_of_compressed_renewals_keeps_none_of_them(void **state)
+{
+    (void)state;
+    struct http2_client client;
+    pack("\10\1");
+    connect_with(&client, INT32_MAX);
+    http2_begin_gzip(&client, "/etcdserverpb.Lease/LeaseKeepAlive");
+    for (uint32_t i = 0; i < PACKED_CALLS; i++) {
+        uint64_t before = client.data_bytes;
+        http2_frame(&client, NGHTTP2_DATA, 0, client.stream, packed, packed_bytes);
+        assert_true(http2_flush(&client));
+        while (client.data_bytes == before) {
+            assert_true(http2_receive(&client, true));
+            assert_int_equal(client.overs, 0);
+        }
+    }
+    http2_close(&client);
+}
+
+/* ---- Time ------------------------------------------------------------------------------------ */
+
 struct future {
     struct tn__errand errand; /* the first member */
     atomic_bool is_over;
@@ -544,6 +640,8 @@ int main(void)
         cmocka_unit_test(slow_reads),
         cmocka_unit_test(answers_beyond_the_share_wait_until_the_client_reads),
         cmocka_unit_test(a_burst_of_puts_or_reads_is_served),
+        cmocka_unit_test(a_burst_of_compressed_puts_is_served),
+        cmocka_unit_test(a_stream_of_compressed_renewals_keeps_none_of_them),
     };
     return cmocka_run_group_tests(tests, start, client_port_end);
 }

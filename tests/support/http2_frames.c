@@ -117,6 +117,17 @@ void http2_begin_method(struct http2_client *client, const char *path)
                 write_method(block, path));
 }
 
+void http2_begin_gzip(struct http2_client *client, const char *path)
+{
+    static const uint8_t encoding[] = "\0\15grpc-encoding\4gzip";
+    uint8_t block[256 + sizeof(encoding)];
+    size_t length = write_method(block, path);
+    memcpy(block + length, encoding, sizeof(encoding));
+    client->stream += client->stream == 0 ? 1 : 2;
+    http2_frame(client, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, client->stream, block,
+                length + sizeof(encoding) - 1);
+}
+
 void http2_begin_call(struct http2_client *client, bool ends)
 {
     uint8_t block[256];

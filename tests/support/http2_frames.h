@@ -43,6 +43,9 @@ size_t http2_write_call(uint8_t block[256]);
 /* Open a stream with a call of the method at `path`. A message follows. */
 void http2_begin_method(struct http2_client *client, const char *path);
 
+/* The same with the header grpc-encoding: gzip. */
+void http2_begin_gzip(struct http2_client *client, const char *path);
+
 /* Open a stream with such a call. `ends`: the client sends no message. */
 void http2_begin_call(struct http2_client *client, bool ends);
 

@@ -53,27 +53,31 @@ static bool make_room(struct tn__etcd_call *call, struct tn__buffer *buffer, siz
 
 /* ---- Turns ----------------------------------------------------------------------------------- */
 
+static void enqueue(struct tn__grpc_call *own, struct tn__grpc_queue *queue)
+{
+    own->queue = queue;
+    own->queue_next = NULL;
+    own->queue_before = queue->last;
+    *(queue->last != NULL ? &queue->last->queue_next : &queue->first) = own;
+    queue->last = own;
+}
+
 static void wake(struct tn__grpc_call *own)
 {
-    struct tn__grpc *grpc = own->grpc;
-    if (!own->is_queued) {
-        own->is_queued = true;
-        own->queue_next = NULL;
-        own->queue_before = grpc->last;
-        *(grpc->last != NULL ? &grpc->last->queue_next : &grpc->first) = own;
-        grpc->last = own;
+    if (own->queue == NULL) {
+        enqueue(own, &own->grpc->turns);
     }
-    tn__api_queue(grpc->connection);
+    tn__api_queue(own->grpc->connection);
 }
 
 static void unqueue(struct tn__grpc_call *own)
 {
-    struct tn__grpc *grpc = own->grpc;
-    if (own->is_queued) {
-        own->is_queued = false;
-        *(own->queue_before != NULL ? &own->queue_before->queue_next : &grpc->first) =
+    struct tn__grpc_queue *queue = own->queue;
+    if (queue != NULL) {
+        own->queue = NULL;
+        *(own->queue_before != NULL ? &own->queue_before->queue_next : &queue->first) =
             own->queue_next;
-        *(own->queue_next != NULL ? &own->queue_next->queue_before : &grpc->last) =
+        *(own->queue_next != NULL ? &own->queue_next->queue_before : &queue->last) =
             own->queue_before;
     }
 }
@@ -82,7 +86,7 @@ static void end_command(struct tn__grpc_call *own)
 {
     struct tn__grpc *grpc = own->grpc;
     grpc->commands_count -= own->is_command;
-    if (own->is_command && (grpc->is_narrow || grpc->is_held_back)) {
+    if (own->is_command && (grpc->is_narrow || grpc->is_held_back || grpc->packed.first != NULL)) {
         tn__api_queue(grpc->connection);
     }
     own->is_command = false;
@@ -111,14 +115,43 @@ static bool ends_with_ask(const struct tn__etcd_call *call)
     return call->state == TN_ETCD_PROPOSES && call->family->take_response == NULL;
 }
 
+static bool find_message(const struct tn__grpc_call *own, struct tn__grpc_prefix *prefix);
+
+/* Will the call decompress a long request when it begins, and keep that until its end? */
+static bool unpacks_long(const struct tn__grpc_call *own)
+{
+    struct tn__grpc_prefix prefix;
+    if (own->is_begun || !own->is_gzip || own->port.call.route->request == NULL ||
+        !find_message(own, &prefix) || !prefix.is_compressed) {
+        return false;
+    }
+    const uint8_t *message = own->in.bytes + own->in_at + TN__GRPC_PREFIX_BYTES;
+    return tn__gzip_stated_bytes((struct tn__span){message, prefix.length}) > TN_GRPC_SHORT_BYTES;
+}
+
+static struct tn__grpc_call *next_in_turn(const struct tn__grpc *grpc)
+{
+    bool unpacks = grpc->packed.first != NULL && tn__grpc_may_unpack(grpc);
+    return unpacks ? grpc->packed.first : grpc->turns.first;
+}
+
+bool tn__grpc_has_turn(const struct tn__grpc *grpc)
+{
+    return next_in_turn(grpc) != NULL;
+}
+
 void tn__grpc_take_turn(struct tn__grpc *grpc)
 {
-    struct tn__grpc_call *own = grpc->first;
+    struct tn__grpc_call *own = next_in_turn(grpc);
     struct tn__etcd_call *call = &own->port.call;
     struct tn__api *api = grpc->connection->api;
     unqueue(own);
     tn__api_charge(api, 1);
     if (!tn__etcd_is_open(call)) {
+        return;
+    }
+    if (unpacks_long(own) && !tn__grpc_may_unpack(grpc)) {
+        enqueue(own, &grpc->packed);
         return;
     }
     if (!own->is_begun) {

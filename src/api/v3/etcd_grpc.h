@@ -22,8 +22,9 @@
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
  * stream, and counts as the client's share of memory (tn__api_hold()). etcd_windows.c slows down a
- * client that holds much of it. A client that sends frames without a use is disconnected
- * (docs/etcd_compatibility.md, Hostile clients). */
+ * client that holds much of it. Its long compressed requests then wait in a queue of their own. A
+ * client that sends frames without a use is disconnected (docs/etcd_compatibility.md, Hostile
+ * clients). */
 #ifndef TN_API_ETCD_GRPC_H
 #define TN_API_ETCD_GRPC_H
 
@@ -35,12 +36,20 @@
 /* A message of a client may be so much longer than the longest command, as in etcd's servers. */
 #define TN_GRPC_SPARE_BYTES (512U << 10)
 
+/* Renewals and other messages up to this length are never held back for memory. */
+#define TN_GRPC_SHORT_BYTES 1024U
+
 /* Status codes of gRPC for what is no error of etcd. */
 enum tn__grpc_code {
     TN_GRPC_INVALID_ARGUMENT = 3,
     TN_GRPC_RESOURCE_EXHAUSTED = 8,
     TN_GRPC_UNIMPLEMENTED = 12,
     TN_GRPC_INTERNAL = 13,
+};
+
+struct tn__grpc_queue {
+    struct tn__grpc_call *first;
+    struct tn__grpc_call *last;
 };
 
 struct tn__grpc_call {
@@ -73,7 +82,7 @@ struct tn__grpc_call {
 
     size_t kept_bytes; /* tn__etcd_keep() */
     size_t bytes;      /* counted in grpc->bytes */
-    bool is_queued;
+    struct tn__grpc_queue *queue; /* the one that it is in; NULL: none */
     struct tn__grpc_call *queue_next;
     struct tn__grpc_call *queue_before;
 };
@@ -90,8 +99,8 @@ struct tn__grpc {
     /* The last stream that is served. INT32_MAX: tn__grpc_leave() has not been called. */
     int32_t last_id;
     struct tn__exchange *exchanges;
-    struct tn__grpc_call *first; /* of the calls that have work */
-    struct tn__grpc_call *last;
+    struct tn__grpc_queue turns;  /* the calls that have work */
+    struct tn__grpc_queue packed; /* those whose compressed request waits for memory */
     /* The calls that had a part of a message when their input last changed. */
     struct tn__grpc_call *receiving;
     size_t bytes;               /* held for all calls */
@@ -116,11 +125,17 @@ bool tn__grpc_is_receiving(const struct tn__grpc_call *own);
 /* All headers have come and the call has its route, or more messages may be whole. */
 void tn__grpc_look(struct tn__grpc_call *own);
 
-/* Give the first call in the queue its turn. */
+/* Can a call of the connection take a turn? */
+bool tn__grpc_has_turn(const struct tn__grpc *grpc);
+
+/* Give that call its turn. */
 void tn__grpc_take_turn(struct tn__grpc *grpc);
 
 /* etcd_windows.c. What a client may send ahead, on a stream and on the connection. */
 uint32_t tn__grpc_wide_window(const struct tn__grpc *grpc);
+
+/* May a long compressed request be decompressed now? If not, the end of a command changes that. */
+bool tn__grpc_may_unpack(const struct tn__grpc *grpc);
 
 /* Add the call to grpc->receiving, or remove it. It may be so already. */
 void tn__grpc_set_receiving(struct tn__grpc_call *own, bool is_receiving);

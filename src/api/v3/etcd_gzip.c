@@ -9,6 +9,7 @@
 #include <tenure/error.h>
 
 #include "base/buffer.h"
+#include "base/bytes.h"
 
 /* For inflateInit2(): the largest window, with gzip's header and trailer. */
 #define GZIP_WINDOW_BITS (MAX_WBITS + 16)
@@ -56,4 +57,10 @@ int tn__gzip_unpack(struct tn__span *message, uint32_t bytes_max, const struct t
         (void)heap->allocate(heap->context, contents.bytes, 0);
     }
     return error == TN_OK && kept == NULL ? TN_ERROR_NO_MEMORY : error;
+}
+
+uint32_t tn__gzip_stated_bytes(struct tn__span message)
+{
+    size_t size = sizeof(uint32_t); /* ISIZE of RFC 1952, little-endian */
+    return message.count >= size ? tn__get_u32(message.at + message.count - size) : 0;
 }

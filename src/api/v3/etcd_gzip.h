@@ -11,4 +11,8 @@
 int tn__gzip_unpack(struct tn__span *message, uint32_t bytes_max, const struct tn__memory *heap,
                     struct tn__arena *arena);
 
+/* The length of the contents as the message's trailer states it; 0: there is no trailer. It is only
+ * a hint: it may be false, and it counts only the last of several gzip streams. */
+uint32_t tn__gzip_stated_bytes(struct tn__span message);
+
 #endif

@@ -442,10 +442,10 @@ void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size
     }
     tn__api_charge(api, 1 + (uint32_t)(length / TN_API_GRPC_BYTES_PER_COST));
     /* No other connection waits: serve the calls at once. */
-    while (grpc->first != NULL && api->budget > 0 && api->queued_count == connection->queued) {
+    while (tn__grpc_has_turn(grpc) && api->budget > 0 && api->queued_count == connection->queued) {
         tn__grpc_take_turn(grpc);
     }
-    if (grpc->first == NULL) {
+    if (!tn__grpc_has_turn(grpc)) {
         tn__api_unqueue(connection);
     }
     tn__grpc_adjust_windows(grpc);
@@ -455,10 +455,10 @@ void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size
 void tn__grpc_go_on(struct tn__connection *connection)
 {
     struct tn__grpc *grpc = connection->grpc;
-    if (grpc->first != NULL) {
+    if (tn__grpc_has_turn(grpc)) {
         tn__grpc_take_turn(grpc);
     }
-    if (grpc->first != NULL) {
+    if (tn__grpc_has_turn(grpc)) {
         tn__api_queue(connection);
     }
     tn__grpc_adjust_windows(grpc);

@@ -6,9 +6,6 @@
 
 #include "service/etcd_backpressure.h"
 
-/* Renewals and other short messages fit. */
-#define NARROW_WINDOW_BYTES 1024U
-
 static struct tn__etcd_client_load load_of(const struct tn__grpc *grpc)
 {
     const struct tn__shares *blocks = &grpc->connection->api->blocks;
@@ -16,7 +13,7 @@ static struct tn__etcd_client_load load_of(const struct tn__grpc *grpc)
         .held_blocks = tn__shares_held(blocks, grpc->connection->client_key),
         .free_blocks = blocks->places - blocks->used,
         .has_commands = grpc->commands_count > 0,
-        .has_turns = grpc->first != NULL,
+        .has_turns = grpc->turns.first != NULL || grpc->packed.first != NULL,
         .is_narrow = grpc->is_narrow,
     };
 }
@@ -25,6 +22,12 @@ static struct tn__etcd_client_load load_of(const struct tn__grpc *grpc)
 uint32_t tn__grpc_wide_window(const struct tn__grpc *grpc)
 {
     return 2 * (grpc->message_bytes_max + TN_GRPC_SPARE_BYTES);
+}
+
+bool tn__grpc_may_unpack(const struct tn__grpc *grpc)
+{
+    struct tn__etcd_client_load load = load_of(grpc);
+    return tn__etcd_admits_long(&load);
 }
 
 void tn__grpc_set_receiving(struct tn__grpc_call *own, bool is_receiving)
@@ -69,7 +72,7 @@ void tn__grpc_adjust_windows(struct tn__grpc *grpc)
     int error = 0;
     if (is_narrow != grpc->is_narrow) {
         const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-                                               is_narrow ? NARROW_WINDOW_BYTES : (uint32_t)wide};
+                                               is_narrow ? TN_GRPC_SHORT_BYTES : (uint32_t)wide};
         grpc->is_narrow = is_narrow;
         error = nghttp2_submit_settings(grpc->session, NGHTTP2_FLAG_NONE, &window, 1);
     }
