@@ -234,6 +234,7 @@ def questions():
     window.go("#overview")
     check("names_the_largest_folder_and_the_client", window.shows("#largest", r"Share\s+/many/")
           and window.shows("#busiest", r"127\.0\.0\.1"))
+    check("names_a_large_key", window.shows("#largest", r"odd/www"))
     check("names_the_main_prefix_of_a_client", window.value(
         "[33, 34].map(bytes => mainPrefix({prefix: btoa('/a/'), prefix_bytes: bytes,"
         " usage: {sent_bytes: 100}}).textContent ?? '')") == ["", "mainly at /a/"])

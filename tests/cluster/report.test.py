@@ -112,6 +112,19 @@ def equal_subfolders():
                 re.search(r"\(all keys\).*\n/wide/ ", text), text)
 
 
+def large_keys():
+    """/svc/ has one dominant subfolder and one large key. /mix/ has many small keys instead."""
+    tool("auth", "disable", "--user", "root:unsaid")
+    for folder in ("svc", "mix"):
+        first.put_all(((f"/{folder}/sessions/{i}", "s" * 20000) for i in range(120)), 40)
+    first.put("/svc/state", "s" * 900000)
+    first.put_all((f"/mix/{i}", "m" * 9000) for i in range(100))
+    text = tool("top", "--once")[1].split("CLIENTS")[0]
+    names = [line.split()[0] for line in text.splitlines() if line.startswith("/")]
+    suite.check("a_large_key_is_named", "/svc/state" in names and "/svc/" not in names, text)
+    suite.check("so_is_a_folder_whose_rest_is_large", "/mix/" in names, text)
+
+
 def slow_put(key):
     first.put(key, "not for the log")
     slow = [one for one in top()["slow_requests"] if one["key"] == key]
@@ -180,7 +193,8 @@ def main():
     with mock.patch.dict(os.environ, slow):
         members.start_all()
     members.wait_ready()
-    for part in (fill, sizes, busiest, equal_subfolders, slow_requests, history, rights):
+    for part in (fill, sizes, busiest, equal_subfolders, slow_requests, history, rights,
+                 large_keys):
         part()
 
 

@@ -228,24 +228,44 @@ int tn__tool_du(struct tn__tool *tool)
     return TN_CMD_DONE;
 }
 
-/* A folder is left out if one subfolder has two thirds of it. */
+/* A key below the top level, or the rest of a folder, is large from this part of the store on. */
+#define LARGE_PART 20
+
+/* The entry at `at` is followed by its parts. Do they tell all that is worth knowing? One must have
+ * two thirds of it, and what the shown ones leave must not be large. */
+static bool is_told_by_parts(const json_t *entries, const double ranks[RANKS_MAX], size_t at,
+                             double large)
+{
+    json_int_t depth = number_of(json_array_get(entries, at), "depth");
+    double rest = ranks[at];
+    bool has_main_part = false;
+    for (size_t i = at + 1; i < ranked_count(entries); i++) {
+        json_int_t below = number_of(json_array_get(entries, i), "depth") - depth;
+        if (below <= 0) {
+            break;
+        }
+        rest -= below == 1 ? ranks[i] : 0;
+        has_main_part = has_main_part || 3 * ranks[i] >= 2 * ranks[at];
+    }
+    return has_main_part && rest < large;
+}
+
+/* largestFolders() of the status page has the same rules. */
 static void write_largest(const json_t *sizes, uint32_t rows_max, uint32_t width, FILE *out)
 {
     static const struct tn__column columns[] = {{.title = "LARGEST FOLDERS"}, SIZE_COLUMNS, {0}};
     const json_t *entries = json_object_get(sizes, "entries");
     const json_t *total = json_object_get(sizes, "total");
+    double large = (double)number_of(total, "total_bytes") / LARGE_PART;
     double ranks[RANKS_MAX] = {0};
-    size_t last_at_depth[16] = {0};
     for (size_t i = 0; i < ranked_count(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
-        size_t depth = (size_t)(number_of(entry, "depth") & 15);
-        last_at_depth[depth] = i;
-        if (depth == 0 || !tn__tool_flag(entry, "is_key")) {
-            ranks[i] = (double)number_of(entry, "total_bytes");
-        }
-        if (depth > 0 && 3 * ranks[i] >= 2 * ranks[last_at_depth[depth - 1]]) {
-            ranks[last_at_depth[depth - 1]] = 0;
-        }
+        double bytes = (double)number_of(entry, "total_bytes");
+        bool is_inner_key = number_of(entry, "depth") > 0 && tn__tool_flag(entry, "is_key");
+        ranks[i] = !is_inner_key || bytes >= large ? bytes : 0;
+    }
+    for (size_t i = 0; i < ranked_count(entries); i++) {
+        ranks[i] = is_told_by_parts(entries, ranks, i, large) ? 0 : ranks[i];
     }
     struct tn__table table;
     tn__table_init(&table, columns);

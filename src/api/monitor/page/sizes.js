@@ -130,14 +130,21 @@ function mapOf(all) {
 /* ---- Tables ---- */
 
 /**
- * For the overview: the largest folders. One is left out if a subfolder has two thirds of it.
+ * For the overview: the largest folders and keys, by the rules of write_largest() in `tenure top`.
  * @type {(visit: Visit, most: number) => Promise<Part[]>}
  */
 async function largestFolders(visit, most) {
     const {all, entries} = await readSizes("", {limit: 50, by_size: true}, visit.signal);
-    const largest = entries.filter(entry => entry.depth === 0 || !entry.isKey)
-        .filter(entry => entry.parts.every(part => part.isKey || 3 * part.total < 2 * entry.total))
-        .sort((one, other) => other.total - one.total);
+    const large = all.total / 20;
+    /** @type {(entry: Size) => boolean} */
+    const counts = entry => entry.depth === 0 || !entry.isKey || entry.total >= large;
+    /** @type {(entry: Size, parts: Size[]) => boolean} */
+    const isToldBy = (entry, parts) =>
+        parts.some(part => 3 * part.total >= 2 * entry.total) &&
+        parts.reduce((rest, part) => rest - part.total, entry.total) < large;
+    const largest = entries.filter(counts)
+                        .filter(entry => !isToldBy(entry, entry.parts.filter(counts)))
+                        .sort((one, other) => other.total - one.total);
     return [table([["Name"], ["Total", "number"], ["Share", "number"]], largest.slice(0, most).map(
         entry => [sizeLink(entry, entry.path), size(entry.total), shareOf(entry, all)]),
     all.total === 0 ? "There are no keys." : "No folder is large."),
