@@ -37,6 +37,24 @@ struct tn__span tn__activity_prefix(struct tn__span key)
     return (struct tn__span){key.at, (size_t)(last - key.at) + 1};
 }
 
+struct tn__span tn__activity_range_key(struct tn__span key, struct tn__span range_end,
+                                       bool includes_end)
+{
+    static const uint8_t all_keys = 0;
+    size_t most = tn__smaller(key.count, range_end.count);
+    size_t common = 0;
+    if (most == 0) {
+        return key;
+    }
+    while (common < most && key.at[common] == range_end.at[common]) {
+        common += 1;
+    }
+    bool ends_prefix = !includes_end && common < most && common + 1 == range_end.count &&
+                       range_end.at[common] == key.at[common] + 1;
+    common += ends_prefix ? 1 : 0;
+    return common > 0 ? (struct tn__span){key.at, common} : (struct tn__span){&all_keys, 1};
+}
+
 uint8_t tn__client_name(const struct tn__etcd_client *client,
                         uint8_t name[TN_HITTER_NAME_BYTES_MAX])
 {

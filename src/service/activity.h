@@ -65,6 +65,11 @@ void tn__activity_count_key(struct tn__activity *activity, struct tn__span key,
 void tn__activity_report(const struct tn__activity *activity, uint32_t minutes, tn_time now,
                          struct tn__arena *arena, struct tn__etcd_activity_response *report);
 
+/* The key that a range is counted under: what all its keys begin with. A user who may read that
+ * prefix may read the whole range. `includes_end`: `range_end` is its last key. */
+struct tn__span tn__activity_range_key(struct tn__span key, struct tn__span range_end,
+                                       bool includes_end);
+
 /* Could tn__activity_report() have made this report? Check each one that comes from a peer. */
 bool tn__activity_report_is_valid(const struct tn__etcd_activity_response *report);
 

@@ -9,33 +9,64 @@
 
 #include "base/numbers.h"
 
-static const struct tn__etcd_request_op *first_operation(const struct tn__etcd_txn_request *txn)
+static bool is_open_end(struct tn__span range_end)
 {
-    return txn->success.count > 0   ? &txn->success.at[0]
-           : txn->failure.count > 0 ? &txn->failure.at[0]
-                                    : NULL;
+    return range_end.count == 1 && range_end.at[0] == 0;
 }
 
-/* A transaction counts for its first operation, or else for its first comparison. */
+/* Widen the account's range, so that it has this key or range, too. */
+static void cover_keys(struct tn__etcd_account *account, struct tn__span key,
+                       struct tn__span range_end)
+{
+    bool is_single =
+        range_end.count == 0 || (!is_open_end(range_end) && tn__span_compare(range_end, key) <= 0);
+    struct tn__span end = is_single ? key : range_end;
+    if (account->key.count == 0 || tn__span_compare(key, account->key) < 0) {
+        account->key = key.count > 0 ? key : account->key;
+    }
+    int order = tn__span_compare(end, account->range_end);
+    bool has_all_later = !account->includes_end && is_open_end(account->range_end);
+    if (!has_all_later && (order > 0 || (is_single ? order == 0 : is_open_end(end)))) {
+        account->range_end = end;
+        account->includes_end = is_single;
+    }
+}
+
+static void cover_txn(struct tn__etcd_account *account, const struct tn__etcd_txn_request *txn)
+{
+    for (size_t i = 0; i < txn->compare.count; i++) {
+        cover_keys(account, txn->compare.at[i].key, txn->compare.at[i].range_end);
+    }
+    for (size_t i = 0; i < txn->success.count + txn->failure.count; i++) {
+        const struct tn__etcd_request_op *op =
+            i < txn->success.count ? &txn->success.at[i] : &txn->failure.at[i - txn->success.count];
+        if (op->which == TN_ETCD_OP_PUT) {
+            cover_keys(account, op->request_put->key, (struct tn__span){0});
+        } else if (op->which == TN_ETCD_OP_RANGE) {
+            cover_keys(account, op->request_range->key, op->request_range->range_end);
+        } else if (op->which == TN_ETCD_OP_DELETE_RANGE) {
+            cover_keys(account, op->request_delete_range->key, op->request_delete_range->range_end);
+        } else if (op->which == TN_ETCD_OP_TXN) {
+            cover_txn(account, op->request_txn);
+        }
+    }
+}
+
+/* A transaction counts for the shortest range that has all its keys. Its sizes are thus shown only
+ * to users who may read them all. */
 static void find_txn_subject(struct tn__etcd_account *account,
                              const struct tn__etcd_txn_request *txn)
 {
-    const struct tn__etcd_request_op *op = first_operation(txn);
-    uint32_t which = op != NULL ? op->which : 0;
-    if (which == TN_ETCD_OP_PUT) {
-        account->key = op->request_put->key;
-    } else if (which == TN_ETCD_OP_RANGE) {
-        account->key = op->request_range->key;
-        account->range_end = op->request_range->range_end;
-    } else if (which == TN_ETCD_OP_DELETE_RANGE) {
-        account->key = op->request_delete_range->key;
-        account->range_end = op->request_delete_range->range_end;
-    } else if (which == TN_ETCD_OP_TXN) {
-        find_txn_subject(account, op->request_txn);
-    } else if (txn->compare.count > 0) {
-        account->key = txn->compare.at[0].key;
-        account->range_end = txn->compare.at[0].range_end;
+    cover_txn(account, txn);
+    if (account->includes_end && tn__span_compare(account->key, account->range_end) == 0) {
+        account->range_end = (struct tn__span){0};
+        account->includes_end = false;
     }
+}
+
+static struct tn__span counted_key(const struct tn__etcd_account *account)
+{
+    return tn__activity_range_key(account->key, account->range_end, account->includes_end);
 }
 
 /* The key of a leader is its name, a slash and its lease. */
@@ -86,8 +117,8 @@ static void charge_call(struct tn__etcd_call *call)
     struct tn__etcd_account *account = &call->account;
     const struct tn__usage usage = tn__usage_minus(account->usage, &account->charged);
     account->charged = account->usage;
-    tn__activity_count_client(&service->activity, &account->origin, call->client.user, account->key,
-                              &usage, service->now);
+    tn__activity_count_client(&service->activity, &account->origin, call->client.user,
+                              counted_key(account), &usage, service->now);
 }
 
 void tn__etcd_account_tick(struct tn__etcd_call *call)
@@ -173,7 +204,7 @@ static void record_slow_call(struct tn__etcd_call *call, tn_time took)
     struct tn__service *service = call->service;
     const struct tn__etcd_account *account = &call->account;
     const struct tn__etcd_client client = tn__client_of_origin(&account->origin, call->client.user);
-    const struct tn__span prefix = tn__activity_prefix(account->key);
+    const struct tn__span prefix = tn__activity_prefix(counted_key(account));
     struct tn__slow_request slow = {
         .count = 1,
         .ended_at = service->now,
@@ -186,6 +217,11 @@ static void record_slow_call(struct tn__etcd_call *call, tn_time took)
     };
     keep_slow_key(&slow, &slow.key, account->key);
     keep_slow_key(&slow, &slow.range_end, account->range_end);
+    if (account->includes_end && slow.range_end.count < TN_SLOW_KEY_BYTES_MAX) {
+        slow.range_end.bytes[slow.range_end.count++] = 0; /* the key that follows it */
+    } else if (account->includes_end) {
+        slow.is_cut = true;
+    }
     slow.client_bytes = tn__client_name(&client, slow.client);
     slow.kind = XXH3_64bits_withSeed(
         slow.client, slow.client_bytes,

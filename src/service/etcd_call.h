@@ -192,8 +192,9 @@ struct tn__etcd_account {
     struct tn__client_origin origin; /* the form sets it; valid until the form has left the call */
     struct tn__usage usage;          /* the form adds the bytes */
     struct tn__usage charged;        /* the part of `usage` that is in service->activity */
-    struct tn__span key;             /* the first one that the request names; none: it names none */
-    struct tn__span range_end;
+    struct tn__span key;       /* the lowest one that the request names; none: it names none */
+    struct tn__span range_end; /* with `key`, a range that has all keys of the request */
+    bool includes_end;         /* `range_end` itself is one of them */
     struct tn__phases phases; /* without ask.spent; the transport adds the time of receiving */
     tn_time sending_since;    /* when output was written that the client has not taken; 0: none */
 };

@@ -26,7 +26,7 @@ struct tn__etcd_long_answer {
     struct tn__kv_events *events;
     struct tn__etcd_header header;
     int64_t watch_id;
-    struct tn__span key; /* of the watcher */
+    struct tn__span key; /* that its bytes are counted under */
     bool takes_fragments;
     bool is_measured;
     bool has_begun;        /* the first part of the response was written */

@@ -437,19 +437,20 @@ static bool begin_answer(struct tn__etcd_watch *watch, struct watcher *watcher,
     header.revision = response->header->revision; /* a client may go on behind it */
     response->header = &header;
     const struct tn__usage before = watch->call->account.usage;
+    const struct tn__span counted = tn__activity_range_key(moved->key, moved->range_end, false);
     if (response->events.count == 0) {
         watch->answer = (struct tn__etcd_long_answer){
             .events = tn__kv_events_begin(watch->service->kv, &watcher->follower.watcher, moved),
             .header = header,
             .watch_id = watcher->id,
-            .key = moved->key,
+            .key = counted,
             .takes_fragments = watcher->takes_fragments,
             .stepped_at = watch->service->now,
         };
     } else if (!tn__etcd_send_events(watch->call, response, watcher->takes_fragments)) {
         return false;
     }
-    tn__etcd_account_watcher(watch->call, moved->key, &before);
+    tn__etcd_account_watcher(watch->call, counted, &before);
     note_revision(watch, header.revision);
     note_message(watch, watcher);
     if (watcher->answers_left > 0 && --watcher->answers_left == 0) {
