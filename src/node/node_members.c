@@ -31,8 +31,10 @@ static void take_roster(struct tn__node_config *config, const struct tn__roster 
     memset(members, 0, sizeof(members));
     for (uint32_t i = 0; i < roster->count; i++) {
         struct tn__peers_member *member = &members[i];
-        const char *address = roster->addresses[i];
-        for (uint32_t j = 0; j < config->listed_count && (roster->pinned >> i & 1U) == 0; j++) {
+        bool is_pinned = (roster->pinned >> i & 1U) != 0;
+        bool is_named = i == config->self && config->peer_address[0] != '\0' && !is_pinned;
+        const char *address = is_named ? config->peer_address : roster->addresses[i];
+        for (uint32_t j = 0; j < config->listed_count && !is_pinned; j++) {
             bool same = strcmp(config->listed[j].name, roster->names[i]) == 0;
             address = same ? config->listed[j].addresses : address;
         }

@@ -100,6 +100,32 @@ def test_clients_everywhere(suite, folder):
     stop_all()
 
 
+def test_moved_member(suite, folder):
+    """Its client URL has the host of its peer address."""
+    def member(name, host, port):
+        return start([TENURED, "--name", name, "--data-dir", f"{folder}/{name}", "--lease", "1s",
+                      "--insecure", "--listen-peer", f"{host}:2380", "--join", "127.0.0.11:2380",
+                      "--listen-client", f"0.0.0.0:{port}"], stderr=subprocess.DEVNULL)
+
+    def ready_url(port):
+        status, out, _ = run([TENURE, "status", "--json", "--endpoints", f"127.0.0.1:{port}"])
+        node = last_object(out).get("nodes", [{}])[0] if status == 0 else {"not_ready": True}
+        return "not_ready" not in node and next(
+            (m.get("client_url", m.get("url")) for m in node["members"] if m["self"]), None)
+
+    run([TENURE, "init", "--name", "a", "--data-dir", f"{folder}/a"])
+    member("a", "127.0.0.11", 2379)
+    moved = member("b", "127.0.0.12", 2479)
+    urls = [wait_for(lambda: ready_url(2479))]
+    moved.terminate()
+    moved.wait()
+    member("b", "127.0.0.13", 2479)
+    urls.append(wait_for(lambda: ready_url(2479)))
+    suite.check("a_moved_member_advertises_its_new_host",
+                urls == ["http://127.0.0.12:2479", "http://127.0.0.13:2479"], urls)
+    stop_all()
+
+
 def main():
     if "inside" not in sys.argv:
         inside = ["unshare", "--user", "--map-root-user", "--net", "--mount", sys.executable,
@@ -117,6 +143,7 @@ def main():
             test_one_machine(suite, folder)
             test_name_not_known_yet(suite, folder)
             test_clients_everywhere(suite, folder)
+            test_moved_member(suite, folder)
         finally:
             stop_all()
     return suite.finish()
