@@ -17,6 +17,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import TENURE, last_object, run, wait_for  # noqa: E402
+from console import Member  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="shared-locks-"))
 suite = tap.Suite()
@@ -194,6 +195,20 @@ def many_keys(server):
     server.run("unlock", lock)
 
 
+def very_many_keys():
+    members = cluster.Cluster(1, lease="1s", flags=("--max-txn-ops", "4000"),
+                              scratch=pathlib.Path(tempfile.mkdtemp(dir=SCRATCH)))
+    members.start_all()
+    server = Server("tenured", members.wait_ready().endpoint(0))
+    Member(members, 0).put_all(((f"m{i}", "") for i in range(104000)), 4000)
+    for name, mode in (("a", WRITER), ("m5", READER), ("y", TWO), ("z", WRITER)):
+        server.run("lock", *mode, "--detach", "--ttl", "10m", name)
+    _, out, err = server.run("locks", "--json")
+    names = [one["name"] for one in last_object(out).get("durable", [])]
+    server.check("locks_finds_all_among_very_many_keys",
+                 names == ["a", "m5", "y", "z"] and err == "", (names, err))
+
+
 def shows_own_locks(members):
     """The holder is at n1, a waiter at n2, and the operator asks n3."""
     servers = [Server(name, members.endpoint(i)) for i, name in enumerate(members.names)]
@@ -294,6 +309,7 @@ def main():
         for part in (readers_and_a_writer, limit, excludes_etcdctl, unlocks):
             part(server)
     with_authentication(servers[0])
+    very_many_keys()
 
 
 cluster.play(main, suite, SCRATCH)

@@ -16,10 +16,6 @@
 
 #define PAGE_KEYS 5000
 
-/* Without --durable, `tenure locks` scans at most this many pages of keys for locks, so that it
- * stays quick in a large store. */
-#define OPTIONAL_PAGES_MAX 20U
-
 /* Limits for display. The value of etcd's election keys can be long. */
 #define LABEL_BYTES_MAX 200U
 #define KEY_BYTES_MAX (TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES)
@@ -206,6 +202,36 @@ static int note_names(const struct search *search, const json_t *pairs, const ch
     return status;
 }
 
+/* Let the member search the keys from `from` on, which transfers only those of locks. etcd has no
+ * such method. */
+static int search_names(const struct search *search, const char *prefix, json_t *from,
+                        json_t *names)
+{
+    json_t *request =
+        json_pack("{s:o, s:O, s:b}", "prefix", tn__tool_encode(prefix, strlen(prefix)), "from",
+                  from, "only_locks", 1);
+    int status = TN_CMD_DONE;
+    for (bool has_more = true; has_more;) {
+        json_t *answer = NULL;
+        status = read_store(search, "/v3/maintenance/search", json_incref(request), &answer);
+        if (status != TN_CMD_DONE) {
+            break;
+        }
+        const json_t *keys = json_object_get(answer, "keys");
+        for (size_t i = 0; i < json_array_size(keys); i++) {
+            json_t *pair = json_pack("{s:O}", "key", json_array_get(keys, i));
+            note_name(names, names, pair, prefix);
+            json_decref(pair);
+        }
+        json_t *next = json_object_get(answer, "next");
+        has_more = next != NULL && json_object_set(request, "from", next) == 0;
+        json_decref(answer);
+    }
+    json_decref(request);
+    return status;
+}
+
+/* The first page is always read as a range, which fails if the user may not read all keys. */
 static int find_names(const struct search *search, const char *prefix, json_t *names)
 {
     json_t *request = tn__tool_range(prefix, strlen(prefix), true);
@@ -214,9 +240,9 @@ static int find_names(const struct search *search, const char *prefix, json_t *n
     bool has_more = true;
     for (uint32_t page = 0; has_more; page++) {
         json_t *answer = NULL;
-        if (search->is_optional && page == OPTIONAL_PAGES_MAX) {
-            tn__cmd_print(stderr, "tenure: durable locks may be missing here, because the store "
-                                  "has many keys. Try --durable\n");
+        if (search->is_optional && page > 0) {
+            /* A failure has printed its warning, and the locks found so far are still shown. */
+            (void)search_names(search, prefix, json_object_get(request, "key"), names);
             break;
         }
         status = read_range(search, json_incref(request), &answer);
