@@ -212,6 +212,25 @@ static void a_file_is_read_anew_unless_it_is_wrong(void **state)
     assert_int_equal(ask("deploy-bot", "/v1/acquire", lock), 200); /* as before */
 }
 
+static void a_star_is_no_wildcard_and_the_log_says_what_to_write(void **state)
+{
+    (void)state;
+    NEEDS_TOOLS();
+    static const char lock[] = "{\"name\": \"deploy/web\", \"wait_ms\": 60000, \"ttl_ms\": 50}";
+    static const char star[] = "{\"name\": \"deploy/*\", \"wait_ms\": 60000, \"ttl_ms\": 50}";
+    assert_int_equal(cluster_count_log(&cluster, 0, "wildcard"), 0);
+    write_file("permissions.json", "{\"deploy-bot\": {\"locks\": [\"a\", \"deploy/*\"]},"
+                                   " \"*\": {\"locks\": [\"\"]}}");
+    assert_int_equal(tn_node_reload(cluster.nodes[0].node, NULL, 0), 0);
+    assert_int_equal(cluster_count_log(&cluster, 0, "wildcard"), 2);
+    assert_int_equal(cluster_count_log(&cluster, 0, "write \"deploy/\""), 1);
+    assert_int_equal(ask("deploy-bot", "/v1/acquire", lock), 403);
+    assert_int_equal(ask("deploy-bot", "/v1/acquire", star), 200);
+    cluster_stop(&cluster, 0);
+    cluster_start(&cluster, 0);
+    assert_int_equal(cluster_count_log(&cluster, 0, "wildcard"), 4);
+}
+
 static void a_node_does_not_start_with_a_file_that_it_cannot_use(void **state)
 {
     (void)state;
@@ -331,6 +350,7 @@ int main(void)
         cmocka_unit_test(each_name_may_do_what_the_file_says),
         cmocka_unit_test(only_clients_that_may_lock_every_name_write_the_store),
         cmocka_unit_test(a_file_is_read_anew_unless_it_is_wrong),
+        cmocka_unit_test(a_star_is_no_wildcard_and_the_log_says_what_to_write),
         cmocka_unit_test(a_certificate_has_one_share_from_whatever_address),
         cmocka_unit_test(a_node_does_not_start_with_a_file_that_it_cannot_use),
     };

@@ -456,6 +456,10 @@ __attribute__((format(printf, 4, 5))) void tn__api_fail(struct tn__connection *c
  * TN_ERROR_CLOSED. */
 int tn__api_permissions_reload(struct tn_node *node, char *why, size_t why_size);
 
+/* tn__permissions_read() for the node's file, with a warning for each apparent wildcard. */
+int tn__api_permissions_read(struct tn_node *node, json_t **permissions, char *why,
+                             size_t why_size);
+
 /* What the options allow the connection's client. `body`: of its request, or NULL. */
 struct tn__access_policy tn__api_policy(const struct tn__connection *connection,
                                         const json_t *body);

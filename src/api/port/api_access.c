@@ -209,14 +209,29 @@ static int put_in_force(struct tn_node *node, void *permissions)
     return 0;
 }
 
-int tn__api_permissions_reload(struct tn_node *node, char *why, size_t why_size)
+static void warn_of_wildcard(void *node, const char *text)
+{
+    tn__node_log(node, TN_LEVEL_WARNING, "permissions %.100s: %s",
+                 tn__node_config_of(node)->permissions_file, text);
+}
+
+int tn__api_permissions_read(struct tn_node *node, json_t **permissions, char *why, size_t why_size)
 {
     const char *file = tn__node_config_of(node)->permissions_file;
-    if (file[0] == '\0') {
+    int error = tn__permissions_read(permissions, file, why, why_size);
+    if (error == 0) {
+        tn__permissions_find_wildcards(*permissions, warn_of_wildcard, node);
+    }
+    return error;
+}
+
+int tn__api_permissions_reload(struct tn_node *node, char *why, size_t why_size)
+{
+    if (tn__node_config_of(node)->permissions_file[0] == '\0') {
         return 0;
     }
     json_t *permissions;
-    int error = tn__permissions_read(&permissions, file, why, why_size);
+    int error = tn__api_permissions_read(node, &permissions, why, why_size);
     if (error == 0) {
         error = tn__node_call(node, put_in_force, permissions, true);
         if (error != 0) {

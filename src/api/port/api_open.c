@@ -352,8 +352,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
     api->started_at = tn__process_started_at();
     int error = 0;
     if (tn__node_config_of(node)->permissions_file[0] != '\0') {
-        error = tn__permissions_read(&api->permissions, tn__node_config_of(node)->permissions_file,
-                                     why, why_size);
+        error = tn__api_permissions_read(node, &api->permissions, why, why_size);
     }
     if (error == 0 && tn__node_wait_of(node) == NULL) {
         error = open_clients(api);

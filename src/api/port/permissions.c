@@ -121,6 +121,38 @@ int tn__permissions_read(json_t **permissions, const char *file, char *why, size
     return 0;
 }
 
+void tn__permissions_find_wildcards(json_t *permissions,
+                                    void (*warn)(void *context, const char *text), void *context)
+{
+    char text[512];
+    const char *client;
+    json_t *rights;
+    json_object_foreach(permissions, client, rights)
+    {
+        if (strchr(client, '*') != NULL) {
+            snprintf(text, sizeof(text),
+                     "\"%.64s\": * is no wildcard. The entry counts only for a certificate with "
+                     "exactly this name: write one entry for each client",
+                     client);
+            warn(context, text);
+        }
+        const json_t *locks = json_object_get(rights, "locks");
+        for (size_t i = 0; i < json_array_size(locks); i++) {
+            const char *prefix = json_string_value(json_array_get(locks, i));
+            size_t before = strcspn(prefix, "*");
+            if (prefix[before] != '\0') {
+                snprintf(text, sizeof(text),
+                         "\"%.64s\": * is no wildcard in \"%.128s\". \"locks\" lists prefixes: "
+                         "write \"%.*s\" to allow %s",
+                         client, prefix, before < 128 ? (int)before : 128, prefix,
+                         before > 0 ? "all names that begin so"
+                                    : "all locks, and writes to the key-value store");
+                warn(context, text);
+            }
+        }
+    }
+}
+
 bool tn__permissions_lock(const json_t *permissions, const char *client, const char *name,
                           size_t name_bytes)
 {

@@ -17,6 +17,11 @@
  * object is the caller's, json_decref(). Errors: TN_ERROR_IO, TN_ERROR_INVALID. */
 int tn__permissions_read(json_t **permissions, const char *file, char *why, size_t why_size);
 
+/* A "*" matches only itself. Call `warn` for each one that looks like a wildcard, with a sentence
+ * that says what to write. */
+void tn__permissions_find_wildcards(json_t *permissions,
+                                    void (*warn)(void *context, const char *text), void *context);
+
 /* May the client acquire this name? `name` NULL: any name at all? */
 bool tn__permissions_lock(const json_t *permissions, const char *client, const char *name,
                           size_t name_bytes);
