@@ -73,6 +73,11 @@ unit_names_the_program() {
         "$prefix/lib/systemd/system/tenured.service"
 }
 
+# The packages depend on no other program than the shell. /bin/kill, for one, belongs to procps.
+units_run_only_own_programs() {
+    ! grep -h '^Exec' "$prefix"/lib/systemd/system/* | grep -v -e "=$first/bin/" -e '=/bin/sh '
+}
+
 # The units for the place where the programs lie now, and all examples, read by systemd.
 units_are_understood() {
     local units=$TMPDIR/units said file
@@ -185,6 +190,7 @@ check has_well_formed_manual_pages pages_are_well_formed
 check has_completions_that_parse completions_parse
 check leaves_no_trace_of_where_it_was_built texts_name_no_place
 check configures_the_systemd_unit unit_names_the_program
+check the_units_run_only_own_programs units_run_only_own_programs
 if ! command -v systemd-analyze >/dev/null; then
     skip has_units_that_systemd_understands "no systemd-analyze here"
 else
