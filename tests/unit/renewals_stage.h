@@ -39,7 +39,7 @@ struct member {
     bool takes_steps; /* it is busy with a long command in the slot after `upto` */
     bool is_up;
     bool awaits_announcement; /* it does not know that the leader lease is held */
-    bool gains; /* its clock runs fast by DRIFT_PPM */
+    bool gains;               /* its clock runs fast by DRIFT_PPM */
     struct tn__etcd_ask *reads[4];
 };
 
