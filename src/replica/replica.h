@@ -294,6 +294,7 @@ struct tn__replica_members {
     char address[TN_ADDRESS_BYTES_MAX + 1]; /* where this node answers; "": as in the roster */
     const char *client_url;                 /* of this node; NULL: as in the roster */
     bool is_gone;                           /* this node has left the cluster */
+    bool has_deletions;     /* it may have deleted a group of `placements`: worth a search */
     uint32_t learner_in;    /* a voter_version up to which this node has had no vote; 0: none */
     tn_time learned_at;     /* when `roster` became the newest */
     tn_time look_at;        /* when something is to be done; NEVER: nothing */

@@ -21,6 +21,7 @@ int tn__replica_check_deletion(const struct tn__replica *replica, uint32_t key)
 
 void tn__replica_announce_deletion(struct tn__replica *replica, tn_time now)
 {
+    replica->members.has_deletions = true;
     if (replica->members.roster.version != 0) {
         tn__replica_want_cluster_log(replica);
         tn__replica_look_at_members(replica, now);
@@ -102,7 +103,7 @@ static bool find_deleted(const struct tn__replica *replica, uint32_t *index, uin
 {
     const struct tn__group_table *table = replica->members.placements;
     struct tn__placement placement;
-    while (*index < tn__group_table_count(table)) {
+    while (replica->members.has_deletions && *index < tn__group_table_count(table)) {
         *key = table->entries[(*index)++].key;
         if (tn__replica_has_deleted(replica, *key) &&
             tn__replica_is_deleted_early(replica, *key & TN_GROUP_ID_MAX, &placement) &&

@@ -45,6 +45,7 @@ bool tn__replica_take_placements(struct tn__replica *replica)
         }
         for (uint32_t i = 0; i < at->count; i++) {
             make_due(replica, at->keys[i]);
+            members->has_deletions |= tn__replica_has_deleted(replica, at->keys[i]);
         }
     }
     tn__decisions_free(taken, cluster_log->memory);

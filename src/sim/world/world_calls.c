@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "replica/members/replica_deletions.h"
 #include "sim/world/world_internal.h"
 
 struct sim_call {
@@ -257,6 +258,8 @@ bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t ke
     if (deleted != TN_NO_GROUP) {
         tn__wal_drop(process->wal, deleted);
         tn__log_writer_gave_up(&process->writer, world->now);
+        tn__replica_announce_deletion(process->replica, tn__sim_now(process));
+        tn__sim_turn_end(process);
     }
     uint32_t found = tn__recovery_group(&process->recovery, which)->key;
     if (found > world->keys[which]) {
