@@ -70,12 +70,13 @@ TN_EXPORT int tn_node_group_found(struct tn_node *node, uint32_t id, const char 
 
 /* Add members to a group, remove others, or replace some by giving both. Either list may be NULL.
  * An added member learns the log, then votes. A replaced one votes until then. The function returns
- * when the added members vote and the removed ones are outside. The group must be open at the added
- * members, and have a majority. A group that has followed the cluster does so no more.
+ * when the added members vote and the removed ones are outside. For that the group must be open at
+ * the added members, and have a quorum. Without one, only a plain removal is refused: any other
+ * change waits, and can be cancelled. A group that has followed the cluster does so no more.
  *
  * Further errors: TN_ERROR_ONLY_COPY (no full member that can vote would stay); TN_ERROR_CONFLICT
- * (this change was cancelled, a later one has undone it, or an added member has deleted the
- * group). */
+ * (this change was cancelled, a later one has undone it, an added member has deleted the group, or
+ * a removed name is that of both a working successor and its predecessor). */
 TN_EXPORT int tn_node_group_change(struct tn_node *node, uint32_t id, const char *added,
                                    const char *removed, tn_time timeout_ns, char *why,
                                    size_t why_size);

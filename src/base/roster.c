@@ -94,6 +94,16 @@ bool tn__addresses_overlap(const char *a, const char *b)
     return false;
 }
 
+tn_member_set tn__roster_namesakes(const struct tn__roster *roster, uint32_t place)
+{
+    tn_member_set namesakes = 0;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        bool is_same = roster->ids[i] != 0 && strcmp(roster->names[i], roster->names[place]) == 0;
+        namesakes |= is_same && i != place ? 1U << i : 0;
+    }
+    return namesakes;
+}
+
 bool tn__roster_is_replaced(const struct tn__roster *roster, uint32_t place)
 {
     int32_t successor = tn__roster_find_name(roster, roster->names[place]);

@@ -97,6 +97,8 @@ bool tn__addresses_overlap(const char *a, const char *b);
 /* Does a member that leaves have a successor of its name at its address? Then it will not be seen
  * again. */
 bool tn__roster_is_replaced(const struct tn__roster *roster, uint32_t place);
+/* The other members that have this member's name: its successor, or its predecessors. */
+tn_member_set tn__roster_namesakes(const struct tn__roster *roster, uint32_t place);
 
 /* The places that have members. */
 tn_member_set tn__roster_members(const struct tn__roster *roster);

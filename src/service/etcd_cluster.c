@@ -481,8 +481,18 @@ void tn__etcd_member_promote(struct tn__etcd_call *call)
         tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEARNER);
     } else if (order->place >= 0 && takes_orders(call)) {
         begin_order(call, order, TN_ORDER_PROMOTE);
-    } else if (order->place < 0 || tn__roster_part(tn__etcd_view(call->service).roster,
-                                                   (uint32_t)order->place) != TN_PART_READY) {
+    } else if (order->place < 0) {
+        char line[TN_ADDRESS_BYTES_MAX + 100];
+        struct tn__text text;
+        tn__text_init(&text, line, sizeof(line));
+        tn__text_add(&text,
+                     "the promotion of the member at %.*s is refused: it has not started. "
+                     "Start it first",
+                     (int)order->seat.address.count, (const char *)order->seat.address.at);
+        TN__HOST_WITH(call->service, log, false, line);
+        tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER_BEHIND);
+    } else if (tn__roster_part(tn__etcd_view(call->service).roster, (uint32_t)order->place) !=
+               TN_PART_READY) {
         tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER_BEHIND);
     } else {
         answer_members(call);

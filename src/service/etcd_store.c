@@ -114,21 +114,34 @@ tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
     return 0;
 }
 
-bool tn__service_is_reserved(struct tn__service *service, const char *addresses)
+uint32_t tn__service_announced(struct tn__service *service,
+                               struct tn__announced announced[TN_MEMBERS_MAX])
 {
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
-    bool is_reserved = false;
+    uint32_t found = 0;
     if (!service->is_open) {
-        return false;
+        return 0;
     }
     tn__etcd_lock(service);
     uint32_t count = tn__kv_reserved(service->kv, seats);
-    for (uint32_t i = 0; i < count && !is_reserved; i++) {
-        is_reserved = seat_is_at(&seats[i], addresses) && seats[i].member == 0 &&
-                      tn__etcd_seat_holder(&seats[i], tn__etcd_view(service).roster) == 0;
+    for (const struct tn__kv_reservation *seat = seats; seat < seats + count; seat++) {
+        if (seat->member == 0 && tn__etcd_seat_holder(seat, tn__etcd_view(service).roster) == 0) {
+            announced[found] = (struct tn__announced){.is_learner = seat->is_learner};
+            memcpy(announced[found++].addresses, seat->address.at, seat->address.count);
+        }
     }
     tn__etcd_unlock(service);
-    return is_reserved;
+    return found;
+}
+
+bool tn__service_is_reserved(struct tn__service *service, const char *addresses)
+{
+    struct tn__announced announced[TN_MEMBERS_MAX];
+    uint32_t count = tn__service_announced(service, announced);
+    while (count > 0 && !tn__addresses_overlap(announced[count - 1].addresses, addresses)) {
+        count--;
+    }
+    return count > 0;
 }
 
 /* The reservation is at least a window before the first slot of this member (G2). */

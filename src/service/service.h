@@ -143,6 +143,15 @@ void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header
 /* A member's id in etcd's API: 64 bits that are never reused. The caller holds the store's lock. */
 uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id);
 
+/* A member that MemberAdd has announced, and that has not joined yet. */
+struct tn__announced {
+    char addresses[TN_ADDRESS_BYTES_MAX + 1];
+    bool is_learner;
+};
+
+/* Returns their number. */
+uint32_t tn__service_announced(struct tn__service *service,
+                               struct tn__announced announced[TN_MEMBERS_MAX]);
 /* Has MemberAdd reserved one of these addresses for a member that has not joined yet? */
 bool tn__service_is_reserved(struct tn__service *service, const char *addresses);
 /*

@@ -91,18 +91,32 @@ def passes(name, path):
         return False
 
 
+def notes(name):
+    """What `tenure members` prints below its table."""
+    return cluster.run([cluster.TENURE, "members", "--endpoints",
+                        f"127.0.0.1:{world.clients[name]}"])[2]
+
+
 def a_learner_is_promoted():
     urls = [f"http://127.0.0.1:{world.peers['b']}"]
     settled(lambda: change("a", "add", peerURLs=urls, isLearner=True), "already exists")
     new = listed("a")[""]["ID"]
     said = change("a", "promote", ID=new)
     suite.check("a_learner_that_has_not_started_is_not_promoted", "in sync" in str(said), said)
+    suite.check("the_log_has_the_reason", wait_for(
+        lambda: f"127.0.0.1:{world.peers['b']} is refused: it has not started" in world.log("a")),
+        world.logs())
+    suite.check("tenure_members_shows_it",
+                f"a learner is announced at 127.0.0.1:{world.peers['b']}" in notes("a"), notes("a"))
     said = change("a", "update", ID=new, peerURLs=["http://127.0.0.1:1"])
     suite.check("nor_does_it_get_another_address", "not started yet" in str(said), said)
     world.start("b")
     suite.check("it_becomes_healthy_without_a_vote",
                 wait_for(lambda: growing.ask(world.clients["b"], "/health"), SECONDS) and
                 wait_for(lambda: roles("a") == {"a": "voter", "b": "learner"}), world.logs())
+    suite.check("tenure_members_says_that_it_waits_for_promote", wait_for(
+        lambda: "etcdctl member promote" in notes("a") and "announced" not in notes("a"), SECONDS),
+        notes("a"))
     said = call("a", "/v3/maintenance/transfer-leadership", targetID=new)
     suite.check("a_learner_does_not_lead", "transferee" in str(said) or "leader" in str(said), said)
     with concurrent.futures.ThreadPoolExecutor() as pool:

@@ -396,6 +396,9 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b cw dw", ": a c", "group +d", "LAST_VOTER witness_majority 7 d"},
         {"a b c! d", ": a b c", "group -a", "NO_QUORUM not_connected 7 c"},
         {"a b c! d", ": a b c", "group +d -a", "leaving: a"},
+        {"a b! c", ": a b", "group +c -b", "leaving: b"}, /* it waits for the quorum */
+        {"a b c-! Cl", ": a b c", "group -c", "CONFLICT replaced 7 C"},
+        {"a b c-! Cl!", ": a b c", "group -c", "leaving: c C"},
         {"a b c", "*: ", "group -a", "leaving: a"},
         {"a bl", ": a", "group +b -a", "leaving: a"},
         {"a b c", ": a b", "group +b -c", "OK"},
@@ -519,6 +522,32 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
                                "up: tenure groups dissolve 65533");
 }
 
+static void texts_tell_two_members_of_one_name_apart(void **state)
+{
+    (void)state;
+    static const struct {
+        struct tn__obstacle why;
+        const char *expected;
+    } rows[] = {
+        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 3},
+         "the new b is not connected. Start it, or remove it: tenure groups remove 7 b."},
+        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 2}, "the former b is not connected. It is leaving"},
+        {{TN_OBSTACLE_NO_QUORUM, GROUP, 2},
+         "group 7 has no quorum without the former b, which is away or damaged. Bring that"},
+        {{TN_OBSTACLE_REPLACED, TN_NO_GROUP, 2}, "a new member has taken the name b,"},
+        {{TN_OBSTACLE_CATCHING_UP, GROUP, 1}, "a is catching up"},
+    };
+    (void)see(&(struct row){.cluster = "a b-! Bl"});
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        char bytes[TN_WHY_BYTES_MAX + 1];
+        struct tn__text text;
+        tn__text_init(&text, bytes, sizeof(bytes));
+        tn__obstacle_add(&text, rows[i].why, &scene.roster);
+        bytes[strlen(rows[i].expected)] = '\0';
+        assert_string_equal(bytes, rows[i].expected);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -533,6 +562,7 @@ int main(void)
         cmocka_unit_test(an_address_of_an_operator_is_pinned),
         cmocka_unit_test(Z5_a_member_may_stop_if_the_others_go_on_at_once),
         cmocka_unit_test(each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message),
+        cmocka_unit_test(texts_tell_two_members_of_one_name_apart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

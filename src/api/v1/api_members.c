@@ -7,6 +7,7 @@
 #include <tenure/error.h>
 
 #include "api/v1/api_obstacles.h"
+#include "api/v3/etcd_host.h"
 #include "replica/members/replica_copies.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for so long. */
@@ -30,6 +31,8 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
         "connected", member->connected, "may_stop", member->may_stop, "leaving", member->leaving,
         "self", member->id == tn__node_config_of(node)->ids[tn__node_config_of(node)->self],
         "version", release[0] != '\0' ? release : NULL);
+    tn_member_set held = tn__node_config_of(node)->roster.held;
+    json_object_set_new(shown, "held", json_boolean(held >> place & 1U));
     if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
         uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), (uint32_t)place);
         json_t *names = json_array();
@@ -39,6 +42,20 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
         json_object_set_new(shown, "troubles", names);
     }
     return shown;
+}
+
+static json_t *list_announced(const struct tn__api *api)
+{
+    struct tn__announced announced[TN_MEMBERS_MAX];
+    uint32_t count =
+        api->store != NULL ? tn__service_announced(&api->store->service, announced) : 0;
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        json_array_append_new(list,
+                              json_pack("{s:s, s:s}", "address", announced[i].addresses, "role",
+                                        announced[i].is_learner ? "learner" : "voter"));
+    }
+    return list;
 }
 
 void tn__api_members(struct tn__api_call *call)
@@ -73,10 +90,10 @@ void tn__api_members(struct tn__api_call *call)
     tn__text_init(&text, id, sizeof(id));
     tn__text_add_hex(&text, members.cluster_id, sizeof(members.cluster_id));
     tn__api_answer(call->connection, 200,
-                   json_pack("{s:s, s:I, s:i, s:o, s:o*, s:o*}", "cluster_id", id, "version",
+                   json_pack("{s:s, s:I, s:i, s:o, s:o, s:o*, s:o*}", "cluster_id", id, "version",
                              (json_int_t)members.version, "level",
                              (int)tn_node_feature_level(call->api->node), "members", list,
-                             "closed_group",
+                             "announced", list_announced(call->api), "closed_group",
                              members.closed_group < 0 ? NULL : json_integer(members.closed_group),
                              "copies", has_copies ? json_integer(members.copies) : NULL));
 }

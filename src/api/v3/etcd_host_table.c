@@ -299,8 +299,7 @@ static void begin_change(void *context, struct tn__member_change *change)
     tn__node_begin_change(node_of(context), change);
 }
 
-/* Clients compare the texts of etcd's errors, so only the log can name the obstacle. Clients repeat
- * a refused call while a wait ends by itself, and that is not logged. */
+/* Clients compare the texts of etcd's errors, so only the log can name the obstacle. */
 static void log_obstacle(const struct tn_node *node, const struct tn__member_change *change)
 {
     const struct tn__roster *roster = &tn__node_config_of(node)->roster;
@@ -308,8 +307,8 @@ static void log_obstacle(const struct tn_node *node, const struct tn__member_cha
     int32_t place = tn__roster_find(roster, order->member);
     bool needs_operator = tn__obstacle_needs_operator(order->obstacle.kind);
     bool is_late = change->error == TN_ERROR_TIMEOUT;
-    if (place < 0 || order->obstacle.kind == TN_OBSTACLE_NONE || !(needs_operator || is_late) ||
-        change->error == TN_ERROR_CLOSED || change->error == TN_ERROR_REMOVED) {
+    if (place < 0 || order->obstacle.kind == TN_OBSTACLE_NONE || change->error == TN_ERROR_CLOSED ||
+        change->error == TN_ERROR_REMOVED) {
         return;
     }
     char line[3 * TN_WHY_BYTES_MAX];

@@ -310,18 +310,30 @@ static void warn_of_unasked(const json_t *members)
 }
 
 /* On standard error, because scripts read each line of the table as a member. */
-static void show_changes(const json_t *members)
+static void show_changes(const json_t *answer)
 {
     const json_t *member;
     size_t i;
     fflush(stdout);
-    json_array_foreach(members, i, member)
+    json_array_foreach(json_object_get(answer, "members"), i, member)
     {
         if (json_is_object(json_object_get(member, "obstacle"))) {
             tn__cmd_print(stderr, "the %s of %s waits%s\n",
                           tn__tool_flag(member, "leaving") ? "removal" : "promotion",
                           tn__tool_text(member, "name", "?"), tn__tool_obstacle(member).text);
+        } else if (tn__tool_flag(member, "held")) {
+            tn__cmd_print(stderr,
+                          "%s has caught up, and stays a learner until: etcdctl member promote ID "
+                          "(etcdctl member list shows that ID)\n",
+                          tn__tool_text(member, "name", "?"));
         }
+    }
+    json_array_foreach(json_object_get(answer, "announced"), i, member)
+    {
+        tn__cmd_print(stderr,
+                      "a %s is announced at %s, and has not joined. Start it, or take that back "
+                      "with etcdctl member remove\n",
+                      tn__tool_text(member, "role", "?"), tn__tool_text(member, "address", "?"));
     }
 }
 
@@ -398,7 +410,7 @@ static int show(struct tn__tool *tool)
     }
     print_members(members, tn__tool_number(answer.json, "level", 0));
     show_copies(answer.json);
-    show_changes(members);
+    show_changes(answer.json);
     warn_of_unasked(members);
     json_decref(answer.json);
     return TN_CMD_DONE;

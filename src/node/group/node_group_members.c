@@ -274,7 +274,7 @@ static void log_own_part(const struct tn_group *group, const struct tn__placemen
     } else if ((now & IS_FORMER) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,
                      "group %u was founded anew, and this member still has the former one. Close "
-                     "it, delete it (tn_group_delete), and open it again",
+                     "it, delete it at this member, and open it again",
                      group->id);
     } else if ((now & HAS_LEFT) != 0 && (now & IS_MEMBER) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,

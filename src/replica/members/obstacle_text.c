@@ -1,6 +1,8 @@
 /* See obstacle_text.h. */
 #include "replica/members/obstacle_text.h"
 
+#include <string.h>
+
 #include "base/assert.h"
 
 /* In the texts, @ stands for the member's name, & for the group's name, and # for its id. */
@@ -65,6 +67,11 @@ static struct wording in_group(enum tn__obstacle_kind kind)
         return (struct wording){"@ has the only copy of &",
                                 "Start it with its data, and wait until another full member has "
                                 "caught up. If it is lost: tenure groups dissolve #"};
+    case TN_OBSTACLE_REPLACED:
+        return (struct wording){"two members of & have the name @, and the former one is leaving "
+                                "already",
+                                "See what that waits for: tenure groups #. To remove the new one, "
+                                "repeat the request when the former one is outside"};
     case TN_OBSTACLE_TOO_LATE:
         return (struct wording){"it is too late, as @ is leaving & and has no vote there",
                                 "Add it again: tenure groups add # @"};
@@ -148,14 +155,32 @@ static struct wording wording_of(struct tn__obstacle obstacle)
                                                                    : in_cluster(obstacle.kind);
 }
 
-static void fill_in(struct tn__text *text, const char *pattern, struct tn__obstacle obstacle,
-                    const struct tn__roster *roster)
+static int32_t place_of(struct tn__obstacle obstacle, const struct tn__roster *roster)
 {
-    int32_t place = obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
+    return obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
+}
+
+enum namesake { NAME_UNIQUE, NAME_FORMER, NAME_NEW };
+
+/* A successor has the name of the member that it replaces, and commands mean the successor. */
+static enum namesake namesake_of(struct tn__obstacle obstacle, const struct tn__roster *roster)
+{
+    int32_t place = obstacle.kind != TN_OBSTACLE_REPLACED ? place_of(obstacle, roster) : -1;
+    if (place < 0 || tn__roster_namesakes(roster, (uint32_t)place) == 0) {
+        return NAME_UNIQUE;
+    }
+    return tn__roster_find_name(roster, roster->names[place]) == place ? NAME_NEW : NAME_FORMER;
+}
+
+/* `article` stands before the member's name. */
+static void fill_in(struct tn__text *text, const char *pattern, const char *article,
+                    struct tn__obstacle obstacle, const struct tn__roster *roster)
+{
+    int32_t place = place_of(obstacle, roster);
     uint32_t id = obstacle.group & TN_GROUP_ID_MAX;
     for (; *pattern != '\0'; pattern++) {
         if (*pattern == '@') {
-            tn__text_add(text, "%s", place >= 0 ? roster->names[place] : "a member");
+            tn__text_add(text, "%s%s", article, place >= 0 ? roster->names[place] : "a member");
         } else if (*pattern == '#') {
             tn__text_add(text, "%u", (unsigned)id);
         } else if (*pattern != '&') {
@@ -182,13 +207,20 @@ const char *tn__obstacle_name(enum tn__obstacle_kind kind)
 void tn__obstacle_add_reason(struct tn__text *text, struct tn__obstacle obstacle,
                              const struct tn__roster *roster)
 {
-    fill_in(text, wording_of(obstacle).reason, obstacle, roster);
+    static const char articles[][12] = {[NAME_FORMER] = "the former ", [NAME_NEW] = "the new "};
+    fill_in(text, wording_of(obstacle).reason, articles[namesake_of(obstacle, roster)], obstacle,
+            roster);
 }
 
 void tn__obstacle_add_remedy(struct tn__text *text, struct tn__obstacle obstacle,
                              const struct tn__roster *roster)
 {
-    fill_in(text, wording_of(obstacle).remedy, obstacle, roster);
+    const char *remedy = wording_of(obstacle).remedy;
+    if (namesake_of(obstacle, roster) == NAME_FORMER && strchr(remedy, '@') != NULL) {
+        remedy = "It is leaving already, as a new member has its name. If the wait lasts, bring "
+                 "the former one back with its data";
+    }
+    fill_in(text, remedy, "", obstacle, roster);
 }
 
 void tn__obstacle_add(struct tn__text *text, struct tn__obstacle obstacle,

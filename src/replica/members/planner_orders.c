@@ -254,11 +254,9 @@ static int cancel_member(const struct tn__seen *seen, struct tn__members_order *
     if (leaves ? order->removed_places != 0 : order->added_places != 0) {
         return leaves ? TN_OK : stay_in_groups(seen, member, plan);
     }
-    for (uint32_t i = 0; i < roster->count; i++) {
-        if (i != place && strcmp(roster->names[i], roster->names[place]) == 0) {
-            return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP,
-                               member);
-        }
+    if (tn__roster_namesakes(roster, place) != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP,
+                           member);
     }
     if ((tn__plan_changing(roster) & member) == 0 && order->removed_places == 0) {
         return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
@@ -318,6 +316,21 @@ static bool has_order(const struct tn__placement *placement, const struct tn__me
            (order->removed_places & staying) == 0;
 }
 
+/* Which of these names may have meant a predecessor, which is in the group, too? A remedy names the
+ * removal of a successor only if that one is a witness, is away, or has a fault. */
+static tn_member_set find_ambiguous(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                    tn_member_set removed)
+{
+    tn_member_set ambiguous = 0;
+    removed &= group->placement.members & ~group->placement.leaving & ~seen->roster->witnesses &
+               ~group->soundness.absent & ~group->soundness.faulty;
+    for (; removed != 0; removed &= removed - 1) {
+        tn_member_set others = tn__roster_namesakes(seen->roster, (uint32_t)__builtin_ctz(removed));
+        ambiguous |= (others & group->placement.members) != 0 ? tn__first_member(removed) : 0;
+    }
+    return ambiguous;
+}
+
 /* The names are resolved until the cluster has taken the order. Later, a removed member may be gone
  * from the roster, and its name may be another one's. */
 static int change_group(const struct tn__seen *seen, const struct tn__seen_group *group,
@@ -344,6 +357,11 @@ static int change_group(const struct tn__seen *seen, const struct tn__seen_group
     }
     if (order->is_taken || (added & roster->leaving) != 0) {
         return order->is_taken ? TN_ERROR_CONFLICT : TN_ERROR_NOT_FOUND;
+    }
+    tn_member_set ambiguous = added == 0 ? find_ambiguous(seen, group, order->removed_places) : 0;
+    if (ambiguous != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED,
+                           group->placement.key, ambiguous);
     }
     plan->placement = tn__placement_change(&group->placement, added, order->removed_places);
     return propose(seen, group, added == 0 ? order->removed_places : 0, plan);
