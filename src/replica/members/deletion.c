@@ -18,8 +18,8 @@ bool tn__deletion_holds_up(const struct tn__placement *placement, uint32_t key, 
 
 /* A member that is away reports nothing, but has left a placed group if it has deleted it. A voter
  * also leaves because it is replaced, so a learner that stays keeps the group alive. */
-static bool is_given_up(const struct tn__placement *placement, const struct tn__roster *roster,
-                        tn_member_set deleters, tn_member_set own)
+static bool ends_the_group(const struct tn__placement *placement, const struct tn__roster *roster,
+                           tn_member_set deleters, tn_member_set own)
 {
     tn_member_set full = placement->members & ~roster->witnesses;
     if ((full & placement->voters & ~deleters) == 0) {
@@ -34,7 +34,7 @@ bool tn__deletion_next(const struct tn__placement *placement, const struct tn__r
                        tn_member_set deleters, uint32_t place, struct tn__placement *next)
 {
     tn_member_set own = tn__member_bit(place) & deleters & placement->members;
-    if (own != 0 && is_given_up(placement, roster, deleters, own)) {
+    if (own != 0 && ends_the_group(placement, roster, deleters, own)) {
         *next =
             (struct tn__placement){.key = placement->key, .is_followed = placement->version == 0};
         return true;

@@ -155,7 +155,7 @@ static struct wording wording_of(struct tn__obstacle obstacle)
                                                                    : in_cluster(obstacle.kind);
 }
 
-static int32_t place_of(struct tn__obstacle obstacle, const struct tn__roster *roster)
+static int32_t find_blamed(struct tn__obstacle obstacle, const struct tn__roster *roster)
 {
     return obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
 }
@@ -165,7 +165,7 @@ enum namesake { NAME_UNIQUE, NAME_FORMER, NAME_NEW };
 /* A successor has the name of the member that it replaces, and commands mean the successor. */
 static enum namesake namesake_of(struct tn__obstacle obstacle, const struct tn__roster *roster)
 {
-    int32_t place = obstacle.kind != TN_OBSTACLE_REPLACED ? place_of(obstacle, roster) : -1;
+    int32_t place = obstacle.kind != TN_OBSTACLE_REPLACED ? find_blamed(obstacle, roster) : -1;
     if (place < 0 || tn__roster_namesakes(roster, (uint32_t)place) == 0) {
         return NAME_UNIQUE;
     }
@@ -176,7 +176,7 @@ static enum namesake namesake_of(struct tn__obstacle obstacle, const struct tn__
 static void fill_in(struct tn__text *text, const char *pattern, const char *article,
                     struct tn__obstacle obstacle, const struct tn__roster *roster)
 {
-    int32_t place = place_of(obstacle, roster);
+    int32_t place = find_blamed(obstacle, roster);
     uint32_t id = obstacle.group & TN_GROUP_ID_MAX;
     for (; *pattern != '\0'; pattern++) {
         if (*pattern == '@') {
