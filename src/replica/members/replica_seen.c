@@ -68,7 +68,7 @@ bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
 }
 
 /* A log that can't be written stays at an old configuration. */
-static bool is_stuck(const struct tn__seen_group *group, uint32_t place)
+static bool is_frozen_at(const struct tn__seen_group *group, uint32_t place)
 {
     return (group->soundness.faulty >> place & 1U) != 0;
 }
@@ -82,7 +82,7 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     bool is_placed = group->placement.version != 0;
     tn_log_status(here->log, here->replica->now, &status);
     log->is_disputed = here->is_disputed;
-    bool is_recent = !is_stuck(group, tn__replica_self(here->replica));
+    bool is_recent = !is_frozen_at(group, tn__replica_self(here->replica));
     if (roster->version != 0 && tn__replica_has_recent_voters(here, &status) &&
         (status.able != 0 || (group->placement.is_followed == 0 && is_recent))) {
         log->voters = tn__members_meant(roster, status.voters, status.configuration);
@@ -139,7 +139,7 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
             tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
         note_state(&group->soundness, tn__first_member(left), reported.state);
         if (reported.voters != 0 && placement->is_followed == 0 &&
-            !is_stuck(group, (uint32_t)__builtin_ctz(left))) {
+            !is_frozen_at(group, (uint32_t)__builtin_ctz(left))) {
             group->log.voters = reported.voters;
         }
     }
