@@ -301,6 +301,9 @@ struct tn_node_options {
      * names, its program opens no groups, and it serves no store. The first start of a data
      * directory decides this for good. It needs feature level 3. [0] */
     uint64_t witness;
+    /* This member's `priority` as the leader of the store (tenure/group.h), up to 15. A leader
+     * hands over to a member with a lower number that has caught up. [0: the most preferred] */
+    uint64_t store_leader_priority;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,

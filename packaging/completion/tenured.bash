@@ -5,7 +5,7 @@ _tenured() {
     local options="--name --cluster --peers --bootstrap --join --follower --data-dir --diskless --listen-client
         --listen-peer --advertise-peer --advertise-client --lease --table --names-max --drift-ppm --want --peer-ca --backup-to
         --backup-every --backup-keep --client-connections-max --require-login
-        --etcd-version --witness --witness-log-bytes
+        --etcd-version --witness --witness-log-bytes --leader-priority
         --peer-cert --peer-key --peer-crl --cluster-key-file --client-ca --client-cert --client-key
         --client-crl --permissions --insecure --config-file --log-format --log-level --help
         --version

@@ -112,6 +112,10 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "want",
             "this member itself tries to own that lock of\nthe first table; may be repeated",
             .argument = "LOCK", .repeats = true),
+    TN_FLAG(NUMBER, "leader-priority",
+            "of the members that can lead the key-value store,\none with the lowest number does; 0 "
+            "to 15",
+            .fallback = "0", .most = 15),
     TN_FLAG(SWITCH, "require-login",
             "each request but the probes needs a login, by a\nuser's password or by a certificate"),
     TN_FLAG(TEXT, "etcd-version", "the version of etcd to report to clients [" TN_ETCD_VERSION "]",

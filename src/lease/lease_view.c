@@ -80,6 +80,26 @@ int tn__own_lease_who(const struct tn_lease *lease, uint32_t table_index, const 
     return TN_OK;
 }
 
+bool tn__lease_would_return(const struct tn_lease *lease, const struct tn_request *request)
+{
+    const struct tn__lease_table *table = tn__lease_table_at(lease, request->table);
+    uint32_t slot =
+        tn__lease_table_find(table, tn__lease_table_key(table, request->name, request->name_bytes));
+    const struct tn__lease_contender *contender =
+        slot == TN__SLOT_NONE ? NULL
+                              : tn__lease_table_contender(table, tn__lease_table_name(table, slot));
+    bool has_successor = false;
+    for (uint32_t i = 0; contender != NULL && i < lease->members_count; i++) {
+        bool may_succeed = request->successor != 0 ? lease->members[i] == request->successor
+                                                   : (contender->waiting & tn__member_bit(i)) != 0;
+        if (may_succeed && contender->priorities[i] <= contender->priority) {
+            return false;
+        }
+        has_successor = has_successor || may_succeed;
+    }
+    return has_successor;
+}
+
 bool tn__own_lease_next(const struct tn_lease *lease, uint32_t table_index, uint32_t *cursor,
                         tn_time now, struct tn_lease_view *view)
 {

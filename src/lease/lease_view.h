@@ -12,6 +12,10 @@ uint32_t tn__lease_slots(const struct tn_lease *lease, uint32_t table);
 bool tn__lease_next_before(const struct tn_lease *lease, uint32_t table, uint32_t *cursor,
                            uint32_t end, tn_time now, struct tn_lease_view *view);
 
+/* H3: would this node get the name back after the hand-over `request`, because it is preferred to
+ * the successor? Without a successor: to all members that wait for the name. */
+bool tn__lease_would_return(const struct tn_lease *lease, const struct tn_request *request);
+
 /* A4: when this node begins to vote in a table. */
 tn_time tn__lease_restart_wait_end(const struct tn_lease *lease, uint32_t table);
 

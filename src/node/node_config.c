@@ -305,6 +305,22 @@ static int take_witness(const struct context *context)
     return 0;
 }
 
+static int take_leader_priority(const struct context *context)
+{
+    const struct tn_node_options *options = context->options;
+    const char *fault = options->store_leader_priority > 15 ? "write 0 to 15"
+                        : options->witness != 0  ? "a witness never leads. Leave the option out"
+                        : options->follower != 0 ? "a follower never leads. Leave the option out"
+                        : options->store == 0
+                            ? "it is for the key-value store, which needs a data directory"
+                            : NULL;
+    if (options->store_leader_priority != 0 && fault != NULL) {
+        return refuse(context, "store_leader_priority (--leader-priority): %s", fault);
+    }
+    context->config->store_leader_priority = (uint32_t)options->store_leader_priority;
+    return 0;
+}
+
 static int take_own_address(const struct context *context, const char *text)
 {
     struct tn__node_config *config = context->config;
@@ -685,6 +701,9 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
     }
     if (error == 0) {
         error = take_witness(&context);
+    }
+    if (error == 0) {
+        error = take_leader_priority(&context);
     }
     if (error == 0) {
         error = take_tables(&context);

@@ -66,6 +66,7 @@ struct tn__node_config {
     struct tn__node_tls_files peer_tls;
     struct tn__node_tls_files client_tls;
     char permissions_file[1024]; /* "": every client may do everything */
+    uint32_t store_leader_priority;
     bool login_required;
     enum tn_certificate_user certificate_user;
     bool store; /* the client API serves a key-value store */

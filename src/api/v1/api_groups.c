@@ -182,8 +182,9 @@ void tn__api_leader(struct tn__api_call *call)
     } else if (member == (int32_t)config->self) { /* it leads already */
         tn__api_answer(call->connection, 200, json_pack("{s:b}", "handed_over", false));
     } else {
-        int error =
-            tn__node_group_hand_over(node, (uint32_t)group, member >= 0 ? config->ids[member] : 0);
+        tn_node_id successor = member >= 0 ? config->ids[member] : 0;
+        bool returns = tn__node_group_would_return(node, (uint32_t)group, successor);
+        int error = tn__node_group_hand_over(node, (uint32_t)group, successor);
         if (error == TN_ERROR_NOT_LEADER) {
             refuse_leader(call, &status);
         } else if (error == TN_ERROR_NOT_FOUND && length > 0) {
@@ -200,7 +201,9 @@ void tn__api_leader(struct tn__api_call *call)
             tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" makes %s the leader of %s",
                          call->connection->client, length > 0 ? to : "another member",
                          tn__group_name((uint32_t)group).text);
-            tn__api_answer(call->connection, 200, json_pack("{s:b}", "handed_over", true));
+            tn__api_answer(call->connection, 200,
+                           json_pack("{s:b, s:o*}", "handed_over", true, "returns",
+                                     returns ? json_true() : NULL));
         }
     }
 }

@@ -129,7 +129,9 @@ static int open_group(struct tn__etcd_store *store)
 {
     struct tn_state_machine machine;
     tn__kv_machine(store->kv, &machine);
+    const struct tn__node_config *config = tn__node_config_of(store->node);
     const struct tn_group_options options = {.id = TN_STORE_GROUP,
+                                             .priority = config->store_leader_priority,
                                              .machines = &machine,
                                              .machines_count = 1,
                                              .on_leader = on_leader,

@@ -6,14 +6,17 @@
 #include <tenure/error.h>
 #include <tenure/limits.h>
 
+#include "base/group_keys.h"
 #include "cmd/tenure/tool.h"
 #include "node/group/group_name.h"
 
-/* The groups of the first member that answers. NULL after a complaint. */
+/* The groups of the first member that answers. A witness knows no leader's version, so of several
+ * endpoints one is chosen by a request that a witness refuses. NULL after a complaint. */
 static json_t *fetch(struct tn__tool *tool, int *status)
 {
     struct tn__tool_answer answer;
-    if (tn__tool_call(tool, "GET", "/v1/groups?limit=1", NULL, NULL, &answer, status) != TN_OK) {
+    const char *path = tool->nodes_count > 1 ? "/v1/leases?limit=1" : "/v1/groups?limit=1";
+    if (tn__tool_call(tool, "GET", path, NULL, NULL, &answer, status) != TN_OK) {
         return NULL;
     }
     if (answer.status != 200) {
@@ -100,10 +103,17 @@ static int hand_over(struct tn__tool *tool, int64_t group, const char *to)
         }
         return tn__tool_refused(tool, &answer);
     }
+    bool returns = tn__tool_flag(answer.json, "returns");
     json_decref(answer.json);
+    if (returns) {
+        tn__cmd_print(stderr,
+                      "tenure: this will not last: the former leader is preferred, and soon leads "
+                      "again. For a lasting move, give it a higher %s\n",
+                      group == TN_STORE_GROUP ? "--leader-priority" : "priority number");
+    }
     if (tool->json) {
-        tn__tool_print(
-            json_pack("{s:I, s:b}", "group", (json_int_t)group, "handed_over", !leads_already));
+        tn__tool_print(json_pack("{s:I, s:b, s:o*}", "group", (json_int_t)group, "handed_over",
+                                 !leads_already, "returns", returns ? json_true() : NULL));
     } else if (leads_already) {
         tn__cmd_print(stdout, "group %lld: %s leads already\n", (long long)group, to);
     } else {

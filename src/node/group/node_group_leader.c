@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "base/random.h"
+#include "lease/lease_view.h"
+#include "node/group/group_name.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 
@@ -91,8 +93,23 @@ uint32_t tn__node_group_key(const struct tn_node *node, uint32_t id)
     return group != NULL ? group->key : TN_NO_GROUP;
 }
 
+bool tn__node_group_would_return(const struct tn_node *node, uint32_t id, tn_node_id successor)
+{
+    struct tn_request request;
+    return tn__replica_hand_over(node->replica, tn__node_group_key(node, id), successor,
+                                 tn__clock_now(), &request) == 0 &&
+           tn__lease_would_return(tn__node_leases_of(node), &request);
+}
+
 int tn__node_group_hand_over(struct tn_node *node, uint32_t id, tn_node_id successor)
 {
+    if (tn__node_group_would_return(node, id, successor)) {
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "the move of the leader of %s will not last: this member is preferred, and "
+                     "soon leads again. For a lasting move, give it a higher %s",
+                     tn__group_name(id).text,
+                     id == TN_STORE_GROUP ? "--leader-priority" : "priority number");
+    }
     return hand_over(node, tn__node_group_key(node, id), successor, true);
 }
 
