@@ -286,7 +286,7 @@ def _decode(text: bytes, status: int) -> dict:
         raise _LoginNeeded("unauthorized", message)
     if number == 9 and message.endswith(_STORE_CONFLICTS):
         code, passes = "conflict", False
-    elif number is not None:
+    elif number is not None and answer.get("error") != "witness":
         code, passes = _STORE_CODES.get(number, "store"), number not in _STORE_FINAL
     else:
         code = answer.get("error", "busy")
@@ -976,7 +976,8 @@ class _ServerClaim(_Claim):
                     return None
                 failure = Error("slow", f"{server.endpoint}: the answer came too late")
             except _Transient as error:
-                failure = Error(error.code, str(error))
+                if failure is None or error.code != "witness":  # a server's reason says more
+                    failure = Error(error.code, str(error))
             except (OSError, http.client.HTTPException) as error:
                 failure = failure or Error("unreachable", f"{server.endpoint}: {error!r}")
         self._stop_if_released()

@@ -389,10 +389,32 @@ static int receive_head(struct tn__http *http, tn_time deadline)
     return status;
 }
 
+/* A witness has done nothing, and never serves this request. So its refusal counts like a
+ * connection that is refused, and each command goes on as it does when a member is down. The body
+ * of another refusal stays in http->lines for the caller. */
+static int check_for_witness(struct tn__http *http, tn_time deadline)
+{
+    int status = TN_OK;
+    while (status == TN_OK && http->response.state != TN_RESPONSE_DONE &&
+           http->line_bytes < TN_HTTP_LINE_BYTES_MAX) {
+        status = pump(http, http->lines, TN_HTTP_LINE_BYTES_MAX, &http->line_bytes, deadline);
+    }
+    json_t *body = status == TN_OK ? json_loadb(http->lines, http->line_bytes, 0, NULL) : NULL;
+    const char *error = json_string_value(json_object_get(body, "error"));
+    const char *message = json_string_value(json_object_get(body, "message"));
+    if (error != NULL && message != NULL && strcmp(error, "witness") == 0) {
+        http->is_witness = true;
+        status = fail(http, TN_ERROR_REFUSED, "%s: %s", http->endpoint, message);
+    }
+    json_decref(body);
+    return status;
+}
+
 static int begin_request(struct tn__http *http, const char *method, const char *path,
                          const char *body, tn_time deadline, struct tn__http_answer *answer)
 {
     memset(answer, 0, sizeof(*answer));
+    http->is_witness = false;
     for (int attempt = 0;; attempt++) {
         bool kept = http->used;
         int status = tn__http_connect(http, deadline);
@@ -402,6 +424,9 @@ static int begin_request(struct tn__http *http, const char *method, const char *
         }
         if (status == TN_OK) {
             status = receive_head(http, deadline);
+        }
+        if (status == TN_OK && http->response.status == 503) {
+            status = check_for_witness(http, deadline);
         }
         answer->status = http->response.status;
         if (status == TN_OK) {

@@ -61,6 +61,7 @@ struct tn__http {
     int wake;           /* a descriptor that cuts waits short; -1: none */
     int socket;         /* -1: not connected */
     bool used;          /* a request has gone over this connection */
+    bool is_witness;    /* a witness has refused the last request */
     void *session;      /* TLS of this connection */
     struct tn__response response;
     size_t input_start; /* received, not yet decoded: input[start..end) */
@@ -99,8 +100,9 @@ int tn__http_connect(struct tn__http *http, tn_time deadline);
 
 /* Send a request and wait for the whole answer. `body` may be NULL. A connection that was kept and
  * has ended meanwhile is made anew, once. Errors, with `why` filled: TN_ERROR_TIMEOUT,
- * TN_ERROR_CANCELLED (by `wake`), TN_ERROR_REFUSED (cannot connect), TN_ERROR_CLOSED (ended early),
- * TN_ERROR_TLS, TN_ERROR_MALFORMED, TN_ERROR_TOO_LARGE, TN_ERROR_NO_MEMORY. */
+ * TN_ERROR_CANCELLED (by `wake`), TN_ERROR_REFUSED (cannot connect, or a witness refuses),
+ * TN_ERROR_CLOSED (ended early), TN_ERROR_TLS, TN_ERROR_MALFORMED, TN_ERROR_TOO_LARGE,
+ * TN_ERROR_NO_MEMORY. */
 int tn__http_call(struct tn__http *http, const char *method, const char *path, const char *body,
                   tn_time deadline, struct tn__http_answer *answer);
 

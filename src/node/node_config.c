@@ -291,9 +291,7 @@ static int take_witness(const struct context *context)
         : options->follower != 0    ? "--witness: leave out --follower, as a witness votes"
         : options->bootstrap != 0 ? "--witness: leave out --bootstrap at all members, so that they "
                                     "learn of the witness before they found the cluster"
-        : options->backup_dir != NULL
-            ? "--witness: a witness has no data to back up. Give --backup-to to a full member"
-            : NULL;
+                                  : NULL;
     if (options->witness != 0 && fault != NULL) {
         return refuse(context, "%s", fault);
     }
@@ -653,7 +651,8 @@ static int take_store(const struct context *context)
         return refuse(context, "client_certificate_user: %u is no enum tn_certificate_user",
                       options->client_certificate_user);
     }
-    config->login_required = options->client_login_required != 0;
+    /* A witness has no users, and serves nothing that needs one (api_witness.h). */
+    config->login_required = options->client_login_required != 0 && !config->is_witness;
     config->certificate_user = (enum tn_certificate_user)options->client_certificate_user;
     if (!tn__etcd_version_parse(&config->store_version, options->store_etcd_version)) {
         return refuse(context,

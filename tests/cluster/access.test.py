@@ -48,6 +48,7 @@ def etcd(method, path, user, file=None, fields=None):
 
 ROUTES = [
     own("GET /health", PUBLIC),
+    own("GET /serving", PUBLIC),
     own("GET /livez", PUBLIC),
     own("GET /readyz", PUBLIC),
     own("GET /", ANYONE),
@@ -242,8 +243,8 @@ def with_users(title, flags, open_to_all):
               Caller(monitors).http(route.verb, route.path)[0] != 404}
     metrics = Caller(monitors).http("GET", "/metrics")
     suite.check(f"{title}_monitors_get_probes_and_metrics_alone",
-                served == {"/health", "/livez", "/readyz", "/metrics"} and metrics[0] == 200,
-                served)
+                served == {"/health", "/serving", "/livez", "/readyz", "/metrics"}
+                and metrics[0] == 200, served)
 
 
 def with_a_file():

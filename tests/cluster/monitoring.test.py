@@ -83,6 +83,8 @@ def main():
         suite.check(f"{name}: each_expression_has_a_metric", used and all(used), expressions)
         missing = set().union(*used) - served
         suite.check(f"{name}: each_metric_is_served", not missing, sorted(missing))
+    suite.check("dashboard: it_shows_the_copies",
+                any("tenure_copies" in expression for expression in expressions_of_dashboard()))
     conditions = re.findall(r"tenure_health_condition\{.*?\}", " ".join(expressions_of_rules()))
     suite.check("rules: each_condition_is_served", conditions and all(
         f"\n{condition} " in text for condition in conditions), (conditions, text))

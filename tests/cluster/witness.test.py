@@ -198,11 +198,11 @@ def the_role_of_a_directory_is_kept():
                 seen[0] == 0 and "A witness may have later writes" in seen[1], seen)
     seen = [run([TENURED, "--witness", "--data-dir", SCRATCH / "new", "--listen-client",
                  three.endpoint(A), *flags])[2]
-            for flags in ([], ["--bootstrap"], ["--backup-to", SCRATCH])]
+            for flags in ([], ["--bootstrap"], ["--follower"])]
     suite.check("flags_that_do_not_fit_a_witness_are_explained", all(
         words in error for words, error in zip(
-            ("can't found a cluster alone", "leave out --bootstrap", "no data to back up"), seen)),
-        seen)
+            ("can't found a cluster alone", "leave out --bootstrap", "leave out --follower"),
+            seen)), seen)
 
 
 def main():

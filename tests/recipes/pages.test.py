@@ -60,7 +60,10 @@ TITLES_WITHOUT_RECIPE = {
         "Never delete a data directory during an outage",  # no procedure
         "A single server without a backup",  # no command; its warning: log_levels.test.py
     ],
-    "WITNESS": ["What you give up", "Limits"],  # likewise
+    "WITNESS": [
+        "What you give up", "Limits",  # no procedure
+        "Clients and monitors",  # tests/cluster/witness_clients.test.py
+    ],
 }
 
 

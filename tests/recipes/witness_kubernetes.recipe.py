@@ -3,8 +3,7 @@
 machines is lost in turn, with all its programs, while kubectl watches at another one."""
 import shutil
 
-from witness_world import (WitnessWorld, the_servers_take_remote_clients,
-                           two_servers_and_a_witness_become_a_cluster)
+from witness_world import WitnessWorld, two_servers_and_a_witness_become_a_cluster
 from world import SHARED, cluster, eventually, expect, hosts, play
 
 import kubernetes  # of tests/cluster, which world has put into the path
@@ -82,7 +81,6 @@ def the_second_server_is_lost(world):
 
 play(KubernetesWorld,
      two_servers_and_a_witness_become_a_cluster,
-     the_servers_take_remote_clients,
      an_api_server_runs_on_each_server,
      the_witness_is_lost,
      the_first_server_is_lost,

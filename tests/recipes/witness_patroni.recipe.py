@@ -5,8 +5,7 @@ import concurrent.futures
 import contextlib
 import threading
 
-from witness_world import (WitnessWorld, the_servers_take_remote_clients,
-                           two_servers_and_a_witness_become_a_cluster)
+from witness_world import WitnessWorld, two_servers_and_a_witness_become_a_cluster
 from world import eventually, expect, hosts, play
 
 import patroni  # of tests/cluster, which world has put into the path
@@ -99,7 +98,6 @@ def the_machine_of_the_primary_is_lost(world):
 
 play(PatroniWorld,
      two_servers_and_a_witness_become_a_cluster,
-     the_servers_take_remote_clients,
      patroni_runs_on_both_servers,
      the_witness_is_lost,
      the_machine_of_the_replica_is_lost,

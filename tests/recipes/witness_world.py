@@ -51,7 +51,9 @@ class WitnessWorld(ManualWorld):
 @WITNESS.tests("Set it up")
 def two_servers_and_a_witness_become_a_cluster(world):
     world.prepare_three()
-    world.sh(world.host("c"), WITNESS.block("on c.example only"))
+    open_port, make_witness = WITNESS.block("on c.example only").splitlines()
+    world.everywhere(open_port)
+    world.sh(world.host("c"), make_witness)
     init, enable = WITNESS.block("tenure init --name a").splitlines()
     world.sh(world.host("a"), init)
     world.everywhere(enable)
@@ -60,12 +62,7 @@ def two_servers_and_a_witness_become_a_cluster(world):
     world.await_output(world.host("a"), WITNESS.block("tenure put /hello"), last_line)
     refusal = world.attempt(world.host("c"), "tenure get /hello")
     expect(refusal[0] == 1 and WITNESS.inline("witness") in refusal[1], "it refuses", refusal)
+    url = refusal[1].split()[-1]
+    value = world.attempt(world.host("c"), f"tenure get /hello --endpoints {url}")
+    expect(value[0] == 0 and "world" in value[1], "it names a server that can be reached", value)
     world.go_into_service()
-
-
-def the_servers_take_remote_clients(world):
-    for host in world.members:
-        world.set(host, "TENURED_LISTEN_CLIENT", "0.0.0.0:2379")
-        world.set(host, "TENURED_INSECURE", "true")
-        world.sh(host, "systemctl restart tenured")
-        world.await_roles("witness")

@@ -339,7 +339,8 @@ static void read_and_answer(struct tn__api_call *request, const struct question 
 
 bool tn__api_is_probe(const struct tn__http_target *target)
 {
-    return tn__http_target_is(target, "/health") || tn__http_target_is_below(target, "/livez") ||
+    return tn__http_target_is(target, "/health") || tn__http_target_is(target, "/serving") ||
+           tn__http_target_is_below(target, "/livez") ||
            tn__http_target_is_below(target, "/readyz");
 }
 
@@ -349,6 +350,9 @@ static uint32_t probes_of(const struct tn__http_target *target)
     if (tn__http_target_is(target, "/health")) {
         return tn__http_query_has(target, "serializable", "true") ? TN_PROBE_OWN_HEALTH
                                                                   : TN_PROBE_HEALTH;
+    }
+    if (tn__http_target_is(target, "/serving")) {
+        return TN_PROBE_HEALTH; /* a witness has refused the request before (api_witness.h) */
     }
     if (tn__http_target_is(target, "/livez") || tn__http_target_is(target, "/livez/ping") ||
         tn__http_target_is(target, "/livez/serializable_read")) {

@@ -100,5 +100,8 @@ void tn__api_history(struct tn__api_call *call)
 #undef SHOW_FIGURE
         }
     }
+    if (tn__node_config_of(call->api->node)->is_witness) {
+        json_object_del(body, "store_bytes"); /* zeros would mean an empty store */
+    }
     tn__api_answer(call->connection, 200, body);
 }

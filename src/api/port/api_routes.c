@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/port/api.h"
+#include "api/port/api_witness.h"
 #include "api/v3/etcd_host.h"
 #include "base/assert.h"
 #include "base/plain.h"
@@ -85,6 +86,7 @@ static const struct route routes[] = {
      false},
     {TN__HTTP_POST, "/v1/leader", tn__api_leader, {"group", "to"}, CLUSTER, false},
     {TN__HTTP_GET, "/health", tn__api_probe, {"serializable", "exclude"}, PUBLIC, true},
+    {TN__HTTP_GET, "/serving", tn__api_probe, {"exclude"}, PUBLIC, true},
     {TN__HTTP_GET, "/version", tn__etcd_version, {NULL}, READ, true},
     {TN__HTTP_GET, "/livez", tn__api_probe, {"verbose", "exclude"}, PUBLIC, true},
     {TN__HTTP_GET, "/readyz", tn__api_probe, {"verbose", "exclude"}, PUBLIC, true},
@@ -521,8 +523,8 @@ static const struct route *take_route(struct tn__api_call *call)
                          : "");
     } else if (connection->monitors && !is_for_monitors(route)) {
         tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
-                     "this port is for monitors, and has only /metrics, /health, /livez and "
-                     "/readyz");
+                     "this port is for monitors, and has only /metrics, /health, /serving, /livez "
+                     "and /readyz");
         return NULL;
     }
     return route;
@@ -542,34 +544,16 @@ static enum tn__right right_of(const struct tn__api_call *call, const struct rou
     return call->connection->monitors ? PUBLIC : route->right;
 }
 
-/* X1. A witness has no store, so it can't check a login either. */
+/* Does a witness refuse the request? That includes etcd's API, which has no route here. A wrong
+ * method, and a wrong path at the port for monitors, get their usual errors. */
 static bool is_for_full_members(const struct tn__api_call *call)
 {
     const struct route *other;
     const struct route *route = find_route(call, call->connection->request.method, &other);
-    if (route == NULL) {
-        return other == NULL;
-    }
-    return route->method == TN__HTTP_POST ||
-           (tn__node_config_of(call->api->node)->login_required && right_of(call, route) != PUBLIC);
-}
-
-static void send_elsewhere(struct tn__api_call *call)
-{
-    const struct tn__roster *roster = &tn__node_config_of(call->api->node)->roster;
-    tn_member_set full = tn__roster_members(roster) & ~roster->witnesses & ~roster->leaving;
-    json_t *urls = json_array();
-    for (; full != 0; full &= full - 1) {
-        const char *url = roster->client_urls[__builtin_ctz(full)];
-        if (url[0] != '\0') {
-            json_array_append_new(urls, json_string(url));
-        }
-    }
-    const char *first = json_string_value(json_array_get(urls, 0));
-    tn__api_fail(call->connection, TN_API_ERROR_WITNESS, json_pack("{s:O}", "members", urls),
-                 "this member is a witness, and serves no clients: use a full member%s%s",
-                 first != NULL ? ", such as " : "", first != NULL ? first : "");
-    json_decref(urls);
+    bool monitors = call->connection->monitors;
+    return route == NULL
+               ? other == NULL && !monitors
+               : !tn__api_witness_serves(route->path) && (!monitors || is_for_monitors(route));
 }
 
 /* A request that changes something counts for its client, such as one for a lock. Polls do not. */
@@ -606,9 +590,8 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
         tn__etcd_serve(&call);
         return;
     }
-    if (tn__node_config_of(call.api->node)->is_witness && !connection->monitors &&
-        is_for_full_members(&call)) {
-        send_elsewhere(&call);
+    if (tn__node_config_of(call.api->node)->is_witness && is_for_full_members(&call)) {
+        tn__api_witness_refuse(&call);
         return;
     }
     const struct route *route = take_route(&call);

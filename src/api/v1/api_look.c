@@ -206,7 +206,7 @@ static json_t *reason_of(const struct tn_node_status *status,
                : NULL;
 }
 
-static json_t *members_of(const struct tn_node_status *status)
+static json_t *members_of(const struct tn_node_status *status, const struct tn__roster *roster)
 {
     static const char *const states[] = {
         [TN_MEMBER_SELF] = "self",
@@ -224,6 +224,8 @@ static json_t *members_of(const struct tn_node_status *status)
         json_object_set_new(member, "name", json_string(from->name));
         json_object_set_new(member, "address", json_string(from->address));
         json_object_set_new(member, "self", json_boolean(self));
+        json_object_set_new(member, "witness",
+                            json_boolean(tn__roster_names_witness(roster, from->id)));
         json_object_set_new(member, "connected",
                             json_boolean(self || from->state == TN_MEMBER_CONNECTED));
         tn_assert(from->state >= TN_MEMBER_SELF && from->state <= TN_MEMBER_REFUSED);
@@ -373,6 +375,7 @@ static json_t *level_of(const struct tn_node *node, const struct tn_node_status 
 
 static void fill_status(struct tn__api *api, const struct tn_node_status *status, json_t *body)
 {
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     char word[17];
     snprintf(word, sizeof(word), "%016llx", (unsigned long long)status->lease.restart_word);
     json_object_set_new(body, "version", json_string(tn_version()));
@@ -381,6 +384,7 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "cluster",
                         tn__api_json_bytes(status->cluster, strlen(status->cluster)));
     json_object_set_new(body, "fenced", json_boolean(!status->diskless));
+    json_object_set_new(body, "witness", json_boolean(config->is_witness));
     json_object_set_new(body, "out_of_date", json_boolean(status->out_of_date));
     struct tn__facts facts;
     struct tn__api_changes changes;
@@ -401,7 +405,7 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set(body, "quarantine_ms", json_object_get(body, "restart_wait_ms"));
     json_object_set_new(body, "drift_ppm", json_integer(status->drift_ppm));
     json_object_set_new(body, "up_ms", tn__api_json_milliseconds(status->up_ns));
-    json_object_set_new(body, "members", members_of(status));
+    json_object_set_new(body, "members", members_of(status, &config->roster));
     json_object_set_new(body, "changes", tn__api_json_changes(api->node, &changes.pending));
     json_object_set_new(body, "feature_level", level_of(api->node, status));
     json_object_set_new(body, "tables", tables_of(status, api->node));
@@ -500,10 +504,11 @@ void tn__api_page(struct tn__api_call *call)
                  "%s of cluster %s, tenured %s\n"
                  "%s%s\n"
                  "%u of %u members are connected, this one included\n\n"
-                 "More is at /v1/status, /v1/members, /v1/groups, /v1/locks, /health and /metrics. "
+                 "More is at /v1/status, /v1/members, /v1/groups, %s/health and /metrics. "
                  "Browsers get a page here.\n",
                  status->name, cluster, tn_version(), fault != NULL ? "not ready: " : "ready",
-                 fault != NULL ? fault : "", status->connected_count, status->members_count);
+                 fault != NULL ? fault : "", status->connected_count, status->members_count,
+                 tn__node_config_of(call->api->node)->is_witness ? "" : "/v1/locks, ");
     free(status);
     tn_assert(!text.cut);
     tn__api_answer_text(call->connection, 200, "text/plain; charset=utf-8", text.bytes,

@@ -16,6 +16,12 @@
  * on, unless the service ends them. For new calls a client connects again, and a load balancer can
  * choose another member. A new connection to this member is served, too.
  *
+ * A member without a store. Most clients of gRPC use a member once it has sent its settings, while
+ * other clients of HTTP/2 send a request at once. So a witness, or a node that is no member yet,
+ * is *mute*: it sends nothing before the first request, and soon closes a connection without one.
+ * To a client of gRPC it looks like a member that is down. A call that is sent without waiting gets
+ * REFUSED_STREAM and GOAWAY, so its client may send it to another member.
+ *
  * Leaving. The last GOAWAY of a connection names the last stream that is served. A client sends the
  * requests of later streams again by itself (RFC 9113, 6.8), so none of them may have an effect.
  *
@@ -95,7 +101,7 @@ struct tn__grpc {
     bool has_path;          /* these three: among them */
     bool is_post;
     bool is_grpc;
-    bool is_mute; /* nothing is sent yet: see tn__grpc_begin() */
+    bool is_mute; /* see "A member without a store" */
     /* The last stream that is served. INT32_MAX: tn__grpc_leave() has not been called. */
     int32_t last_id;
     struct tn__exchange *exchanges;

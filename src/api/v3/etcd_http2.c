@@ -35,6 +35,23 @@
 #define USELESS_MAX 1000U
 #define USELESS_PER_SWEEP 33U
 
+/* How long a mute connection waits for a request. A node that is no member yet may serve soon, and
+ * a client that was disconnected pauses before it connects again. */
+#define WITNESS_MUTE_NS (250 * TN_MILLISECOND)
+#define JOINING_MUTE_NS (5 * TN_SECOND)
+
+/* See "A member without a store" in etcd_grpc.h. */
+static bool turns_calls_away(const struct tn__api *api)
+{
+    return api->clients == NULL || tn__node_config_of(api->node)->is_witness;
+}
+
+static tn_time mute_until(const struct tn__grpc *grpc)
+{
+    bool is_witness = tn__node_config_of(grpc->connection->api->node)->is_witness;
+    return grpc->begun_at + (is_witness ? WITNESS_MUTE_NS : JOINING_MUTE_NS);
+}
+
 /* ---- Requests -------------------------------------------------------------------------------- */
 
 /* No such method: the texts of etcd's servers. */
@@ -219,7 +236,6 @@ static bool begin_call(struct tn__grpc *grpc, int32_t id)
 
 static bool begin_exchange(struct tn__grpc *grpc, int32_t id, bool has_body)
 {
-    grpc->is_mute = false;
     struct tn__exchange *exchange = tn__exchange_new(grpc, id);
     if (exchange == NULL) {
         return false;
@@ -236,13 +252,18 @@ static bool begin_exchange(struct tn__grpc *grpc, int32_t id, bool has_body)
 }
 
 /* Where no store is served, the router answers a call of gRPC like each unknown path. False: there
- * is no memory or place for the stream. */
+ * is no memory or place for the stream, or another member must get it. */
 static bool begin_stream(struct tn__grpc *grpc, int32_t id, bool has_body)
 {
-    const struct tn__connection *connection = grpc->connection;
-    bool is_call =
-        grpc->is_post && grpc->is_grpc && connection->api->store != NULL && !connection->monitors;
-    return is_call ? begin_call(grpc, id) : begin_exchange(grpc, id, has_body);
+    struct tn__connection *connection = grpc->connection;
+    bool is_call = grpc->is_post && grpc->is_grpc && !connection->monitors;
+    grpc->is_mute = false;
+    if (is_call && turns_calls_away(connection->api)) {
+        tn__grpc_leave(connection);
+        return false;
+    }
+    return is_call && connection->api->store != NULL ? begin_call(grpc, id)
+                                                     : begin_exchange(grpc, id, has_body);
 }
 
 static struct tn__http2_stream stream_of(nghttp2_session *session, int32_t id)
@@ -416,10 +437,10 @@ bool tn__grpc_begin(struct tn__connection *connection)
     grpc->message_bytes_max =
         tn__node_config_of(connection->api->node)->store_request_bytes_max + TN_GRPC_SPARE_BYTES;
     grpc->begun_at = tn__clock_now();
-    /* A client of gRPC uses a member when that has sent its settings. Other clients ask at once. So
-     * a witness, or a node that is no member yet, serves probes and gets no calls for the store. */
-    grpc->is_mute =
-        connection->api->clients == NULL || tn__node_config_of(connection->api->node)->is_witness;
+    grpc->is_mute = turns_calls_away(connection->api);
+    if (grpc->is_mute && mute_until(grpc) < connection->api->sweep_at) {
+        connection->api->sweep_at = mute_until(grpc);
+    }
     if (make_session(grpc) != 0) {
         nghttp2_session_del(grpc->session);
         free(grpc);
@@ -491,6 +512,10 @@ void tn__grpc_sweep(struct tn__connection *connection, tn_time now)
 {
     struct tn__grpc *grpc = connection->grpc;
     const struct tn__etcd_store *store = connection->api->store;
+    if (grpc->is_mute && now >= mute_until(grpc)) {
+        tn__api_close(connection);
+        return;
+    }
     grpc->useless_count -=
         grpc->useless_count < USELESS_PER_SWEEP ? grpc->useless_count : USELESS_PER_SWEEP;
     if (store != NULL && grpc->last_id == INT32_MAX &&

@@ -1,8 +1,8 @@
 /* What the commands of `tenure` share: options, endpoints, answers, and how a command ends.
  *
  * A command gets a struct tn__tool and returns a status. Calls go to the endpoint that answered
- * last. One that cannot be reached, hangs or is stopping is passed over for the next; each endpoint
- * gets its share of --timeout. Text for people is printed by tn__cmd_print() only. */
+ * last. One that cannot be reached, hangs, is stopping or is a witness is passed over for the next;
+ * each endpoint gets its share of --timeout. Text for people is printed by tn__cmd_print() only. */
 #ifndef TN_CMD_TOOL_H
 #define TN_CMD_TOOL_H
 
@@ -92,6 +92,10 @@ bool tn__tool_open(struct tn__tool *tool);
 bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
                       const char *certificate, const char *key);
 void tn__tool_close(struct tn__tool *tool);
+
+/* Remove the current endpoint, which has just refused a request as a witness. If it is the only
+ * one, the command fails with that refusal. Returns the command's status. */
+int tn__tool_drop_witness(struct tn__tool *tool);
 
 /* If this option is given, which names a user: get a token for all endpoints. A status other than
  * TN_CMD_DONE comes after a complaint. */

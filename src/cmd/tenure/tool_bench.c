@@ -623,11 +623,28 @@ int tn__tool_bench_clear(struct tn__tool *tool)
     return status;
 }
 
-int tn__tool_bench(struct tn__tool *tool)
+/* The load is spread over all endpoints, and only a request over HTTP shows which is a witness. Any
+ * other fault is reported when the connections are opened. */
+static int drop_witnesses(struct tn__tool *tool)
 {
-    if (strcmp(tool->options.arguments[0], "kubernetes") == 0) {
-        return tn__tool_bench_kubernetes(tool);
+    int status = TN_CMD_DONE;
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (uint32_t left = tool->nodes_count; left > 0 && status == TN_CMD_DONE; left--) {
+        struct tn__tool_answer answer;
+        struct tn__http *node = &tool->nodes[left - 1];
+        (void)tn__tool_call_node(node, "GET", "/version", NULL, tn__http_share(end, left), &answer);
+        json_decref(answer.json);
+        tn__http_disconnect(node);
+        if (node->is_witness) {
+            tool->current = left - 1;
+            status = tn__tool_drop_witness(tool);
+        }
     }
+    return status;
+}
+
+static int run_bench(struct tn__tool *tool)
+{
     enum operation operation = 0;
     while (operation < UNLOCK &&
            strcmp(tool->options.arguments[0], operations[operation].name) != 0) {
@@ -673,4 +690,13 @@ int tn__tool_bench(struct tn__tool *tool)
     close_all(&bench);
     (void)tn__tool_bench_clear(tool); /* it complains by itself */
     return status;
+}
+
+int tn__tool_bench(struct tn__tool *tool)
+{
+    bool is_kubernetes = strcmp(tool->options.arguments[0], "kubernetes") == 0;
+    int status = drop_witnesses(tool);
+    return status != TN_CMD_DONE ? status
+           : is_kubernetes       ? tn__tool_bench_kubernetes(tool)
+                                 : run_bench(tool);
 }

@@ -84,6 +84,20 @@ void tn__tool_close(struct tn__tool *tool)
     json_decref(tool->user);
 }
 
+int tn__tool_drop_witness(struct tn__tool *tool)
+{
+    struct tn__http *witness = &tool->nodes[tool->current];
+    tn_assert(witness->is_witness);
+    if (tool->nodes_count == 1) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", witness->why);
+    }
+    tn__http_close(witness);
+    tool->nodes_count--;
+    memmove(witness, witness + 1, (tool->nodes_count - tool->current) * sizeof(*witness));
+    tool->current %= tool->nodes_count;
+    return TN_CMD_DONE;
+}
+
 void tn__tool_print(json_t *object)
 {
     char *line = object == NULL ? NULL : json_dumps(object, JSON_COMPACT | JSON_ENSURE_ASCII);

@@ -507,7 +507,7 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
     tn_time deadline = !waits ? now + tool->timeout : end - now < HELD_NS ? end : now + HELD_NS;
     if (tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v1/members/remove", body,
                            deadline, &answer) != TN_OK) {
-        return TN_CMD_DONE;
+        return tool->nodes[tool->current].is_witness ? tn__tool_drop_witness(tool) : TN_CMD_DONE;
     }
     const char *error = tn__tool_text(answer.json, "error", "");
     /* Release afc5a8d9 has one error for all conflicts, so its message counts. */

@@ -88,7 +88,9 @@ static void show_node(const json_t *node)
     size_t i;
     tn__cmd_print(stdout, "%s of cluster %s, tenured %s%s\n", tn__tool_text(node, "name", "?"),
                   tn__tool_text(node, "cluster", "?"), tn__tool_text(node, "version", "?"),
-                  tn__tool_flag(node, "fenced") ? "" : ", without a disk: no fencing tokens");
+                  tn__tool_flag(node, "witness")  ? ", a witness: it votes, and has no data"
+                  : tn__tool_flag(node, "fenced") ? ""
+                                                  : ", without a disk: no fencing tokens");
     int64_t silent = tn__tool_number(node, "restart_wait_ms", 0);
     const char *fault = tn__tool_text(node, "not_ready", NULL);
     if (fault != NULL) {
@@ -113,8 +115,9 @@ static void show_node(const json_t *node)
     json_array_foreach(members, i, item)
     {
         const char *why = tn__tool_text(item, "why", NULL);
-        tn__cmd_print(stdout, "  member %-16s %-24s %s%s%s\n", tn__tool_text(item, "name", "?"),
+        tn__cmd_print(stdout, "  member %-16s %-24s %s%s%s%s\n", tn__tool_text(item, "name", "?"),
                       tn__tool_text(item, "address", "?"),
+                      tn__tool_flag(item, "witness") ? "witness, " : "",
                       tn__tool_flag(item, "self")        ? "this node"
                       : tn__tool_flag(item, "connected") ? "connected"
                                                          : "not connected",
@@ -128,6 +131,9 @@ static void show_node(const json_t *node)
                       (long long)tn__tool_number(item, "proposer_ms", 0),
                       (long long)tn__tool_number(item, "renew_ms", 0));
         show_wishes(item);
+    }
+    if (tn__tool_flag(node, "witness")) {
+        return; /* it has no clients */
     }
     tn__cmd_print(
         stdout, "  locks  %lld known, %lld owned here; clients: %lld have one, %lld wait\n",

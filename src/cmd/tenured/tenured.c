@@ -145,6 +145,9 @@ static bool want_names(struct daemon *daemon)
 {
     char name[512];
     const struct tn_node_lease_options wanted = {.on_change = on_change, .data = daemon};
+    if (daemon->options.witness != 0) {
+        return true;
+    }
     for (uint32_t i = 0; tn__flag_item(&daemon->read.flags, "want", i, name, sizeof(name)); i++) {
         struct tn_node_lease *lease;
         int status =
@@ -180,6 +183,23 @@ static void announce(struct daemon *daemon)
                                           : "data directory ",
                 options->data_dir == NULL ? "" : options->data_dir);
     free(status);
+}
+
+/* All members may share their options. A witness reports those on which an operator may rely. */
+static void report_unused_at_witness(const struct daemon *daemon)
+{
+    const struct tn_node_options *options = &daemon->options;
+    if (options->backup_dir != NULL) {
+        tn__message(TN_LEVEL_INFO, "--backup-to: a witness has no data, and makes no backups");
+    }
+    if (tn__flag_given(&daemon->read.flags, "want")) {
+        tn__message(TN_LEVEL_INFO, "--want: a witness owns no locks, and only votes on them");
+    }
+    if (options->client_login_required != 0) {
+        tn__message(TN_LEVEL_INFO,
+                    "--require-login: a witness has no users, so its status and metrics need no "
+                    "login. To restrict them, use --client-ca or --listen-client");
+    }
 }
 
 /* Was an option given by a name that only etcd has? */
@@ -350,8 +370,10 @@ static int run(struct daemon *daemon)
     raise_descriptor_limit();
     daemon->options.store = daemon->options.data_dir != NULL;
     char why[512];
-    if (daemon->options.backup_dir != NULL &&
-        tn__backup_schedule_check(daemon->options.backup_dir, why, sizeof(why)) != TN_OK) {
+    if (daemon->options.witness != 0) {
+        report_unused_at_witness(daemon);
+    } else if (daemon->options.backup_dir != NULL &&
+               tn__backup_schedule_check(daemon->options.backup_dir, why, sizeof(why)) != TN_OK) {
         tn__message(TN_LEVEL_ERROR, "--backup-to: %s", why);
         return TN_CMD_FAILED; /* systemd tries again: a disk may be mounted later */
     }

@@ -73,7 +73,14 @@ class Visit {
 
     async lookOnce() {
         /* The first call of etcd's API would create the store, and this page only reads. */
-        const mayCall = cluster.store !== undefined && !session.needsLogin;
+        const {witness} = cluster.status;
+        const mayCall = cluster.store !== undefined && !session.needsLogin && !witness;
+        if (witness && this.view.needsStore) {
+            this.show(section(
+                "unused", this.view.title,
+                remark("This member is a witness, and has no data. Open a full member's page.")));
+            return;
+        }
         if (!this.view.needsStore) {
             await this.look();
         } else if (!mayCall) {

@@ -169,7 +169,8 @@ const overview = {
     title: "Overview",
     open: visit => async () => {
         const events = await getEvents();
-        const {locks} = await getLocks({}, ROWS_IN_OVERVIEW);
+        const {witness} = cluster.status;
+        const {locks} = witness ? {locks : []} : await getLocks({}, ROWS_IN_OVERVIEW);
         const history = await getJson("/v1/history");
         const answers = await ofStore(() => whoAndWhat(visit), []);
         const lastLeader = events.find(event => event.kind === "leader");
@@ -182,9 +183,11 @@ const overview = {
                 section("latest", "What has happened", eventsTable(latest),
                         events.length > latest.length ? element("p", link("All events", "events"))
                                                       : ""),
-                section("locks", "Locks",
-                        table(LOCK_COLUMNS, locks.map(lockRow), "No lock is known here."),
-                        element("p", link("All locks, with durable ones and elections", "locks"))),
+                witness ? ""
+                        : section("locks", "Locks",
+                                  table(LOCK_COLUMNS, locks.map(lockRow), "No lock is known here."),
+                                  element("p", link("All locks, with durable ones and elections",
+                                                    "locks"))),
                 section("groups", "Replicated logs",
                         table(GROUP_COLUMNS, cluster.groups.map(groupRow),
                               "None. The key-value store begins one when it is first used."),
