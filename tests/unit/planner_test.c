@@ -388,6 +388,7 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b c-!", ": c al", "join c", "ONLY_COPY only_copy 7 c"},
         {"a! b cw", "*: a=", "remove a", "ONLY_COPY only_copy 7 a"},
         {"a b! cw", "*: b= c?", "join b", "BUSY unconfirmed 7 c"},
+        {"a b! cw", ": a bl= c?", "join b", "BUSY unconfirmed 7 c"},
         {"a b c! d e", ": a b c", "remove b", "NO_QUORUM not_connected 7 c"},
         {"a b c dw ew", ": a b d e", "remove a", "ONLY_COPY witness_majority 7 a"},
         {"a b c dw", ": a d", "group -a", "ONLY_COPY last_voter 7 a"},

@@ -90,8 +90,9 @@ static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_me
         const struct tn__seen_group *group = &seen->groups[i];
         tn_member_set full = group->placement.voters & ~seen->roster->witnesses;
         bool is_sole = group->placement.version != 0 && tn__members_in(full) == 1;
-        tn_member_set needed = (removed & group->only_copy) | (is_sole ? replaced & full : 0);
-        if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && !is_sole) {
+        tn_member_set sole = is_sole ? replaced & full : 0;
+        tn_member_set needed = sole != 0 ? sole : removed & group->only_copy;
+        if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && sole == 0) {
             plan->proposes = TN_PROPOSE_NOTHING;
             return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED,
                                group->placement.key, group->unheard);

@@ -276,6 +276,17 @@ static void see_move(struct tn__members_truth *truth, const struct tn__sight *si
     }
 }
 
+/* A node reports a failed write at once, so that must not wait for the next sample. */
+static void see_failed_write(struct tn__members_truth *truth, uint32_t index)
+{
+    const struct tn__world *world = truth->world;
+    if (index < world->nodes_count && world->processes[index].writer.disk != TN_LOG_DISK_SOUND) {
+        for (uint32_t g = 0; g < world->options.groups_count; g++) {
+            record_troubles(truth, index, g, TN_TRUTH_DISK);
+        }
+    }
+}
+
 static void see_stored(struct tn__members_truth *truth, const struct tn__sight *sight,
                        uint64_t slot)
 {
@@ -294,6 +305,8 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
     }
     if (sight->kind == TN_SIGHT_TURN_ENDED && sight->real >= truth->sampled_at + SAMPLE_NS) {
         sample(truth);
+    } else if (sight->kind == TN_SIGHT_TURN_ENDED) {
+        see_failed_write(truth, sight->process);
     } else if (sight->kind == TN_SIGHT_STARTED || sight->kind == TN_SIGHT_CRASHED ||
                sight->kind == TN_SIGHT_PAUSED || sight->kind == TN_SIGHT_RESUMED) {
         see_move(truth, sight);
