@@ -52,7 +52,9 @@ static tn_node_id dismiss(const struct tn__world_process *process, const char *n
     const struct tn__roster *roster = tn__world_roster(process->world, process->index);
     int32_t place = tn__roster_find_name(roster, name);
     tn_node_id id = place >= 0 ? roster->ids[place] : 0;
-    TN__TELL(process, .kind = TN_SIGHT_DISMISSED, .word = id);
+    /* Also if the process has crashed in the call: its proposal may have left before. */
+    tn__world_tell(process->world, &(struct tn__sight){.kind = TN_SIGHT_DISMISSED, .word = id},
+                   process->index);
     return id;
 }
 
