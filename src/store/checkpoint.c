@@ -436,6 +436,23 @@ static int copy_file(const struct tn__checkpoint_place *place, tn__file from, tn
     return error == 0 ? files->operations->sync(files->context, to) : error;
 }
 
+void tn__checkpoint_reserve(const struct tn__checkpoint_place *place, uint32_t group,
+                            uint64_t bytes)
+{
+    const struct tn__file_operations *operations = place->files.operations;
+    void *context = place->files.context;
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__file file = TN_FILE_NONE;
+    tn__checkpoint_name(name, group, ".new");
+    if (bytes == 0) {
+        (void)operations->unlink(context, place->directory, name);
+    } else if (operations->open(context, place->directory, name, TN_FILE_WRITE | TN_FILE_CREATE,
+                                &file) == 0) {
+        (void)operations->allocate(context, file, bytes);
+        operations->close(context, file);
+    }
+}
+
 int tn__checkpoint_renew(const struct tn__checkpoint_place *place, uint32_t group)
 {
     const struct tn__file_operations *operations = place->files.operations;

@@ -134,6 +134,12 @@ int tn__checkpoint_finish(struct tn_checkpoint *to);
  * copy. Errors: TN_ERROR_NO_MEMORY, those of the files. */
 int tn__checkpoint_renew(const struct tn__checkpoint_place *place, uint32_t group);
 
+/* Reserve `bytes` for the group's next checkpoint, as a file with the writer's name. The writer
+ * removes that file first, so it finds this much space on a disk that has become full. 0 bytes:
+ * only remove the file. No writer may be open. After an error there is just no reserve. */
+void tn__checkpoint_reserve(const struct tn__checkpoint_place *place, uint32_t group,
+                            uint64_t bytes);
+
 /* ---- Reading --------------------------------------------------------------------------------- */
 
 /* Open the file `name` and check every byte of it. `cluster_id` and `group` are what it must be of;

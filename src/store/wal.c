@@ -36,6 +36,7 @@ static int take_memory(struct tn__wal *wal)
     }
     wal->readers = tn__wal_readers_new(memory, window);
     int error = tn__wal_batch_new(wal, &wal->own);
+    error = error == TN_OK ? tn__wal_batch_new(wal, &wal->moved) : error;
     if (wal->block == NULL || wal->options.zeros == NULL || wal->readers == NULL ||
         error != TN_OK) {
         return TN_ERROR_NO_MEMORY;
@@ -100,6 +101,7 @@ void tn__wal_close(struct tn__wal *wal)
     tn__wal_states_free(&wal->states);
     tn__wal_index_free(&wal->index);
     tn__wal_batch_free(wal->own);
+    tn__wal_batch_free(wal->moved);
     tn__wal_memory_free(&memory, wal->block, true);
     tn__wal_memory_free(&memory, wal->zeros, true);
     tn__wal_memory_free(&memory, wal, false);
@@ -162,7 +164,7 @@ static void advance_first(struct tn__wal *wal)
 
 /* W4: the last block of a segment is kept for an empty batch. On a full disk there is no next
  * segment in which to say that old ones may go. */
-static bool has_room(const struct tn__wal *wal, uint64_t bytes)
+static bool fits(const struct tn__wal *wal, uint64_t bytes)
 {
     return bytes + wal->options.block_bytes <= wal->current.bytes - wal->current.at;
 }
@@ -175,6 +177,22 @@ static uint64_t next_bytes(const struct tn__wal *wal)
     return twice < wal->options.segment_bytes ? twice : wal->options.segment_bytes;
 }
 
+/* W4: this part of a segment is kept for moved records, until the next segment exists. */
+#define RESERVE_PART 32U
+
+static uint64_t reserve_of(const struct tn__wal *wal, uint64_t segment_bytes)
+{
+    uint64_t usual = wal->options.segment_bytes;
+    uint64_t block = wal->options.block_bytes;
+    return (segment_bytes < usual ? segment_bytes : usual) / RESERVE_PART / block * block;
+}
+
+static bool has_room(const struct tn__wal *wal, uint64_t bytes)
+{
+    bool has_next = tn__wal_next_is_made(wal, next_bytes(wal));
+    return fits(wal, bytes + (has_next ? 0 : reserve_of(wal, wal->current.bytes)));
+}
+
 /* Go on to the next segment. TN_ERROR_DISK_FULL: nothing has been changed. */
 static int enter_next(struct tn__wal *wal, uint64_t bytes)
 {
@@ -184,6 +202,7 @@ static int enter_next(struct tn__wal *wal, uint64_t bytes)
     }
     uint64_t block = wal->options.block_bytes;
     uint64_t need = block + tn__wal_batch_padded(wal->own) + bytes + block;
+    need += reserve_of(wal, need);
     bool done = false;
     uint64_t usual = next_bytes(wal);
     error = tn__wal_next_make(wal, need > usual ? need : usual, UINT64_MAX, &done);
@@ -344,6 +363,20 @@ int tn__wal_write_end(struct tn__wal *wal, struct tn__wal_batch *batch, int erro
         tn__wal_put_end(wal, batch, true);
     }
     return settle_batch(wal, batch, error);
+}
+
+int tn__wal_move_write(struct tn__wal *wal)
+{
+    struct tn__wal_batch *batch = wal->moved;
+    tn_assert(batch->place.segment == 0);
+    if (wal->failed != TN_OK) {
+        return wal->failed;
+    }
+    if (batch->items_count == 0 || !fits(wal, tn__wal_batch_padded(batch))) {
+        return TN_ERROR_DISK_FULL;
+    }
+    take_drops(wal);
+    return settle_batch(wal, batch, tn__wal_put(wal, batch, true));
 }
 
 bool tn__wal_has_ahead(const struct tn__wal *wal, bool idle)

@@ -234,8 +234,15 @@ void tn__wal_drop(struct tn__wal *wal, uint32_t group);
  *   tn__wal_move_find()     [lock of the index] which records; a bounded look
  *   tn__wal_move_read()     [any thread] reads them
  *   tn__wal_move_add()      [lock of the index] adds them to the batch that is written next, when
- *                           every batch written before is in the index */
-bool tn__wal_should_move(const struct tn__wal *wal);
+ *                           every batch written before is in the index
+ *
+ * On a full disk the next batch waits for the space that the move would free. So the records get a
+ * batch of their own, which goes into the reserve at the end of the segment, before that one:
+ *
+ *   tn__wal_move_add()      with `batch` NULL
+ *   tn__wal_move_write()    [the writer] before any other write
+ *   tn__wal_move_index()    [lock of the index] if that has returned 0 */
+bool tn__wal_should_move(const struct tn__wal *wal, bool is_full);
 /* Errors: TN_ERROR_NOT_FOUND: none; *more: among those that were looked at. TN_ERROR_NO_MEMORY. */
 int tn__wal_move_find(struct tn__wal *wal, bool *more);
 /* After tn__wal_move_find() returned 0. After an error nothing is to be added. Errors: as
@@ -245,5 +252,9 @@ int tn__wal_move_read(struct tn__wal *wal);
 /* After tn__wal_move_read() returned 0. Errors: TN_ERROR_NO_MEMORY: some were not added, and will
  * be found again. */
 int tn__wal_move_add(struct tn__wal *wal, struct tn__wal_batch *batch);
+/* Errors: as tn__wal_write(); TN_ERROR_DISK_FULL also if nothing was added. */
+int tn__wal_move_write(struct tn__wal *wal);
+/* Errors: TN_ERROR_NO_MEMORY. */
+int tn__wal_move_index(struct tn__wal *wal);
 
 #endif

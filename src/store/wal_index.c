@@ -99,9 +99,9 @@ uint64_t tn__wal_index_needed(const struct tn__wal_index *index)
 /* A log of fewer segments is short enough. */
 #define SEGMENTS_FEW 4U
 
-bool tn__wal_index_wastes(const struct tn__wal_index *index)
+bool tn__wal_index_wastes(const struct tn__wal_index *index, bool is_full)
 {
-    if (index->segments_count < SEGMENTS_FEW) {
+    if (index->segments_count < (is_full ? 2 : SEGMENTS_FEW)) {
         return false;
     }
     const struct tn__wal_segment_runs *last = &index->segments[index->segments_count - 1];

@@ -96,8 +96,9 @@ void tn__wal_index_trim(struct tn__wal_index *index, uint64_t segment);
 /* The first segment that a run points into, or the last one that is there. */
 uint64_t tn__wal_index_needed(const struct tn__wal_index *index);
 
-/* Do the segments before the last one hold more that is not needed than the log holds that is? */
-bool tn__wal_index_wastes(const struct tn__wal_index *index);
+/* Do the segments before the last one hold more that is not needed than the log holds that is? A
+ * short log counts only if the disk `is_full`. */
+bool tn__wal_index_wastes(const struct tn__wal_index *index, bool is_full);
 
 /* A place in the index, in the order of groups and slots. All zero: the beginning. */
 struct tn__wal_index_place {

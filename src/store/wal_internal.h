@@ -105,6 +105,7 @@ struct tn__wal {
     struct tn__wal_states states;
     uint64_t turn;             /* the group that was restated last */
     struct tn__wal_batch *own; /* of the log itself: STATE, what recovery rewrites, seals */
+    struct tn__wal_batch *moved; /* records that are moved while the disk is full */
     uint8_t *block;            /* aligned, a block */
     uint8_t *zeros;            /* aligned; NULL: the caller has given some in `options` */
     uint64_t zeros_bytes;

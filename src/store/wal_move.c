@@ -63,9 +63,9 @@ void tn__wal_moves_free(struct tn__wal_moves *moves)
     }
 }
 
-bool tn__wal_should_move(const struct tn__wal *wal)
+bool tn__wal_should_move(const struct tn__wal *wal, bool is_full)
 {
-    if (!tn__wal_index_wastes(&wal->index)) {
+    if (!tn__wal_index_wastes(&wal->index, is_full)) {
         return false;
     }
     uint64_t oldest = tn__wal_index_needed(&wal->index);
@@ -234,6 +234,10 @@ int tn__wal_move_add(struct tn__wal *wal, struct tn__wal_batch *batch)
     struct tn__wal_moves *moves = wal->moves;
     tn_assert(moves != NULL && moves->state == MOVE_READ);
     int error = TN_OK;
+    if (batch == NULL) {
+        batch = wal->moved;
+        tn__wal_batch_clear(batch);
+    }
     drop_what_batch_has(moves, batch);
     for (uint32_t i = 0; i < moves->count && error == TN_OK; i++) {
         const struct move *move = &moves->items[i];
@@ -250,4 +254,9 @@ int tn__wal_move_add(struct tn__wal *wal, struct tn__wal_batch *batch)
         moves->capacity = 0;
     }
     return error;
+}
+
+int tn__wal_move_index(struct tn__wal *wal)
+{
+    return tn__wal_index(wal, wal->moved);
 }

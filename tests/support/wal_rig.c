@@ -346,7 +346,7 @@ int rig_write(struct rig *rig)
         rig->durable = rig->written;
         error = tn__wal_index(rig->wal, rig->batch);
     }
-    if (error == TN_OK && rig->moves && tn__wal_should_move(rig->wal)) {
+    if (error == TN_OK && rig->moves && tn__wal_should_move(rig->wal, false)) {
         error = read_moves(rig);
     }
     return error;

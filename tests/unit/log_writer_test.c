@@ -173,6 +173,24 @@ static void K1_records_are_moved_when_every_batch_before_is_indexed(void **state
     assert_int_equal(tn__log_writer_move(&writer, false), TN_LOG_MOVE_NONE);
 }
 
+static void W4_records_are_moved_while_a_batch_waits_for_space(void **state)
+{
+    (void)state;
+    tn__log_writer_gathered(&writer);
+    carry_out(TN_LOG_JOB_WRITE, TN_ERROR_DISK_FULL, TN_LOG_JOB_NONE, 1);
+    for (uint32_t round = 0; round < 2; round++) {
+        assert_int_equal(tn__log_writer_move(&writer, true), TN_LOG_MOVE_READING);
+        expect(TN_LOG_JOB_NONE, 2);
+        tn__log_writer_moves_read(&writer, true);
+        assert_int_equal(tn__log_writer_move(&writer, true), TN_LOG_MOVE_NONE); /* no batch's */
+        carry_out(TN_LOG_JOB_MOVE, round == 0 ? TN_OK : TN_ERROR_DISK_FULL, TN_LOG_JOB_NONE, 2);
+    }
+    assert_int_equal(tn__log_writer_move(&writer, true), TN_LOG_MOVE_NONE); /* it has no room */
+    expect(TN_LOG_JOB_NONE, 2);
+    carry_out(TN_LOG_JOB_WRITE, TN_ERROR_DISK_FULL, TN_LOG_JOB_NONE, tn__log_writer_due(&writer));
+    assert_int_equal(tn__log_writer_move(&writer, true), TN_LOG_MOVE_READING);
+}
+
 static void the_end_writes_what_was_gathered_and_seals(void **state)
 {
     (void)state;
@@ -249,6 +267,7 @@ int main(void)
         cmocka_unit_test_setup(W4_a_full_disk_is_tried_again_each_second, begin),
         cmocka_unit_test_setup(W3_a_log_is_healed_once_what_was_fetched_is_durable, begin),
         cmocka_unit_test_setup(K1_records_are_moved_when_every_batch_before_is_indexed, begin),
+        cmocka_unit_test_setup(W4_records_are_moved_while_a_batch_waits_for_space, begin),
         cmocka_unit_test_setup(the_end_writes_what_was_gathered_and_seals, begin),
         cmocka_unit_test_setup(W4_at_the_end_nothing_is_written_after_a_batch_without_space, begin),
         cmocka_unit_test_setup(every_batch_is_written_in_order, begin),

@@ -66,7 +66,7 @@ static bool write(struct run *run)
 {
     struct rig *rig = &run->rig;
     bool more;
-    if (tn__wal_should_move(rig->wal) && tn__wal_move_find(rig->wal, &more) == TN_OK &&
+    if (tn__wal_should_move(rig->wal, false) && tn__wal_move_find(rig->wal, &more) == TN_OK &&
         tn__wal_move_read(rig->wal) == TN_OK) {
         assert_int_equal(tn__wal_move_add(rig->wal, rig->batch), TN_OK);
         rig->moved++;

@@ -118,7 +118,7 @@ static void start_again(struct two *two)
 static void read_moves(struct two *two)
 {
     bool more;
-    assert_true(tn__wal_should_move(two->rig.wal));
+    assert_true(tn__wal_should_move(two->rig.wal, false));
     assert_int_equal(tn__wal_move_find(two->rig.wal, &more), TN_OK);
     assert_int_equal(tn__wal_move_read(two->rig.wal), TN_OK);
 }
@@ -151,7 +151,7 @@ static void K1_a_quiet_group_does_not_keep_what_others_need_no_more(void **state
     uint32_t moves = 0;
     for (uint32_t round = 0; round < 200; round++) {
         work(&two, 1);
-        if (tn__wal_should_move(two.rig.wal)) {
+        if (tn__wal_should_move(two.rig.wal, false)) {
             read_moves(&two);
             assert_int_equal(tn__wal_move_add(two.rig.wal, two.rig.batch), TN_OK);
             moves++;
@@ -169,6 +169,41 @@ static void K1_a_quiet_group_does_not_keep_what_others_need_no_more(void **state
     rig_free(&two.rig);
 }
 
+/* The busy group needs all of its slots until the disk is full, and then none. */
+static void W4_a_quiet_group_does_not_keep_a_full_disk_full(void **state)
+{
+    (void)state;
+    struct two two;
+    begin(&two, 64 << 10);
+    accept(&two, QUIET, 1, 3, 'q');
+    write_batch(&two);
+    tn__sim_disk_arm(two.rig.disk, &(struct tn__sim_disk_plan){.space_bytes = 200 << 10});
+    int error = TN_OK;
+    while (error == TN_OK && two.slot < 1000) {
+        accept(&two, BUSY, ++two.slot, 1, 'b');
+        error = tn__wal_write(two.rig.wal, two.rig.batch);
+        if (error == TN_OK) {
+            assert_int_equal(tn__wal_index(two.rig.wal, two.rig.batch), TN_OK);
+            tn__wal_batch_clear(two.rig.batch);
+        }
+    }
+    assert_false(tn__wal_should_move(two.rig.wal, true));
+    accept(&two, QUIET, 1, 4, 'n'); /* the waiting batch is newer than what is moved */
+    tn__wal_retain(two.rig.wal, BUSY, two.slot);
+    assert_int_equal(tn__wal_write(two.rig.wal, two.rig.batch), TN_ERROR_DISK_FULL);
+    read_moves(&two);
+    assert_int_equal(tn__wal_move_add(two.rig.wal, NULL), TN_OK);
+    assert_int_equal(tn__wal_move_write(two.rig.wal), TN_OK);
+    assert_int_equal(tn__wal_move_index(two.rig.wal), TN_OK);
+    assert_false(tn__wal_should_move(two.rig.wal, true));
+    write_batch(&two);
+    assert_in_range(count_segments(&two), 2, 3);
+    start_again(&two);
+    assert_int_equal(two.rig.report.damaged, 0);
+    assert_int_equal(two.value, 'n');
+    rig_free(&two.rig);
+}
+
 static void a_log_of_which_most_is_needed_is_left_alone(void **state)
 {
     (void)state;
@@ -178,7 +213,7 @@ static void a_log_of_which_most_is_needed_is_left_alone(void **state)
         accept(&two, slot % 3 == 0 ? BUSY : QUIET, slot, 1, 'v');
         write_batch(&two);
         tn__wal_retain(two.rig.wal, BUSY, slot); /* a third is not */
-        assert_false(tn__wal_should_move(two.rig.wal));
+        assert_false(tn__wal_should_move(two.rig.wal, false));
     }
     rig_free(&two.rig);
 }
@@ -288,11 +323,11 @@ static void a_record_that_cannot_be_read_is_not_moved(void **state)
     tn__wal_name(name, position.segment, false);
     assert_true(tn__sim_disk_flip(two.rig.disk, name, 8 * (position.offset + 100)));
     bool more;
-    assert_true(tn__wal_should_move(two.rig.wal));
+    assert_true(tn__wal_should_move(two.rig.wal, false));
     assert_int_equal(tn__wal_move_find(two.rig.wal, &more), TN_OK);
     assert_int_equal(tn__wal_move_read(two.rig.wal), TN_ERROR_DAMAGED);
     work(&two, 10);
-    assert_false(tn__wal_should_move(two.rig.wal));
+    assert_false(tn__wal_should_move(two.rig.wal, false));
     rig_free(&two.rig);
 }
 
@@ -365,6 +400,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(K1_a_quiet_group_does_not_keep_what_others_need_no_more),
+        cmocka_unit_test(W4_a_quiet_group_does_not_keep_a_full_disk_full),
         cmocka_unit_test(a_log_of_which_most_is_needed_is_left_alone),
         cmocka_unit_test(what_is_newer_than_a_moved_record_stays_the_newest),
         cmocka_unit_test(K2_what_a_checkpoint_has_replaced_is_not_moved),

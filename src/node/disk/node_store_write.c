@@ -120,7 +120,8 @@ static void move_records(struct tn__store *store)
 {
     struct tn__wal_batch *batch = gathering(store)->wal;
     /* Only the loop changes the index, so it may look at it without the mutex. */
-    enum tn__log_move move = tn__log_writer_move(&store->writer, tn__wal_should_move(store->wal));
+    bool wastes = tn__wal_should_move(store->wal, store->writer.disk == TN_LOG_DISK_FULL);
+    enum tn__log_move move = tn__log_writer_move(&store->writer, wastes);
     if (move == TN_LOG_MOVE_READING) {
         store->moves = (struct tn__reading){.op.kind = TN_OP_READING,
                                             .paced = true,
@@ -200,6 +201,10 @@ static bool go_on(struct tn__store *store, tn_time now)
     bool is_new = job == TN_LOG_JOB_WRITE && writer->disk != TN_LOG_DISK_FULL;
     if (is_new) {
         close_batch(store, batch);
+    } else if (job == TN_LOG_JOB_MOVE) {
+        pthread_mutex_lock(&store->index);
+        (void)tn__wal_move_add(store->wal, NULL); /* without memory some are found again */
+        pthread_mutex_unlock(&store->index);
     }
     if (job == TN_LOG_JOB_WRITE && begin_by_ring(store, batch->wal)) {
         tn__log_writer_begin(writer, job, TN_LOG_OWNER_LOOP);
@@ -256,6 +261,10 @@ static void finish(struct tn__store *store, int error, enum tn__log_job owed)
         }
         pthread_mutex_lock(&store->index);
         error = tn__wal_index(store->wal, batch->wal);
+        pthread_mutex_unlock(&store->index);
+    } else if (job == TN_LOG_JOB_MOVE && error == 0) {
+        pthread_mutex_lock(&store->index);
+        error = tn__wal_move_index(store->wal);
         pthread_mutex_unlock(&store->index);
     }
     tn__store_answered(store, now);

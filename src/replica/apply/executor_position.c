@@ -4,6 +4,10 @@
 
 #include "base/assert.h"
 
+/* X3: a witness frees its log only after it has stored a position. So it reserves the space for the
+ * next one: the head of the file, and a block of the file system for the state. */
+#define POSITION_RESERVE_BYTES (2ULL * TN_CHECKPOINT_HEAD_BYTES)
+
 bool tn__executor_has_position(const struct tn__executor *executor)
 {
     return atomic_load_explicit(&executor->positions.job, memory_order_acquire) ==
@@ -26,6 +30,8 @@ void tn__executor_store_position(struct tn__executor *executor)
     if (positions->error == TN_OK) {
         executor->state = state;
     }
+    tn__checkpoint_reserve(&executor->checkpoints.options.place, executor->checkpoints.options.key,
+                           POSITION_RESERVE_BYTES);
     atomic_store_explicit(&positions->job, TN_TRANSFER_DONE, memory_order_release);
 }
 

@@ -19,6 +19,7 @@ void tn__executor_remove_checkpoint(struct tn__executor *executor)
     char name[TN_CHECKPOINT_NAME_BYTES];
     tn__checkpoint_name(name, options->key, "");
     int error = files->operations->unlink(files->context, options->place.directory, name);
+    tn__checkpoint_reserve(&options->place, options->key, 0);
     tn__files_remove_stale(&options->place, options->key);
     atomic_store(&executor->removal_error, error == TN_ERROR_NOT_FOUND ? TN_OK : error);
     atomic_store(&executor->removes, false);

@@ -74,8 +74,11 @@ void tn__log_writer_close(struct tn__log_writer *writer)
 enum tn__log_move tn__log_writer_move(struct tn__log_writer *writer, bool wastes)
 {
     /* Every batch before must be in the index, where the records are looked up. */
-    if (is_writing(writer) || writer->disk != TN_LOG_DISK_SOUND ||
-        writer->move == TN_LOG_MOVE_READING) {
+    bool may_go_on = writer->disk == TN_LOG_DISK_FULL
+                         ? writer->owner == TN_LOG_OWNER_NONE && writer->move == TN_LOG_MOVE_NONE
+                         : writer->disk == TN_LOG_DISK_SOUND && !is_writing(writer) &&
+                               writer->move != TN_LOG_MOVE_READING;
+    if (!may_go_on) {
         return TN_LOG_MOVE_NONE;
     }
     if (writer->move == TN_LOG_MOVE_READ) {
@@ -92,7 +95,9 @@ enum tn__log_job tn__log_writer_next(const struct tn__log_writer *writer, tn_tim
         return TN_LOG_JOB_NONE;
     }
     if (is_writing(writer)) {
-        return now >= writer->retry_at ? TN_LOG_JOB_WRITE : TN_LOG_JOB_NONE;
+        return now >= writer->retry_at            ? TN_LOG_JOB_WRITE
+               : writer->move == TN_LOG_MOVE_READ ? TN_LOG_JOB_MOVE
+                                                  : TN_LOG_JOB_NONE;
     }
     if (writer->owed == TN_LOG_JOB_AHEAD) {
         return TN_LOG_JOB_AHEAD;
@@ -149,6 +154,7 @@ void tn__log_writer_begin(struct tn__log_writer *writer, enum tn__log_job job,
 
 static void wrote(struct tn__log_writer *writer, int error, enum tn__log_job owed, tn_time now)
 {
+    writer->move = writer->move == TN_LOG_MOVE_REFUSED ? TN_LOG_MOVE_NONE : writer->move;
     if (error != TN_OK) {
         writer->disk = TN_LOG_DISK_FULL;
         writer->retry_at = now + FULL_NS;
@@ -180,6 +186,8 @@ void tn__log_writer_done(struct tn__log_writer *writer, int error, enum tn__log_
      * next report that every group is whole. */
     if (job == TN_LOG_JOB_WRITE) {
         wrote(writer, error, owed, now);
+    } else if (job == TN_LOG_JOB_MOVE) {
+        writer->move = error == TN_OK ? TN_LOG_MOVE_NONE : TN_LOG_MOVE_REFUSED;
     } else if (job == TN_LOG_JOB_HEAL) {
         writer->damaged = error != TN_OK;
         writer->whole_from = TN_TIME_NEVER;
@@ -213,6 +221,9 @@ int tn__log_writer_carry_out(struct tn__wal *wal, enum tn__log_job job, struct t
     case TN_LOG_JOB_AHEAD:
     case TN_LOG_JOB_PREPARE:
         error = tn__wal_prepare(wal, job == TN_LOG_JOB_PREPARE, &more);
+        break;
+    case TN_LOG_JOB_MOVE:
+        error = tn__wal_move_write(wal);
         break;
     case TN_LOG_JOB_HEAL:
         error = tn__wal_heal(wal);

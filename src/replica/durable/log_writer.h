@@ -21,6 +21,7 @@
  * there is work, and a slower disk gets larger batches. The most urgent job comes first:
  *
  *   WRITE    again, if the last try found no space
+ *   MOVE     until then: records that keep old segments, so that the next try finds space
  *   AHEAD    the next segment has to grow with the use of this one, or a batch waits for all of it
  *   HEAL     every group has got back what the damage took, and that is durable (W3)
  *   WRITE    what was gathered
@@ -52,6 +53,7 @@ enum tn__log_job {
     TN_LOG_JOB_HEAL,
     TN_LOG_JOB_PREPARE,
     TN_LOG_JOB_SEAL,
+    TN_LOG_JOB_MOVE, /* the world calls tn__wal_move_add() before, and tn__wal_move_index() after */
 };
 
 enum tn__log_disk {
@@ -64,7 +66,8 @@ enum tn__log_disk {
 enum tn__log_move {
     TN_LOG_MOVE_NONE = 0,
     TN_LOG_MOVE_READING, /* the world reads them */
-    TN_LOG_MOVE_READ,    /* they join the batch that gathers */
+    TN_LOG_MOVE_READ,    /* they join the batch that gathers, or the job MOVE writes them */
+    TN_LOG_MOVE_REFUSED, /* that job has found no room: no move before the next try of the batch */
 };
 
 struct tn__log_writer {

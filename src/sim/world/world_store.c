@@ -346,7 +346,9 @@ void tn__sim_store_append(struct tn__world_process *process, const struct tn_log
 static void move_records(struct tn__world_process *process)
 {
     struct tn__log_writer *writer = &process->writer;
-    bool wastes = writer->gathered && process->turns % MOVE_EVERY == 0;
+    bool wastes = writer->disk == TN_LOG_DISK_FULL
+                      ? tn__wal_should_move(process->wal, true)
+                      : writer->gathered && process->turns % MOVE_EVERY == 0;
     enum tn__log_move move = tn__log_writer_move(writer, wastes);
     bool more;
     if (move == TN_LOG_MOVE_READING) {
@@ -369,6 +371,9 @@ void tn__sim_store_go_on(struct tn__world_process *process)
     move_records(process);
     enum tn__log_job job = tn__log_writer_next(writer, now);
     tn_time due = tn__log_writer_due(writer);
+    if (job == TN_LOG_JOB_MOVE) {
+        tn_assert(tn__wal_move_add(process->wal, NULL) == TN_OK);
+    }
     if (job != TN_LOG_JOB_NONE) {
         tn__log_writer_begin(writer, job,
                              job == TN_LOG_JOB_WRITE ? TN_LOG_OWNER_LOOP : TN_LOG_OWNER_THREAD);
@@ -427,6 +432,8 @@ static int carry_out(struct tn__world_process *process, enum tn__log_job *owed)
     int error = tn__log_writer_carry_out(process->wal, process->writer.job, batch, owed);
     if (writes && error == TN_OK) {
         tn_assert(tn__wal_index(process->wal, batch) == TN_OK);
+    } else if (process->writer.job == TN_LOG_JOB_MOVE && error == TN_OK) {
+        tn_assert(tn__wal_move_index(process->wal) == TN_OK);
     }
     return error;
 }
