@@ -9,6 +9,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import sys
 import tempfile
 import threading
@@ -248,6 +249,46 @@ def questions():
           and window.shows("main", r"Put /solo\s+127\.0\.0\.1.*\d ms.*(network|waiting) \d+ %"))
 
 
+def verdicts():
+    """judge() and copiesLine() for states that this cluster does not have."""
+    def with_state(changes, expression):
+        return window.value(f"""(() => {{
+            const before = [{{...cluster}}, slowRequests];
+            Object.assign(cluster, {{events: [], status: {{...cluster.status,
+                health: {{verdict: "ok", conditions: []}}}}}});
+            slowRequests = [];
+            {changes};
+            try {{ return {expression}; }}
+            finally {{ Object.assign(cluster, before[0]); slowRequests = before[1]; }}
+        }})()""")
+
+    seen = [with_state(f"slowRequests = [{{ms: {ms}, at: Date.now() - {ago_ms}}}]", "judge()")
+            for ms, ago_ms in ((900, 0), (2500, 0), (2500, 6 * 60000))]
+    suite.check("a_slow_request_of_any_member_counts_for_five_minutes",
+                [mood for mood, _ in seen] == ["good", "warn", "good"] and "2.5 s" in seen[1][1],
+                seen)
+    seen = [with_state(f"cluster.copies = {copies}; cluster.members = [{{witness: true}}]",
+                       "copiesLine().className") for copies in (0, 1, 2)]
+    suite.check("no_copy_of_the_newest_writes_is_an_alarm", seen == ["alarm", "warn", ""], seen)
+    seen = with_state("""cluster.status.health = {verdict: "failing", conditions: [
+        {name: "no_leader", verdict: "failing", reason: "etcdserver: no leader"},
+        {name: "no_copy", verdict: "warning", reason: "the store waits for n2"}]}""", "judge()")
+    suite.check("the_verdict_names_the_member_with_the_only_copy",
+                seen == ["bad", "The store waits for n2."], seen)
+    seen = with_state("cluster.events = [{kind: 'slow_write', ago_ms: 0, longest_ms: 1200}]",
+                      "judge()")
+    suite.check("so_does_a_slow_write_of_this_member", "1.2 s" in seen[1], seen)
+    body = b'{"key": "L3NvbG8=", "value": "MQ=="}'
+    with socket.create_connection(("127.0.0.1", members.client_ports[0])) as slow:
+        slow.sendall(b"POST /v3/kv/put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%s"
+                     % (len(body), body[:5]))
+        time.sleep(1.5)
+        slow.sendall(body[5:])
+        slow.recv(1)
+    window.go("#overview")
+    check("does_not_call_slow_requests_well", window.shows("#verdict", r"a request took [\d.]+ s"))
+
+
 def behind_nginx():
     """With nginx's defaults: below a path, with another Host, and with buffering."""
     if not shutil.which("nginx"):
@@ -308,6 +349,7 @@ def layouts(addresses):
     window.go("#overview")
     check("begins_with_verdict_and_members_on_a_phone",
           window.value("$('members').getBoundingClientRect().bottom < 500"))
+    check("shows_may_stop_on_a_phone", window.shows("#members", r"May\s+stop.*n1.*\s(yes|no)\s"))
     window.pretend(1280, "light")
 
 
@@ -403,6 +445,7 @@ def look():
     other_views()
     values()
     questions()
+    verdicts()
     behind_nginx()
     add_users()
     window.follow("Users", "#tabs")

@@ -103,6 +103,7 @@ const activityView = {
         const minutes = ["1", "5"].find(one => one === fields.minutes) ?? "15";
         const by = MEASURES.find(([measure]) => measure === fields.by)?.[0];
         const activity = await call("maintenance/activity", {minutes}, visit.signal);
+        if (!visit.signal.aborted) noteSlowRequests(activity);
         const covered = `, last ${span(1000 * figure(activity, "seconds"))}`;
         visit.show([element("div", [
             choices("Time", ["1", "5", "15"].map(

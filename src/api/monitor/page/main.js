@@ -152,6 +152,7 @@ function changeUser(user, token, needsLogin) {
     setLogin(user, token);
     session.needsLogin = needsLogin;
     lastSearch = undefined;
+    slowRequests = [];
     update($("view"), []);
     update($("below"), []);
     beginVisit(token !== "");
@@ -186,8 +187,8 @@ async function readCluster() {
         /** @type {Json[]} */
         const all = next ? [...groups, ...(await getJson(`/v1/groups?after=${STORE}`)).groups
             .filter((/** @type {Json} */ group) => group.group >= Number(next))] : groups;
-        Object.assign(cluster,
-            {members, copies, groups: all, store: all.find(one => one.group === STORE)});
+        Object.assign(cluster, {members, copies, groups: all, events: await getEvents(),
+            store: all.find(one => one.group === STORE)});
         say($("about"), `tenured ${status.version}, up ${span(status.up_ms)}`);
     }
     cluster.status = status;
@@ -212,7 +213,7 @@ function lockOut(refusal) {
     if (session.token) say($("refusal"), "Your login has ended.");
     if (session.isLockedOut && !session.token) return;
     session.isLockedOut = true;
-    Object.assign(cluster, {status: {}, members: [], groups: [], store: undefined});
+    Object.assign(cluster, {status: {}, members: [], groups: [], events: [], store: undefined});
     $("main").hidden = false;
     $("tabs").hidden = true;
     changeUser("", "", true);

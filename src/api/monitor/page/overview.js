@@ -2,6 +2,9 @@
 
 const STORE = 65534, ROWS_IN_OVERVIEW = 5;
 
+/** The summary names a request that took SLOW_MS or longer, for RECENT_MS. */
+const SLOW_MS = 1000, RECENT_MS = 5 * 60 * 1000;
+
 /** The member's responses in the last poll. */
 const cluster = {
     /** @type {Json} */ status: {},
@@ -9,7 +12,24 @@ const cluster = {
     /** @type {number | undefined} */ copies: undefined,
     /** @type {Json[]} */ groups: [],
     /** @type {Json | undefined} the store's group, once the store is in use */ store: undefined,
+    /** @type {Json[]} */ events: [],
 };
+
+/** @type {{ms: number, at: number}[]} the slow requests of all members, as a view has last read */
+let slowRequests = [];
+
+/** @param {Json} activity */
+function noteSlowRequests(activity) {
+    slowRequests = (activity.slow_requests ?? []).map((/** @type {Json} */ request) =>
+        ({ms: figure(request, "total_us") / 1000, at: Date.now() - figure(request, "ago_ms")}));
+    if (lostSince === "" && cluster.status.health) tell(judge());
+}
+
+/** The duration of the slowest recent request that is known, in ms; 0: none. */
+const slowestRecent = () => Math.max(0,
+    ...slowRequests.filter(({at}) => Date.now() - at < RECENT_MS).map(({ms}) => ms),
+    ...cluster.events.filter(event => event.kind === "slow_write" && event.ago_ms < RECENT_MS)
+        .map(event => event.longest_ms));
 
 /** @param {Json} group */
 const nameOfGroup = group => group.group === STORE ? "key-value store" : `log ${group.group}`;
@@ -34,6 +54,8 @@ function explain({name, verdict, reason}) {
         return ["warn", "This member started a moment ago, and does not vote yet."];
     case "no_leader":
         return ["bad", "No member leads the key-value store."];
+    case "no_copy":
+        return ["bad", `${reason[0].toUpperCase()}${reason.slice(1)}.`];
     case "member_away":
         return ["warn", `Working, without ${gone.map(member => member.name).join(", ")}.`];
     default:
@@ -48,7 +70,13 @@ function judge() {
     if (!status.members) return ["warn", `Not a member yet: ${status.not_ready}.`];
     const {verdict, conditions} = status.health;
     const worst = conditions.find((/** @type {Json} */ one) => one.verdict === verdict);
-    if (worst) return explain(worst);
+    const noCopy = conditions.find((/** @type {Json} */ one) => one.name === "no_copy");
+    const isExplained = verdict !== "failing" || ["no_leader", "catching_up"].includes(worst?.name);
+    if (worst) return explain(noCopy && isExplained ? noCopy : worst);
+    if (slowestRecent() >= SLOW_MS) {
+        return ["warn", `Working, but a request took ${time(slowestRecent())} in the last ` +
+            `${RECENT_MS / 60000} minutes.`];
+    }
     return ["good", members.filter(member => member.role === "voter").length > 1
         ? `All is well. ${members.length} members are connected.`
         : "All is well. This is the only member that votes."];
@@ -76,8 +104,12 @@ function roleOf(member) {
 }
 
 function copiesLine() {
-    const isShown = cluster.copies !== undefined && cluster.members.some(one => one.witness);
-    return isShown ? element("p", `Copies of the newest writes: ${cluster.copies}`) : "";
+    const {copies} = cluster;
+    if (copies === undefined || !cluster.members.some(one => one.witness)) return "";
+    const line = `Copies of the newest writes: ${copies}`;
+    return copies === 0
+        ? element("p", `${line}. No connected server has them: start the missing one.`, "alarm")
+        : element("p", line, copies === 1 ? "warn" : "");
 }
 
 /** A line for each pending change of members, and for each group without a quorum. */
@@ -92,7 +124,7 @@ function changeLines()
 }
 
 const MEMBER_COLUMNS = [["Name", "name"], ["State"], ["Role"], ["Version", "wide"],
-    ["May stop", "wide"], ["Address", "wide"], ["Lag", "number"]];
+    ["May stop"], ["Address", "wide"], ["Lag", "number"]];
 
 /** @param {Json} member */
 function memberRow(member) {
@@ -151,6 +183,7 @@ function storeRemark() {
 async function whoAndWhat(visit) {
     const [largest, activity] = await Promise.all([largestFolders(visit, ROWS_IN_OVERVIEW),
         call("maintenance/activity", {}, visit.signal)]);
+    if (!visit.signal.aborted) noteSlowRequests(activity);
     const [title, talkers] =
         activity.is_partial ? ["Prefix", activity.prefixes] : ["Client", activity.clients];
     /** @type {Json[]} */
@@ -168,7 +201,7 @@ async function whoAndWhat(visit) {
 const overview = {
     title: "Overview",
     open: visit => async () => {
-        const events = await getEvents();
+        const {events} = cluster;
         const {witness} = cluster.status;
         const {locks} = witness ? {locks : []} : await getLocks({}, ROWS_IN_OVERVIEW);
         const history = await getJson("/v1/history");
