@@ -75,6 +75,14 @@ groups:
           summary: "the disk of {{ $labels.instance }} is full, so it stores no writes"
           description: "Free space there; the member then goes on by itself. Restart no other member meanwhile."
 
+      - alert: TenureDiskLow
+        expr: tenure_health_condition{name=~"disk_low|disk_small"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} has too little free space"
+          description: "tenure status there says how much to free. Check MAY STOP before you restart another member."
+
       - alert: TenureLogStalled
         expr: tenure_groups_stalled > 0
         for: 5m

@@ -48,6 +48,7 @@ enum tn__fact {
     TN_FACT_NOSPACE,     /* etcd's NOSPACE alarm is raised */
     TN_FACT_DISK_FAULT,  /* the disk hangs, or has damage (node_store_fault.h) */
     TN_FACT_DISK_FULL,   /* the data directory's disk is full (W4) */
+    TN_FACT_STUCK,       /* a state machine keeps failing at one slot */
     TN_FACT_CATCHING_UP, /* this member has not applied all of the store's log yet */
     TN_FACT_NO_LEADER,   /* the store has lost its leader */
     /*
@@ -64,10 +65,13 @@ enum tn__fact {
     /* The program that links libtenure has a replicated log of its own without a leader. */
     TN_FACT_LEADERLESS_LOG,
     TN_FACT_NO_COPY,        /* X5: a group waits for a member that has its only copy */
+    TN_FACT_DISK_LOW,       /* the disk is full or nearly, but this member still stores writes */
+    TN_FACT_DROPS_WRITES,   /* X5: this witness has reached its bound */
     TN_FACT_ONE_COPY,       /* beside a witness, one member has the newest writes */
     TN_FACT_OBSTACLE,       /* a change of members, or a lost group, needs an operator */
     TN_FACT_MEMBER_AWAY,    /* another member is not connected */
     TN_FACT_MEMBER_TROUBLE, /* another member has reported a problem (replica/peers/health.h) */
+    TN_FACT_DISK_SMALL,     /* this witness has less free space than its bound needs */
     TN_FACT_BACKUP,         /* this member's last scheduled backup has failed */
     TN_FACT_CERTIFICATE,    /* one of this member's certificates expires soon */
     TN_FACTS_END,
@@ -79,6 +83,7 @@ struct tn__facts {
     char away[256]; /* these hold the reason texts that name other members */
     char copies[256];
     char troubled[512];
+    char own[4][256]; /* and these describe this member's troubles (node/node_troubles.h) */
 };
 
 enum tn__verdict { TN_VERDICT_OK = 0, TN_VERDICT_WARNING, TN_VERDICT_FAILING };

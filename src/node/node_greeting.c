@@ -191,6 +191,9 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
     answer->is_admitted = answer->error == TN_OK;
     struct tn__text why;
     tn__text_init(&why, answer->why, sizeof(answer->why));
+    if (answer->error == TN_ERROR_NO_QUORUM && node->config.is_witness) {
+        tn__text_add(&why, "it is a witness, which has no data, and ");
+    }
     if (answer->error == TN_ERROR_VERSION) {
         tn__level_wait_explain(&node->replica->levels, &node->config.roster, node->config.self,
                                answer->why, sizeof(answer->why));

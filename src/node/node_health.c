@@ -73,8 +73,10 @@ void tn__node_health_report(struct tn_node *node)
                         (tn__node_disk_fault(node) != NULL ? TN_TROUBLE_DISK_FAULT : 0) |
                         (atomic_load(&node->health.backup_fails) ? TN_TROUBLE_BACKUP : 0) |
                         (expires ? TN_TROUBLE_CERTIFICATE : 0);
-    tn__replica_report_health(node->replica, troubles, tn__node_enter(node),
-                              tn__random_next(&node->random));
+    tn_time now = tn__node_enter(node);
+    tn__replica_free_space(node->replica, atomic_load(&node->file_writer.free_bytes),
+                           node->config.log_segment_bytes, now);
+    tn__replica_report_health(node->replica, troubles, now, tn__random_next(&node->random));
     tn__node_leave(node);
 }
 
@@ -86,6 +88,7 @@ void tn__node_health_tick(void *owner)
         return;
     }
     tn__node_health_report(node);
+    tn__node_log_troubles(node, &node->health.log);
     node->greeting.hello.last_write = (struct tn__last_write){
         .slot = node->config.store ? 0 : tn__replica_last_slot(node->replica),
         .revision = node->front.context != NULL ? node->front.revision(node->front.context) : 0,

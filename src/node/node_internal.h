@@ -119,6 +119,7 @@ struct tn__node_file_writer {
     uint32_t next_level;   /* a feature level that is to be written; 0: none */
     uint32_t ended_level;  /* one whose write has ended, for the loop; 0: none */
     int level_error;       /* how the last such write ended */
+    _Atomic uint64_t free_bytes; /* of the disk, as the thread has last measured them [any] */
     uv_async_t wake;
 };
 

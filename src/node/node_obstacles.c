@@ -91,6 +91,18 @@ static const char *refusal_of(const struct tn__members_order *order, int error)
     }
 }
 
+bool tn__node_explain_full_disk(const struct tn_node *node, int error, struct tn__text *why)
+{
+    bool is_cause = error == TN_ERROR_TIMEOUT && tn__replica_waits_for_space(node->replica);
+    if (is_cause) {
+        tn__text_add(why,
+                     "the change may still happen, but %s can't follow it, as its disk is full. "
+                     "Use another member",
+                     node->config.name);
+    }
+    return is_cause;
+}
+
 void tn__node_member_failure(const struct tn_node *node, const struct tn__members_order *order,
                              const char *name, int error, struct tn__text *why)
 {
@@ -98,6 +110,9 @@ void tn__node_member_failure(const struct tn_node *node, const struct tn__member
     bool has_obstacle = order->obstacle.kind != TN_OBSTACLE_NONE && error != TN_ERROR_REMOVED &&
                         error != TN_ERROR_CLOSED;
     tn__text_add(why, "member %s: ", name);
+    if (tn__node_explain_full_disk(node, error, why)) {
+        return;
+    }
     if (has_obstacle) {
         tn__text_add(why, "%s", error == TN_ERROR_TIMEOUT ? "the change may still happen: " : "");
         tn__obstacle_add(why, order->obstacle, &node->config.roster);

@@ -15,6 +15,10 @@ void tn__node_describe_obstacle(const struct tn_node *node, struct tn__obstacle 
 void tn__node_member_obstacles(const struct tn_node *node,
                                struct tn__obstacle obstacles[TN_MEMBERS_MAX]);
 
+/* A member that stores nothing does not learn how a change ends. If that explains `error`, append
+ * the reason and return true. */
+bool tn__node_explain_full_disk(const struct tn_node *node, int error, struct tn__text *why);
+
 /* Append why an order about this member of the cluster has failed, and what to do. */
 void tn__node_member_failure(const struct tn_node *node, const struct tn__members_order *order,
                              const char *name, int error, struct tn__text *why);

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <tenure/error.h>
@@ -161,4 +162,14 @@ int tn__file_posix_probe(int64_t descriptor, struct tn__file_probe *probe)
     }
     free(block);
     return error;
+}
+
+/* A file system without a size, such as ramfs, reports no blocks at all. */
+uint64_t tn__file_posix_free_bytes(int64_t descriptor)
+{
+    struct statvfs status;
+    uint64_t bytes = 0;
+    bool is_known = fstatvfs((int)descriptor, &status) == 0 && status.f_blocks != 0 &&
+                    !__builtin_mul_overflow(status.f_bavail, status.f_frsize, &bytes);
+    return is_known ? bytes : UINT64_MAX;
 }

@@ -20,4 +20,8 @@ struct tn__file_probe {
  * TN_ERROR_NO_MEMORY; a file system that cannot write directly is none. */
 int tn__file_posix_probe(int64_t descriptor, struct tn__file_probe *probe);
 
+/* The bytes that df shows as available on the file system of `descriptor`. UINT64_MAX: it does not
+ * report them. The call may block while the disk hangs. */
+uint64_t tn__file_posix_free_bytes(int64_t descriptor);
+
 #endif

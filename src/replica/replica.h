@@ -407,6 +407,11 @@ void tn__replica_begin_members(struct tn__replica *replica, const struct tn__ros
 void tn__replica_learn_members(struct tn__replica *replica, const struct tn__roster *roster,
                                tn_time now, uint64_t random);
 
+/* The disk has `free_bytes` left (free_space.h), and the WAL grows by `segment_bytes`. Call this
+ * before each tn__replica_report_health(). */
+void tn__replica_free_space(struct tn__replica *replica, uint64_t free_bytes,
+                            uint64_t segment_bytes, tn_time now);
+
 /* Send this member's troubles to the others (health.h). `of_world`: those that the replica can't
  * see. Call this when a member has connected, and about twice a second. */
 void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, tn_time now,
@@ -415,6 +420,12 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
 /* The troubles of this member, or those that another one has reported. Of a member that is not
  * connected, or below TN_FEATURE_HEALTH, none are known. */
 uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member);
+
+/* W4: does a write of the WAL wait for free space? */
+static inline bool tn__replica_waits_for_space(const struct tn__replica *replica)
+{
+    return replica->disk == TN_LOG_DISK_FULL;
+}
 
 /* The highest committed slot of all groups but the cluster log. */
 uint64_t tn__replica_last_slot(const struct tn__replica *replica);

@@ -555,10 +555,12 @@ static void explain_restored(const struct tn__start *start, struct tn__text *why
     add_reasons(start, why);
 }
 
-/* The replies do not show which of these members has the newest data, so none is recommended. */
+/* The replies do not show which of these members has the newest data, or any, so none is
+ * recommended. A witness identifies itself in its reason, which follows. */
 static void add_lost_quorum(const struct tn__start *start, struct tn__text *why)
 {
-    const char *before = ". The cluster has no quorum. Do not wipe the members that have data: ";
+    const char *before =
+        ". The cluster has no quorum. Do not wipe the members that have answered: ";
     for (uint32_t i = 0; i < start->settings.targets_count; i++) {
         if (comes_from_member(&start->replies[i])) {
             tn__text_add(why, "%s%.*s", before, first_address_bytes(start, i),
@@ -567,7 +569,8 @@ static void add_lost_quorum(const struct tn__start *start, struct tn__text *why)
         }
     }
     tn__text_add(why, ". Start the missing members. If they are lost for good, run tenure recover "
-                      "DIR on the survivor with the newest data (recovery.md, Lost quorum)");
+                      "DIR on the survivor with the newest data (recovery.md, Lost quorum). If "
+                      "only witnesses survive, empty them and restore a backup");
 }
 
 static void explain_empty(const struct tn__start *start, struct tn__text *why)

@@ -159,6 +159,10 @@ def the_group_waits_beyond_the_bound():
         put(A, "large", f"{index:02} " + "x" * (1 << 19))
     kept = metric(WITNESS, "tenure_witness_log_bytes")
     suite.check("X5_the_log_of_the_witness_has_a_bound", 0 < kept < 12 << 20, kept)
+    suite.check("X5_it_warns_when_it_drops_writes", wait_for(
+        lambda: "drops_writes" in conditions(WITNESS) and "drops writes" in three.log(WITNESS)
+        and "n1 drops writes" in conditions(A).get("member_trouble", "")),
+        [conditions(WITNESS), conditions(A)])
     kill(A)
     stop(WITNESS)
     start(WITNESS)
@@ -167,6 +171,9 @@ def the_group_waits_beyond_the_bound():
     suite.check("X5_the_group_waits_and_says_for_whom", wait_for(lambda: all(
         conditions(i).get("no_copy") == waits for i in (WITNESS, B))),
         [conditions(WITNESS), conditions(B)])
+    suite.check("X5_its_probe_and_its_log_do_not_tell_of_a_snapshot_that_none_sends",
+                wait_for(lambda: waits in get(B, "/health")[1])
+                and "It is receiving one" not in three.log(B), [get(B, "/health"), three.log(B)])
     seen = ask(f"http://{three.endpoint(B)}/v3/kv/range", {"key": encoded("large")})
     suite.check("X5_no_older_state_is_served", seen[0] != 200, seen)
     shutil.move(SCRATCH / "n2", SCRATCH / "n2.away")
@@ -179,6 +186,19 @@ def the_group_waits_beyond_the_bound():
     start(A)
     suite.check("X5_it_goes_on_when_that_member_is_back",
                 value_at(B, "large").startswith("39 ") and await_rest())
+
+
+def only_the_witness_survives():
+    stop(A)
+    stop(B)
+    shutil.move(SCRATCH / "n2", SCRATCH / "n2.away")
+    start(A)
+    suite.check("X11_a_newcomer_learns_that_the_survivor_has_no_data", wait_for(
+        lambda: "is a witness, which has no data" in three.log(A)
+        and "restore a backup" in three.log(A)), three.log(A)[-1500:])
+    kill(A)
+    shutil.rmtree(SCRATCH / "n2")
+    shutil.move(SCRATCH / "n2.away", SCRATCH / "n2")
 
 
 def the_role_of_a_directory_is_kept():
@@ -216,6 +236,7 @@ def main():
     it_gets_no_values()
     it_keeps_the_log_for_a_missing_member()
     the_group_waits_beyond_the_bound()
+    only_the_witness_survives()
     the_role_of_a_directory_is_kept()
 
 

@@ -661,6 +661,49 @@ static void a_retry_gets_the_same_slot_after_a_delay_that_doubles(void **state)
     member_end(&member);
 }
 
+/* The time is that at which a try begins. */
+static bool is_stuck_after_a_try_at(struct member *member, tn_time now)
+{
+    member->now = now;
+    (void)tn__executor_run(member->executor, now, 1);
+    return tn__executor_is_stuck(member->executor);
+}
+
+static void a_machine_is_stuck_after_ten_seconds_of_failures_at_one_slot(void **state)
+{
+    (void)state;
+    struct member member = {.log = plain_log(), .now = TN_SECOND, .retry_one_in = 1};
+    member_start(&member);
+    commit(&member, &member.log[1], 0);
+    commit(&member, &member.log[2], 0);
+    for (tn_time second = 1; second <= 12; second++) {
+        assert_int_equal(is_stuck_after_a_try_at(&member, second * TN_SECOND), second == 12);
+    }
+    member.retry_one_in = 0;
+    assert_false(is_stuck_after_a_try_at(&member, 13 * TN_SECOND));
+    member.retry_one_in = 1; /* the next slot has its own ten seconds */
+    assert_false(is_stuck_after_a_try_at(&member, 14 * TN_SECOND));
+    assert_false(is_stuck_after_a_try_at(&member, 15 * TN_SECOND));
+    assert_int_equal(member.executions, 1);
+    member_end(&member);
+}
+
+static void a_long_execution_is_not_stuck_also_if_it_fails_at_its_end(void **state)
+{
+    (void)state;
+    struct member member = {.log = plain_log(), .now = TN_SECOND};
+    member_start(&member);
+    commit(&member, &member.log[1], 0);
+    commit(&member, &member.log[2], 0);
+    assert_false(is_stuck_after_a_try_at(&member, TN_SECOND)); /* it takes a minute */
+    member.retry_one_in = 1;
+    assert_false(is_stuck_after_a_try_at(&member, 61 * TN_SECOND)); /* and this one fails then */
+    assert_false(is_stuck_after_a_try_at(&member, 121 * TN_SECOND));
+    assert_false(is_stuck_after_a_try_at(&member, 122 * TN_SECOND));
+    assert_int_equal(member.retries_seen, 3);
+    member_end(&member);
+}
+
 static void an_end_in_the_midst_gives_everything_back(void **state)
 {
     (void)state;
@@ -693,6 +736,8 @@ int main(void)
         cmocka_unit_test(what_the_index_lacks_is_not_read_back),
         cmocka_unit_test(a_log_that_cannot_be_read_is_read_again_after_a_second),
         cmocka_unit_test(a_retry_gets_the_same_slot_after_a_delay_that_doubles),
+        cmocka_unit_test(a_machine_is_stuck_after_ten_seconds_of_failures_at_one_slot),
+        cmocka_unit_test(a_long_execution_is_not_stuck_also_if_it_fails_at_its_end),
         cmocka_unit_test(an_end_in_the_midst_gives_everything_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,6 +17,7 @@ static const uint32_t columns[] = {
 
 #define OTHERS "warning: another member is away, or has a trouble"
 #define COPIES "warning: with a witness, a group has one copy, or waits for it"
+#define SPACE "warning: little free space, or a witness drops writes"
 #define SOON "warning: the last backup failed, or a certificate expires within 30 days"
 #define READS "serializable_read linearizable_read"
 
@@ -44,6 +45,7 @@ static const struct {
     [TN_FACT_NOSPACE] = {"alarm NOSPACE", "..xx.x.", ""},
     [TN_FACT_DISK_FAULT] = {"disk slow or damaged", ".xx.xxx", "store"},
     [TN_FACT_DISK_FULL] = {"disk full", ".xx.xxx", "store"},
+    [TN_FACT_STUCK] = {"a state machine has failed at one entry for 10 s", ".xx.xxx", "store"},
     [TN_FACT_CATCHING_UP] = {"catching up", ".xx.xx.", "store " READS},
     [TN_FACT_NO_LEADER] = {"no leader", ".xx.xx.", "store linearizable_read"},
     [TN_FACT_NO_LEADER_YET] = {"store not used yet", ".....x.", ""},
@@ -56,11 +58,14 @@ static const struct {
     [TN_FACT_OTHER_CLUSTER] = {"warning: a member of another cluster connects", ".......", ""},
     [TN_FACT_LEADERLESS_LOG] = {"warning: a group of the program has no leader", ".......", ""},
     [TN_FACT_NO_COPY] = {COPIES, ".......", ""},
+    [TN_FACT_DISK_LOW] = {SPACE, ".......", ""},
+    [TN_FACT_DROPS_WRITES] = {SPACE, ".......", ""},
     [TN_FACT_ONE_COPY] = {COPIES, ".......", ""},
     [TN_FACT_OBSTACLE] = {"warning: a change of members or a lost group needs an operator",
                           ".......", ""},
     [TN_FACT_MEMBER_AWAY] = {OTHERS, ".......", ""},
     [TN_FACT_MEMBER_TROUBLE] = {OTHERS, ".......", ""},
+    [TN_FACT_DISK_SMALL] = {SPACE, ".......", ""},
     [TN_FACT_BACKUP] = {SOON, ".......", ""},
     [TN_FACT_CERTIFICATE] = {SOON, ".......", ""},
 };

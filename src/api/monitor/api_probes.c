@@ -12,6 +12,7 @@
 #include "node/group/node_group_halt.h"
 #include "node/disk/node_store_fault.h"
 #include "node/group/group_name.h"
+#include "node/node_troubles.h"
 #include "os/clock.h"
 #include "replica/members/replica_copies.h"
 
@@ -50,6 +51,32 @@ static void gather_waits(const struct tn__api *api, const struct tn_lease_status
     }
 }
 
+/* A full member with a full disk serves until its WAL has no room. A witness exists to store what
+ * may come, so it is not ready at once. */
+static void gather_troubles(const struct tn_node *node, struct tn__facts *facts)
+{
+    static const enum tn__fact facts_of[TN_POLLED_END] = {
+        [TN_POLLED_STUCK] = TN_FACT_STUCK,
+        [TN_POLLED_LOW_SPACE] = TN_FACT_DISK_LOW,
+        [TN_POLLED_SMALL_DISK] = TN_FACT_DISK_SMALL,
+        [TN_POLLED_DROPS_WRITES] = TN_FACT_DROPS_WRITES,
+    };
+    _Static_assert(sizeof(facts->own) == (size_t)TN_POLLED_END * TN_TROUBLE_TEXT_BYTES,
+                   "a text for each");
+    const struct tn__replica *replica = tn__node_replica_of(node);
+    for (enum tn__polled_trouble trouble = 0; trouble < TN_POLLED_END; trouble++) {
+        struct tn__text text;
+        tn__text_init(&text, facts->own[trouble], sizeof(facts->own[trouble]));
+        note(facts, facts_of[trouble], tn__node_describe_trouble(node, trouble, &text), text.bytes);
+    }
+    uint32_t own = tn__replica_troubles(replica, tn__node_config_of(node)->self);
+    if (tn__replica_waits_for_space(replica) ||
+        ((own & TN_TROUBLE_DISK_FULL) != 0 && tn__node_config_of(node)->is_witness)) {
+        facts->reasons[TN_FACT_DISK_FULL] = "the disk of the data directory is full: free space";
+        facts->reasons[TN_FACT_DISK_LOW] = NULL;
+    }
+}
+
 static void gather_node(const struct tn__api *api, tn_time now, struct tn__facts *facts)
 {
     const struct tn_node *node = api->node;
@@ -65,9 +92,7 @@ static void gather_node(const struct tn__api *api, tn_time now, struct tn__facts
          "this node is not connected to a majority of the members");
     note(facts, TN_FACT_NODE_FILE, lease.ceiling_failed != 0,
          "the data directory can't be written: check its disk");
-    uint32_t own = tn__replica_troubles(tn__node_replica_of(node), tn__node_config_of(node)->self);
-    note(facts, TN_FACT_DISK_FULL, (own & TN_TROUBLE_DISK_FULL) != 0,
-         "the disk of the data directory is full: free space");
+    gather_troubles(node, facts);
     gather_waits(api, &lease, now, facts);
 }
 
@@ -89,6 +114,27 @@ static bool has_had_leader(const struct tn__etcd_store *store)
     return leader.node != 0;
 }
 
+/* What a store that is not open waits for. */
+static const char *explain_opening(const struct tn__api *api, const struct tn__facts *facts)
+{
+    struct tn_group_status group = {0};
+    const struct tn__copies copies = tn__replica_fewest_copies(tn__node_replica_of(api->node));
+    bool is_here = tn__node_groups_look(api->node, TN_STORE_GROUP, &group, 1) == 1;
+    if (facts->reasons[TN_FACT_NO_COPY] != NULL &&
+        (copies.group & TN_GROUP_ID_MAX) == TN_STORE_GROUP) {
+        return facts->reasons[TN_FACT_NO_COPY];
+    }
+    if (!is_here && facts->reasons[TN_FACT_DISK_LOW] != NULL) {
+        return facts->reasons[TN_FACT_DISK_LOW];
+    }
+    if (is_here && group.log.leader == 0 && group.log.state != TN_LOG_STATE_BEHIND &&
+        group.executed == group.log.committed) {
+        return "the key-value store is not open yet: this node waits for a leader";
+    }
+    return "the key-value store is not open yet: this node is replaying its WAL or receiving a "
+           "snapshot";
+}
+
 /* Collect the health conditions of the key-value store. A voter passes the probes while its store
  * opens for the first time, because client requests wait for the opening instead of failing. */
 static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *facts)
@@ -101,9 +147,9 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
     bool is_new = facts->reasons[TN_FACT_NO_VOTER] != NULL && atomic_load(&store->is_wanted);
     note(facts, TN_FACT_CORRUPT, status.corrupt, "ALARM CORRUPT");
     note(facts, TN_FACT_NOSPACE, status.no_space, "ALARM NOSPACE");
-    note(facts, TN_FACT_CATCHING_UP, !store->service.is_open && (store->had_log || is_new),
-         "the key-value store is not open yet: this node is replaying its WAL or receiving a "
-         "snapshot");
+    if (!store->service.is_open && (store->had_log || is_new)) {
+        facts->reasons[TN_FACT_CATCHING_UP] = explain_opening(api, facts);
+    }
     note(facts, has_had_leader(store) ? TN_FACT_NO_LEADER : TN_FACT_NO_LEADER_YET,
          !tn__etcd_is_led(&store->service), tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER));
     note(facts, TN_FACT_NOTHING_COMMITS, is_stuck(api, now),
@@ -188,7 +234,10 @@ static void gather_copies(const struct tn_node *node, struct tn__facts *facts)
     tn__text_add(&text, "%s",
                  copies.awaited != 0 ? ": no connected member has its newest writes" : "");
     note(facts, TN_FACT_NO_COPY, copies.awaited != 0, facts->copies);
-    note(facts, TN_FACT_ONE_COPY, __builtin_popcount(copies.holders) == 1, facts->copies);
+    /* A member that is cut off does not know what the others have written since. */
+    note(facts, TN_FACT_ONE_COPY,
+         __builtin_popcount(copies.holders) == 1 && facts->reasons[TN_FACT_NO_MAJORITY] == NULL,
+         facts->copies);
 }
 
 json_t *tn__api_json_health(const struct tn__facts *facts)

@@ -37,6 +37,26 @@ static bool is_error(const char *message, enum tn__etcd_error error)
     return strcmp(message, tn__etcd_error_text(error)) == 0;
 }
 
+/* A client repeats a change after each 503. That does not help at a member that applies nothing. */
+static void refuse_unchecked(struct tn__connection *connection, bool changes_cluster,
+                             const char *message)
+{
+    struct tn__facts facts;
+    tn__api_facts(connection->api, &facts);
+    const char *fault = facts.reasons[TN_FACT_DISK_FULL];
+    fault = fault != NULL ? fault : facts.reasons[TN_FACT_STUCK];
+    if (fault != NULL) {
+        tn__api_fail(connection, changes_cluster ? TN_API_ERROR_CONFLICT : TN_API_ERROR_NO_QUORUM,
+                     NULL, "this member can't check the client's rights (%s). Use another member",
+                     fault);
+    } else {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
+                     "the client's rights can't be checked now (%s). A majority of the members "
+                     "must run, and this one must have opened its key-value store",
+                     message);
+    }
+}
+
 static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
 {
     bool changes_cluster = call->route->right == TN_RIGHT_CLUSTER;
@@ -64,10 +84,7 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
                      "no quorum: too many of the members are not connected: start them first. If "
                      "they are lost for good, see Lost quorum in recovery.md");
     } else {
-        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
-                     "the client's rights can't be checked now (%s). A majority of the members "
-                     "must run, and this one must have opened its key-value store",
-                     message);
+        refuse_unchecked(connection, changes_cluster, message);
     }
 }
 

@@ -36,7 +36,7 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
     if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
         uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), (uint32_t)place);
         json_t *names = json_array();
-        for (uint32_t left = troubles; left != 0; left &= left - 1) {
+        for (uint32_t left = troubles; left != 0; left &= ~tn__trouble_worst(left)) {
             json_array_append_new(names, json_string(tn__trouble_name(left)));
         }
         json_object_set_new(shown, "troubles", names);
@@ -116,11 +116,14 @@ static void fail(struct tn__connection *connection, enum tn__api_error kind, int
 
 /* ---- Removing -------------------------------------------------------------------------------- */
 
-/* A client repeats a removal after each 503, so too few voters are a conflict here. */
+/* A client repeats a removal after each 503, so too few voters are a conflict here. So is a wait in
+ * vain at a member with a full disk. */
 static void refuse(struct tn__connection *connection, int error, const char *name)
 {
+    bool is_in_vain = connection->change.deadline != 0 &&
+                      tn__replica_waits_for_space(tn__node_replica_of(connection->api->node));
     fail(connection,
-         error == TN_ERROR_TIMEOUT     ? TN_API_ERROR_BUSY
+         error == TN_ERROR_TIMEOUT     ? (is_in_vain ? TN_API_ERROR_CONFLICT : TN_API_ERROR_BUSY)
          : error == TN_ERROR_NO_QUORUM ? TN_API_ERROR_CONFLICT
                                        : tn__api_error_of_change(error),
          error, name);

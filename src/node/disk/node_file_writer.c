@@ -6,7 +6,9 @@
  * numbers up to its own: they were asked for in order, and it contains at least what each of them
  * contained. When it fails, each of them has failed (F4).
  *
- * What this node knows of the members is written in between. No message waits for it. */
+ * What this node knows of the members is written in between. No message waits for it.
+ *
+ * The thread also measures the free space of the disk, because that call may block, too. */
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 
@@ -14,8 +16,14 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "node/node_health.h"
 #include "node/node_level.h"
+#include "os/clock.h"
+#include "os/file_posix.h"
+#include "os/file_probe.h"
+
+#define MEASURE_EVERY_NS TN_SECOND
 
 /* A list proves nothing (G1), so the directory counts. But nodes that the list names may run as
  * another cluster, and this node would never dial them. */
@@ -136,10 +144,26 @@ static void write_level(struct tn__node_file_writer *writer)
     }
 }
 
+/* Likewise. Only real files have a file system. An allocation that fails may hold all free space
+ * for a moment, so the larger one of this measurement and the `last` one counts. */
+static void measure_space(struct tn__node_file_writer *writer, uint64_t *last)
+{
+    const struct tn__node_file *file = &writer->node_file;
+    pthread_mutex_unlock(&writer->worker.mutex);
+    if (file->files.operations == tn__file_posix().operations) {
+        uint64_t bytes = tn__file_posix_free_bytes(file->directory);
+        atomic_store(&writer->free_bytes, tn__larger(bytes, *last));
+        *last = bytes;
+    }
+    pthread_mutex_lock(&writer->worker.mutex);
+}
+
 /* The thread: wait, write, tell. */
 static void *write_words(void *argument)
 {
     struct tn__node_file_writer *writer = argument;
+    tn_time measure_at = 0;
+    uint64_t measured = 0;
     pthread_mutex_lock(&writer->worker.mutex);
     while (!writer->worker.stop || writer->noted) {
         if (writer->pending && !writer->worker.stop) {
@@ -148,8 +172,11 @@ static void *write_words(void *argument)
             write_members(writer);
         } else if (writer->next_level != 0) {
             write_level(writer);
+        } else if (tn__clock_awake() >= measure_at) {
+            measure_space(writer, &measured);
+            measure_at = tn__clock_awake() + MEASURE_EVERY_NS;
         } else {
-            tn__worker_sleep(&writer->worker, TN_TIME_NEVER);
+            tn__worker_sleep(&writer->worker, measure_at);
         }
     }
     pthread_mutex_unlock(&writer->worker.mutex);
@@ -201,6 +228,7 @@ static void on_finished(uv_async_t *wake)
 int tn__node_file_writer_start(struct tn_node *node)
 {
     struct tn__node_file_writer *writer = &node->file_writer;
+    atomic_store(&writer->free_bytes, TN_SPACE_UNKNOWN);
     if (!writer->open) {
         return 0;
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/group/node_groups.h"
+#include "node/node_obstacles.h"
 #include "os/clock.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/replica_placements.h"
@@ -187,6 +188,9 @@ void tn__node_group_failure(const struct tn_node *node, const struct tn__member_
                             struct tn__text *why)
 {
     const struct tn__members_order *order = &change->order;
+    if (tn__node_explain_full_disk(node, change->error, why)) {
+        return;
+    }
     if (order->obstacle.kind == TN_OBSTACLE_NONE || change->error == TN_ERROR_REMOVED ||
         change->error == TN_ERROR_CLOSED) {
         tn__node_group_refusal(node, order, change->error, why);

@@ -146,15 +146,20 @@ static void log_incident(const struct tn_group *group, const struct tn_log_notic
 
 static void log_behind(const struct tn_group *group, uint64_t slot)
 {
+    const struct tn__node_config *config = &group->node->config;
     bool can_load = tn__executor_can_load(group->executor);
+    tn_member_set senders = tn__replica_view(group->node->replica).connected &
+                            ~config->roster.witnesses & ~(1U << config->self);
     tn__node_log(group->node, can_load ? TN_LEVEL_INFO : TN_LEVEL_ERROR,
                  "%s: this member needs a snapshot, because the other members have compacted their "
                  "logs beyond index %llu. %s",
                  tn__group_name(group->id).text, (unsigned long long)slot,
-                 can_load ? "It is receiving one"
-                          : "It can't use one, as a state machine has no load(). Give that machine "
-                            "save() and load(), or with covered() a copy of another member's "
-                            "state. Then restart this member");
+                 can_load && senders != 0 ? "It is receiving one"
+                 : can_load
+                     ? "No connected member has one, so it waits: start the missing servers"
+                     : "It can't use one, as a state machine has no load(). Give that machine "
+                       "save() and load(), or with covered() a copy of another member's "
+                       "state. Then restart this member");
 }
 
 void tn__group_look_at_load(struct tn_group *group)

@@ -344,7 +344,7 @@ static void finish_call(struct tn__executor *executor, const struct call *call,
         tn__executor_hold_answer(executor, outcome->answer, outcome->result);
         return;
     }
-    atomic_store_explicit(&executor->stalled, false, memory_order_relaxed);
+    atomic_store_explicit(&executor->stalled, TN_RETRY_NONE, memory_order_relaxed);
     atomic_store_explicit(&executor->executed, call->slot, memory_order_release);
     executor->delay = 0;
     if (call->caller != NULL) {
@@ -448,12 +448,17 @@ void tn__executor_begin_checkpoint(struct tn__executor *executor)
 
 /* ---- The queue ------------------------------------------------------------------------------- */
 
+/* `now` is from before the try that has failed. The first try may have been long, so the time
+ * counts from the second one. */
 tn_time tn__executor_put_off(struct tn__executor *executor, tn_time now)
 {
+    executor->failing_since = executor->delay <= RETRY_NS_MIN ? now : executor->failing_since;
+    bool is_stuck = now >= executor->failing_since + TN_EXECUTOR_STUCK_NS;
     tn_time delay = executor->delay == 0 ? RETRY_NS_MIN : 2 * executor->delay;
     executor->delay = delay < RETRY_NS_MAX ? delay : RETRY_NS_MAX;
     executor->retry_at = now + executor->delay;
-    atomic_store_explicit(&executor->stalled, true, memory_order_relaxed);
+    atomic_store_explicit(&executor->stalled, is_stuck ? TN_RETRY_STUCK : TN_RETRY_WAITS,
+                          memory_order_relaxed);
     return executor->retry_at;
 }
 

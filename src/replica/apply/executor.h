@@ -29,7 +29,8 @@
  * id 0 and of other kinds are not executed. A registration gives the client its id, and a leader
  * record changes the leader (S1). A request for a former leader is refused (S2). A machine that
  * asks for a retry gets the same slot again after 1 ms, then 2 ms, up to 1 s, and nothing after it
- * before.
+ * before. After TN_EXECUTOR_STUCK_NS of such failures it is *stuck*. Only a failure shows that, so
+ * a long execution or load is not stuck.
  *
  * Halting (enum tn_halt). The executor skips nothing that it does not know. It halts before that
  * slot for good: it executes nothing more, loads no checkpoint, and answers no read. It also halts
@@ -153,6 +154,10 @@ struct tn__executor_item {
 
 #define TN_EXECUTOR_BLOCK_ITEMS 64U
 
+#define TN_EXECUTOR_STUCK_NS (10 * TN_SECOND)
+
+enum tn__retry_state { TN_RETRY_NONE = 0, TN_RETRY_WAITS, TN_RETRY_STUCK };
+
 struct tn__executor_block {
     struct tn__executor_block *next;
     uint64_t first; /* position of the first item */
@@ -243,7 +248,7 @@ struct tn__executor {
     _Atomic uint64_t retries_all;    /* of all slots */
     _Atomic uint32_t steps;          /* of long executions; the count wraps */
     _Atomic uint32_t clients;        /* in the once-only table */
-    _Atomic bool stalled;            /* a machine has asked for a retry */
+    _Atomic uint8_t stalled;         /* enum tn__retry_state */
     _Atomic uint64_t leader;         /* by the log: its node * TN_LEADER_NODE_ONE + its version */
     _Atomic uint64_t leader_token;   /* 0: there is none, or `leader` changes now */
     _Atomic uint64_t level;          /* the slot that has brought it * 256, and the level */
@@ -252,6 +257,7 @@ struct tn__executor {
     uint32_t retries; /* of the next slot */
     tn_time delay;
     tn_time retry_at;
+    tn_time failing_since;        /* the first retry began then; valid once it has failed, too */
     struct tn__once_result reply; /* of the execution under way */
     struct tn__executor_run run;
     struct tn__system_state state;
@@ -455,6 +461,12 @@ struct tn__executed_voters tn__executor_standing(const struct tn__executor *exec
 static inline bool tn__executor_has_clients(const struct tn__executor *executor)
 {
     return atomic_load_explicit(&executor->clients, memory_order_relaxed) != 0;
+}
+
+/* Has a machine failed at one slot for TN_EXECUTOR_STUCK_NS? [any] */
+static inline bool tn__executor_is_stuck(const struct tn__executor *executor)
+{
+    return atomic_load_explicit(&executor->stalled, memory_order_relaxed) == TN_RETRY_STUCK;
 }
 
 /* Why the executor has halted [any]. */

@@ -163,7 +163,7 @@ bool tn__executor_end_run(struct tn__executor *executor)
     run->machines = run->failures = 0;
     run->error = TN_OK;
     executor->delay = 0;
-    atomic_store_explicit(&executor->stalled, false, memory_order_relaxed);
+    atomic_store_explicit(&executor->stalled, TN_RETRY_NONE, memory_order_relaxed);
     atomic_store_explicit(&executor->executed, executor->state.slot, memory_order_release);
     answer_run(executor);
     atomic_store_explicit(&executor->taken, executor->next.position, memory_order_release);

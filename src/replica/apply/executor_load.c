@@ -121,7 +121,7 @@ static int load(struct tn__executor *executor, struct tn_checkpoint *from,
                                                .configurations = state->configurations};
     tn__executor_note_foreign(executor, target.is_foreign);
     atomic_store_explicit(&executor->clients, state->once.count, memory_order_relaxed);
-    atomic_store_explicit(&executor->stalled, false, memory_order_relaxed);
+    atomic_store_explicit(&executor->stalled, TN_RETRY_NONE, memory_order_relaxed);
     atomic_store_explicit(&executor->executed, state->slot, memory_order_release);
     executor->retries = 0;
     executor->delay = 0;

@@ -542,8 +542,8 @@ void tn__executor_status(const struct tn__executor *executor, struct tn_group_st
 {
     status->executed = tn__executor_executed(executor);
     status->halt = tn__executor_halted(executor);
-    status->stalled =
-        atomic_load(&executor->stalled) || executor->read_at != 0 || status->halt != TN_HALT_NONE;
+    status->stalled = atomic_load(&executor->stalled) != TN_RETRY_NONE || executor->read_at != 0 ||
+                      status->halt != TN_HALT_NONE;
     status->retries = atomic_load(&executor->retries_all);
     status->once_ids = atomic_load(&executor->clients);
     status->checkpoint_slot = executor->checkpoints.slot;

@@ -33,6 +33,7 @@ void tn__positions_bound(struct tn__positions *positions, const struct tn__log_p
     if (all_bytes > bytes_max && positions->middle.slot > positions->next.slot) {
         positions->next = positions->middle;
         positions->is_urgent = true;
+        positions->is_at_bound = positions->is_at_bound || positions->middle.is_safe == 0;
     }
 }
 
@@ -69,6 +70,7 @@ bool tn__positions_end(struct tn__positions *positions, uint64_t former, uint64_
     positions->has_failed = positions->error != TN_OK;
     if (!positions->has_failed) {
         positions->holders = stored->is_safe != 0 ? 0 : stored->holders;
+        positions->is_at_bound = positions->is_at_bound && stored->is_safe == 0;
         positions->kept_bytes =
             stored->slot < committed
                 ? positions->kept_bytes / (committed - former) * (committed - stored->slot)

@@ -32,6 +32,7 @@ struct tn__positions {
     uint64_t kept_bytes;            /* of the committed slots after the stored position, about */
     tn_time stored_at;              /* when the last job has ended */
     bool has_failed;                /* the last job */
+    bool is_at_bound;               /* X5: from the bound until a safe position is stored */
     /* X5: only these full members are known to have the slots up to the stored position. 0: that
      * position is safe, or there is none. */
     tn_member_set holders;

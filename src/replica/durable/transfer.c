@@ -141,6 +141,14 @@ bool tn__transfer_may_load(const struct tn__transfer *transfer)
     return transfer->receiver.state == TN_RECEIVER_WHOLE && !may_be_pinned;
 }
 
+uint64_t tn__transfer_failed_bytes(const struct tn__transfer *transfer)
+{
+    const struct tn__receiver *receiver = &transfer->receiver;
+    return receiver->failed_end > receiver->kept
+               ? (receiver->failed_end - receiver->kept) * receiver->failed_piece_bytes
+               : 0;
+}
+
 void tn__transfer_loads(struct tn__transfer *transfer)
 {
     tn_assert(transfer->receiver.state == TN_RECEIVER_WHOLE);
@@ -185,6 +193,7 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
         }
         if (!damaged && receiver->job_error != TN_ERROR_VERSION) {
             receiver->failed_end = receiver->job_end;
+            receiver->failed_piece_bytes = receiver->head.block_bytes;
         }
         begin_anew(transfer, now, damaged ? 0 : RECEIVER_PAUSE_NS);
         return;

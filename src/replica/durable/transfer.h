@@ -123,6 +123,7 @@ struct tn__receiver {
     uint64_t discarded;  /* pieces that failed a check, since the start */
     uint32_t failures;   /* of the own disk, since a checkpoint is needed */
     uint64_t failed_end; /* the disk works again when all pieces below this one are written */
+    uint32_t failed_piece_bytes; /* the usual length of those pieces */
     int fault;           /* the error of the first of them, until the replica takes it; 0: none */
 
     struct tn__piece pieces[TN_TRANSFER_WINDOW];
@@ -213,6 +214,10 @@ void tn__transfer_follow(struct tn__transfer *transfer, bool is_needed, uint64_t
 
 /* Is a copy WHOLE, and are no files of the machines pinned? */
 bool tn__transfer_may_load(const struct tn__transfer *transfer);
+
+/* A failed copy is removed, so the disk has free space although the checkpoint does not fit. About
+ * how many bytes the next try must still write to get further. 0: no copy has failed. */
+uint64_t tn__transfer_failed_bytes(const struct tn__transfer *transfer);
 
 /* The executor loads the copy, which is WHOLE. */
 void tn__transfer_loads(struct tn__transfer *transfer);

@@ -19,6 +19,17 @@ static bool has_state(const struct tn__replica_group *group, const struct tn_log
            (tn__replica_troubles(replica, member) & lacks) == 0;
 }
 
+/* The members to which this one has no connection, but a connected one has. */
+static tn_member_set find_cut_off(const struct tn__replica *replica, tn_member_set connected)
+{
+    const struct tn__health *health = &replica->health;
+    tn_member_set reached = 0;
+    for (tn_member_set left = health->have_reported & connected; left != 0; left &= left - 1) {
+        reached |= ~health->unreached[__builtin_ctz(left)];
+    }
+    return reached & ~connected;
+}
+
 static struct tn__copies count_copies(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
@@ -38,6 +49,9 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
         uint32_t self = replica->frames.options.self;
         bool has_all = status.committed >= status.ahead && has_state(group, &status, self);
         copies.holders = (listed | (has_all ? tn__member_bit(self) : 0)) & full;
+    } else if ((roster->witnesses & status.voters) != 0 && tn__members_in(full & connected) == 1 &&
+               !group->is_witnessed) {
+        copies.holders = find_cut_off(replica, connected) & full & status.voters;
     }
     if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
         full &= stored; /* until a leader says that another member has caught up */

@@ -3,7 +3,8 @@
  * The leader of a group with witnesses sends the full members that keep up with each heartbeat.
  * Without such a leader, a member counts itself and the connected full members of the group, unless
  * they report that they are damaged or behind. A witness, a skipped slot and a member that leaves
- * are no copy. */
+ * are no copy. If a full member reaches only witnesses and does not lead, a full voter that those
+ * reach has the newest writes. */
 #ifndef TN_REPLICA_REPLICA_COPIES_H
 #define TN_REPLICA_REPLICA_COPIES_H
 

@@ -5,36 +5,55 @@
 #include "base/bytes.h"
 
 struct trouble_words {
+    uint32_t trouble;
     char name[16];
     char text[56];
 };
 
-/* The name and description of each health problem, indexed by its bit in enum tn__trouble. */
+/* The name and description of each health problem, the most serious one first. */
 static const struct trouble_words trouble_words[] = {
-    {"damaged", "has a damaged log"},
-    {"halted", "has halted at data of a later version"},
-    {"disk_full", "has a full disk"},
-    {"disk_fault", "has a disk that fails or hangs"},
-    {"behind", "is catching up"},
-    {"restart_wait", "started a moment ago, and does not vote yet"},
-    {"unknown", "has not reported its health yet"},
-    {"backup", "fails to write its backups"},
-    {"certificate", "has a certificate that expires soon"},
+    {TN_TROUBLE_DAMAGED, "damaged", "has a damaged log"},
+    {TN_TROUBLE_HALTED, "halted", "has halted at data of a later version"},
+    {TN_TROUBLE_DISK_FULL, "disk_full", "has a full disk"},
+    {TN_TROUBLE_DISK_FAULT, "disk_fault", "has a disk that fails or hangs"},
+    {TN_TROUBLE_STUCK, "stuck", "has a state machine that keeps failing"},
+    {TN_TROUBLE_DISK_LOW, "disk_low", "has a nearly full disk"},
+    {TN_TROUBLE_BEHIND, "behind", "has not caught up"},
+    {TN_TROUBLE_RESTART_WAIT, "restart_wait", "started a moment ago, and does not vote yet"},
+    {TN_TROUBLE_UNKNOWN, "unknown", "has not reported its health yet"},
+    {TN_TROUBLE_DROPS_WRITES, "drops_writes", "drops writes that a server lacks"},
+    {TN_TROUBLE_DISK_SMALL, "disk_small", "has too little space for a long outage of a server"},
+    {TN_TROUBLE_BACKUP, "backup", "fails to write its backups"},
+    {TN_TROUBLE_CERTIFICATE, "certificate", "has a certificate that expires soon"},
 };
 
 _Static_assert(1U << (sizeof(trouble_words) / sizeof(trouble_words[0])) == TN_TROUBLES_END,
                "each trouble has its words");
 
+/* The set must not be empty. */
+static const struct trouble_words *words_of_worst(uint32_t troubles)
+{
+    const struct trouble_words *words = trouble_words;
+    tn_assert(troubles != 0 && troubles < TN_TROUBLES_END);
+    while ((words->trouble & troubles) == 0) {
+        words++;
+    }
+    return words;
+}
+
+uint32_t tn__trouble_worst(uint32_t troubles)
+{
+    return troubles != 0 ? words_of_worst(troubles)->trouble : 0;
+}
+
 const char *tn__trouble_name(uint32_t troubles)
 {
-    tn_assert(troubles < TN_TROUBLES_END);
-    return troubles != 0 ? trouble_words[__builtin_ctz(troubles)].name : NULL;
+    return troubles != 0 ? words_of_worst(troubles)->name : NULL;
 }
 
 const char *tn__trouble_text(uint32_t troubles)
 {
-    tn_assert(troubles < TN_TROUBLES_END);
-    return troubles != 0 ? trouble_words[__builtin_ctz(troubles)].text : NULL;
+    return troubles != 0 ? words_of_worst(troubles)->text : NULL;
 }
 
 size_t tn__health_note_write(uint8_t bytes[TN_HEALTH_NOTE_BYTES_MAX], uint32_t troubles,

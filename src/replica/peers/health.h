@@ -18,6 +18,7 @@
 
 #include "base/buffer.h"
 #include "base/span.h"
+#include "replica/durable/free_space.h"
 
 /* The message type of a health report. It is higher than the types of the other messages that
  * bypass the log (service/etcd_note.h, api/v1/api_hints.h), so that they do not collide. */
@@ -25,12 +26,12 @@
 #define TN_HEALTH_NOTE_HEAD_BYTES 16U
 #define TN_HEALTH_NOTE_BYTES_MAX (TN_HEALTH_NOTE_HEAD_BYTES + 8U * TN_MEMBERS_MAX)
 
-/* The health problems of a member, as bits of a set. The most serious one comes first. */
+/* The health problems of a member, as bits of a set. health.c orders them by severity. */
 enum tn__trouble {
     TN_TROUBLE_DAMAGED = 1 << 0, /* its log is damaged or has failed */
     /* The member has stopped applying log entries, for example because its software is too old. */
     TN_TROUBLE_HALTED = 1 << 1,
-    TN_TROUBLE_DISK_FULL = 1 << 2,  /* its disk is full, so it cannot write */
+    TN_TROUBLE_DISK_FULL = 1 << 2,  /* a write has found no space, or TN_SPACE_FULL */
     TN_TROUBLE_DISK_FAULT = 1 << 3, /* its disk hangs, or a file can't be read or written */
     /* The member has not yet opened one of its replicated logs, or needs a snapshot to catch up. */
     TN_TROUBLE_BEHIND = 1 << 4,
@@ -42,17 +43,23 @@ enum tn__trouble {
     TN_TROUBLE_UNKNOWN = 1 << 6,
     TN_TROUBLE_BACKUP = 1 << 7,      /* the member's last scheduled backup has failed */
     TN_TROUBLE_CERTIFICATE = 1 << 8, /* one of its certificates expires soon */
-    TN_TROUBLES_END = 1 << 9,
+    /* Version 0.3.0 ignores the following bits. */
+    TN_TROUBLE_STUCK = 1 << 9,         /* a state machine keeps failing at one slot */
+    TN_TROUBLE_DISK_LOW = 1 << 10,     /* TN_SPACE_LOW */
+    TN_TROUBLE_DISK_SMALL = 1 << 11,   /* TN_SPACE_SMALL */
+    TN_TROUBLE_DROPS_WRITES = 1 << 12, /* X5: this witness has reached its bound */
+    TN_TROUBLES_END = 1 << 13,
 
     /* Mask of the serious problems. A member that has one does not count toward a healthy
      * quorum. */
-    TN_TROUBLES_UNFIT = TN_TROUBLE_BACKUP - 1,
+    TN_TROUBLES_UNFIT = (TN_TROUBLE_BACKUP - 1) | TN_TROUBLE_STUCK | TN_TROUBLE_DISK_LOW,
 };
 
 struct tn__health {
     /* This member's problems that are detected outside the replication code, such as a failed
      * backup. The I/O layer passes them to tn__replica_report_health(). */
     uint32_t of_world;
+    struct tn__free_space space;
     uint32_t own;                      /* all troubles in the last report of this member */
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
@@ -72,6 +79,9 @@ static inline void tn__health_forget(struct tn__health *health, uint32_t place)
 }
 
 void tn__health_free(struct tn__health *health, const struct tn__memory *memory);
+
+/* The most serious health problem in a set; 0: the set is empty. */
+uint32_t tn__trouble_worst(uint32_t troubles);
 
 /* The API's name for the most serious health problem in a set; NULL: the set is empty. */
 const char *tn__trouble_name(uint32_t troubles);

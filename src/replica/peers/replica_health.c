@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "lease/quorum.h"
 #include "log/log_stored.h"
+#include "replica/durable/replica_witness.h"
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
@@ -33,13 +34,58 @@ static uint32_t find_troubles_of_logs(const struct tn__replica *replica)
     return troubles | (replica->disk == TN_LOG_DISK_FULL ? TN_TROUBLE_DISK_FULL : 0);
 }
 
+const struct tn__replica_group *tn__replica_stuck_group(const struct tn__replica *replica)
+{
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && group->executor != NULL &&
+            tn__executor_is_stuck(group->executor) && !tn__replica_is_outside(group)) {
+            return group;
+        }
+    }
+    return NULL;
+}
+
+bool tn__replica_drops_writes(const struct tn__replica *replica)
+{
+    uint32_t count = tn__replica_is_witness(replica) ? replica->groups_count : 0;
+    bool drops = false;
+    for (uint32_t i = 0; i < count && !drops; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        drops = group->executor != NULL && group->executor->positions.is_at_bound &&
+                !tn__replica_is_outside(group);
+    }
+    return drops;
+}
+
+void tn__replica_free_space(struct tn__replica *replica, uint64_t free_bytes,
+                            uint64_t segment_bytes, tn_time now)
+{
+    struct tn__space_needs needs = {.segment_bytes = segment_bytes};
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__executor *executor = replica->groups[replica->order[i]].executor;
+        needs.copy_bytes += executor != NULL ? tn__transfer_failed_bytes(&executor->transfer) : 0;
+    }
+    if (tn__replica_is_witness(replica)) {
+        uint64_t bound = replica->witness_bytes_max;
+        needs.witness_bytes = bound - tn__smaller(bound, tn__replica_witnessed_bytes(replica));
+    }
+    tn__free_space_update(&replica->health.space, free_bytes, &needs, now);
+}
+
 static uint32_t find_own_troubles(const struct tn__replica *replica)
 {
+    static const uint32_t of_space[] = {[TN_SPACE_SMALL] = TN_TROUBLE_DISK_SMALL,
+                                        [TN_SPACE_LOW] = TN_TROUBLE_DISK_LOW,
+                                        [TN_SPACE_FULL] = TN_TROUBLE_DISK_FULL};
     struct tn_lease_status lease = {0};
     if (replica->lease != NULL) {
         tn_lease_status(replica->lease, replica->now, &lease);
     }
     return replica->health.of_world | find_troubles_of_logs(replica) |
+           of_space[replica->health.space.level] |
+           (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
+           (tn__replica_drops_writes(replica) ? TN_TROUBLE_DROPS_WRITES : 0) |
            (lease.ceiling_failed != 0 ? TN_TROUBLE_DISK_FAULT : 0) |
            (lease.restart_wait_end > replica->now ? TN_TROUBLE_RESTART_WAIT : 0);
 }
@@ -75,17 +121,6 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
     return own;
 }
 
-bool tn__replica_cannot_catch_up(const struct tn__replica *replica)
-{
-    bool cannot = false;
-    for (uint32_t i = 0; i < replica->groups_count && !cannot; i++) {
-        const struct tn__executor *executor = replica->groups[replica->order[i]].executor;
-        cannot = executor != NULL &&
-                 (executor->positions.has_failed || executor->transfer.receiver.failed_end != 0);
-    }
-    return cannot;
-}
-
 /* The cluster log has no lease, so the shortest one measures a hang. */
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
 {
@@ -99,7 +134,7 @@ uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
             replica->lease_ns[i] != 0 ? tn__smaller(lease_ns, replica->lease_ns[i]) : lease_ns;
     }
     bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
-                     tn__replica_cannot_catch_up(replica);
+                     replica->health.space.level == TN_SPACE_FULL;
     for (uint32_t i = 0; i < replica->groups_count && !is_faulty; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         is_faulty = group->line.appended > group->line.durable &&

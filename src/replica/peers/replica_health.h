@@ -8,9 +8,11 @@
 /* What this member reports of a group; NULL is a closed one. */
 struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *group);
 
-/* Does the disk refuse a checkpoint that is copied, or a witness's position? The WAL may still have
- * room then. */
-bool tn__replica_cannot_catch_up(const struct tn__replica *replica);
+/* A group whose state machine is stuck (executor.h); NULL: there is none. */
+const struct tn__replica_group *tn__replica_stuck_group(const struct tn__replica *replica);
+
+/* X5: has this witness reached its bound, and does a full member still lack what it dropped? */
+bool tn__replica_drops_writes(const struct tn__replica *replica);
 
 /* What this member reports of its disk: enum tn__disk_flag. */
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica);

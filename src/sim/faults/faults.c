@@ -213,6 +213,7 @@ struct tn__faults *tn__faults_new(struct tn__world *world, const struct tn__faul
     world->hooks.sent = tn__faults_frame_sent;
     world->hooks.when = tn__faults_when;
     world->hooks.are_parted = tn__faults_are_parted;
+    world->hooks.is_disk_full = tn__faults_is_disk_full;
     tn__world_observe(world, see, faults);
     tn__faults_set_clocks(faults);
     tn__faults_voters_begin(faults);

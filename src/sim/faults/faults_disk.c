@@ -185,6 +185,13 @@ static const struct {
     [TN_JOB_SAVE] = {TN_FAULT_RECORD_FAILED, MILLION / 8, MILLION / 10, 12},
 };
 
+bool tn__faults_is_disk_full(void *context, uint32_t process)
+{
+    const struct tn__faults *faults = context;
+    return tn__faults_ails(faults, TN_FAULT_DISK_FULL, process) ||
+           tn__faults_ails(faults, TN_FAULT_STAYS_FULL, process);
+}
+
 tn_time tn__faults_use_disk(struct tn__faults *faults, uint32_t process, enum tn__world_job job,
                             struct tn__sim_disk_plan *plan)
 {

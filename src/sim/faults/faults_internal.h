@@ -191,6 +191,7 @@ tn__happening tn__faults_correct;
 /* What the disk does to a job. Returns when the job is done. */
 tn_time tn__faults_use_disk(struct tn__faults *faults, uint32_t process, enum tn__world_job job,
                             struct tn__sim_disk_plan *plan);
+bool tn__faults_is_disk_full(void *context, uint32_t process);
 /* The disk of a process that is down may lose or damage data. */
 void tn__faults_harm(struct tn__faults *faults, uint32_t process);
 /* May the disk of this process be damaged now, besides those that are? */

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/numbers.h"
-#include "replica/peers/replica_health.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)
@@ -143,7 +142,8 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
         const struct tn__truth_process *other = &truth->processes[i];
         bool is_damaged = has_lasted(truth, other->damaged_since[group], truth->notice_ns) &&
                           find_troubles_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
-        if (is_damaged || has_lasted(truth, other->stalled_since, truth->notice_ns)) {
+        if (is_damaged || has_lasted(truth, other->stalled_since, truth->notice_ns) ||
+            has_lasted(truth, other->full_since, truth->notice_ns)) {
             unsound |= tn__truth_bit(truth->world->processes[i].id);
         }
     }
@@ -234,9 +234,10 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
                   (writer->job != TN_LOG_JOB_NONE && writer->gathered);
     record(&own->stalled_since, writes && writer->durable == own->batch, world->now);
     own->batch = writer->durable;
+    record(&own->full_since, tn__world_free_bytes(world, index) == 0, world->now);
     bool is_failing = has_lasted(truth, own->stalled_since, SLOW_WRITE_NS) ||
                       writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
-                      tn__replica_cannot_catch_up(process->replica);
+                      own->full_since != 0;
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {

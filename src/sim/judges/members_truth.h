@@ -24,7 +24,7 @@
 /* Troubles of a member in one log, as bits of a set. */
 enum tn__truth_trouble {
     TN_TRUTH_APART = 1 << 0,      /* it is down, paused, or not connected to the observer */
-    TN_TRUTH_DISK = 1 << 1,       /* a write is slow, or has failed */
+    TN_TRUTH_DISK = 1 << 1,       /* a write is slow or has failed, or the disk is full */
     TN_TRUTH_DAMAGED = 1 << 2,    /* the log is damaged, or has stopped */
     TN_TRUTH_CLOSED = 1 << 3,     /* the group is not open, or the member is outside it */
     TN_TRUTH_BEHIND = 1 << 4,     /* it needs a checkpoint */
@@ -37,6 +37,7 @@ struct tn__truth_process {
     tn_time apart_since[TN_TRUTH_IDS_MAX]; /* from each member, while this process runs */
     tn_time apart_at[TN_TRUTH_IDS_MAX];    /* when that was last seen */
     tn_time stalled_since;                 /* one write of its log is pending */
+    tn_time full_since;                    /* its disk has no free space */
     tn_time damaged_since[TN_WORLD_GROUPS_MAX];
     tn_time troubled_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_TROUBLES]; /* when each was last seen */
     tn_time runs_since;                   /* its start, or the end of its pause */

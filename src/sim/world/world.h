@@ -181,6 +181,8 @@ struct tn__world_hooks {
                     struct tn__sim_disk_plan *faults);
     /* Is the link between two members cut, in one direction or both? No greeting crosses it. */
     bool (*are_parted)(void *context, uint32_t member, uint32_t other);
+    /* Has the disk of the process no free space? */
+    bool (*is_disk_full)(void *context, uint32_t process);
 };
 
 /* A program's own machine, in place of the registers of group 0 (harness/). All zero: none. */
@@ -540,6 +542,14 @@ static inline bool tn__world_is_witness(const struct tn__world *world, uint32_t 
 static inline bool tn__world_is_full(const struct tn__world *world, uint32_t process)
 {
     return tn__world_is_member(world, process) && !tn__world_is_witness(world, process);
+}
+
+/* A simulated disk has no free space at all, or more than any member needs. */
+static inline uint64_t tn__world_free_bytes(const struct tn__world *world, uint32_t process)
+{
+    const struct tn__world_hooks *hooks = &world->hooks;
+    return hooks->is_disk_full != NULL && hooks->is_disk_full(hooks->context, process) ? 0
+                                                                                       : UINT64_MAX;
 }
 
 static inline uint32_t tn__world_index_of(uint32_t key)

@@ -248,6 +248,9 @@ static void report_health(struct tn__world_process *process)
 {
     if (process->world->options.changes != 0) {
         process->reported_at = process->world->now;
+        tn__replica_free_space(
+            process->replica, tn__world_free_bytes(process->world, process->index),
+            process->world->options.segment_bytes, tn__world_local(process->world, process->index));
         TN__GIVE(process, tn__replica_report_health, find_disk_fault(process));
     }
 }

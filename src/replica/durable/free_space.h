@@ -1,0 +1,41 @@
+/* Decides whether a member has enough free disk space. The I/O layer measures it.
+ *
+ * The WAL is preallocated, and a resting witness writes almost nothing. So a failed write shows a
+ * full disk too late: when the member is needed. The result is reported as a health problem
+ * (peers/health.h). It never stops a write. */
+#ifndef TN_REPLICA_FREE_SPACE_H
+#define TN_REPLICA_FREE_SPACE_H
+
+#include <tenure/types.h>
+
+/* A disk with less is full. */
+#define TN_SPACE_FULL_BYTES (1ULL << 20)
+
+/* The file system does not report its free space, or it was not measured yet. */
+#define TN_SPACE_UNKNOWN UINT64_MAX
+
+enum tn__space_level {
+    TN_SPACE_ENOUGH = 0,
+    TN_SPACE_SMALL, /* a witness would be LOW before its log reaches the bound (X5) */
+    TN_SPACE_LOW,   /* the next segment of the WAL would not fit */
+    TN_SPACE_FULL,  /* also if the rest of a checkpoint, whose copy has failed, would not fit */
+};
+
+struct tn__space_needs {
+    uint64_t segment_bytes; /* of the WAL */
+    uint64_t copy_bytes;    /* that a failed copy of a checkpoint still has to write, at least */
+    uint64_t witness_bytes; /* of values that a witness may still have to keep; 0: no witness */
+};
+
+/* Starts zeroed. */
+struct tn__free_space {
+    enum tn__space_level level;
+    uint64_t free_bytes;   /* as last measured */
+    uint64_t wanted_bytes; /* the level would be ENOUGH with so many */
+    tn_time small_at;      /* the level is SMALL from then on; 0: there is enough space */
+};
+
+void tn__free_space_update(struct tn__free_space *space, uint64_t free_bytes,
+                           const struct tn__space_needs *needs, tn_time now);
+
+#endif
