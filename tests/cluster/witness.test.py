@@ -165,8 +165,9 @@ def the_group_waits_beyond_the_bound():
         [conditions(WITNESS), conditions(A)])
     kill(A)
     stop(WITNESS)
-    start(WITNESS)
     start(B)
+    wait_for(lambda: "no_leader" in conditions(B) and "catching_up" not in conditions(B))
+    start(WITNESS)  # only now, so that the store of B has opened without a majority
     waits = "the store waits for n2: no connected member has its newest writes"
     suite.check("X5_the_group_waits_and_says_for_whom", wait_for(lambda: all(
         conditions(i).get("no_copy") == waits for i in (WITNESS, B))),

@@ -118,12 +118,7 @@ static bool has_had_leader(const struct tn__etcd_store *store)
 static const char *explain_opening(const struct tn__api *api, const struct tn__facts *facts)
 {
     struct tn_group_status group = {0};
-    const struct tn__copies copies = tn__replica_fewest_copies(tn__node_replica_of(api->node));
     bool is_here = tn__node_groups_look(api->node, TN_STORE_GROUP, &group, 1) == 1;
-    if (facts->reasons[TN_FACT_NO_COPY] != NULL &&
-        (copies.group & TN_GROUP_ID_MAX) == TN_STORE_GROUP) {
-        return facts->reasons[TN_FACT_NO_COPY];
-    }
     if (!is_here && facts->reasons[TN_FACT_DISK_LOW] != NULL) {
         return facts->reasons[TN_FACT_DISK_LOW];
     }
@@ -147,7 +142,8 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
     bool is_new = facts->reasons[TN_FACT_NO_VOTER] != NULL && atomic_load(&store->is_wanted);
     note(facts, TN_FACT_CORRUPT, status.corrupt, "ALARM CORRUPT");
     note(facts, TN_FACT_NOSPACE, status.no_space, "ALARM NOSPACE");
-    if (!store->service.is_open && (store->had_log || is_new)) {
+    if (facts->reasons[TN_FACT_CATCHING_UP] == NULL && !store->service.is_open &&
+        (store->had_log || is_new)) {
         facts->reasons[TN_FACT_CATCHING_UP] = explain_opening(api, facts);
     }
     note(facts, has_had_leader(store) ? TN_FACT_NO_LEADER : TN_FACT_NO_LEADER_YET,
@@ -234,6 +230,11 @@ static void gather_copies(const struct tn_node *node, struct tn__facts *facts)
     tn__text_add(&text, "%s",
                  copies.awaited != 0 ? ": no connected member has its newest writes" : "");
     note(facts, TN_FACT_NO_COPY, copies.awaited != 0, facts->copies);
+    /* The probes then give this reason, and not its consequence, that there is no leader. */
+    note(facts, TN_FACT_CATCHING_UP,
+         copies.awaited != 0 && (copies.group & TN_GROUP_ID_MAX) == TN_STORE_GROUP &&
+             !tn__node_config_of(node)->is_witness,
+         facts->copies);
     /* A member that is cut off does not know what the others have written since. */
     note(facts, TN_FACT_ONE_COPY,
          __builtin_popcount(copies.holders) == 1 && facts->reasons[TN_FACT_NO_MAJORITY] == NULL,
