@@ -127,6 +127,10 @@
 /* From this feature level on, members report which logs they can vote in (group_report.h). */
 #define TN_FEATURE_GROUP_REPORTS 4U
 
+/* From this feature level on, members whose values wait exchange reports and probes, by which a
+ * leader finds that it holds them up (replica/give_way.h). */
+#define TN_FEATURE_GIVING_WAY 4U
+
 /* From this feature level on, the removal of a member can be cancelled. Earlier programs rely on a
  * leaving member to leave. */
 #define TN_FEATURE_CANCELLING 4U

@@ -150,6 +150,7 @@ void tn__log_on_assigned(struct tn__log_turn *turn, const struct tn_log_message 
         log->counters.stale++;
         return;
     }
+    log->forwards_answered += answered.begin == log->own.head;
     for (uint64_t i = answered.begin; i < answered.end; i++) {
         tn__log_forget(log, tn__log_queue_take(&log->own, tn__log_waiting_at(log, &log->own, i)));
     }
@@ -170,6 +171,7 @@ void tn__log_on_refused(struct tn__log_turn *turn, const struct tn_log_message *
         log->counters.stale++;
         return;
     }
+    log->forwards_answered += answered.begin == log->own.head;
     for (uint64_t i = answered.begin; i < answered.end; i++) {
         struct tn__log_waiting *waiting = tn__log_waiting_at(log, &log->own, i);
         tn_assert(waiting->state == TN__LOG_FORWARDED);

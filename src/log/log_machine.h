@@ -17,6 +17,7 @@
  *   log_checksum.c    comparing chains                                            C3
  *   log_stored.c      how far a majority has the log on its disks                 G3
  *   log_witness.c     witnesses: when they get values, and their positions         X1-X6
+ *   log_progress.c    what the machine waits for                                  S4
  *   log_prefetch.c    memory of the next step, for a node with many groups
  *   log_view.c        status, counters, values
  *   log_check.c       the check of everything, and of what a step may have changed
@@ -208,6 +209,8 @@ struct tn_log {
     uint32_t checkpoint_asked;   /* a CHECKPOINT_NEEDED notice was given */
     uint32_t polls;              /* C2: for news, in a row, without any */
     uint32_t fetch_polls;        /* C2: polls in a row that found no member with the next slot */
+    uint64_t forwards_answered;  /* S4: how often the oldest forward has got an answer */
+    uint32_t stands_aside;       /* S4: it has given way in a free group */
     struct tn__log_queue own;    /* proposals of this node */
     struct tn__log_queue guests; /* N4: proposals of others, while this node leads */
     uint64_t first_number;       /* S1: the own proposal that precedes both queues; 0: none */
@@ -335,11 +338,11 @@ static inline bool tn__log_rests(const struct tn_log *log)
     return (log->resting & tn__log_bit(log->options.self)) != 0 || tn__log_is_new_witness(log);
 }
 
-/* A full voter, which may lead (X1). */
+/* A full voter, which may lead (X1), unless it has given way (S4). */
 static inline bool tn__log_is_voter(const struct tn_log *log)
 {
     const struct tn_log_configuration *now = tn__log_now(log);
-    return now->version >= log->options.since &&
+    return now->version >= log->options.since && log->stands_aside == 0 &&
            (now->voters & ~log->witnessing.never_lead & tn__log_bit(log->options.self)) != 0;
 }
 

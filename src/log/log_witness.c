@@ -161,7 +161,9 @@ bool tn__log_is_changing(const struct tn_log *log)
 static bool may_rest(const struct tn_log *log)
 {
     const struct tn_log_configuration *end = &log->configurations.list[log->configurations.count];
-    tn_member_set members = keeping_up(log);
+    bool is_own_vote_late = log->peers[tn__log_self(log)].silent != 0;
+    tn_member_set members =
+        keeping_up(log) & ~(is_own_vote_late ? tn__log_bit(tn__log_self(log)) : 0);
     for (const struct tn_log_configuration *one = tn__log_now(log); one < end; one++) {
         if (!tn__log_witnesses_may_rest(one->voters, log->witnesses, members)) {
             return false;

@@ -397,6 +397,11 @@ static size_t on_bytes(void *owner, const uint8_t *bytes, size_t length)
             return length;
         }
     }
+    const struct tn__peers *peers = link->peers;
+    if (taken < length && link->connection == TN_CHANNEL_BULK && link->phase == LINK_CONNECTED &&
+        peers->events->on_part != NULL) {
+        peers->events->on_part(peers->owner, link->member, length - taken);
+    }
     return taken;
 }
 

@@ -110,6 +110,8 @@ struct tn__peers_events {
                                         const struct tn__frame_header *header);
     /* The bulk connection to a connected member stands; NULL: never mind. */
     void (*on_bulk)(void *owner, uint32_t member);
+    /* More of an unfinished frame has come over it, `bytes` so far. May be NULL. */
+    void (*on_part)(void *owner, uint32_t member, size_t bytes);
     /* A HELLO has arrived: fill in the answer (replica/peers/greeting.h decides). */
     void (*on_hello)(void *owner, const struct tn__hello_arrival *arrival,
                      struct tn__hello_answer *answer);

@@ -371,6 +371,13 @@ static void on_bulk(void *owner, uint32_t member)
     tn__node_leave(node);
 }
 
+static void on_part(void *owner, uint32_t member, size_t bytes)
+{
+    struct tn_node *node = owner;
+    tn__replica_receiving(node->replica, member, bytes, tn__node_enter(node));
+    tn__node_leave(node);
+}
+
 static uint64_t on_counter(void *owner)
 {
     const struct tn_node *node = owner;
@@ -401,6 +408,7 @@ const struct tn__peers_events tn__node_peers_events = {
     .on_lock = on_lock,
     .on_messages = on_frame,
     .on_bulk = on_bulk,
+    .on_part = on_part,
     .on_contact = tn__node_reporter_on_contact,
     .on_report = tn__node_reporter_on_report,
     .on_hello = tn__node_greeting_on_hello,

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "lease/quorum.h"
 #include "replica/peers/replica_health.h"
+#include "replica/replica_give_way.h"
 #include "wire/codec.h"
 
 /* Messages of leases that wait for the node file, and of each group for its log. */
@@ -383,7 +384,8 @@ enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t mem
         const struct tn__span note = {bytes + TN_FRAME_HEADER_BYTES,
                                       header->length - TN_FRAME_HEADER_BYTES};
         bool is_taken =
-            tn__health_is_note(note) || tn__is_group_report(note)
+            tn__is_way_note(note) ? tn__replica_take_way_note(replica, member, note)
+            : tn__health_is_note(note) || tn__is_group_report(note)
                 ? member < TN_MEMBERS_MAX && tn__replica_take_report(replica, member, note)
                 : replica->world.note == NULL ||
                       replica->world.note(replica->world.context, header->sender, note);

@@ -85,6 +85,7 @@
 #include "replica/durable/recovery.h"
 #include "replica/members/settings.h"
 #include "replica/durable/stall.h"
+#include "replica/give_way.h"
 #include "replica/sweep.h"
 
 /* An executor with work is looked at after so long, unless it reports earlier. */
@@ -126,10 +127,12 @@ struct tn__replica_world {
     void (*transfer_failed)(void *context, uint32_t group, uint64_t slot, int error);
     /* K6: the files of the group's machines could not be pinned or read. May be NULL. */
     void (*export_failed)(void *context, uint32_t group, int error);
-    /* No write of the group has ended for `waits_ns`, and this follows (stall.h). `successor`: of
-     * TN_STALL_HANDS_OVER. May be NULL. */
-    void (*stalled)(void *context, uint32_t group, enum tn__stall_verdict verdict, tn_time waits_ns,
-                    tn_node_id successor);
+    /* No write of the group has ended for `waits_ns`, and this follows (stall.h). May be NULL. */
+    void (*stalled)(void *context, uint32_t group, enum tn__stall_verdict verdict,
+                    tn_time waits_ns);
+    /* S4: this member gives way to `successor`. Cause 0: it has kept up again. May be NULL. */
+    void (*gives_way)(void *context, uint32_t group, enum tn__way_cause cause,
+                      tn_node_id successor);
     /* S4, at each check: `ahead` executes faster than this member; 0: no longer. May be NULL. */
     void (*lags)(void *context, uint32_t group, tn_node_id ahead);
     /* G7: `member` has stated other settings. 0: the log has, and they count. May be NULL. */
@@ -281,6 +284,7 @@ struct tn__replica_group {
     struct tn__reported_group reported; /* its state in this member's last group report */
     uint64_t due_in;                    /* the last poll of the members that is to visit it */
     const char *founders;               /* of the options, until the group is known to be founded */
+    struct tn__way way;
 };
 
 struct tn__replica_members {
@@ -307,6 +311,14 @@ struct tn__replica_members {
     tn_time seen_at[TN_MEMBERS_MAX]; /* when its connection ended, or the start of this node */
 };
 
+/* S4, by member: when its last long frame arrived, and one that was longer than a probe; and when
+ * it was last sent a probe. 0: never. */
+struct tn__long_frames {
+    tn_time heard_at[TN_MEMBERS_MAX];
+    tn_time busy_at[TN_MEMBERS_MAX];
+    tn_time probed_at[TN_MEMBERS_MAX];
+};
+
 struct tn__replica {
     struct tn__replica_world world;
     struct tn__replica_watch watch;
@@ -315,6 +327,7 @@ struct tn__replica {
     struct tn__replica_members members;
     struct tn__levels levels;
     struct tn__health health;
+    struct tn__long_frames long_frames;
     struct tn__member_changes changes;
     const struct tn__recovery *recovery; /* NULL: no group was added yet */
     const struct tn__log_writer *writer; /* likewise */
@@ -378,6 +391,10 @@ uint64_t tn__replica_dropped(const struct tn__replica *replica);
 enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t member,
                                        const uint8_t *bytes, const struct tn__frame_header *header,
                                        tn_time now, uint64_t random);
+
+/* More of a frame has arrived over a member's bulk connection, `bytes` so far. So a slow link is
+ * not taken for a jammed one (S4). This is no event, and causes nothing. */
+void tn__replica_receiving(struct tn__replica *replica, uint32_t member, size_t bytes, tn_time now);
 
 /* The control connection to a member stands, or the bulk one: the lease machine
  * or the logs get the event. */

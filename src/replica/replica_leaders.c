@@ -22,8 +22,9 @@
  * A copy that is committed later has no effect (system_state.h).
  *
  * A new leader first fetches what it lacks, and commits nothing meanwhile. If it lacks more than a
- * window, it gives the lease to a connected member that has it (E14). So does a leader whose disk
- * hangs (stall.h). A member whose state machines lag is no candidate (lag.h).
+ * window, it gives the lease to a connected member that has it (E14). So does a leader that
+ * holds up the others (give_way.h). A member is no candidate after that, nor while its disk hangs
+ * (stall.h) or its state machines lag (lag.h).
  *
  * R6. While other members hold read leases, the lease of the group must not be released. Each
  * request for a release passes tn__replica_hold_back(). It makes the log machine end the read
@@ -41,7 +42,6 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
-#include "log/log_outrun.h"
 #include "replica/peers/replica_status.h"
 
 /* ---- Names ----------------------------------------------------------------------------------- */
@@ -175,31 +175,28 @@ static tn_time next_stall_look(const struct tn__replica_group *group)
                : TN_TIME_NEVER;
 }
 
-/* What follows from a disk that hangs. *successor: of TN_STALL_HANDS_OVER, else 0. */
-static enum tn__stall_verdict look_at_stall(struct tn__replica_group *group, bool owns,
-                                            tn_node_id *successor)
+/* What follows from a disk that hangs. */
+static enum tn__stall_verdict look_at_stall(struct tn__replica_group *group, bool owns)
 {
     const struct tn__replica *replica = group->replica;
     struct tn__stall *stall = &group->stall;
-    *successor = 0;
     if (!waits_for_disk(group)) {
         return TN_STALL_NONE;
     }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     bool is_only_voter = status.voters == 1U << replica->frames.options.self;
-    bool leads = is_only_voter || (owns && status.able != 0);
-    tn_member_set able =
-        replica->frames.connected[TN_CHANNEL_CONTROL] & ~replica->members.roster.witnesses;
-    tn_node_id other = owns ? tn__log_outrunner(group->log, able) : 0;
+    bool leads = is_only_voter || (owns && status.able != 0 && group->way.cause == 0);
+    if (leads && group->way.better_since != 0) {
+        return TN_STALL_NONE; /* it is about to give way */
+    }
     enum tn__stall_verdict verdict =
-        tn__stall_look(stall, replica->now, one_lease(replica, group), leads, leads && other != 0);
-    *successor = verdict == TN_STALL_HANDS_OVER ? other : 0;
+        tn__stall_look(stall, replica->now, one_lease(replica, group), leads);
     if (verdict != TN_STALL_NONE && verdict != stall->verdict) {
         stall->verdict = verdict;
         if (replica->world.stalled != NULL) {
             replica->world.stalled(replica->world.context, group->id, verdict,
-                                   replica->now - stall->since, *successor);
+                                   replica->now - stall->since);
         }
     }
     return verdict;
@@ -301,11 +298,13 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     }
     struct tn_request request;
     const struct tn_lease_view view = view_lease(group, replica->now, &request);
-    tn_node_id faster;
-    bool fit = look_at_stall(group, view.owned != 0, &faster) != TN_STALL_STANDS_ASIDE &&
-               tn__replica_is_fit(group);
+    bool fit = look_at_stall(group, view.owned != 0) != TN_STALL_STANDS_ASIDE &&
+               tn__replica_is_fit(group) && group->way.cause == 0 &&
+               (view.owned != 0 || !group->way.is_isolated);
     request.successor = fit && view.owned != 0 ? find_ahead(replica, group) : 0;
-    request.successor = faster != 0 ? faster : request.successor;
+    if (view.owned != 0 && group->way.cause != 0) {
+        request.successor = replica->frames.options.members[group->way.successor];
+    }
     group->look_at = TN_TIME_NEVER;
     if ((view.wanted != 0) == fit && request.successor == 0) {
         return;
@@ -315,7 +314,7 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
         return;
     }
     group->look_at = replica->now + one_lease(replica, group);
-    request.kind = request.successor != 0 ? TN_REQUEST_DROP /* it stays a candidate */
+    request.kind = request.successor != 0 ? TN_REQUEST_DROP /* only this names a successor */
                    : fit                  ? TN_REQUEST_ACQUIRE
                                           : TN_REQUEST_RELEASE;
     if (request.kind != TN_REQUEST_ACQUIRE) {

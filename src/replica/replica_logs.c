@@ -15,6 +15,7 @@
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/replica_give_way.h"
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
 
@@ -463,6 +464,9 @@ static void carry_out(struct tn__replica *replica, struct tn__replica_group *gro
     }
     if (group->is_witnessed) {
         tn__replica_begin_position(group);
+    }
+    if (group->way.check_at == 0) {
+        tn__replica_watch_way(group);
     }
 }
 

@@ -532,12 +532,13 @@ static void try_leaders(struct tn__simulation *simulation)
     }
     const struct tn_lease_table_options *table = table_of(simulation);
     tn_time waits = 2 * table->back_off_ns + 4 * simulation->swarm.faults.granularity;
-    const struct tn__lead_times times = {.attempt_ns = 6 * simulation->swarm.faults.delay_ns,
-                                         .lease_ns = stretched(simulation, table->proposer_ns),
-                                         .acceptor_ns = stretched(simulation, table->acceptor_ns),
-                                         .election_ns = command_ns(&simulation->swarm) +
-                                                        stretched(simulation, waits)};
-    tn__lead_judge_try(simulation->world, simulation->logs, &times);
+    const struct tn__lead_times times = {
+        .attempt_ns = 6 * simulation->swarm.faults.delay_ns,
+        .timeout_ns = stretched(simulation, simulation->swarm.world.log.election_ns),
+        .lease_ns = stretched(simulation, table->proposer_ns),
+        .acceptor_ns = stretched(simulation, table->acceptor_ns),
+        .election_ns = command_ns(&simulation->swarm) + stretched(simulation, waits)};
+    tn__lead_judge_try(simulation->world, simulation->logs, simulation->faults, &times);
 }
 
 static bool is_told_to_recover(const struct tn__simulation *simulation)

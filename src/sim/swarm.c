@@ -393,7 +393,14 @@ static void draw_pace(uint64_t *random, struct tn__swarm *swarm)
     world->log.retain_slots = world->log.window_slots * (uint32_t)PICK(random, 2, 4, 16);
 }
 
-/* In half of the seeds a minority stays faulty, if there is one. Half of these have one kind. */
+/* log.md, S4: "Finding a bad link needs feature level 4." And: "A change of the members does not
+ * test links." So clusters that change get bad links only in the trials of lead_judge.h. */
+static bool can_have_bad_links(const struct tn__world_options *world)
+{
+    return world->groups_count > 0 && world->level >= TN_FEATURE_GIVING_WAY && world->changes == 0;
+}
+
+/* In half of the seeds a minority stays faulty, if there is one. Most of these have one kind. */
 static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
 {
     const tn__fault_set kinds[] = {BIT(DEAD), BIT(CUT_OFF), BIT(DISK_HANGS), BIT(STAYS_FULL)};
@@ -401,6 +408,11 @@ static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
     bool lasts = tn__random_below(random, 2) == 0;
     uint64_t kind = tn__random_below(random, 8);
     tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS;
+    if (!can_have_bad_links(world)) {
+        faults &= ~TN_LINK_FAULTS;
+    } else if (kind == 4 || kind == 5) {
+        faults = kind == 4 ? BIT(LOSES_LONG) : BIT(JAMMED);
+    }
     faults &= world->groups_count == 0 ? ~BIT(STAYS_FULL) : faults;
     faults &= world->lease.diskless != 0 ? ~BIT(DISK_HANGS) : faults;
     if (lasts) {

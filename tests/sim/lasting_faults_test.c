@@ -142,7 +142,7 @@ static void The_others_go_on_beside_each_lasting_fault(void **state)
 {
     (void)state;
     struct tn__simulation_result result;
-    for (uint32_t fault = TN_FAULT_DEAD; fault <= TN_FAULT_STAYS_FULL; fault++) {
+    for (uint32_t fault = TN_FAULT_DEAD; fault <= TN_FAULT_JAMMED; fault++) {
         run_beside((enum tn__fault)fault, NULL, &result);
         assert_int_equal(result.violations.count, 0);
     }

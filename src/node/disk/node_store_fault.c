@@ -131,7 +131,7 @@ void tn__store_transfer_failed(void *context, uint32_t key, uint64_t slot, int e
 /* ---- A disk that hangs ----------------------------------------------------------------------- */
 
 static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_verdict verdict,
-                        tn_time waits_ns, tn_node_id successor)
+                        tn_time waits_ns)
 {
     struct tn_node *node = store->groups->node;
     uint32_t id = key & TN_GROUP_ID_MAX;
@@ -143,13 +143,7 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
             "can't vote until it does. Check the disk",
             node->config.data_dir, (unsigned long long)(waits_ns / TN_MILLISECOND));
     }
-    if (verdict == TN_STALL_HANDS_OVER) {
-        char name[TN_MEMBER_NAME_BYTES_MAX + 1];
-        tn__node_member_name(node, successor, name);
-        tn__node_log(node, TN_LEVEL_WARNING,
-                     "%s: this member transfers the leadership to %s, because its own disk hangs",
-                     tn__group_name(id).text, name);
-    } else if (verdict == TN_STALL_LEADS_ON) {
+    if (verdict == TN_STALL_LEADS_ON) {
         tn__node_log(node, TN_LEVEL_WARNING,
                      "%s: this member stays the leader although its disk hangs, because the other "
                      "members with working disks are no quorum",
@@ -159,21 +153,17 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
 
 /* Log that a disk write is stalled. A pause of the whole process also makes a write seem slow. If a
  * pause may be the cause, only remember the stall, because this callback is not repeated.
- * tn__store_look_at_doubt() logs it later if the write is still pending.
- *
- * If `verdict` is TN_STALL_HANDS_OVER, this member transfers its leadership because other members'
- * disks are ahead of its own. That does not rest on the clock alone, so it is logged at once. */
+ * tn__store_look_at_doubt() logs it later if the write is still pending. */
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
-                       tn_time waits_ns, tn_node_id successor)
+                       tn_time waits_ns)
 {
     struct tn_node *node = context;
     struct tn__store *store = &node->groups->store;
     tn_time now = node->replica->now;
     /* Detect a process pause here, because the event loop's own check runs only later. */
     tn__pause_note(&node->pause, node->turn_began_at, now);
-    if (store->hangs || verdict == TN_STALL_HANDS_OVER ||
-        now >= tn__pause_explains_until(&node->pause, now - waits_ns)) {
-        report_hang(store, key, verdict, waits_ns, successor);
+    if (store->hangs || now >= tn__pause_explains_until(&node->pause, now - waits_ns)) {
+        report_hang(store, key, verdict, waits_ns);
     } else if (store->doubted_since == 0 || verdict == TN_STALL_LEADS_ON) {
         store->doubted_since = now - waits_ns;
         store->doubted_leader = verdict == TN_STALL_LEADS_ON ? key : TN_NO_GROUP;
@@ -192,7 +182,7 @@ void tn__store_look_at_doubt(struct tn__store *store, tn_time now)
     if (now >= tn__store_doubt_due(store)) {
         uint32_t key = store->doubted_leader;
         report_hang(store, key, key != TN_NO_GROUP ? TN_STALL_LEADS_ON : TN_STALL_STANDS_ASIDE,
-                    now - store->doubted_since, 0);
+                    now - store->doubted_since);
         store->doubted_since = 0;
     }
 }

@@ -30,7 +30,7 @@ void tn__store_transfer_failed(void *context, uint32_t key, uint64_t slot, int e
 /* Log that no disk write of the consensus group `key` has completed for `waits_ns`. The replica
  * calls this callback on the event loop's thread. `context` is the node. */
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
-                       tn_time waits_ns, tn_node_id successor);
+                       tn_time waits_ns);
 
 /* The report of a disk stall is deferred while a pause of the process may explain the stall
  * (base/pause.h). tn__store_doubt_due() returns the time at which the report is due, or

@@ -106,6 +106,30 @@ static void world_lags(void *context, uint32_t key, tn_node_id ahead)
                  (unsigned long long)tn__executor_committed(group->executor), name);
 }
 
+static void world_gives_way(void *context, uint32_t key, enum tn__way_cause cause,
+                            tn_node_id successor)
+{
+    static const char *const reasons[] = {
+        [TN_WAY_OWN_DISK] = "its own disk hangs. Check the disk",
+        [TN_WAY_NO_COMMIT] = "it commits nothing, although the other members reach each other. "
+                             "Check that long packets pass to and from this member (MTU)",
+        [TN_WAY_NO_FORWARDS] = "the writes of another member do not reach it. Check that long "
+                               "packets pass to this member (MTU)",
+    };
+    struct tn_node *node = context;
+    uint32_t id = key & TN_GROUP_ID_MAX;
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    if (cause == 0) {
+        tn__node_log(node, TN_LEVEL_INFO, "%s: this member keeps up, and can be the leader again",
+                     tn__group_name(id).text);
+        return;
+    }
+    tn__node_member_name(node, successor, name);
+    tn__node_log(node, TN_LEVEL_WARNING,
+                 "%s: this member transfers the leadership to %s, because %s",
+                 tn__group_name(id).text, name, reasons[cause]);
+}
+
 static void world_export_failed(void *context, uint32_t key, int error)
 {
     tn__node_log(
@@ -292,6 +316,7 @@ void tn__groups_world(struct tn__replica_world *world)
     world->transfer_failed = tn__store_transfer_failed;
     world->export_failed = world_export_failed;
     world->stalled = tn__store_stalled;
+    world->gives_way = world_gives_way;
     world->lags = world_lags;
     world->differs = tn__group_differs;
     world->enlarge = tn__group_enlarge;

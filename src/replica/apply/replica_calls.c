@@ -28,6 +28,7 @@
 #include "base/assert.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/replica_give_way.h"
 
 /* ---- The executor ---------------------------------------------------------------------------- */
 
@@ -472,6 +473,7 @@ tn_time tn__replica_calls_deadline(const struct tn__replica_group *group)
     due = transfer < due ? transfer : due;
     due = executor < due ? executor : due;
     due = group->lag.check_at != 0 && group->lag.check_at < due ? group->lag.check_at : due;
+    due = group->way.check_at != 0 && group->way.check_at < due ? group->way.check_at : due;
     due = group->record_at < due ? group->record_at : due;
     return group->release_at < due ? group->release_at : due;
 }
@@ -487,6 +489,9 @@ void tn__replica_calls_timers(struct tn__replica_group *group)
     tn__reads_timers(&group->reads, now);
     if (group->lag.check_at != 0 && group->lag.check_at <= now) {
         tn__replica_check_lag(group);
+    }
+    if (group->way.check_at != 0 && group->way.check_at <= now) {
+        tn__replica_check_way(group);
     }
     if (group->record_at <= now) {
         tn__replica_look_at_tenure(group);

@@ -3,8 +3,7 @@
 
 #include "base/assert.h"
 
-/* A disk counts as stalled when no write has completed for this many leader lease durations. The
- * checks and the leadership transfer take one more lease duration. */
+/* A disk counts as stalled when no write has completed for this many leader lease durations. */
 #define STALL_LEASES 2U
 #define STALL_CHECKS_PER_LEASE 4U
 
@@ -21,23 +20,22 @@ tn_time tn__stall_next_look(const struct tn__stall *stall, tn_time now, tn_time 
     return now - stall->since >= step ? now + step : TN_TIME_NEVER;
 }
 
-enum tn__stall_verdict tn__stall_look(struct tn__stall *stall, tn_time now, tn_time lease_ns,
-                                      bool leads, bool is_outrun)
+bool tn__stall_is_quick(const struct tn__stall *stall, bool is_writing, tn_time now,
+                        tn_time lease_ns)
 {
-    tn_assert(stall->since <= now && stall->outrun_at <= now);
-    tn_assert(leads || !is_outrun);
-    tn_time waits = now - stall->since;
-    if (is_outrun && stall->outrun_at == 0) {
-        stall->outrun_at = now;
-    }
+    bool was_slow = stall->last_ns >= lease_ns / 2 && !tn__stall_hangs(stall, now, lease_ns);
+    return !was_slow && (!is_writing || now - stall->since < lease_ns / 2);
+}
+
+enum tn__stall_verdict tn__stall_look(const struct tn__stall *stall, tn_time now, tn_time lease_ns,
+                                      bool leads)
+{
+    tn_assert(stall->since <= now);
     if (!tn__stall_hangs(stall, now, lease_ns)) {
         return TN_STALL_NONE;
     }
-    if (!leads) {
-        return waits / 2 >= stall->last_ns ? TN_STALL_STANDS_ASIDE : TN_STALL_NONE;
-    }
-    if (!is_outrun) {
+    if (leads) {
         return TN_STALL_LEADS_ON;
     }
-    return now - stall->outrun_at >= lease_ns ? TN_STALL_HANDS_OVER : TN_STALL_NONE;
+    return (now - stall->since) / 2 >= stall->last_ns ? TN_STALL_STANDS_ASIDE : TN_STALL_NONE;
 }

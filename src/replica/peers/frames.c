@@ -148,17 +148,23 @@ void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
 void tn__frames_send_note(struct tn__frames *frames, uint32_t member, const void *bytes,
                           size_t count)
 {
+    tn__frames_send_note_on(frames, member, TN_CHANNEL_CONTROL, bytes, count);
+}
+
+void tn__frames_send_note_on(struct tn__frames *frames, uint32_t member, enum tn__channel channel,
+                             const void *bytes, size_t count)
+{
     struct tn__buffer *frame = &frames->single;
     struct tn__frame_header header = tn__frames_header(frames, member);
     header.kind = TN_FRAME_NOTE;
     header.length = (uint32_t)(TN_FRAME_HEADER_BYTES + count);
-    if ((frames->connected[TN_CHANNEL_CONTROL] >> member & 1U) != 0 &&
+    if ((frames->connected[channel] >> member & 1U) != 0 &&
         frames->level >= TN_FEATURE_HELD_RENEWALS &&
         tn__buffer_make_room(frame, frames->options.memory, header.length)) {
         memcpy(frame->bytes + TN_FRAME_HEADER_BYTES, bytes, count);
         tn__frame_seal(frame->bytes, &header);
         frame->length = header.length;
-        tn_maybe(frames->send(frames->context, member, TN_CHANNEL_CONTROL, frame));
+        tn_maybe(frames->send(frames->context, member, channel, frame));
         frame->length = 0;
     }
 }
@@ -198,11 +204,15 @@ static const void *payload(void *context, uint64_t handle)
     return tn__payload_bytes(handle);
 }
 
+bool tn__frames_is_bulk(enum tn_log_message_kind kind)
+{
+    return kind == TN_LOG_ACCEPT || kind == TN_LOG_PROMISE || kind == TN_LOG_FETCHED ||
+           kind == TN_LOG_FORWARD || kind == TN_LOG_CHECKPOINT_PIECE;
+}
+
 static enum tn__frames_kind kind_of(enum tn_log_message_kind kind)
 {
-    bool has_entries = kind == TN_LOG_ACCEPT || kind == TN_LOG_PROMISE || kind == TN_LOG_FETCHED ||
-                       kind == TN_LOG_FORWARD || kind == TN_LOG_CHECKPOINT_PIECE;
-    return has_entries ? TN__FRAMES_ENTRIES : TN__FRAMES_VOTES;
+    return tn__frames_is_bulk(kind) ? TN__FRAMES_ENTRIES : TN__FRAMES_VOTES;
 }
 
 /* An upper bound that does not depend on which fields are used. */

@@ -91,6 +91,9 @@ void tn__frames_add_message(struct tn__frames *frames, tn_member_set to,
                             const struct tn_log_message *message,
                             const struct tn_log_entry *entries);
 
+/* Does a message of this kind travel over the bulk connection? */
+bool tn__frames_is_bulk(enum tn_log_message_kind kind);
+
 /* Send the message at once to the members in `to` that are connected, and can read it. */
 void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
                            const struct tn__level_message *message);
@@ -98,6 +101,9 @@ void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
 /* Send a note at once, if the member is connected and the feature level has notes. */
 void tn__frames_send_note(struct tn__frames *frames, uint32_t member, const void *bytes,
                           size_t count);
+/* The same over either connection. */
+void tn__frames_send_note_on(struct tn__frames *frames, uint32_t member, enum tn__channel channel,
+                             const void *bytes, size_t count);
 
 /* The header of a frame for the member. The builder sets its kind, count, length and counter. */
 struct tn__frame_header tn__frames_header(const struct tn__frames *frames, uint32_t member);

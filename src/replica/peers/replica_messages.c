@@ -5,6 +5,7 @@
 
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/replica_give_way.h"
 #include "wire/log_codec.h"
 
 /* The payloads of the message that was read go into one block, which the group's list holds, and
@@ -64,6 +65,9 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
     begin_sweep(replica, reader);
     while (tn__log_reader_next(&reader, &message, replica->entries, replica->payloads)) {
         (void)tn__sweep_next(&replica->sweep); /* only the checked message names the group */
+        if (header->length > TN_WAY_PROBE_BYTES && tn__frames_is_bulk(message.kind)) {
+            tn__replica_receiving(replica, member, header->length, replica->now);
+        }
         struct tn__replica_group *group = tn__replica_here(replica, message.group);
         if (group == NULL && replica->world.stray != NULL) {
             replica->world.stray(replica->world.context, member, message.group);

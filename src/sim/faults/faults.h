@@ -93,7 +93,9 @@
     X(DEAD, "C15", none, "a member stays down to the end")                                         \
     X(CUT_OFF, "N15", none, "a member stays cut off from the others to the end")                   \
     X(DISK_HANGS, "D19", none, "no write of a member ends any more")                               \
-    X(STAYS_FULL, "D20", none, "the disk of a member stays full to the end")
+    X(STAYS_FULL, "D20", none, "the disk of a member stays full to the end")                       \
+    X(LOSES_LONG, "N16", none, "the links of a member lose long frames to the end")                \
+    X(JAMMED, "N17", none, "one of a member's two channels carries nothing to the end")
 
 enum tn__fault {
 #define TN_FAULT_ENUM(name, id, episode, sentence) TN_FAULT_##name,
@@ -127,10 +129,16 @@ static inline tn__fault_set tn__fault_bit(enum tn__fault fault)
     (tn__fault_bit(TN_FAULT_OTHER_OPTIONS) | tn__fault_bit(TN_FAULT_OLD_DIRECTORY) |               \
      tn__fault_bit(TN_FAULT_NEW_DIRECTORY))
 
+/* Faults of a member's links, in one direction or both, that leave some frames through. */
+#define TN_LINK_FAULTS (tn__fault_bit(TN_FAULT_LOSES_LONG) | tn__fault_bit(TN_FAULT_JAMMED))
+
+/* LOSES_LONG drops the frames that are longer than this. */
+#define TN_FAULTS_SHORT_BYTES 1000U
+
 /* Faults that the healing does not end (faults_lasting.c). */
 #define TN_LASTING_FAULTS                                                                          \
     (tn__fault_bit(TN_FAULT_DEAD) | tn__fault_bit(TN_FAULT_CUT_OFF) |                              \
-     tn__fault_bit(TN_FAULT_DISK_HANGS) | tn__fault_bit(TN_FAULT_STAYS_FULL))
+     tn__fault_bit(TN_FAULT_DISK_HANGS) | tn__fault_bit(TN_FAULT_STAYS_FULL) | TN_LINK_FAULTS)
 
 #define TN_FAULTS_NAMES_MAX 4U
 
@@ -169,6 +177,13 @@ void tn__faults_operate(struct tn__faults *faults, const struct tn__members_trut
 
 /* End all faults but the lasting ones, start or resume the nodes, and let each want every name. */
 void tn__faults_heal(struct tn__faults *faults);
+
+/* After healing, for trials: the process gets DISK_HANGS, or one of TN_LINK_FAULTS on its bulk
+ * channel, until tn__faults_lift(). */
+void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
+void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
+/* Likewise: each write of a log that begins from now on takes so much longer. */
+void tn__faults_slow_disks(struct tn__faults *faults, tn_time extra_ns);
 
 /* After healing: has every change of members come to its end, and does every node know of it? */
 bool tn__faults_settled(const struct tn__faults *faults);

@@ -9,9 +9,16 @@
 #define TICK_NS (500 * TN_MILLISECOND)
 #define SILENT_TICKS 6U
 
+/* The bulk connection ends with the control connection. */
+static bool is_silenced(const struct tn__faults *faults, uint32_t from, uint32_t to)
+{
+    return tn__faults_is_cut(faults, from, to) ||
+           (tn__faults_on_link(faults, TN_FAULT_JAMMED, from, to) & faults->jams_control) != 0;
+}
+
 bool tn__faults_are_parted(void *context, uint32_t member, uint32_t other)
 {
-    return tn__faults_is_cut(context, member, other) || tn__faults_is_cut(context, other, member);
+    return is_silenced(context, member, other) || is_silenced(context, other, member);
 }
 
 /* One tick of a running process, for its connection to one peer. */

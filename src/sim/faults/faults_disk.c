@@ -215,6 +215,7 @@ tn_time tn__faults_use_disk(struct tn__faults *faults, uint32_t process, enum tn
     }
     tn_time sync = faults->options.sync_ns;
     tn_time took = sync / 2 + tn__faults_below(faults, sync) + 1;
+    took += job == TN_JOB_WRITE ? faults->slow_write_ns : 0;
     if (tn__faults_ails(faults, TN_FAULT_SLOW_DISK, process)) {
         took *= 10 + tn__faults_below(faults, 1000);
     }

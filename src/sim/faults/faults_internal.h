@@ -62,6 +62,12 @@ struct tn__faults {
     bool is_ticking; /* a tick of faults_connections.c is planned */
     struct tn__faults_link links[TN_MEMBERS_MAX][TN_MEMBERS_MAX];
 
+    /* Of the members with one of TN_LINK_FAULTS. */
+    tn_member_set spares_sent;     /* it hits only the frames to them */
+    tn_member_set spares_received; /* it hits only the frames from them */
+    tn_member_set jams_control;    /* JAMMED hits the control channel, and not the bulk one */
+    tn_time slow_write_ns;         /* tn__faults_slow_disks() */
+
     /* Of processes. */
     tn_member_set ailing[TN_FAULTS_COUNT]; /* those that have this fault for a while */
     tn_member_set hurt;                    /* disks that lied, until all is back */
@@ -125,6 +131,14 @@ static inline bool tn__faults_is_cut(const struct tn__faults *faults, uint32_t f
             (faults->flap_ns == 0 || faults->world->now / faults->flap_ns % 2 == 0));
 }
 
+/* The members by whose fault, one of TN_LINK_FAULTS, frames between these two may be lost. */
+static inline tn_member_set tn__faults_on_link(const struct tn__faults *faults,
+                                               enum tn__fault fault, uint32_t from, uint32_t to)
+{
+    return faults->ailing[fault] &
+           ((1U << from & ~faults->spares_sent) | (1U << to & ~faults->spares_received));
+}
+
 /* A time around `mean`: now and then many times as long. */
 tn_time tn__faults_span(struct tn__faults *faults, tn_time mean);
 /* Functions of this kind get the plan, and a process where they need one. */
@@ -155,8 +169,6 @@ void tn__faults_watch_connections(struct tn__faults *faults);
 void tn__faults_lasting_begin(struct tn__faults *faults);
 /* Just before the healing: a lasting fault begins if none has yet, and all other `ailing` ends. */
 void tn__faults_lasting_heal(struct tn__faults *faults);
-/* A member whose disk hangs may be elected later, and would keep the lead too. It then dies. */
-void tn__faults_end_hanging_leaders(struct tn__faults *faults);
 /* A new machine has got this place. */
 void tn__faults_lasting_end(struct tn__faults *faults, uint32_t process);
 

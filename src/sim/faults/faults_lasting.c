@@ -1,17 +1,19 @@
-/* Faults that last to the end of a run. A member stays dead or cut off, or keeps a disk that hangs
- * or is full. Neither the healing nor a restart ends such a fault. Only a new machine in the
- * member's place does.
+/* Faults that last to the end of a run. A member stays dead or cut off, keeps links that lose long
+ * frames or jam one channel, or keeps a disk that hangs or is full. Neither the healing nor a
+ * restart ends such a fault. Only a new machine in the member's place does.
  *
  * A fault may begin at any moment, also during a change of members, if the voters keep a sound
  * majority at that moment. A group on some members may lose its majority.
  *
  * The faults act through `ailing`: faults_process.c starts no dead process, faults_disk.c delays or
- * refuses writes, and tn__faults_is_cut() drops frames. */
+ * refuses writes, and faults_network.c drops frames. */
+#include "base/assert.h"
 #include "lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
-static const enum tn__fault lasting_faults[] = {TN_FAULT_DEAD, TN_FAULT_CUT_OFF,
-                                                TN_FAULT_DISK_HANGS, TN_FAULT_STAYS_FULL};
+static const enum tn__fault lasting_faults[] = {TN_FAULT_DEAD,       TN_FAULT_CUT_OFF,
+                                                TN_FAULT_DISK_HANGS, TN_FAULT_STAYS_FULL,
+                                                TN_FAULT_LOSES_LONG, TN_FAULT_JAMMED};
 #define LASTING_COUNT (sizeof(lasting_faults) / sizeof(lasting_faults[0]))
 
 /* ---- Which member may fail ------------------------------------------------------------------- */
@@ -52,41 +54,50 @@ static bool may_fail(struct tn__faults *faults, uint32_t process)
 
 /* ---- Beginning and end ----------------------------------------------------------------------- */
 
+/* The direction in which one of TN_LINK_FAULTS would hit the process, and the jammed channel. */
+static void pick_links(struct tn__faults *faults, uint32_t process, bool may_jam_control)
+{
+    tn_member_set bit = tn__member_bit(process);
+    uint64_t direction = tn__faults_below(faults, 3);
+    bool jams_control = may_jam_control && tn__faults_below(faults, 3) == 0;
+    faults->spares_sent = (faults->spares_sent & ~bit) | (direction == 1 ? bit : 0);
+    faults->spares_received = (faults->spares_received & ~bit) | (direction == 2 ? bit : 0);
+    faults->jams_control = (faults->jams_control & ~bit) | (jams_control ? bit : 0);
+}
+
 static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
     faults->world->lasting |= tn__member_bit(process);
     faults->ailing[fault] |= tn__member_bit(process);
     faults->hits[fault]++;
+    pick_links(faults, process, true);
     if (fault == TN_FAULT_DEAD) {
         tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
     }
     tn__faults_watch_connections(faults);
 }
 
-/* A leader whose disk hangs stops all writes in two kinds of group. runtime.md, of a free one:
- * "Free groups have no lease, and keep their leader." Of one with a witness, whose disk is never
- * ahead: "A majority of the other voters must have been ahead of its disk for one lease time." */
-static bool would_keep_the_lead(const struct tn__world *world, uint32_t process)
+void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
-    bool would = false;
-    for (uint32_t g = 0; g < world->options.groups_count; g++) {
-        const struct tn_log_status status = tn__world_log_status(world, process, g);
-        bool has_witness = (status.voters & tn__world_roster(world, process)->witnesses) != 0;
-        would = would || (!tn_log_ballot_is_none(status.ballot) &&
-                          (status.mode == TN_LOG_MODE_FREE || has_witness));
-    }
-    return would;
+    tn_assert(faults->is_calm && !tn__world_stays_faulty(faults->world, process));
+    faults->ailing[fault] |= tn__member_bit(process);
+    pick_links(faults, process, false);
 }
 
-void tn__faults_end_hanging_leaders(struct tn__faults *faults)
+void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        if (tn__faults_ails(faults, TN_FAULT_DISK_HANGS, i) &&
-            would_keep_the_lead(faults->world, i)) {
-            faults->ailing[TN_FAULT_DEAD] |= tn__member_bit(i);
-            tn__world_crash(faults->world, i, TN_SIM_DISK_LOSE_ALL, 0);
+    struct tn__world *world = faults->world;
+    faults->ailing[fault] &= ~tn__member_bit(process);
+    for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END && tn__world_runs(world, process); job++) {
+        if (job != TN_JOB_SERVE && world->processes[process].jobs[job].at == TN_TIME_NEVER) {
+            tn__world_do(world, process, job, &(struct tn__sim_disk_plan){0});
         }
     }
+}
+
+void tn__faults_slow_disks(struct tn__faults *faults, tn_time extra_ns)
+{
+    faults->slow_write_ns = extra_ns;
 }
 
 static void try_fault(struct tn__faults *faults)
@@ -95,9 +106,6 @@ static void try_fault(struct tn__faults *faults)
     uint64_t first = tn__faults_below(faults, LASTING_COUNT);
     for (uint64_t i = first; i < first + LASTING_COUNT; i++) {
         enum tn__fault fault = lasting_faults[i % LASTING_COUNT];
-        if (fault == TN_FAULT_DISK_HANGS && would_keep_the_lead(faults->world, process)) {
-            continue;
-        }
         if (tn__faults_has(faults, fault) && may_fail(faults, process)) {
             begin_fault(faults, fault, process);
             return;

@@ -65,14 +65,29 @@ static tn_time arrival(struct tn__faults *faults, const struct tn__world_frame *
     return link->last_at;
 }
 
+static enum tn__fault link_loss_of(const struct tn__faults *faults,
+                                   const struct tn__world_frame *frame)
+{
+    uint32_t from = faults->world->processes[frame->from].member;
+    uint32_t to = faults->world->processes[frame->to].member;
+    if (frame->bytes_count > TN_FAULTS_SHORT_BYTES &&
+        tn__faults_on_link(faults, TN_FAULT_LOSES_LONG, from, to) != 0) {
+        return TN_FAULT_LOSES_LONG;
+    }
+    tn_member_set jams = frame->is_bulk ? ~faults->jams_control : faults->jams_control;
+    bool is_jammed = (tn__faults_on_link(faults, TN_FAULT_JAMMED, from, to) & jams) != 0;
+    return is_jammed ? TN_FAULT_JAMMED : TN_FAULTS_COUNT;
+}
+
 static enum tn__fault loss_of(struct tn__faults *faults, const struct tn__world_frame *frame)
 {
     const struct tn__world_process *processes = faults->world->processes;
     if (tn__faults_is_cut(faults, processes[frame->from].member, processes[frame->to].member)) {
         return faults->cut[processes[frame->from].member] != 0 ? faults->network : TN_FAULT_CUT_OFF;
     }
-    if (faults->is_calm) {
-        return TN_FAULTS_COUNT;
+    enum tn__fault of_link = link_loss_of(faults, frame);
+    if (faults->is_calm || of_link != TN_FAULTS_COUNT) {
+        return of_link;
     }
     if (faults->network == TN_FAULT_TARGETED && frame->kind == faults->targeted &&
         frame->of_lease == faults->is_lease_targeted) {
@@ -163,7 +178,8 @@ void tn__faults_frame_sent(void *context, struct tn__world_frame *frame)
     link_of(faults, frame)->frames++;
     enum tn__fault loss = loss_of(faults, frame);
     if (loss != TN_FAULTS_COUNT) {
-        faults->hits[loss] += loss != TN_FAULT_CUT_OFF; /* that one counts its beginning */
+        bool counts_its_beginning = (tn__fault_bit(loss) & TN_LASTING_FAULTS) != 0;
+        faults->hits[loss] += !counts_its_beginning;
         tn__world_drop_frame(faults->world, frame);
         return;
     }

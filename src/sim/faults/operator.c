@@ -147,7 +147,6 @@ static bool is_start_due(const struct tn__faults *faults, uint32_t process)
 static void run_machines(struct tn__faults *faults)
 {
     struct tn__world *world = faults->world;
-    tn__faults_end_hanging_leaders(faults);
     tn__world_keep_connections(world);
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         if (!tn__world_is_member(world, i)) { /* the program ends when its member has left */

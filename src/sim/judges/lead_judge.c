@@ -10,6 +10,7 @@
 struct trial {
     struct tn__world *world;
     struct tn__log_judge *judge;
+    struct tn__faults *faults;
     uint32_t group;
     struct tn__lead_times times;
 };
@@ -60,6 +61,8 @@ static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leade
     }
     return voters & ~tn__world_roster(world, leader)->witnesses;
 }
+
+/* ---- State machines -------------------------------------------------------------------------- */
 
 static void set_stuck(const struct trial *trial, tn_member_set processes)
 {
@@ -118,6 +121,7 @@ struct splits {
     uint64_t refusals; /* of all acceptors, at the last poll */
     tn_time last_at;   /* when the last split was noticed */
     uint32_t count;
+    tn_member_set sick_winners; /* members with a lasting fault that have tried to lead */
 };
 
 /* Refusals within the time of one election belong to one split. */
@@ -130,13 +134,24 @@ static void note_splits(const struct trial *trial, struct splits *splits)
         splits->count++;
     }
     splits->refusals = refusals;
+    for (tn_member_set left = trial->world->lasting; left != 0; left &= left - 1) {
+        uint32_t process = (uint32_t)__builtin_ctz(left);
+        const struct tn_log_status status =
+            tn__world_log_status(trial->world, process, trial->group);
+        bool has_won = status.mode == TN_LOG_MODE_FREE
+                           ? !tn_log_ballot_is_none(status.ballot)
+                           : trial->world->processes[process].groups[trial->group].token != 0;
+        splits->sick_winners |= has_won ? tn__member_bit(process) : 0;
+    }
 }
 
-/* log.md, S4: "Another member leads within three lease times, unless the vote splits twice." The
- * second split may block the lease once more. */
-static tn_time time_for_splits(const struct trial *trial, const struct splits *splits)
+/* log.md, S4: "That takes longer if the vote splits twice, or if another sick member wins it." The
+ * second split may block the lease once more. A sick winner has to give way in turn. */
+static tn_time time_for_splits(const struct trial *trial, const struct splits *splits,
+                               tn_time to_give_way_ns)
 {
-    return splits->count >= 2 ? trial->times.acceptor_ns + trial->times.election_ns : 0;
+    return (splits->count >= 2 ? trial->times.acceptor_ns + trial->times.election_ns : 0) +
+           tn__members_in(splits->sick_winners) * to_give_way_ns;
 }
 
 static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t stuck)
@@ -154,12 +169,13 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
      * lag (lag.h). One of the three lease times is that of the acceptors, which keep a vote of a
      * failed election for so long (P5). */
     tn_time detected = world->now + 3 * times->lease_ns / 2;
-    tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns;
+    tn_time bound = 2 * times->lease_ns + times->acceptor_ns;
+    tn_time until = world->now + bound;
     struct splits splits = {.refusals = count_refusals(world)};
     while (world->now < detected || find_leader(trial) == TN_WORLD_NONE ||
            find_leader(trial) == stuck) {
         note_splits(trial, &splits);
-        if (world->now > until + time_for_splits(trial, &splits)) {
+        if (world->now > until + time_for_splits(trial, &splits, bound)) {
             tn__world_object(world, stuck, "S4", "group %u has no leader that can work",
                              trial->group);
             return;
@@ -189,28 +205,184 @@ static void try_all_stuck(const struct trial *trial, uint32_t leader)
     }
 }
 
-void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
-                        const struct tn__lead_times *times)
+/* A node with a higher priority may take over as the leader at any time (H3). */
+static bool has_best_priority(const struct trial *trial, uint32_t leader)
 {
-    const struct trial trial = {
-        .world = world,
-        .judge = judge,
-        .group = (uint32_t)tn__random_below(&world->random, world->options.groups_count),
-        .times = *times};
-    uint32_t leader = find_leader(&trial);
-    tn_member_set voters = leader != TN_WORLD_NONE ? find_sound_voters(&trial, leader) : 0;
+    const struct tn__world_process *processes = trial->world->processes;
+    bool has = true;
+    for (uint32_t i = 0; i < trial->world->nodes_count; i++) {
+        has = has && processes[i].groups[trial->group].priority >=
+                         processes[leader].groups[trial->group].priority;
+    }
+    return has || tn__world_log_status(trial->world, leader, trial->group).mode == TN_LOG_MODE_FREE;
+}
+
+static void try_stuck(const struct trial *trial)
+{
+    struct tn__world *world = trial->world;
+    uint32_t leader = find_leader(trial);
+    tn_member_set voters = leader != TN_WORLD_NONE ? find_sound_voters(trial, leader) : 0;
     if (tn__members_in(voters) < 2 || tn__world_stays_faulty(world, leader)) {
         return;
     }
     uint32_t other = (uint32_t)__builtin_ctz(voters & ~tn__member_bit(leader));
     uint64_t kind = tn__random_below(&world->random, 3);
     if (kind < 2) {
-        try_one_stuck(&trial, leader, kind == 0 ? leader : other);
-    } else if (world->options.varies == 0) {
-        /* try_all_stuck() requires that the leader does not change. So it runs only if the
-         * simulation does not vary the nodes' options: a node with a higher priority could
-         * otherwise take over as the leader (H3). */
-        try_all_stuck(&trial, leader);
+        try_one_stuck(trial, leader, kind == 0 ? leader : other);
+    } else if (has_best_priority(trial, leader)) {
+        try_all_stuck(trial, leader);
     }
-    set_stuck(&trial, 0);
+    set_stuck(trial, 0);
+}
+
+/* ---- Disks and links ------------------------------------------------------------------------- */
+
+/* One member proposes a long value twice in each L. */
+struct writer {
+    uint32_t process;
+    tn_time unit_ns; /* L */
+    tn_time next_at;
+    uint64_t name; /* of its last command */
+};
+
+static void write_and_poll(const struct trial *trial, struct writer *writer)
+{
+    struct tn__world *world = trial->world;
+    if (world->now >= writer->next_at) {
+        const struct tn__log_operation operation = {.group = trial->group,
+                                                    .kind = TN_LOG_OPERATION_COMMAND,
+                                                    .command = {.kind = TN_LOG_COMMAND_ADD,
+                                                                .argument = 1,
+                                                                .padding = TN_FAULTS_SHORT_BYTES}};
+        writer->name = tn__log_judge_called(trial->judge, &operation);
+        const struct tn__log_command command =
+            tn__log_judge_operation(trial->judge, writer->name)->command;
+        tn__world_propose(world, writer->process, trial->group, &command, 1,
+                          &(struct tn__world_proposal){.timeout_ns = 4 * writer->unit_ns});
+        writer->next_at = world->now + writer->unit_ns / 2;
+    }
+    tn__world_run(world, world->now + writer->unit_ns / POLLS_IN_A_LEASE);
+}
+
+/* The process that leads by the highest ballot, also in a free group. TN_WORLD_NONE: none does. */
+static uint32_t find_proposer(const struct trial *trial)
+{
+    uint32_t found = TN_WORLD_NONE;
+    struct tn_log_ballot highest = {0};
+    for (uint32_t i = 0; i < trial->world->nodes_count; i++) {
+        const struct tn_log_status status = tn__world_log_status(trial->world, i, trial->group);
+        if (status.ready != 0 && tn_log_ballot_compare(status.ballot, highest) > 0) {
+            found = i;
+            highest = status.ballot;
+        }
+    }
+    return found;
+}
+
+static bool is_free(const struct trial *trial, uint32_t process)
+{
+    return tn__world_log_status(trial->world, process, trial->group).mode == TN_LOG_MODE_FREE;
+}
+
+static void try_sick_leader(const struct trial *trial, uint32_t sick, struct writer *writer)
+{
+    struct tn__world *world = trial->world;
+    tn_time bound = 2 * writer->unit_ns + trial->times.election_ns +
+                    (is_free(trial, sick) ? 2 * writer->unit_ns : trial->times.acceptor_ns);
+    tn_time until = world->now + bound;
+    struct splits splits = {.refusals = count_refusals(world)};
+    uint32_t leader = sick;
+    while (leader == sick || leader == TN_WORLD_NONE || tn__world_stays_faulty(world, leader)) {
+        note_splits(trial, &splits);
+        if (world->now > until + time_for_splits(trial, &splits, bound)) {
+            tn__world_object(world, sick, "S4", "it holds up group %u, and no other member leads",
+                             trial->group);
+            return;
+        }
+        write_and_poll(trial, writer);
+        leader = find_proposer(trial);
+    }
+    bool has_written = false;
+    writer->next_at = 0;
+    for (until = world->now + 4 * writer->unit_ns; world->now < until;) {
+        write_and_poll(trial, writer);
+        has_written |= tn__log_judge_operation(trial->judge, writer->name)->slot != 0;
+        if (find_proposer(trial) == sick) {
+            tn__world_object(world, sick, "S4", "it has not kept up, and leads group %u again",
+                             trial->group);
+            return;
+        }
+    }
+    if (!has_written) {
+        tn__world_object(world, writer->process, "S4", "its values wait under a new leader");
+    }
+}
+
+static void try_sound_leader(const struct trial *trial, uint32_t leader, struct writer *writer,
+                             const char *fault)
+{
+    struct tn__world *world = trial->world;
+    const struct tn_log_ballot ballot = tn__world_log_status(world, leader, trial->group).ballot;
+    for (tn_time until = world->now + 5 * writer->unit_ns; world->now < until;) {
+        write_and_poll(trial, writer);
+    }
+    if (!tn_log_ballot_equal(tn__world_log_status(world, leader, trial->group).ballot, ballot)) {
+        tn__world_object(world, leader, "S4", "it gives up group %u, because %s", trial->group,
+                         fault);
+    }
+}
+
+/* log.md, S4: "Finding a bad link needs feature level 4." */
+static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
+{
+    const enum tn__fault faults[] = {TN_FAULT_DISK_HANGS, TN_FAULT_LOSES_LONG, TN_FAULT_JAMMED};
+    uint32_t level = tn__replica_level(trial->world->processes[leader].replica);
+    return faults[tn__random_below(&trial->world->random, level >= TN_FEATURE_GIVING_WAY ? 3 : 1)];
+}
+
+static void try_sickness(const struct trial *trial)
+{
+    struct tn__world *world = trial->world;
+    uint32_t leader = find_proposer(trial);
+    bool takes_calls = trial->group < world->options.groups_count - world->options.changes;
+    tn_member_set full = leader != TN_WORLD_NONE ? find_sound_voters(trial, leader) : 0;
+    if (tn__members_in(full) < 2 || tn__world_stays_faulty(world, leader) || !takes_calls) {
+        return;
+    }
+    tn_member_set voters = tn__world_log_status(world, leader, trial->group).voters;
+    bool has_spare = tn__quorum_reached(voters & ~world->lasting & ~tn__member_bit(leader), voters);
+    struct writer writer = {.process = (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)),
+                            .unit_ns = is_free(trial, leader) ? trial->times.timeout_ns
+                                                              : trial->times.lease_ns};
+    enum tn__fault fault = pick_sickness(trial, leader);
+    uint64_t kind = has_best_priority(trial, leader) ? tn__random_below(&world->random, 3) : 0;
+    if (kind == 0 && has_spare) {
+        tn__faults_impose(trial->faults, fault, leader);
+        try_sick_leader(trial, leader, &writer);
+        tn__faults_lift(trial->faults, fault, leader);
+    } else if (kind == 1 && has_spare) {
+        tn__faults_impose(trial->faults, fault, writer.process);
+        try_sound_leader(trial, leader, &writer, "one follower is sick");
+        tn__faults_lift(trial->faults, fault, writer.process);
+    } else if (kind == 2) {
+        tn__faults_slow_disks(trial->faults, 3 * writer.unit_ns);
+        try_sound_leader(trial, leader, &writer, "all disks are slow");
+        tn__faults_slow_disks(trial->faults, 0);
+    }
+}
+
+void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
+                        struct tn__faults *faults, const struct tn__lead_times *times)
+{
+    const struct trial trial = {
+        .world = world,
+        .judge = judge,
+        .faults = faults,
+        .group = (uint32_t)tn__random_below(&world->random, world->options.groups_count),
+        .times = *times};
+    if (tn__random_below(&world->random, 2) == 0) {
+        try_stuck(&trial);
+    } else {
+        try_sickness(&trial);
+    }
 }

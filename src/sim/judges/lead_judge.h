@@ -1,12 +1,19 @@
-/* Checks that a replicated log gets a leader whose state machine makes progress (S4).
+/* Checks that a replicated log gets a leader that can work, and keeps one that does (S4). Each
+ * trial injects one fault into a healed cluster. L is the lease time of the group's leader, or the
+ * election timeout of a free group.
  *
- * The first test blocks the state machine of one voter, and injects no other fault. That voter is
- * the leader, or the leader hands over to it. A leader holds its role by a lease. Within three
- * durations of that lease, another member must lead, and the blocked one must not lead again. The
- * second test blocks all state machines at one slot, and the leader must not change. */
+ *   one machine is stuck     at the leader, or the leader hands over to that voter. Within 3 L
+ *                            another member must lead, and the stuck one must not lead again
+ *   all machines are stuck   at one slot. The leader must not change
+ *   the leader is sick       its disk hangs, or its links lose long frames or jam. One other member
+ *                            writes. Within 3 L (4 L in a free group) another member must lead and
+ *                            commit that member's writes. The sick one must not lead again
+ *   a follower is sick       in the same ways, and only it writes. The leader must not change
+ *   all disks are slow       each write takes 3 L. The leader must not change */
 #ifndef TN_SIM_LEAD_JUDGE_H
 #define TN_SIM_LEAD_JUDGE_H
 
+#include "sim/faults/faults.h"
 #include "sim/judges/log_judge.h"
 
 /* Durations on the simulator's global clock. Each is scaled up for clock drift, so that it has also
@@ -21,13 +28,13 @@ struct tn__lead_times {
      * command. */
     tn_time election_ns;
     tn_time attempt_ns; /* two round trips: one attempt to get the leader lease */
+    tn_time timeout_ns; /* the election timeout of a free group */
 };
 
-/* Pick a random group (replicated log), block its state machine on one voter or on all members, and
- * check which member leads then. The test runs only if the group has a leader and a second voter
- * that could lead. Before the call, all members must have executed the whole log. The function
- * unblocks the state machines before it returns. */
+/* Run a random trial in a random group (replicated log), if that has a leader and a second voter
+ * that could lead. Before the call, all members must have executed the whole log. The function ends
+ * its fault before it returns. */
 void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
-                        const struct tn__lead_times *times);
+                        struct tn__faults *faults, const struct tn__lead_times *times);
 
 #endif

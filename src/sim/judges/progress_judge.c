@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "sim/faults/faults.h"
 
 #define POLLS_IN_A_CALL 16U
 
@@ -42,10 +43,11 @@ static void call(struct tn__progress_judge *judge, uint32_t process, uint32_t gr
     struct probe *probe = &judge->probes[process][group];
     probe->retry_at = world->now + call_ns;
     if (!probe->has_written) {
-        const struct tn__log_operation operation = {
-            .group = group,
-            .kind = TN_LOG_OPERATION_COMMAND,
-            .command = {.kind = TN_LOG_COMMAND_ADD, .argument = 1}};
+        const struct tn__log_operation operation = {.group = group,
+                                                    .kind = TN_LOG_OPERATION_COMMAND,
+                                                    .command = {.kind = TN_LOG_COMMAND_ADD,
+                                                                .argument = 1,
+                                                                .padding = TN_FAULTS_SHORT_BYTES}};
         probe->write = tn__log_judge_called(judge->logs, &operation);
         const struct tn__log_command command =
             tn__log_judge_operation(judge->logs, probe->write)->command;

@@ -2,8 +2,8 @@
  * faults last. It asks each sound member itself, so answers of other members can't hide one that
  * serves nothing.
  *
- *   progress  in each of its groups, each sound member commits a write and answers a latest read
- *             within the bound
+ *   progress  in each of its groups, each sound member commits a long write and answers a latest
+ *             read within the bound
  *
  * A call that fails is made again, as the manual tells programs to do. The key-value store gets no
  * writes from here, because its own judge bounds how long they wait (service_judge.h). */

@@ -159,6 +159,7 @@ struct tn__world_frame {
     uint32_t bytes_count;
     uint8_t kind;   /* of the first message */
     bool of_lease;  /* a frame of the lease machine; else of logs */
+    bool is_bulk;   /* it travels over the bulk connection */
     bool damaged;   /* its bytes were changed: no receiver may accept it */
     bool foreign;   /* it must not be taken, whole as it is */
     bool accepted;  /* its receiver accepted the run that has sent it */
@@ -517,8 +518,8 @@ static inline bool tn__world_runs(const struct tn__world *world, uint32_t proces
     return tn__world_is_up(world, process) && !world->processes[process].is_paused;
 }
 
-/* Does the process stay dead or cut off, or keep a hanging or full disk, to the end of the run? The
- * judges ask no progress of it. */
+/* Does the process stay dead, or keep bad links or a hanging or full disk, to the end of the run?
+ * The judges ask no progress of it. */
 static inline bool tn__world_stays_faulty(const struct tn__world *world, uint32_t process)
 {
     return (world->lasting >> process & 1U) != 0;

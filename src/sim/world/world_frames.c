@@ -508,6 +508,7 @@ bool tn__world_send(void *context, uint32_t member, enum tn__channel channel,
     tn__sim_levels_judge_frame(process, member, frame->bytes[VERSION_OFFSET]);
     frame->of_lease = frame->bytes[KIND_OFFSET] == TN_FRAME_ITEMS;
     frame->kind = frame->bytes[TN_FRAME_HEADER_BYTES] & (frame->of_lease ? 0x0f : 0xff);
+    frame->is_bulk = channel == TN_CHANNEL_BULK;
     frame->from_word = process->restart_word;
     frame->to_word = world->processes[member].restart_word;
     frame->from = process->index;

@@ -1,0 +1,72 @@
+/* See log_progress.h. */
+#include "log/log_progress.h"
+
+#include "log/log_machine.h"
+
+bool tn__log_is_proposer(const struct tn_log *log)
+{
+    return (log->proposer.phase != TN__LOG_IDLE && log->retired == 0) ||
+           (log->tenure_end != 0 && tn__log_is_leased(log));
+}
+
+tn_time tn__log_election_ns(const struct tn_log *log)
+{
+    return log->options.election_ns;
+}
+
+static struct tn__log_progress progress_of_leader(const struct tn_log *log)
+{
+    uint64_t committed = tn__log_committed(log);
+    uint64_t synced = log->peers[tn__log_self(log)].acknowledged;
+    uint64_t closed = tn__smaller(committed, synced);
+    if (closed + 1 == log->proposer.next && log->own.waiting == 0 && log->guests.waiting == 0) {
+        return (struct tn__log_progress){TN_WAIT_NONE, closed};
+    }
+    bool lacks_own_vote = synced == closed && synced + 1 < log->proposer.next;
+    return (struct tn__log_progress){lacks_own_vote ? TN_WAIT_OWN_DISK : TN_WAIT_VOTES, closed};
+}
+
+struct tn__log_progress tn__log_progress(const struct tn_log *log)
+{
+    if (tn__log_leads(log)) {
+        return progress_of_leader(log);
+    }
+    if (tn__log_is_proposer(log)) {
+        return (struct tn__log_progress){TN_WAIT_PROMISES, tn__log_committed(log)};
+    }
+    if (log->own.count > log->own.waiting) {
+        return (struct tn__log_progress){TN_WAIT_FORWARD, log->forwards_answered};
+    }
+    if (log->behind_since != TN_TIME_NEVER && log->checkpoint_asked == 0) {
+        return (struct tn__log_progress){TN_WAIT_CATCH_UP, tn__log_committed(log)};
+    }
+    return (struct tn__log_progress){TN_WAIT_NONE, log->forwards_answered};
+}
+
+tn_member_set tn__log_guest_members(const struct tn_log *log)
+{
+    tn_member_set members = 0;
+    for (uint64_t i = log->guests.head; i < log->guests.tail; i++) {
+        const struct tn__log_waiting *waiting = tn__log_waiting_at(log, &log->guests, i);
+        members |= waiting->state != TN__LOG_GONE ? tn__log_bit(waiting->member) : 0;
+    }
+    return members;
+}
+
+tn_member_set tn__log_synced_more(const struct tn_log *log)
+{
+    uint64_t synced = log->peers[tn__log_self(log)].acknowledged;
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count && tn__log_leads(log); i++) {
+        const struct tn__log_peer *peer = &log->peers[i];
+        bool is_ahead = peer->votes != 0 && peer->silent == 0 && peer->acknowledged > synced;
+        members |= is_ahead ? tn__log_bit(i) : 0;
+    }
+    return members & tn__log_now(log)->voters;
+}
+
+void tn__log_stand_aside(struct tn_log *log, bool stands_aside)
+{
+    log->stands_aside = stands_aside && !tn__log_is_leased(log);
+    log->deadline = 0;
+}

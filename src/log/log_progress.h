@@ -1,0 +1,40 @@
+/* What a log machine waits for, so that the replica can find a leader that holds up the others (S4,
+ * replica/give_way.h). */
+#ifndef TN_LOG_LOG_PROGRESS_H
+#define TN_LOG_LOG_PROGRESS_H
+
+#include <tenure/log.h>
+
+enum tn__log_wait {
+    TN_WAIT_NONE = 0,
+    TN_WAIT_CATCH_UP, /* another member has committed more than this one */
+    TN_WAIT_FORWARD,  /* a forwarded value has no answer */
+    TN_WAIT_PROMISES, /* this member is to lead, and has not finished Phase 1 */
+    TN_WAIT_VOTES,    /* this member leads, and the oldest open slot is not committed */
+    TN_WAIT_OWN_DISK, /* this member leads, and the oldest open slot is not on its own disk */
+};
+
+struct tn__log_progress {
+    enum tn__log_wait wait;
+    uint64_t position; /* changes when the oldest thing of this kind has stopped waiting */
+};
+
+/* A leader's slot is *open* until it is both committed and on the leader's disk. */
+struct tn__log_progress tn__log_progress(const struct tn_log *log);
+
+/* Does this member lead, or is it about to? */
+bool tn__log_is_proposer(const struct tn_log *log);
+
+tn_time tn__log_election_ns(const struct tn_log *log);
+
+/* Leader: the members whose forwarded values wait here for a slot. */
+tn_member_set tn__log_guest_members(const struct tn_log *log);
+
+/* Leader: the voters that have synced more slots than this member, and have no overdue reply. */
+tn_member_set tn__log_synced_more(const struct tn_log *log);
+
+/* While `stands_aside` is true, this member does not lead a free group, and forwards its values.
+ * The change takes effect with the next step. */
+void tn__log_stand_aside(struct tn_log *log, bool stands_aside);
+
+#endif

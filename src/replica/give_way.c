@@ -1,0 +1,205 @@
+/* The rule of give_way.h. */
+#include "replica/give_way.h"
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "lease/quorum.h"
+
+#define CHECKS_PER_LEASE 4U
+
+/* A leader gives way after a wait of so many lease times. The handover takes one more at most. */
+#define PATIENCE_LEASES 2U
+
+/* ---- The reports ----------------------------------------------------------------------------- */
+
+static bool is_majority_of(tn_member_set members, tn_member_set voters)
+{
+    return 2 * tn__members_in(members & voters) > tn__members_in(voters);
+}
+
+/* The own report, or one that is younger than a lease time. Otherwise an empty one. */
+static struct tn__way_report report_of(const struct tn__way *way, const struct tn__way_view *view,
+                                       uint32_t member)
+{
+    const struct tn__way_report *report = &way->reports[member];
+    if (member == view->self) {
+        return view->own;
+    }
+    bool is_fresh = report->at != 0 && view->now - report->at < view->lease_ns;
+    return is_fresh ? *report : (struct tn__way_report){0};
+}
+
+/* The quick members that exchange long frames with this one in both directions, and itself. */
+static tn_member_set find_partners(const struct tn__way *way, const struct tn__way_view *view,
+                                   uint32_t member)
+{
+    tn_member_set hears = report_of(way, view, member).hears;
+    tn_member_set partners = tn__member_bit(member);
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        const struct tn__way_report other = report_of(way, view, i);
+        if (other.is_quick && (other.hears >> member & 1U) != 0) {
+            partners |= hears & tn__member_bit(i);
+        }
+    }
+    return partners;
+}
+
+/* The best of the members that would be better leaders than this one, which serves `served`. */
+static uint32_t find_better_leader(const struct tn__way *way, const struct tn__way_view *view,
+                                   tn_member_set served, tn_member_set waiting)
+{
+    uint32_t best = TN_WAY_NOBODY;
+    uint32_t most = tn__members_in(served);
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        const struct tn__way_report report = report_of(way, view, i);
+        if (i == view->self || !report.can_lead || !report.is_quick ||
+            report.committed + view->window_slots < view->own.committed) { /* E14 */
+            continue;
+        }
+        tn_member_set serves = report.hears | tn__member_bit(i);
+        tn_member_set partners = find_partners(way, view, i) & ~tn__member_bit(view->self);
+        if (is_majority_of(partners, view->voters) && (serves & waiting & ~served) != 0 &&
+            tn__members_in(serves) > most) {
+            best = i;
+            most = tn__members_in(serves);
+        }
+    }
+    return best;
+}
+
+/* Is the leader's wait explained by long frames that are still arriving? */
+static bool is_transferring(const struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_member_set members = tn__member_bit(view->self);
+    members |= view->progress.wait == TN_WAIT_PROMISES ? view->own.busy : 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX && view->progress.wait == TN_WAIT_VOTES; i++) {
+        members |= (report_of(way, view, i).busy >> view->self & 1U) << i;
+    }
+    return members != tn__member_bit(view->self) && is_majority_of(members, view->voters);
+}
+
+/* ---- The own wait ---------------------------------------------------------------------------- */
+
+static bool is_same_wait(struct tn__log_progress before, struct tn__log_progress progress)
+{
+    bool are_of_leader = before.wait >= TN_WAIT_VOTES && progress.wait >= TN_WAIT_VOTES;
+    return before.position == progress.position && (before.wait == progress.wait || are_of_leader);
+}
+
+/* A forward that is lost ends without an answer, and its client tries again. So the wait goes on
+ * for a lease time without one. */
+static bool has_lost_forward(const struct tn__way *way, struct tn__log_progress progress,
+                             tn_time now, tn_time lease_ns)
+{
+    return way->progress.wait == TN_WAIT_FORWARD && progress.wait == TN_WAIT_NONE &&
+           way->progress.position == progress.position && now - way->waited_at < lease_ns;
+}
+
+static void follow_progress(struct tn__way *way, struct tn__log_progress progress, tn_time now,
+                            tn_time lease_ns)
+{
+    if (has_lost_forward(way, progress, now, lease_ns)) {
+        return;
+    }
+    if (progress.wait == TN_WAIT_NONE || !is_same_wait(way->progress, progress)) {
+        way->waits_since = now;
+    }
+    way->progress = progress;
+    way->waited_at = now;
+}
+
+tn_time tn__way_forward_wait(const struct tn__way *way, struct tn__log_progress progress,
+                             tn_time now, tn_time lease_ns)
+{
+    bool waits =
+        way->progress.wait == TN_WAIT_FORWARD && now - way->waits_since >= lease_ns / 2 &&
+        (is_same_wait(way->progress, progress) || has_lost_forward(way, progress, now, lease_ns));
+    return waits ? now - way->waits_since : 0;
+}
+
+/* ---- Transitions ----------------------------------------------------------------------------- */
+
+/* The start of a condition that must hold at consecutive checks; 0: it does not hold. */
+static tn_time held_since(tn_time since, bool holds, tn_time now)
+{
+    return !holds ? 0 : since != 0 ? since : now;
+}
+
+/* Returns true if the values of another member wait. */
+static bool check_own_lead(struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_time longest = view->now - way->waits_since;
+    bool has_stalled = longest >= view->lease_ns / 2 && !is_transferring(way, view);
+    tn_member_set served = view->own.hears | view->guests | tn__member_bit(view->self);
+    tn_member_set waiting = 0;
+    longest = has_stalled ? longest : 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        const struct tn__way_report report = report_of(way, view, i);
+        if (report.waits_ns != 0 && i != view->self) {
+            waiting |= tn__member_bit(i);
+            tn_time waits_ns = report.waits_ns + (view->now - report.at);
+            longest = (served >> i & 1U) == 0 ? tn__larger(longest, waits_ns) : longest;
+        }
+    }
+    uint32_t better = has_stalled ? find_better_leader(way, view, 0, UINT32_MAX)
+                                  : find_better_leader(way, view, served, waiting);
+    way->better_since = held_since(way->better_since, better != TN_WAY_NOBODY, view->now);
+    if (better != TN_WAY_NOBODY && view->now - way->better_since >= view->lease_ns &&
+        longest / PATIENCE_LEASES >= view->lease_ns) {
+        way->successor = better;
+        way->cause = !has_stalled                              ? TN_WAY_NO_FORWARDS
+                     : view->progress.wait == TN_WAIT_OWN_DISK ? TN_WAY_OWN_DISK
+                                                               : TN_WAY_NO_COMMIT;
+    }
+    return waiting != 0;
+}
+
+static void check_recovery(struct tn__way *way, const struct tn__way_view *view, bool is_isolated)
+{
+    tn_member_set served = view->own.hears | tn__member_bit(view->self);
+    bool keeps_up = view->own.is_quick && !is_isolated &&
+                    find_better_leader(way, view, served, UINT32_MAX) == TN_WAY_NOBODY;
+    uint64_t committed = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        committed = tn__larger(committed, report_of(way, view, i).committed);
+    }
+    /* The mark falls when the member that had it is gone. */
+    way->mark = way->kept_up_since != 0 ? tn__smaller(way->mark, committed) : committed;
+    way->kept_up_since = held_since(way->kept_up_since, keeps_up, view->now);
+    if (keeps_up && (view->now - way->kept_up_since) / PATIENCE_LEASES >= view->lease_ns &&
+        view->own.committed >= way->mark) {
+        way->cause = 0;
+        way->kept_up_since = 0;
+    }
+}
+
+void tn__way_watch(struct tn__way *way, struct tn__log_progress progress, tn_time now,
+                   tn_time lease_ns)
+{
+    tn_assert(way->check_at == 0 && way->cause == 0 && way->progress.wait == TN_WAIT_NONE);
+    follow_progress(way, progress, now, lease_ns);
+    way->check_at = now + lease_ns / CHECKS_PER_LEASE;
+}
+
+bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_assert(way->check_at != 0 && way->check_at <= view->now && view->self < TN_MEMBERS_MAX);
+    follow_progress(way, view->progress, view->now, view->lease_ns);
+    bool queries = way->cause != 0 || view->now - way->waits_since >= view->lease_ns / 2;
+    bool is_isolated = (queries || way->better_since != 0) &&
+                       !is_majority_of(find_partners(way, view, view->self), view->voters) &&
+                       find_better_leader(way, view, 0, UINT32_MAX) != TN_WAY_NOBODY;
+    way->isolated_since = held_since(way->isolated_since, is_isolated, view->now);
+    way->is_isolated = is_isolated && view->now - way->isolated_since >= view->lease_ns;
+    if (way->cause != 0 || !view->leads) {
+        way->better_since = 0;
+    }
+    if (way->cause != 0) {
+        check_recovery(way, view, is_isolated);
+    } else if (view->leads) {
+        queries = check_own_lead(way, view) || queries;
+    }
+    bool goes_on = queries || way->progress.wait != TN_WAIT_NONE;
+    way->check_at = goes_on ? view->now + view->lease_ns / CHECKS_PER_LEASE : 0;
+    return queries;
+}

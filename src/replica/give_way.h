@@ -1,0 +1,112 @@
+/*
+ * A leader that holds up the others gives way (S4). This is the rule; replica_give_way.h has its
+ * messages. It decides only who tries to lead, so no safety rule depends on it.
+ *
+ * L is the lease time of the group, or the election timeout of a free group. A member *waits* while
+ * the oldest thing that its log needs has not moved (log_progress.h). A busy log keeps moving,
+ * so load alone makes no member wait for long. A member that waits checks its log every L / 4:
+ *
+ *   IDLE       Nothing waits, and no timer runs.
+ *     |        the log needs something, or another member reports that its values wait
+ *   WATCHING   After a wait of L / 2, each check queries the other members. Each of them replies
+ *     |        with a short report, and sends a long frame (a *probe*) to all members every L / 2.
+ *     |        this member leads, a wait has lasted 2 L, and a better leader was in sight for L
+ *   GAVE WAY   It hands over to that member, and is no candidate. It goes on querying.
+ *     |        for 2 L its disk was quick, and no member would have been a better leader; and it
+ *   IDLE       has committed what the others had then
+ *
+ * A member *serves* those whose long frames reach it, if it can commit. A *better leader* can lead,
+ * exchanges long frames with a majority of quick voters that does not include the present leader,
+ * and serves more members than the present one, among them one that waits. A leader that has
+ * *stalled* serves no member. Each change raises the number of served members, so changes end.
+ *
+ *   the leader's disk hangs      Its oldest slot stays open, also if the others commit it. It has
+ *                                stalled, and gives way. Witnesses count for the majority.
+ *   it can't send long frames    It gets no votes, and has stalled.
+ *   it gets no long frames       It commits its own values. The forwards of another member wait,
+ *                                and that member reaches a majority. The leader gives way.
+ *   a follower's links are bad   Its values wait, but no other member would serve it.
+ *   one link of the leader is    It gives way only to a member that reaches both ends. With two
+ *   bad                          full members there is none.
+ *   all disks are slow           No majority is quick.
+ *   all links are slow           The leader has not stalled while its long frames keep arriving at
+ *                                a majority, whole or in parts.
+ *   the leader is overloaded     Its slots move. It serves a member whose values are in its queue.
+ *   any other cause              The leader has stalled, and gives way.
+ *
+ * A member that queries is *isolated* if for L it has exchanged long frames with no majority, while
+ * another member has. It then reports that as a trouble (health.h), and does not campaign.
+ *
+ * Below TN_FEATURE_GIVING_WAY there are no queries. The leader then writes the reports itself, for
+ * the voters that have synced more slots than it has. That finds a disk that hangs.
+ *
+ * A state machine that is stuck holds up no other member's values. lag.h covers it.
+ */
+#ifndef TN_REPLICA_GIVE_WAY_H
+#define TN_REPLICA_GIVE_WAY_H
+
+#include <tenure/limits.h>
+
+#include "log/log_progress.h"
+
+#define TN_WAY_NOBODY UINT32_MAX
+
+/* A member's status in one group. Sets have the members by their places. */
+struct tn__way_report {
+    tn_time at;          /* when it arrived; 0: there is none */
+    tn_time waits_ns;    /* how long its forwarded values have had no answer; 0: less than L / 2 */
+    uint64_t committed;  /* its commit index */
+    tn_member_set hears; /* a long frame of these members has arrived there within L */
+    tn_member_set busy;  /* those among them whose frame was longer than a probe */
+    bool is_quick;       /* it votes, and its recent writes took less than L / 2 */
+    bool can_lead;
+};
+
+/* What a member knows at one check, apart from the reports of the others. */
+struct tn__way_view {
+    tn_time now;
+    tn_time lease_ns; /* L */
+    struct tn__log_progress progress;
+    struct tn__way_report own;
+    uint32_t self;
+    uint32_t window_slots;
+    tn_member_set voters;
+    tn_member_set guests; /* members whose values wait in this leader's queue */
+    bool leads;           /* or is about to */
+};
+
+/* Why a leader gives way. */
+enum tn__way_cause {
+    TN_WAY_OWN_DISK = 1, /* its own disk has not written a slot */
+    TN_WAY_NO_COMMIT,    /* it has committed nothing */
+    TN_WAY_NO_FORWARDS,  /* the values of another member do not reach it */
+};
+
+/* The state of one member in one group. Starts zeroed. */
+struct tn__way {
+    tn_time check_at;                 /* the next check; 0: IDLE */
+    struct tn__log_progress progress; /* at the last check at which something waited */
+    tn_time waits_since;              /* when that position was first seen */
+    tn_time waited_at;                /* when it was last seen */
+    tn_time better_since;             /* a better leader has been in sight since; 0: none is */
+    tn_time isolated_since; /* the condition of `is_isolated` has held since; 0: it does not */
+    tn_time kept_up_since;            /* GAVE WAY; 0: it does not keep up */
+    uint64_t mark;                    /* the others' commit index at `kept_up_since` */
+    uint32_t successor;               /* GAVE WAY: the place of the better leader */
+    uint32_t cause;                   /* enum tn__way_cause; not 0: GAVE WAY */
+    bool is_isolated;
+    struct tn__way_report reports[TN_MEMBERS_MAX];
+};
+
+/* Start the checks in the state IDLE. */
+void tn__way_watch(struct tn__way *way, struct tn__log_progress progress, tn_time now,
+                   tn_time lease_ns);
+
+/* Call this at `check_at`. Returns true if the caller must query the other members. */
+bool tn__way_check(struct tn__way *way, const struct tn__way_view *view);
+
+/* The `waits_ns` of this member's own report. */
+tn_time tn__way_forward_wait(const struct tn__way *way, struct tn__log_progress progress,
+                             tn_time now, tn_time lease_ns);
+
+#endif

@@ -1,0 +1,253 @@
+/* See replica_give_way.h. */
+#include "replica/replica_give_way.h"
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/feature_level.h"
+#include "lease/quorum.h"
+#include "replica/durable/replica_witness.h"
+#include "replica/peers/replica_status.h"
+
+enum { WAY_IS_QUICK = 1, WAY_CAN_LEAD = 2, WAY_IS_QUERY = 4 };
+
+/* No time or slot in a report is beyond this, so that sums never overflow. */
+#define WAY_NUMBER_MAX (1ULL << 62)
+
+_Static_assert(TN_WAY_PROBE_BYTES <= TN_FRAME_BYTES_MAX, "a probe is a note");
+
+/* L of give_way.h. A witness does not know the lease of a group. */
+static tn_time lease_time_of(const struct tn__replica_group *group)
+{
+    return group->table >= 0 ? group->replica->lease_ns[group->table]
+                             : tn__log_election_ns(group->log);
+}
+
+static bool takes_part_in_way(const struct tn__replica_group *group)
+{
+    return group->executor != NULL &&
+           group->replica->frames.options.members_count <= TN_MEMBERS_MAX;
+}
+
+/* ---- The own report -------------------------------------------------------------------------- */
+
+void tn__replica_receiving(struct tn__replica *replica, uint32_t member, size_t bytes, tn_time now)
+{
+    if (bytes >= TN_WAY_PROBE_BYTES && member < TN_MEMBERS_MAX) {
+        replica->long_frames.heard_at[member] = now;
+    }
+    if (bytes > TN_WAY_PROBE_BYTES && member < TN_MEMBERS_MAX) {
+        replica->long_frames.busy_at[member] = now;
+    }
+}
+
+static tn_member_set find_recent(const tn_time times[TN_MEMBERS_MAX], tn_time now, tn_time span)
+{
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        members |= times[i] != 0 && now < times[i] + span ? tn__member_bit(i) : 0;
+    }
+    return members;
+}
+
+static bool could_lead(const struct tn__replica_group *group, const struct tn_log_status *status)
+{
+    const struct tn__replica *replica = group->replica;
+    if (tn__replica_is_witness(replica) || group->way.cause != 0) {
+        return false;
+    }
+    if (status->mode == TN_LOG_MODE_LEASED) {
+        return group->table >= 0 && tn__replica_is_fit(group);
+    }
+    return (status->voters >> tn__replica_self(replica) & 1U) != 0;
+}
+
+static struct tn__way_report make_own_report(const struct tn__replica_group *group,
+                                             const struct tn_log_status *status, tn_time lease_ns)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_time now = replica->now;
+    bool is_writing = group->line.appended > group->line.durable;
+    bool votes = status->state <= TN_LOG_STATE_UPDATING && replica->disk == TN_LOG_DISK_SOUND;
+    return (struct tn__way_report){
+        .at = now,
+        .waits_ns = tn__way_forward_wait(&group->way, tn__log_progress(group->log), now, lease_ns),
+        .committed = status->committed,
+        .hears = find_recent(replica->long_frames.heard_at, now, lease_ns) & group->peers,
+        .busy = find_recent(replica->long_frames.busy_at, now, lease_ns) & group->peers,
+        .is_quick = votes && tn__stall_is_quick(&group->stall, is_writing, now, lease_ns),
+        .can_lead = could_lead(group, status),
+    };
+}
+
+/* ---- Messages -------------------------------------------------------------------------------- */
+
+static tn_member_set find_way_peers(const struct tn__replica_group *group)
+{
+    const struct tn__frames *frames = &group->replica->frames;
+    return group->peers & frames->connected[TN_CHANNEL_CONTROL] &
+           tn__members_all(frames->options.members_count) & ~tn__member_bit(frames->options.self);
+}
+
+/* Queries come every L / 4, so every second one sends probes. More would burden a slow link. */
+static void send_probes(const struct tn__replica_group *group, tn_time lease_ns)
+{
+    struct tn__replica *replica = group->replica;
+    tn_time *probed_at = replica->long_frames.probed_at;
+    tn_member_set to =
+        find_way_peers(group) & ~find_recent(probed_at, replica->now, lease_ns / 5 * 2);
+    uint8_t probe[TN_WAY_PROBE_BYTES - TN_FRAME_HEADER_BYTES] = {0};
+    tn__put_u64(probe, TN_WAY_PROBE_KIND);
+    for (; to != 0; to &= to - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(to);
+        probed_at[member] = replica->now;
+        tn__frames_send_note_on(&replica->frames, member, TN_CHANNEL_BULK, probe, sizeof(probe));
+    }
+}
+
+static void send_way_report(const struct tn__replica_group *group, tn_member_set to, uint32_t flags,
+                            tn_time lease_ns)
+{
+    struct tn__replica *replica = group->replica;
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    const struct tn__way_report own = make_own_report(group, &status, lease_ns);
+    uint8_t note[TN_WAY_REPORT_BYTES];
+    tn_assert(tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY);
+    flags |= (own.is_quick ? WAY_IS_QUICK : 0U) | (own.can_lead ? WAY_CAN_LEAD : 0U);
+    tn__put_u64(note, TN_WAY_REPORT_KIND);
+    tn__put_u32(note + 8, group->id);
+    tn__put_u32(note + 12, flags);
+    tn__put_u64(note + 16, lease_ns);
+    tn__put_u64(note + 24, own.waits_ns);
+    tn__put_u64(note + 32, own.committed);
+    tn__put_u32(note + 40, own.hears);
+    tn__put_u32(note + 44, own.busy);
+    for (; to != 0; to &= to - 1) {
+        tn__frames_send_note(&replica->frames, (uint32_t)__builtin_ctz(to), note, sizeof(note));
+    }
+    send_probes(group, lease_ns);
+}
+
+bool tn__is_way_note(struct tn__span note)
+{
+    return note.count >= 8 && (tn__get_u64(note.at) == TN_WAY_REPORT_KIND ||
+                               tn__get_u64(note.at) == TN_WAY_PROBE_KIND);
+}
+
+bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, struct tn__span note)
+{
+    const uint8_t *at = note.at;
+    if (tn__get_u64(at) == TN_WAY_PROBE_KIND) {
+        tn__replica_receiving(replica, member, TN_FRAME_HEADER_BYTES + note.count, replica->now);
+        return true;
+    }
+    if (note.count != TN_WAY_REPORT_BYTES || tn__replica_level(replica) < TN_FEATURE_GIVING_WAY ||
+        (tn__get_u64(at + 16) | tn__get_u64(at + 24) | tn__get_u64(at + 32)) >= WAY_NUMBER_MAX) {
+        return false;
+    }
+    struct tn__replica_group *group = tn__replica_here(replica, tn__get_u32(at + 8));
+    if (group == NULL || !takes_part_in_way(group) || (group->peers >> member & 1U) == 0) {
+        return true; /* G8 */
+    }
+    uint32_t flags = tn__get_u32(at + 12);
+    struct tn__way_report *report = &group->way.reports[member];
+    *report = (struct tn__way_report){.at = replica->now,
+                                      .waits_ns = tn__get_u64(at + 24),
+                                      .committed = tn__get_u64(at + 32),
+                                      .hears = tn__get_u32(at + 40),
+                                      .busy = tn__get_u32(at + 44),
+                                      .is_quick = (flags & WAY_IS_QUICK) != 0,
+                                      .can_lead = (flags & WAY_CAN_LEAD) != 0};
+    if ((flags & WAY_IS_QUERY) != 0) {
+        send_way_report(group, tn__member_bit(member), 0, tn__get_u64(at + 16));
+    }
+    if (report->waits_ns != 0 && group->way.check_at == 0 && tn__log_is_proposer(group->log)) {
+        tn__way_watch(&group->way, tn__log_progress(group->log), replica->now,
+                      lease_time_of(group));
+        send_way_report(group, find_way_peers(group), WAY_IS_QUERY, lease_time_of(group));
+        tn__replica_follow(replica, group);
+    }
+    return true;
+}
+
+/* ---- Checks ---------------------------------------------------------------------------------- */
+
+void tn__replica_watch_way(struct tn__replica_group *group)
+{
+    if (!takes_part_in_way(group)) {
+        return;
+    }
+    const struct tn__log_progress progress = tn__log_progress(group->log);
+    if (progress.wait != TN_WAIT_NONE && !tn__replica_is_alone(group->replica)) {
+        tn__way_watch(&group->way, progress, group->replica->now, lease_time_of(group));
+    }
+}
+
+/* Below TN_FEATURE_GIVING_WAY the votes show which disks work. All links count as sound. */
+static void infer_reports(struct tn__replica_group *group, struct tn__way_view *view)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_member_set ahead = tn__log_synced_more(group->log) & find_way_peers(group);
+    view->own.hears = view->voters;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        group->way.reports[i] = (struct tn__way_report){
+            .at = (ahead >> i & 1U) != 0 ? view->now : 0,
+            .committed = view->own.committed,
+            .hears = view->voters,
+            .is_quick = true,
+            .can_lead = !tn__roster_is_witness(&replica->members.roster, i)};
+    }
+}
+
+/* The member has given way, or has kept up again. */
+static void follow_way(struct tn__replica_group *group)
+{
+    struct tn__replica *replica = group->replica;
+    const struct tn__way *way = &group->way;
+    if (replica->world.gives_way != NULL) {
+        replica->world.gives_way(replica->world.context, group->id, way->cause,
+                                 replica->frames.options.members[way->successor]);
+    }
+    tn__log_stand_aside(group->log, way->cause != 0);
+    tn__replica_look(replica, group, 0);
+}
+
+void tn__replica_check_way(struct tn__replica_group *group)
+{
+    struct tn__replica *replica = group->replica;
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    struct tn__way_view view = {.now = replica->now,
+                                .lease_ns = lease_time_of(group),
+                                .progress = tn__log_progress(group->log),
+                                .own = make_own_report(group, &status, lease_time_of(group)),
+                                .self = tn__replica_self(replica),
+                                .window_slots = status.window_slots,
+                                .voters = status.voters,
+                                .guests = tn__log_guest_members(group->log),
+                                .leads = tn__log_is_proposer(group->log)};
+    bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;
+    if (!has_queries) {
+        infer_reports(group, &view);
+    }
+    uint32_t cause = group->way.cause;
+    bool was_isolated = group->way.is_isolated;
+    if (tn__way_check(&group->way, &view) && has_queries) {
+        send_way_report(group, find_way_peers(group), WAY_IS_QUERY, view.lease_ns);
+    }
+    if (group->way.cause != cause) {
+        follow_way(group);
+    } else if (group->way.is_isolated != was_isolated) {
+        tn__replica_look(replica, group, 0);
+    }
+}
+
+bool tn__replica_is_isolated(const struct tn__replica *replica)
+{
+    bool is = false;
+    for (uint32_t i = 0; i < replica->groups_count && !is; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        is = group->presence == TN__GROUP_HERE && group->way.is_isolated;
+    }
+    return is;
+}

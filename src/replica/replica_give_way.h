@@ -1,0 +1,46 @@
+/*
+ * The replica's part of give_way.h: it runs the checks, exchanges reports and probes, and acts on
+ * the result. For replica*.c only. From TN_FEATURE_GIVING_WAY on, members send two kinds of note.
+ *
+ * A report, over the control connection:
+ *
+ *   offset  bytes  field
+ *        0      8  TN_WAY_REPORT_KIND
+ *        8      4  the key of the group
+ *       12      4  flags: 1 is_quick, 2 can_lead, 4 a query: reply with a report, and send probes
+ *       16      8  L in ns, as the member that queries has it
+ *       24      8  waits_ns
+ *       32      8  committed
+ *       40      4  hears
+ *       44      4  busy
+ *
+ * A probe, over the bulk connection: TN_WAY_PROBE_KIND, then zeros up to TN_WAY_PROBE_BYTES. One
+ * probe serves all groups. Both may be lost. A group in which nothing waits sends neither.
+ */
+#ifndef TN_REPLICA_REPLICA_GIVE_WAY_H
+#define TN_REPLICA_REPLICA_GIVE_WAY_H
+
+#include "replica/replica.h"
+
+#define TN_WAY_REPORT_KIND 520U
+#define TN_WAY_PROBE_KIND 521U
+#define TN_WAY_REPORT_BYTES 48U
+
+/* The length of a probe's frame. It exceeds a jumbo packet. */
+#define TN_WAY_PROBE_BYTES 10240U
+
+bool tn__is_way_note(struct tn__span note);
+
+/* False: the note is malformed. */
+bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, struct tn__span note);
+
+/* Start the checks if the log needs something. Call this after a step in the state IDLE. */
+void tn__replica_watch_way(struct tn__replica_group *group);
+
+/* Call this at group->way.check_at. */
+void tn__replica_check_way(struct tn__replica_group *group);
+
+/* Is this member isolated (give_way.h) in some group? */
+bool tn__replica_is_isolated(const struct tn__replica *replica);
+
+#endif

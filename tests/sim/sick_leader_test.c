@@ -1,0 +1,269 @@
+/* A leader that holds up the others gives way (give_way.h), with whole simulated nodes: beside a
+ * witness, in placed and free groups, with priorities, and on slow links. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/numbers.h"
+#include "replica/replica_give_way.h"
+#include "support/judged_world.h"
+
+#define NODES_MAX 5U
+#define LEASE TN_SECOND /* and the election timeout of a free group */
+#define STEP_NS (100 * TN_MILLISECOND)
+#define SHORT_BYTES 1000U
+
+enum sickness { SOUND, DISK_HANGS, GETS_NO_LONG, SENDS_NO_LONG, SICKNESSES };
+
+struct shape {
+    uint32_t count;
+    uint32_t witnesses;
+    uint32_t mode;
+    const char *founders;
+};
+
+static const struct shape shapes[] = {
+    {3, 0, TN_LOG_MODE_LEASED, ""},      {3, 1, TN_LOG_MODE_LEASED, ""},
+    {5, 1, TN_LOG_MODE_LEASED, "a,b,e"}, {3, 0, TN_LOG_MODE_FREE, ""},
+    {3, 1, TN_LOG_MODE_FREE, ""},
+};
+#define SHAPES (sizeof(shapes) / sizeof(shapes[0]))
+
+static struct {
+    enum sickness is[NODES_MAX];
+    tn_time byte_ns; /* how long a bulk connection needs for a byte */
+    tn_time free_at[NODES_MAX][NODES_MAX];
+    tn_time write_ns;
+    uint32_t probes;
+} faults;
+
+static void on_frame(void *context, struct tn__world_frame *frame)
+{
+    (void)context;
+    tn_time at = world->now + 100 * TN_MICROSECOND;
+    faults.probes += frame->bytes_count == TN_WAY_PROBE_BYTES;
+    if (frame->bytes_count > SHORT_BYTES &&
+        (faults.is[frame->to] == GETS_NO_LONG || faults.is[frame->from] == SENDS_NO_LONG)) {
+        tn__world_drop_frame(world, frame);
+        return;
+    }
+    if (frame->is_bulk) {
+        tn_time *free_at = &faults.free_at[frame->from][frame->to];
+        at = *free_at = tn__larger(at, *free_at) + frame->bytes_count * faults.byte_ns;
+    }
+    tn__world_plan_frame(world, frame, at);
+}
+
+static tn_time when(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                    struct tn__sim_disk_plan *plan)
+{
+    (void)context;
+    (void)plan;
+    if (job != TN_JOB_WRITE) {
+        return due;
+    }
+    return faults.is[process] == DISK_HANGS ? TN_TIME_NEVER : world->now + faults.write_ns;
+}
+
+/* As the runtime does, show each replica the parts of frames that have arrived. */
+static void step(void)
+{
+    judged_run(STEP_NS);
+    for (uint32_t i = 0; i < world->frames_count && faults.byte_ns != 0; i++) {
+        const struct tn__world_frame *frame = world->frames[i];
+        uint64_t left = (frame->plan.at - world->now) / faults.byte_ns;
+        if (frame->is_bulk && left < frame->bytes_count) {
+            tn__replica_receiving(world->processes[frame->to].replica, frame->from,
+                                  frame->bytes_count - left, tn__world_local(world, frame->to));
+        }
+    }
+}
+
+/* Returns the name of the command. */
+static uint64_t put(uint32_t process, uint32_t bytes)
+{
+    struct tn__log_operation operation = {
+        .kind = TN_LOG_OPERATION_COMMAND,
+        .command = {.kind = TN_LOG_COMMAND_ADD, .argument = 1, .padding = bytes}};
+    operation.command.name = tn__log_judge_called(judge, &operation);
+    tn__world_propose(world, process, 0, &operation.command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = 10 * LEASE});
+    return operation.command.name;
+}
+
+/* Write long values for `span`. Returns whether the last one is committed. */
+static bool write_for(uint32_t process, tn_time span)
+{
+    uint64_t name = 0;
+    for (tn_time end = world->now + span; world->now < end; step()) {
+        name = put(process, SHORT_BYTES);
+    }
+    return tn__log_judge_operation(judge, name)->slot != 0;
+}
+
+static uint64_t count_elections(void)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        struct tn_log_counters counters;
+        tn_log_counters(world->processes[i].groups[0].log, &counters);
+        count += counters.prepares;
+    }
+    return count;
+}
+
+/* Process 0 leads, and has the best priority. */
+static void begin(const struct shape *shape, uint32_t level)
+{
+    struct tn__world_options options = {.seed = 7,
+                                        .nodes_count = shape->count,
+                                        .groups_count = 2,
+                                        .modes = {shape->mode, TN_LOG_MODE_FREE},
+                                        .once_max = 30,
+                                        .segment_bytes = 1U << 20,
+                                        .changes = 1,
+                                        .level = level,
+                                        .has_witnesses = 1,
+                                        .witnesses_count = shape->witnesses,
+                                        .moves_groups = shape->founders[0] != '\0',
+                                        .log.window_slots = 8};
+    memcpy(options.founders[0], shape->founders, strlen(shape->founders));
+    options.lease.tables_count = 1;
+    options.lease.tables[0].proposer_ns = LEASE;
+    options.lease.tables[0].hand_over_ns = 2 * LEASE;
+    memset(&faults, 0, sizeof(faults));
+    faults.write_ns = TN_MILLISECOND;
+    judged_begin(&options, on_frame);
+    world->hooks.when = when;
+    for (uint32_t i = 1; i < shape->count; i++) {
+        world->processes[i].groups[0].priority = 1;
+    }
+    judged_start();
+    for (uint32_t i = 0; i < 50; i++) {
+        tn__world_keep_connections(world);
+        judged_run(2 * STEP_NS);
+    }
+    assert_true(write_for(0, 2 * LEASE));
+    assert_int_equal(judged_leader(), 0);
+}
+
+static void heal(uint32_t process)
+{
+    faults.is[process] = SOUND;
+    if (world->processes[process].jobs[TN_JOB_WRITE].at == TN_TIME_NEVER) {
+        tn__world_do(world, process, TN_JOB_WRITE, &(struct tn__sim_disk_plan){0});
+    }
+}
+
+static void try_sick_leader(const struct shape *shape, enum sickness sickness, uint32_t level)
+{
+    bool is_leased = shape->mode == TN_LOG_MODE_LEASED;
+    begin(shape, level);
+    faults.is[0] = sickness;
+    (void)write_for(1, (is_leased ? 3 : 4) * LEASE);
+    assert_int_not_equal(judged_leader(), 0);
+    assert_true(write_for(1, STEP_NS));
+    uint64_t elections = count_elections();
+    assert_true(write_for(1, 8 * LEASE));
+    assert_int_equal(count_elections(), elections);
+    assert_int_equal(tn__replica_is_isolated(world->processes[0].replica), sickness != DISK_HANGS);
+    heal(0);
+    assert_true(write_for(0, 8 * LEASE));
+    assert_int_equal(judged_leader() == 0, is_leased); /* by its priority */
+    assert_false(tn__replica_is_isolated(world->processes[0].replica));
+    judged_end(NULL);
+}
+
+static void S4_a_sick_leader_gives_way_until_it_keeps_up(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < SHAPES; i++) {
+        for (enum sickness sickness = DISK_HANGS; sickness < SICKNESSES; sickness++) {
+            try_sick_leader(&shapes[i], sickness, TN_FEATURE_LEVEL);
+        }
+    }
+}
+
+static void S4_a_hanging_disk_is_found_without_queries(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < SHAPES; i++) {
+        try_sick_leader(&shapes[i], DISK_HANGS, TN_FEATURE_GIVING_WAY - 1);
+        assert_int_equal(faults.probes, 0);
+    }
+}
+
+static void S4_the_bad_links_of_the_only_writer_depose_no_leader(void **state)
+{
+    for (uint32_t i = 0; i < 2 * SHAPES; i++) {
+        begin(&shapes[i / 2], TN_FEATURE_LEVEL);
+        uint64_t elections = count_elections();
+        faults.is[1] = i % 2 == 0 ? GETS_NO_LONG : SENDS_NO_LONG;
+        (void)write_for(1, 6 * LEASE);
+        assert_int_equal(count_elections(), elections);
+        assert_false(tn__replica_is_isolated(world->processes[0].replica));
+        assert_true(tn__replica_is_isolated(world->processes[1].replica));
+        judged_end(state);
+    }
+}
+
+/* One value needs four lease times on any link, while the probes of the followers pass. */
+static void S4_slow_links_depose_no_leader(void **state)
+{
+    for (uint32_t writer = 0; writer < 2; writer++) {
+        begin(&shapes[0], TN_FEATURE_LEVEL);
+        uint64_t elections = count_elections();
+        faults.byte_ns = 4 * LEASE / 200000;
+        uint64_t name = put(writer, 200000);
+        for (tn_time end = world->now + 12 * LEASE; world->now < end;) {
+            step();
+        }
+        assert_int_not_equal(tn__log_judge_operation(judge, name)->slot, 0);
+        assert_int_equal(count_elections(), elections);
+        judged_end(state);
+    }
+}
+
+/* The last forward waits for several lease times in the leader's queue. */
+static void S4_overload_deposes_no_leader(void **state)
+{
+    begin(&shapes[0], TN_FEATURE_LEVEL);
+    uint64_t elections = count_elections();
+    faults.write_ns = LEASE / 3;
+    for (uint32_t i = 0; i < 100; i++) {
+        for (uint32_t k = 0; k < 8; k++) {
+            (void)put(k % 2, 10);
+        }
+        (void)put(i % 40 == 20 ? 2 : 0, 10);
+        step();
+    }
+    assert_int_not_equal(faults.probes, 0);
+    assert_int_equal(count_elections(), elections);
+    judged_end(state);
+}
+
+static void S4_a_sound_cluster_sends_no_probe(void **state)
+{
+    begin(&shapes[1], TN_FEATURE_LEVEL);
+    faults.probes = 0;
+    assert_true(write_for(1, 5 * LEASE));
+    assert_int_equal(faults.probes, 0);
+    judged_end(state);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(S4_a_sick_leader_gives_way_until_it_keeps_up),
+        cmocka_unit_test(S4_a_hanging_disk_is_found_without_queries),
+        cmocka_unit_test(S4_the_bad_links_of_the_only_writer_depose_no_leader),
+        cmocka_unit_test(S4_slow_links_depose_no_leader),
+        cmocka_unit_test(S4_overload_deposes_no_leader),
+        cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
+    };
+    return cmocka_run_group_tests_name("sick_leader", tests, NULL, NULL);
+}

@@ -1,0 +1,242 @@
+/* The rule of give_way.h, searched over all assignments of faults to three and five voters. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "lease/quorum.h"
+#include "replica/give_way.h"
+
+#define LEASE TN_SECOND
+#define NODES_MAX 5U
+
+enum sickness { SOUND, DISK_HANGS, GETS_NO_LONG, SENDS_NO_LONG, NO_LONG, DEAD, SICKNESSES };
+
+struct cluster {
+    uint32_t count;
+    tn_member_set witnesses;
+    tn_member_set dead;
+    tn_member_set hung;
+    tn_member_set writers;
+    tn_member_set gave_way;
+    tn_member_set guests;           /* their values wait in the leader's queue */
+    tn_member_set hears[NODES_MAX]; /* whose long frames arrive there */
+};
+
+static bool has(tn_member_set set, uint32_t member)
+{
+    return (set >> member & 1U) != 0;
+}
+
+static tn_member_set working(const struct cluster *cluster)
+{
+    return tn__members_all(cluster->count) & ~cluster->dead & ~cluster->hung;
+}
+
+static bool is_majority(const struct cluster *cluster, tn_member_set members)
+{
+    return 2 * tn__members_in(members) > cluster->count;
+}
+
+/* The members whose votes the leader gets, itself included. */
+static tn_member_set votes_for(const struct cluster *cluster, uint32_t leader)
+{
+    tn_member_set votes = tn__member_bit(leader);
+    for (uint32_t i = 0; i < cluster->count; i++) {
+        votes |= has(cluster->hears[i], leader) ? tn__member_bit(i) : 0;
+    }
+    return votes & working(cluster);
+}
+
+/* The members whose values this leader commits for good. */
+static tn_member_set served_by(const struct cluster *cluster, uint32_t leader)
+{
+    bool commits =
+        has(working(cluster), leader) && is_majority(cluster, votes_for(cluster, leader));
+    return commits ? cluster->hears[leader] | tn__member_bit(leader) : 0;
+}
+
+static struct tn__way_report report_of(const struct cluster *cluster, uint32_t member, tn_time now)
+{
+    return (struct tn__way_report){.at = has(cluster->dead, member) ? 0 : now,
+                                   .hears = cluster->hears[member],
+                                   .is_quick = has(working(cluster), member),
+                                   .can_lead =
+                                       !has(cluster->witnesses | cluster->gave_way, member)};
+}
+
+/* Run the checks of one member for three lease times. The values have waited since the time 1. */
+static void run_checks(const struct cluster *cluster, uint32_t self, struct tn__way *way)
+{
+    bool leads = way->cause == 0;
+    struct tn__log_progress progress = {0};
+    if (leads && served_by(cluster, self) == 0) {
+        progress.wait = has(cluster->hung, self) ? TN_WAIT_OWN_DISK : TN_WAIT_VOTES;
+    }
+    if (leads) {
+        tn__way_watch(way, progress, 1, LEASE);
+    }
+    tn_time end = way->check_at + 5 * LEASE / 2;
+    while (way->check_at != 0 && way->check_at <= end && (way->cause == 0) == leads) {
+        tn_time now = way->check_at;
+        for (uint32_t i = 0; i < cluster->count; i++) {
+            bool waits = leads && has(cluster->writers & ~cluster->hears[self], i);
+            way->reports[i] = report_of(cluster, i, now);
+            way->reports[i].waits_ns = waits ? now - 1 : 0;
+        }
+        const struct tn__way_view view = {.now = now,
+                                          .lease_ns = LEASE,
+                                          .progress = progress,
+                                          .own = report_of(cluster, self, now),
+                                          .self = self,
+                                          .voters = tn__members_all(cluster->count),
+                                          .guests = cluster->guests,
+                                          .leads = leads};
+        (void)tn__way_check(way, &view);
+        assert_true(way->cause == 0 || now > 2 * LEASE);
+    }
+}
+
+/* Returns the leader at which the handovers end. Each must serve more members than the last. */
+static uint32_t follow_leaders(struct cluster cluster, uint32_t leader)
+{
+    for (;;) {
+        struct tn__way way = {0};
+        run_checks(&cluster, leader, &way);
+        if (way.cause == 0) {
+            return leader;
+        }
+        uint32_t next = way.successor;
+        assert_false(has(cluster.witnesses | cluster.gave_way, next));
+        assert_true(tn__members_in(served_by(&cluster, next)) >
+                    tn__members_in(served_by(&cluster, leader)));
+        cluster.gave_way |= tn__member_bit(leader);
+        run_checks(&cluster, leader, &way);
+        assert_int_not_equal(way.cause, 0); /* it stays no candidate */
+        leader = next;
+    }
+}
+
+/* `code` has a sickness for each member. Returns the sound members. */
+static tn_member_set assign(struct cluster *cluster, uint32_t code)
+{
+    tn_member_set sound = 0;
+    tn_member_set deaf = 0;
+    tn_member_set mute = 0;
+    for (uint32_t i = 0; i < cluster->count; i++, code /= SICKNESSES) {
+        uint32_t is = code % SICKNESSES;
+        sound |= (tn_member_set)(is == SOUND) << i;
+        cluster->hung |= (tn_member_set)(is == DISK_HANGS) << i;
+        cluster->dead |= (tn_member_set)(is == DEAD) << i;
+        deaf |= (tn_member_set)(is == GETS_NO_LONG || is >= NO_LONG) << i;
+        mute |= (tn_member_set)(is >= SENDS_NO_LONG) << i;
+    }
+    for (uint32_t i = 0; i < cluster->count; i++) {
+        cluster->hears[i] = has(deaf, i) ? 0 : tn__members_all(cluster->count) & ~mute & ~(1U << i);
+    }
+    return sound;
+}
+
+/* Member 0 leads, and one member writes. The witnesses are the last members. */
+static void search_sick_members(uint32_t count, uint32_t codes, tn_member_set witnesses)
+{
+    for (uint32_t n = 0; n < codes * count; n++) {
+        uint32_t writer = n % count;
+        struct cluster cluster = {.count = count, .witnesses = witnesses, .writers = 1U << writer};
+        tn_member_set sound = assign(&cluster, n / count);
+        if (has(cluster.dead, 0) || has(cluster.dead | witnesses, writer)) {
+            continue;
+        }
+        uint32_t leader = follow_leaders(cluster, 0);
+        if (has(sound, 0)) {
+            assert_int_equal(leader, 0);
+        }
+        if (has(sound, writer) && is_majority(&cluster, sound)) {
+            assert_true(has(served_by(&cluster, leader), writer));
+        }
+    }
+}
+
+static void S4_a_sound_majority_writes_and_a_sound_leader_stays(void **state)
+{
+    (void)state;
+    search_sick_members(3, 6 * 6 * 6, 0);
+    search_sick_members(3, 6 * 6 * 6, 0x4);
+    search_sick_members(5, 6 * 6 * 6 * 6 * 6, 0);
+    search_sick_members(5, 6 * 6 * 6 * 6 * 6, 0x18);
+}
+
+/* `links` has a bit for each direction of each link. Witnesses do not write. */
+static struct cluster with_links(uint32_t count, tn_member_set witnesses, uint32_t links)
+{
+    struct cluster cluster = {
+        .count = count, .witnesses = witnesses, .writers = tn__members_all(count) & ~witnesses};
+    for (uint32_t i = 0; i < count * count; i++) {
+        if (i / count != i % count) {
+            cluster.hears[i / count] |= (links & 1U) << i % count;
+            links >>= 1;
+        }
+    }
+    return cluster;
+}
+
+/* Five voters have too many graphs, so every 61st is tried. */
+static void S4_changes_end_with_any_bad_links(void **state)
+{
+    (void)state;
+    for (uint32_t n = 0; n < 64 * 8 * 2; n++) {
+        struct cluster cluster = with_links(3, n / 512 * 0x4, n % 64);
+        cluster.hung = n / 64 % 8;
+        (void)follow_leaders(cluster, 0);
+    }
+    for (uint32_t links = 0; links < 1U << 20; links += 61) {
+        (void)follow_leaders(with_links(5, links % 2 * 0x18, links), 0);
+    }
+}
+
+static void S4_one_bad_link_moves_the_lead_only_to_a_member_that_reaches_both_ends(void **state)
+{
+    (void)state;
+    assert_int_equal(follow_leaders(with_links(3, 0, 0x3a), 0), 2); /* between 0 and 1 */
+    assert_int_equal(follow_leaders(with_links(3, 0x4, 0x3a), 0), 0);
+}
+
+/* The member sends so much that its probes are late. */
+static void S4_a_member_whose_values_are_in_the_queue_deposes_no_leader(void **state)
+{
+    (void)state;
+    struct cluster cluster = with_links(3, 0, 0x3e);
+    assert_int_equal(follow_leaders(cluster, 0), 1);
+    cluster.guests = 0x2;
+    assert_int_equal(follow_leaders(cluster, 0), 0);
+}
+
+static void S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead(void **state)
+{
+    (void)state;
+    const uint32_t later[] = {SOUND, GETS_NO_LONG + DEAD * SICKNESSES};
+    for (uint32_t i = 0; i < 2; i++) {
+        struct cluster cluster = {.count = 3, .witnesses = 0x4, .writers = 0x2};
+        struct tn__way way = {0};
+        (void)assign(&cluster, GETS_NO_LONG);
+        run_checks(&cluster, 0, &way);
+        assert_int_equal(way.cause, TN_WAY_NO_FORWARDS);
+        (void)assign(&cluster, later[i]);
+        run_checks(&cluster, 0, &way);
+        assert_int_equal(way.cause, 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(S4_a_sound_majority_writes_and_a_sound_leader_stays),
+        cmocka_unit_test(S4_changes_end_with_any_bad_links),
+        cmocka_unit_test(S4_one_bad_link_moves_the_lead_only_to_a_member_that_reaches_both_ends),
+        cmocka_unit_test(S4_a_member_whose_values_are_in_the_queue_deposes_no_leader),
+        cmocka_unit_test(S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead),
+    };
+    return cmocka_run_group_tests_name("give_way", tests, NULL, NULL);
+}
