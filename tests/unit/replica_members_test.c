@@ -197,6 +197,7 @@ static void a_member_with_a_trouble_counts_as_absent(void **state)
             assert_true(may_stop(replica, 2));
         }
     }
+    assert_int_equal(report(replica, 2, 0, 0), TN_FRAME_FAULT_NONE);
     /* b and c do not reach each other, so they could not commit without a. */
     assert_true(may_stop(replica, 0));
     assert_int_equal(report(replica, 1, 0, 1U << 2), TN_FRAME_FAULT_NONE);

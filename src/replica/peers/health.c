@@ -16,6 +16,7 @@ static const struct trouble_words trouble_words[] = {
     {TN_TROUBLE_HALTED, "halted", "has halted at data of a later version"},
     {TN_TROUBLE_DISK_FULL, "disk_full", "has a full disk"},
     {TN_TROUBLE_DISK_FAULT, "disk_fault", "has a disk that fails or hangs"},
+    {TN_TROUBLE_ISOLATED, "isolated", "can't exchange long packets with a majority"},
     {TN_TROUBLE_STUCK, "stuck", "has a state machine that keeps failing"},
     {TN_TROUBLE_DISK_LOW, "disk_low", "has a nearly full disk"},
     {TN_TROUBLE_BEHIND, "behind", "has not caught up"},

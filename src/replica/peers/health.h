@@ -48,11 +48,13 @@ enum tn__trouble {
     TN_TROUBLE_DISK_LOW = 1 << 10,     /* TN_SPACE_LOW */
     TN_TROUBLE_DISK_SMALL = 1 << 11,   /* TN_SPACE_SMALL */
     TN_TROUBLE_DROPS_WRITES = 1 << 12, /* X5: this witness has reached its bound */
-    TN_TROUBLES_END = 1 << 13,
+    TN_TROUBLE_ISOLATED = 1 << 13,     /* its long frames reach no majority (give_way.h) */
+    TN_TROUBLES_END = 1 << 14,
 
     /* Mask of the serious problems. A member that has one does not count toward a healthy
      * quorum. */
-    TN_TROUBLES_UNFIT = (TN_TROUBLE_BACKUP - 1) | TN_TROUBLE_STUCK | TN_TROUBLE_DISK_LOW,
+    TN_TROUBLES_UNFIT =
+        (TN_TROUBLE_BACKUP - 1) | TN_TROUBLE_STUCK | TN_TROUBLE_DISK_LOW | TN_TROUBLE_ISOLATED,
 };
 
 struct tn__health {

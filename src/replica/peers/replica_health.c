@@ -14,6 +14,7 @@
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "replica/replica_give_way.h"
 
 static uint32_t find_troubles_of_logs(const struct tn__replica *replica)
 {
@@ -85,6 +86,7 @@ static uint32_t find_own_troubles(const struct tn__replica *replica)
     return replica->health.of_world | find_troubles_of_logs(replica) |
            of_space[replica->health.space.level] |
            (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
+           (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : 0) |
            (tn__replica_drops_writes(replica) ? TN_TROUBLE_DROPS_WRITES : 0) |
            (lease.ceiling_failed != 0 ? TN_TROUBLE_DISK_FAULT : 0) |
            (lease.restart_wait_end > replica->now ? TN_TROUBLE_RESTART_WAIT : 0);

@@ -15,8 +15,9 @@ static void delay(void)
 {
     const char *path = getenv("SLOW_FILE");
     if (path != NULL && access(path, F_OK) == 0) {
-        const char *ms = getenv("SLOW_MS");
-        nanosleep(&(struct timespec){.tv_nsec = (ms ? strtol(ms, NULL, 10) : 20) * 1000000}, NULL);
+        const char *text = getenv("SLOW_MS");
+        long ms = text != NULL ? strtol(text, NULL, 10) : 20;
+        nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
     }
 }
 
