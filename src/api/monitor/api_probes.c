@@ -149,7 +149,8 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
     note(facts, has_had_leader(store) ? TN_FACT_NO_LEADER : TN_FACT_NO_LEADER_YET,
          !tn__etcd_is_led(&store->service), tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER));
     note(facts, TN_FACT_NOTHING_COMMITS, is_stuck(api, now),
-         "the store has a leader, but commits nothing: check the disks of all members");
+         "the store has a leader, but commits nothing: check the disks of all members, and the "
+         "network between them");
     note(facts, TN_FACT_UNSURE, status.leases_count > 0 && !tn__service_is_sure(&store->service),
          "this member does not know yet how much time the leases of keys have left");
 }

@@ -5,6 +5,7 @@
 
 #include "node/group/node_groups.h"
 #include "os/clock.h"
+#include "replica/durable/replica_witness.h"
 #include "replica/members/replica_placements.h"
 
 /* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
@@ -78,7 +79,8 @@ const char *tn__node_disk_fault(const struct tn_node *node)
     if (tn__replica_has_damaged_checkpoint(node->replica)) {
         return "a checkpoint is damaged, and not replaced yet: see the messages of this member";
     }
-    return store->hangs ? "the disk of the data directory does not answer: check it" : NULL;
+    bool hangs = store->hangs || tn__replica_position_hangs(node->replica);
+    return hangs ? "the disk of the data directory does not answer: check it" : NULL;
 }
 
 /* ---- Damage that is found while the node runs ------------------------------------------------ */

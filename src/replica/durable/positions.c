@@ -53,6 +53,7 @@ bool tn__positions_begin(struct tn__positions *positions, uint64_t stored, bool 
         positions->middle.slot = 0;
     }
     if (is_news) {
+        positions->stored_at = now;
         atomic_store_explicit(&positions->job, TN_TRANSFER_GIVEN, memory_order_release);
     }
     return is_news;

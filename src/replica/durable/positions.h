@@ -30,7 +30,7 @@ struct tn__positions {
     struct tn__log_position middle; /* X5; slot 0: none */
     bool is_urgent;                 /* `next` is due, though the witness rests */
     uint64_t kept_bytes;            /* of the committed slots after the stored position, about */
-    tn_time stored_at;              /* when the last job has ended */
+    tn_time stored_at;              /* when the last job has ended, or the present one has begun */
     bool has_failed;                /* the last job */
     bool is_at_bound;               /* X5: from the bound until a safe position is stored */
     /* X5: only these full members are known to have the slots up to the stored position. 0: that

@@ -4,10 +4,14 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/random.h"
 
 /* What an entry needs in the log beside its value, about. */
 #define WITNESSED_ENTRY_BYTES 64U
+
+/* A position needs several writes and syncs. */
+#define POSITION_HANG_NS (5 * TN_SECOND)
 
 void tn__replica_show_roles(struct tn__replica_group *group)
 {
@@ -38,6 +42,22 @@ uint64_t tn__replica_witnessed_bytes(const struct tn__replica *replica)
         bytes += executor != NULL ? executor->positions.kept_bytes : 0;
     }
     return bytes;
+}
+
+/* The positions of many groups wait for one thread, so progress in any group counts. */
+bool tn__replica_position_hangs(const struct tn__replica *replica)
+{
+    uint32_t count = tn__replica_is_witness(replica) ? replica->groups_count : 0;
+    bool is_storing = false;
+    tn_time moved_at = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct tn__executor *executor = replica->groups[replica->order[i]].executor;
+        if (executor != NULL) {
+            is_storing = is_storing || tn__executor_has_position(executor);
+            moved_at = tn__larger(moved_at, executor->positions.stored_at);
+        }
+    }
+    return is_storing && replica->now >= moved_at + POSITION_HANG_NS;
 }
 
 void tn__replica_witness_commit(struct tn__replica_group *group, const struct tn_log_entry *entries,

@@ -26,6 +26,9 @@ static inline bool tn__replica_is_witness(const struct tn__replica *replica)
 /* About how many bytes of committed slots this witness keeps. */
 uint64_t tn__replica_witnessed_bytes(const struct tn__replica *replica);
 
+/* Does the disk hang at a position? A resting witness writes nothing else that would show it. */
+bool tn__replica_position_hangs(const struct tn__replica *replica);
+
 /* ---- Shared by replica*.c -------------------------------------------------------------------- */
 
 /* Give the group's log machine the roles of the roster. */
