@@ -1,6 +1,6 @@
 /* A library for LD_PRELOAD that delays each write and sync while the file SLOW_FILE exists, by
- * SLOW_MS [20]. With NO_RING the kernel seems to have no io_uring, so a thread writes the log by
- * these calls. */
+ * SLOW_MS [20]. While the file HANG_FILE exists, they wait. With NO_RING the kernel seems to have
+ * no io_uring, so a thread writes the log by these calls. */
 /* The C library's headers give parameters reserved names. */
 /* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name) */
 #define _GNU_SOURCE
@@ -14,6 +14,10 @@
 static void delay(void)
 {
     const char *path = getenv("SLOW_FILE");
+    const char *hang = getenv("HANG_FILE");
+    while (hang != NULL && access(hang, F_OK) == 0) {
+        nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+    }
     if (path != NULL && access(path, F_OK) == 0) {
         const char *text = getenv("SLOW_MS");
         long ms = text != NULL ? strtol(text, NULL, 10) : 20;
