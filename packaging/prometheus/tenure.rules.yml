@@ -76,7 +76,7 @@ groups:
           description: "Free space there; the member then goes on by itself. Restart no other member meanwhile."
 
       - alert: TenureDiskLow
-        expr: tenure_health_condition{name=~"disk_low|disk_small"} > 0
+        expr: tenure_health_condition{name="disk_low"} > 0 or tenure_health_condition{name="disk_small"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
