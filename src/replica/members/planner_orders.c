@@ -81,6 +81,14 @@ static int propose(const struct tn__seen *seen, const struct tn__seen_group *gro
     return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
 }
 
+/* A sound voter keeps its copy until another one has it, even if it is leaving. So a learner can be
+ * the only copy only when no such voter is left. */
+static tn_member_set find_only_copies(const struct tn__seen_group *group, tn_member_set full_voters)
+{
+    bool is_kept = (full_voters & ~tn__unsound(group) & ~group->soundness.behind) != 0;
+    return group->only_copy & (is_kept ? group->placement.voters : TN_ALL_MEMBERS);
+}
+
 /* X6, G11: withdraw the proposal if a group's data would go with a member. `removed` begin to
  * leave. `replaced` are taken for lost, so they can't hand a group over. */
 static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_member_set replaced,
@@ -91,7 +99,7 @@ static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_me
         tn_member_set full = group->placement.voters & ~seen->roster->witnesses;
         bool is_sole = group->placement.version != 0 && tn__members_in(full) == 1;
         tn_member_set sole = is_sole ? replaced & full : 0;
-        tn_member_set needed = sole != 0 ? sole : removed & group->only_copy;
+        tn_member_set needed = sole != 0 ? sole : removed & find_only_copies(group, full);
         if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && sole == 0) {
             plan->proposes = TN_PROPOSE_NOTHING;
             return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED,
