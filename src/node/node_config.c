@@ -653,6 +653,7 @@ static int take_store(const struct context *context)
     }
     /* A witness has no users, and serves nothing that needs one (api_witness.h). */
     config->login_required = options->client_login_required != 0 && !config->is_witness;
+    config->hides_locks = options->client_login_required != 0 && config->is_witness;
     config->certificate_user = (enum tn_certificate_user)options->client_certificate_user;
     if (!tn__etcd_version_parse(&config->store_version, options->store_etcd_version)) {
         return refuse(context,

@@ -68,6 +68,7 @@ struct tn__node_config {
     char permissions_file[1024]; /* "": every client may do everything */
     uint32_t store_leader_priority;
     bool login_required;
+    bool hides_locks; /* this witness was given the option for that, and can't check a login */
     enum tn_certificate_user certificate_user;
     bool store; /* the client API serves a key-value store */
     uint64_t store_bytes_max;

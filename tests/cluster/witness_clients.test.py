@@ -40,17 +40,19 @@ SAME = None
 BENCH = "--count 4 --clients 4"
 SERVED = [("status", "n1 of cluster .*a witness"), ("status --groups", "group +65534"),
           ("members", "n1 +1 +witness"), ("groups", "65534"),
-          ("top --duration 300ms", "n1 is up"), ("leader", "65534: n[23] leads, version [1-9]")]
+          ("top --duration 300ms", "n1 is up"), ("leader", "65534: n[23] leads, version [1-9]"),
+          ("leases", ""), ("locks --watch --duration 300ms", "")]
+# A witness answers these with a warning. `job` is a durable lock.
+WARNED = [("who job", "job is locked"), ("locks", "job")]
 REFUSED = [
     ("put /k v", ""), ("get /k", "^v$"), ("watch /k --rev 1 --duration 300ms", ""),
     ("txn", ""), ("du", "/k"), ("top --once", "/k"), ("del /other", "0"),
     ("lock free -- echo ran", "ran"), ("lock --durable free -- echo ran", "ran"),
     ("hold free -- echo ran", "ran"),
     ("lock --detach --ttl 1m own", "."), ("unlock {id}", "unlocked"),
-    ("acquire --ttl 1m former", "."), ("release {id}", ""), ("leases", ""),
-    ("lock --detach --durable --ttl 1m job", "."), ("who job", "job is locked"),
-    ("who --durable job", "job is locked"), ("locks", "job"),
-    ("locks --watch --duration 300ms", ""), ("unlock {id}", "unlocked"),
+    ("acquire --ttl 1m former", "."), ("release {id}", ""),
+    ("lock --detach --durable --ttl 1m job", "."), ("who --durable job", "job is locked"),
+    ("unlock {id}", "unlocked"),
     ("unlock --force nothing", SAME), ("hand-over --to n2 nothing", SAME),
     ("lease grant 1m", "."), ("lease ttl {id}", "."), ("lease list", "."),
     ("lease revoke {id}", ""), ("lease keep-alive {id}", SAME),
@@ -77,6 +79,8 @@ LAST = [("members remove n1", "n1 leaves the cluster")]
 # All other routes are refused.
 SERVED_PATHS = {"/", "/health", "/livez", "/readyz", "/metrics", "/v1/status", "/v1/members",
                 "/v1/groups", "/v1/groups/members", "/v1/events", "/v1/history"}
+# It votes on leases, so it knows their owners. With --require-login it refuses these too.
+LEASE_PATHS = {"/v1/who": "?name=job", "/v1/locks": "", "/v1/leases": "", "/v1/watch": "?wrong=1"}
 
 # The options of tenured that all members may share, and the others.
 SHARED_OPTIONS = {
@@ -110,7 +114,8 @@ def each_command_has_a_row():
     text = run([TENURE, "--help"])[1]
     usages = re.findall(r"^  ([a-z][a-z-]*)(.*?)(?:  |$)",
                         text[text.index("Commands ("):text.index("Options:")], re.MULTILINE)
-    tried = {(row.split()[0], word) for row, _ in SERVED + REFUSED + LAST for word in row.split()}
+    tried = {(row.split()[0], word) for row, _ in SERVED + WARNED + REFUSED + LAST
+             for word in row.split()}
     missing = []
     for name, _ in usages:
         usage, _, rest = run([TENURE, name, "--help"])[1].partition("\nOptions:")
@@ -141,6 +146,14 @@ def try_commands(title, rows, is_served):
     suite.check(f"{title}_with_the_witness_first", not first_faults, "\n".join(first_faults))
 
 
+def it_says_that_it_knows_no_durable_lock():
+    with tenure.Client(SERVERS).durable_lock("job"):
+        try_commands("commands_for_locks", WARNED, True)
+        seen = [tool(command, three.endpoint(WITNESS))[2] for command, _ in WARNED]
+    suite.check("it_warns_of_durable_locks", all("durable locks are missing" in s for s in seen),
+                seen)
+
+
 def routes():
     """The method and path of each route in the two tables."""
     def table(file):
@@ -151,12 +164,13 @@ def routes():
     return own + [("POST", f"/v3/{path}") for path in etcds]
 
 
-def try_routes(title, caller):
+def try_routes(title, caller, lease_paths):
     faults = []
     for verb, path in routes():
-        status, text = caller.http(verb, path, {} if verb == "POST" else None)
-        if path in SERVED_PATHS:
-            is_right = status == 200
+        status, text = caller.http(verb, path + lease_paths.get(path, ""),
+                                   {} if verb == "POST" else None)
+        if path in SERVED_PATHS or path in lease_paths:
+            is_right = status == (400 if path == "/v1/watch" else 200)  # a watch would not end
         else:
             answer = json.loads(text) if status == 503 else {}
             is_right = (answer.get("error") == "witness"
@@ -253,8 +267,8 @@ def it_starts_with_the_options_of_all_members():
     missing = own - set(SHARED_OPTIONS) - OTHER_OPTIONS
     suite.check("each_option_has_a_row", len(own) > 30 and not missing, missing)
     suite.check("require_login_does_not_stop_it", restart_witness("--require-login"))
-    try_routes("with_require_login_it_serves_the_same_routes",
-               logins.Caller(three.client_ports[WITNESS]))
+    try_routes("with_require_login_it_serves_the_routes_for_monitors",
+               logins.Caller(three.client_ports[WITNESS]), {})
     seen = [tool(f"status {user}", three.endpoint(WITNESS)) for user in ("", "--user root:word")]
     suite.check("status_needs_no_login_there", all(one[0] == 0 for one in seen), seen)
     (SCRATCH / "options.yaml").write_text("log-level: info\n")
@@ -290,11 +304,13 @@ def main():
     logins.Caller(three.client_ports[A]).must("kv/put", key=logins.b64("first"))
     wait_for(lambda: re.search("n[23] leads", tool("leader", three.endpoint(WITNESS))[1]))
     each_command_has_a_row()
-    try_routes("it_serves_only_the_routes_for_monitors", logins.Caller(three.client_ports[WITNESS]))
+    try_routes("it_serves_only_what_it_knows", logins.Caller(three.client_ports[WITNESS]),
+               LEASE_PATHS)
     it_never_shows_an_empty_store()
     grpc_clients_are_turned_away()
     the_python_client_passes_over_it()
     try_commands("commands_for_monitors", SERVED, True)
+    it_says_that_it_knows_no_durable_lock()
     try_commands("commands_for_clients", REFUSED, False)
     it_starts_with_the_options_of_all_members()
     try_commands("a_removal", LAST, False)

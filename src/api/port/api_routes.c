@@ -551,9 +551,11 @@ static bool is_for_full_members(const struct tn__api_call *call)
     const struct route *other;
     const struct route *route = find_route(call, call->connection->request.method, &other);
     bool monitors = call->connection->monitors;
-    return route == NULL
-               ? other == NULL && !monitors
-               : !tn__api_witness_serves(route->path) && (!monitors || is_for_monitors(route));
+    if (route == NULL) {
+        return other == NULL && !monitors;
+    }
+    return !tn__api_witness_serves(tn__node_config_of(call->api->node), route->path) &&
+           (!monitors || is_for_monitors(route));
 }
 
 /* A request that changes something counts for its client, such as one for a lock. Polls do not. */

@@ -8,27 +8,31 @@
 #include "etcd/errors.h"
 #include "replica/replica_view.h"
 
-bool tn__api_witness_serves(const char *path)
+static bool is_among(const char *path, const char *const *paths)
 {
-    static const char *const served[] = {
-        "/",
-        "/health",
-        "/livez",
-        "/readyz",
-        "/metrics",
-        "/v1/status",
-        "/v1/events",
-        "/v1/history",
-        "/v1/members",
-        "/v1/groups",
-        "/v1/groups/members",
-    };
-    for (size_t i = 0; i < sizeof(served) / sizeof(served[0]); i++) {
-        if (strcmp(served[i], path) == 0) {
-            return true;
-        }
+    while (*paths != NULL && strcmp(*paths, path) != 0) {
+        paths++;
     }
-    return false;
+    return *paths != NULL;
+}
+
+bool tn__api_witness_serves(const struct tn__node_config *config, const char *path)
+{
+    static const char *const for_monitors[] = {"/",
+                                               "/health",
+                                               "/livez",
+                                               "/readyz",
+                                               "/metrics",
+                                               "/v1/status",
+                                               "/v1/events",
+                                               "/v1/history",
+                                               "/v1/members",
+                                               "/v1/groups",
+                                               "/v1/groups/members",
+                                               NULL};
+    static const char *const of_leases[] = {"/v1/who", "/v1/locks", "/v1/leases", "/v1/watch",
+                                            NULL};
+    return is_among(path, for_monitors) || (!config->hides_locks && is_among(path, of_leases));
 }
 
 /* The URLs are those of the greetings. The roster's may be loopback addresses of other machines,

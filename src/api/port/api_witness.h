@@ -1,18 +1,19 @@
 /* The client port of a witness (X1).
  *
  * A witness has no keys, no users, and no clients of locks. So it serves only the routes that
- * describe the cluster and itself, and refuses all others before they have any effect. gRPC is
- * refused in etcd_http2.c. */
+ * describe the cluster, itself, and the leases that it votes on. It refuses all others before they
+ * have any effect. gRPC is refused in etcd_http2.c. */
 #ifndef TN_API_API_WITNESS_H
 #define TN_API_API_WITNESS_H
 
 #include <stdbool.h>
 
 struct tn__api_call;
+struct tn__node_config;
 
-/* Does a witness serve the route with this path? It does so without a login, so such a route must
- * show no key, lock, user or client. */
-bool tn__api_witness_serves(const char *path);
+/* Does a witness serve the route with this path? It can't check a login. So where one is required,
+ * it serves only routes that show no key, lock, user or client. */
+bool tn__api_witness_serves(const struct tn__node_config *config, const char *path);
 
 /* Answer with the error `witness`, and with the URLs of the full members. */
 void tn__api_witness_refuse(struct tn__api_call *call);

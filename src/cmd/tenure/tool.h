@@ -93,6 +93,10 @@ bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *
                       const char *certificate, const char *key);
 void tn__tool_close(struct tn__tool *tool);
 
+/* For a request that a witness answers only in part: go on to the first endpoint that answers as a
+ * full member. If there is none, the current one stays. */
+void tn__tool_prefer_server(struct tn__tool *tool);
+
 /* Remove the current endpoint, which has just refused a request as a witness. If it is the only
  * one, the command fails with that refusal. Returns the command's status. */
 int tn__tool_drop_witness(struct tn__tool *tool);

@@ -84,6 +84,22 @@ void tn__tool_close(struct tn__tool *tool)
     json_decref(tool->user);
 }
 
+void tn__tool_prefer_server(struct tn__tool *tool)
+{
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (uint32_t i = 0; i < tool->nodes_count && tool->nodes_count > 1; i++) {
+        struct tn__tool_answer answer;
+        uint32_t index = (tool->current + i) % tool->nodes_count;
+        int result = tn__tool_call_node(&tool->nodes[index], "GET", "/version", NULL,
+                                        tn__http_share(end, tool->nodes_count - i), &answer);
+        json_decref(answer.json);
+        if (result == TN_OK) { /* a witness refuses this route */
+            tool->current = index;
+            return;
+        }
+    }
+}
+
 int tn__tool_drop_witness(struct tn__tool *tool)
 {
     struct tn__http *witness = &tool->nodes[tool->current];

@@ -10,13 +10,13 @@
 #include "cmd/tenure/tool.h"
 #include "node/group/group_name.h"
 
-/* The groups of the first member that answers. A witness knows no leader's version, so of several
- * endpoints one is chosen by a request that a witness refuses. NULL after a complaint. */
+/* The groups of the first member that answers. A witness knows no leader's version. NULL after a
+ * complaint. */
 static json_t *fetch(struct tn__tool *tool, int *status)
 {
     struct tn__tool_answer answer;
-    const char *path = tool->nodes_count > 1 ? "/v1/leases?limit=1" : "/v1/groups?limit=1";
-    if (tn__tool_call(tool, "GET", path, NULL, NULL, &answer, status) != TN_OK) {
+    tn__tool_prefer_server(tool);
+    if (tn__tool_call(tool, "GET", "/v1/groups?limit=1", NULL, NULL, &answer, status) != TN_OK) {
         return NULL;
     }
     if (answer.status != 200) {

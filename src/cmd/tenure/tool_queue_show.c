@@ -273,6 +273,11 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
                    json_t *locks)
 {
     const struct search search = {.tool = tool, .is_optional = member != NULL};
+    if (tn__tool_flag(member, "witness")) {
+        tn__cmd_print(stderr, "tenure: durable locks are missing here, because this member is a "
+                              "witness. Ask a full member\n");
+        return TN_CMD_DONE;
+    }
     /* Skip the search if the store has no keys. The store is opened on first use, and a read would
      * open it in a cluster that has never used it. */
     if (search.is_optional && tn__tool_number(json_object_get(member, "store"), "keys", 0) == 0) {

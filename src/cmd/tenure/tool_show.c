@@ -450,6 +450,7 @@ int tn__tool_who(struct tn__tool *tool)
     char url[TN_TOOL_URL_BYTES] = "/v1/who";
     add_query(url, "name", tool->name);
     add_query(url, "table", tn__flag_text(&tool->options, "table"));
+    tn__tool_prefer_server(tool);
     if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
         return status;
     }
@@ -619,6 +620,7 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     if (!tool->json) {
         tn__table_init(&listing.table, columns);
     }
+    tn__tool_prefer_server(tool);
     int status = wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, url);
     if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
         status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);

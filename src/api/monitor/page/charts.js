@@ -63,12 +63,9 @@ function chartsSection(history, events) {
     const ms = Math.max((history.ago_ms[0] ?? 0) + (history.interval_ms[0] ?? 0), CHART_MS_MIN);
     const marked = events.filter(event => event.ago_ms <= ms).reverse();
     return section("figures", `This member, last ${span(ms).replace(/(min) \d+ s| 0 min/, "$1")}`,
-                   element("div",
-                           CHARTS.filter(chart => chart.figure in history)
-                               .map(chart => figureOf(chart, history, marked, ms)),
-                           "", {id : "charts"}),
-                   remark(marked.length === 0 ? "" : [
-                       "Lines mark events: ", element("span", "leaders, members and alarms", "bad"),
-                       ", ", element("span", "slow writes", "warn"), ", checkpoints and backups."
-                   ]));
+        element("div", CHARTS.filter(chart => chart.figure in history)
+            .map(chart => figureOf(chart, history, marked, ms)), "", {id: "charts"}),
+        remark(marked.length === 0 ? "" : ["Lines mark events: ",
+            element("span", "leaders, members and alarms", "bad"), ", ",
+            element("span", "slow writes", "warn"), ", checkpoints and backups."]));
 }

@@ -203,7 +203,7 @@ const overview = {
     open: visit => async () => {
         const {events} = cluster;
         const {witness} = cluster.status;
-        const {locks} = witness ? {locks : []} : await getLocks({}, ROWS_IN_OVERVIEW);
+        const {locks} = witness ? {locks: []} : await getLocks({}, ROWS_IN_OVERVIEW);
         const history = await getJson("/v1/history");
         const answers = await ofStore(() => whoAndWhat(visit), []);
         const lastLeader = events.find(event => event.kind === "leader");
