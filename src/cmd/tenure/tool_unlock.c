@@ -89,6 +89,7 @@ static int unlock_by_force(struct tn__tool *tool)
     const char *name = tool->name;
     char said[TN_TOOL_MESSAGE_BYTES];
     char left[24];
+    tn__tool_prefer_server(tool);
     int status = call_owner(tool, "/v1/force-release", json_pack("{s:s}", "name", name), &answer);
     if (status != TN_CMD_DONE) {
         return status;
