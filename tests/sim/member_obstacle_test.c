@@ -249,6 +249,30 @@ static void Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that(void **stat
     }
 }
 
+/* e has only the first configuration, in which c and d would be a majority with it. */
+static void Z4_a_member_that_lags_does_not_count_voters_that_have_left(void **state)
+{
+    (void)state;
+    begin(5, "a,b,c,d,e");
+    tn__world_crash(story.world, 4, TN_SIM_DISK_LOSE_ALL, 0); /* it must not lead */
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_start(story.world, 4), TN_OK);
+    story_pass(&story, 5 * TN_SECOND);
+    deaf = 16;
+    order_change(NULL, "c,d");
+    story_pass(&story, 20 * TN_SECOND);
+    assert_int_equal(voters_at(0), 19);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    order_change("c", NULL); /* while a change is pending, the logs' voters count */
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(voters_at(4), 31);
+    assert_int_equal(missing_at(3), story.world->processes[0].id);
+    assert_int_equal(missing_at(4), story.world->processes[0].id);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +282,7 @@ int main(void)
         cmocka_unit_test(G2_a_group_that_was_lost_follows_the_members_that_came_meanwhile),
         cmocka_unit_test(Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
+        cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
