@@ -269,6 +269,19 @@ bool tn__operator_take_advice(struct tn__faults *faults, uint32_t process)
     return obstacle.kind != TN_OBSTACLE_NONE;
 }
 
+/* members.md gives its promises "from feature level 4 on". Below that, the others don't know that a
+ * leaving member can't write. Only its own status shows that (operations.md: "run tenure status
+ * there"). */
+static tn_member_set find_unreported_leavers(const struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__world *world = faults->world;
+    bool is_reported =
+        tn__replica_level(world->processes[process].replica) >= TN_FEATURE_GROUP_REPORTS;
+    tn_member_set faulty =
+        faults->ailing[TN_FAULT_STAYS_FULL] | faults->ailing[TN_FAULT_DISK_HANGS];
+    return is_reported ? 0 : tn__world_roster(world, process)->leaving & faulty;
+}
+
 static void tend_machines(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = tn__world_roster(faults->world, process);
@@ -279,6 +292,8 @@ static void tend_machines(struct tn__faults *faults, uint32_t process)
     } else if (lost >= 0 && (flip(faults) || !tn__operator_has_room(faults, roster) ||
                              !tn__operator_introduce(faults, roster, lost))) {
         tn_maybe(tn__operator_order(faults, process, TN_ORDER_REMOVE, roster->ids[lost], false));
+    } else if (lost < 0) {
+        repair_one(faults, find_unreported_leavers(faults, process));
     }
 }
 

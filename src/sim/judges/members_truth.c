@@ -321,8 +321,10 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
             truth->processes[i].stored[sight->group] = 0;
             truth->processes[i].damaged_since[sight->group] = 0;
         }
-    } else if (sight->kind == TN_SIGHT_RECOVERED && sight->recovered->damaged == 0) {
+    } else if (sight->kind == TN_SIGHT_RECOVERED && sight->recovered->damaged != 0) {
         /* A disk that has lied makes its member unsound, but no earlier answer false. */
+        record_troubles(truth, sight->process, sight->group, TN_TRUTH_DAMAGED);
+    } else if (sight->kind == TN_SIGHT_RECOVERED) {
         truth->processes[sight->process].stored[sight->group] = sight->recovered->committed;
     } else if (sight->kind == TN_SIGHT_DURABLE) {
         see_stored(truth, sight, sight->record->committed);
