@@ -12,6 +12,7 @@
 
 #include "base/crc32c.h"
 #include "replica/members/planner_dry_run.h"
+#include "replica/members/planner_orders.h"
 
 /* Machines a, b and so on. The first `listed` of them run with a list of exactly those machines. */
 struct model {
@@ -116,12 +117,31 @@ static void G1_the_list_of_a_damaged_member_is_known(void **state)
     assert_int_equal(tn__plan_next(&seen, &seen.cluster, 0x10).kind, TN_STEP_GIVE_VOTE);
 }
 
+/* While a founder leaves, its list can't found a cluster, and the others may outvote the list. */
+static void G1_a_removal_is_not_cancelled_if_the_list_would_be_outvoted(void **state)
+{
+    (void)state;
+    struct model model;
+    static struct tn__order_plan plan;
+    found(&model, 5);
+    model.listed = model.list.count = 2;
+    model.roster.leaving = 1;
+    struct tn__seen seen = tn__plan_ideal_view(&model.roster, view_of(&model, 0));
+    struct tn__member_change change = {.order = {.kind = TN_ORDER_CANCEL, .member = 1}};
+    assert_int_equal(tn__plan_member_order(&seen, &change, &plan), TN_ERROR_CONFLICT);
+    assert_int_equal(plan.why.kind, TN_OBSTACLE_OLD_LIST);
+    model.lists[1].count = 0;
+    assert_int_equal(tn__plan_member_order(&seen, &change, &plan), TN_ERROR_BUSY);
+    assert_int_equal(plan.proposes, TN_PROPOSE_ROSTER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G1_three_founders_admit_three_more_and_then_one_must_drop_its_list),
         cmocka_unit_test(G1_a_list_that_is_outvoted_already_holds_no_newcomer_back),
         cmocka_unit_test(G1_the_list_of_a_damaged_member_is_known),
+        cmocka_unit_test(G1_a_removal_is_not_cancelled_if_the_list_would_be_outvoted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -372,13 +372,13 @@ static struct tn__step check_follower(const struct tn__seen *seen,
     return has_quorum ? check_majorities(seen, &opened, after) : done;
 }
 
-/* G1 */
-static bool keeps_lists(const struct tn__seen *seen, tn_member_set voters)
+bool tn__plan_keeps_lists(const struct tn__seen *seen, const struct tn__roster *roster,
+                          tn_member_set voters)
 {
     const struct tn__members_view *view = &seen->view;
     const struct tn__lists_view before = {seen->roster, view->lists, view->connected,
                                           seen->roster->voters};
-    const struct tn__lists_view after = {seen->roster, view->lists, view->connected, voters};
+    const struct tn__lists_view after = {roster, view->lists, view->connected, voters};
     return view->lists == NULL || tn__lists_allow(&before, &after);
 }
 
@@ -386,7 +386,7 @@ static struct tn__step check_cluster(const struct tn__seen *seen, tn_member_set 
 {
     tn_member_set voters = seen->roster->voters;
     tn_member_set granting = ~(tn__unsound(&seen->cluster) | seen->restarting);
-    if (!keeps_lists(seen, after)) {
+    if (!tn__plan_keeps_lists(seen, seen->roster, after)) {
         return waiting(seen, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, voters ^ after);
     }
     struct tn__step step = done;

@@ -164,6 +164,10 @@ struct tn__obstacle tn__plan_obstacle(const struct tn__seen *seen,
 struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen,
                                     const struct tn__seen_group *group);
 
+/* G1: do the members' static lists allow a change to this roster with these voters? */
+bool tn__plan_keeps_lists(const struct tn__seen *seen, const struct tn__roster *roster,
+                          tn_member_set voters);
+
 /* The learners of a placed group whose change is not DONE. */
 tn_member_set tn__plan_awaited(const struct tn__seen *seen, const struct tn__seen_group *group);
 

@@ -285,6 +285,10 @@ static int cancel_member(const struct tn__seen *seen, struct tn__members_order *
     }
     plan->roster.version++;
     plan->roster.leaving &= ~member;
+    if (!tn__plan_keeps_lists(seen, &plan->roster, roster->voters)) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP,
+                           member);
+    }
     int error = propose(seen, NULL, 0, plan);
     order->added_places |= plan->proposes != TN_PROPOSE_NOTHING ? member : 0;
     return error;
