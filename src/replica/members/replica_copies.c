@@ -52,6 +52,9 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     } else if ((roster->witnesses & status.voters) != 0 && tn__members_in(full & connected) == 1 &&
                !group->is_witnessed) {
         copies.holders = find_cut_off(replica, connected) & full & status.voters;
+        uint32_t self = replica->frames.options.self;
+        bool may_have_all = copies.holders != 0 && has_state(group, &status, self);
+        copies.cut_off = may_have_all ? tn__member_bit(self) & full : 0;
     }
     if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
         full &= stored; /* until a leader says that another member has caught up */
@@ -64,6 +67,7 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
         copies.awaited = status.voters & full & ~connected;
     }
     copies.holders &= ~(roster->leaving | group->placement.leaving);
+    copies.cut_off &= ~(roster->leaving | group->placement.leaving);
     return copies;
 }
 
@@ -101,9 +105,9 @@ tn_member_set tn__replica_only_copies(const struct tn__replica_group *group, tn_
         return 0;
     }
     const struct tn__copies copies = count_copies(group);
-    tn_member_set known = copies.holders | copies.awaited;
+    tn_member_set known = copies.holders | copies.awaited | copies.cut_off;
     tn_member_set away = roster->voters & ~tn__replica_view(replica).connected;
-    if (copies.holders == tn__member_bit(replica->frames.options.self)) {
+    if (copies.holders == tn__member_bit(replica->frames.options.self) || copies.cut_off != 0) {
         (void)tn__log_witnesses_ahead(group->log, unheard);
         *unheard &= replica->frames.connected[TN_CHANNEL_CONTROL];
     }
