@@ -218,9 +218,22 @@ static bool may_be_damaged(struct tn__log_judge *judge, const struct tn__sight *
            (judge->harmed >> sight->process & 1U) != 0;
 }
 
+/* A member that crashed before its first write to a group that was founded anew starts under a
+ * former key. What it had done in memory under a later key is gone. */
+static void forget_later_keys(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    uint32_t newest = judge->groups[tn__world_index_of(sight->key)].key;
+    for (uint32_t key = sight->key + TN_GROUP_KEY_STEP; key <= newest; key += TN_GROUP_KEY_STEP) {
+        struct tn__judged_node *node = &tn__judged_group_of(judge, key)->nodes[sight->process];
+        node->committed = node->executed = 0;
+        node->seen = node->durable;
+    }
+}
+
 /* What a restart found against what was durable before. */
 static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
+    forget_later_keys(judge, sight);
     struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     struct tn__judged_node *node = &group->nodes[sight->process];
     const struct tn_log_recovered *found = sight->recovered;
