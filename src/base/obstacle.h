@@ -24,7 +24,8 @@
     X(NOT_CONNECTED, "not_connected")                                                              \
     X(DISK, "disk")           /* full, failed or hanging; or a promise is lost (V4) */             \
     X(CLOSED, "closed")       /* the member does not have the group open */                        \
-    X(SETTINGS, "settings")   /* the members' settings of the group differ (G7) */                 \
+    X(DELETED, "deleted")     /* the member has deleted the group, with its promise */             \
+    X(SETTINGS, "settings")   /* G7 */                                                             \
     X(NO_QUORUM, "no_quorum") /* the member is one of the voters that are missing */               \
     X(THIRD_MEMBER, "third_member")                                                                \
     X(WITNESS_MAJORITY, "witness_majority") /* witnesses would be a majority (X2) */               \

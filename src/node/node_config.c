@@ -291,9 +291,7 @@ static int take_witness(const struct context *context)
         : options->follower != 0    ? "--witness: leave out --follower, as a witness votes"
         : options->bootstrap != 0 ? "--witness: leave out --bootstrap at all members, so that they "
                                     "learn of the witness before they found the cluster"
-        : options->backup_dir != NULL
-            ? "--witness: a witness has no data to back up. Give --backup-to to a full member"
-            : NULL;
+                                  : NULL;
     if (options->witness != 0 && fault != NULL) {
         return refuse(context, "%s", fault);
     }
@@ -302,6 +300,22 @@ static int take_witness(const struct context *context)
     }
     context->config->is_witness = options->witness != 0;
     context->config->witness_log_bytes = options->witness_log_bytes;
+    return 0;
+}
+
+static int take_leader_priority(const struct context *context)
+{
+    const struct tn_node_options *options = context->options;
+    const char *fault = options->store_leader_priority > 15 ? "write 0 to 15"
+                        : options->witness != 0  ? "a witness never leads. Leave the option out"
+                        : options->follower != 0 ? "a follower never leads. Leave the option out"
+                        : options->store == 0
+                            ? "it is for the key-value store, which needs a data directory"
+                            : NULL;
+    if (options->store_leader_priority != 0 && fault != NULL) {
+        return refuse(context, "store_leader_priority (--leader-priority): %s", fault);
+    }
+    context->config->store_leader_priority = (uint32_t)options->store_leader_priority;
     return 0;
 }
 
@@ -637,7 +651,9 @@ static int take_store(const struct context *context)
         return refuse(context, "client_certificate_user: %u is no enum tn_certificate_user",
                       options->client_certificate_user);
     }
-    config->login_required = options->client_login_required != 0;
+    /* A witness has no users, and serves nothing that needs one (api_witness.h). */
+    config->login_required = options->client_login_required != 0 && !config->is_witness;
+    config->hides_locks = options->client_login_required != 0 && config->is_witness;
     config->certificate_user = (enum tn_certificate_user)options->client_certificate_user;
     if (!tn__etcd_version_parse(&config->store_version, options->store_etcd_version)) {
         return refuse(context,
@@ -685,6 +701,9 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
     }
     if (error == 0) {
         error = take_witness(&context);
+    }
+    if (error == 0) {
+        error = take_leader_priority(&context);
     }
     if (error == 0) {
         error = take_tables(&context);

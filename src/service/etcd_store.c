@@ -114,21 +114,34 @@ tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
     return 0;
 }
 
-bool tn__service_is_reserved(struct tn__service *service, const char *addresses)
+uint32_t tn__service_announced(struct tn__service *service,
+                               struct tn__announced announced[TN_MEMBERS_MAX])
 {
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
-    bool is_reserved = false;
+    uint32_t found = 0;
     if (!service->is_open) {
-        return false;
+        return 0;
     }
     tn__etcd_lock(service);
     uint32_t count = tn__kv_reserved(service->kv, seats);
-    for (uint32_t i = 0; i < count && !is_reserved; i++) {
-        is_reserved = seat_is_at(&seats[i], addresses) && seats[i].member == 0 &&
-                      tn__etcd_seat_holder(&seats[i], tn__etcd_view(service).roster) == 0;
+    for (const struct tn__kv_reservation *seat = seats; seat < seats + count; seat++) {
+        if (seat->member == 0 && tn__etcd_seat_holder(seat, tn__etcd_view(service).roster) == 0) {
+            announced[found] = (struct tn__announced){.is_learner = seat->is_learner};
+            memcpy(announced[found++].addresses, seat->address.at, seat->address.count);
+        }
     }
     tn__etcd_unlock(service);
-    return is_reserved;
+    return found;
+}
+
+bool tn__service_is_reserved(struct tn__service *service, const char *addresses)
+{
+    struct tn__announced announced[TN_MEMBERS_MAX];
+    uint32_t count = tn__service_announced(service, announced);
+    while (count > 0 && !tn__addresses_overlap(announced[count - 1].addresses, addresses)) {
+        count--;
+    }
+    return count > 0;
 }
 
 /* The reservation is at least a window before the first slot of this member (G2). */
@@ -247,13 +260,15 @@ static void take_tick(struct tn__service *service)
         tn__activity_expire(&service->activity, service->now);
         if (service->is_open) {
             tn__etcd_find_fitness(service);
-            tn__etcd_feed_tick(service);
         }
     }
     for (uint32_t i = 0; i < TN_ETCD_STEP_TIMED_CALLS && service->unticked != NULL; i++) {
         struct tn__etcd_call *call = service->unticked;
         service->unticked = call->older;
         tn__etcd_tick(call);
+    }
+    if (service->unticked == NULL && service->is_open) { /* the calls have said what to keep */
+        tn__etcd_feed_tick(service);
     }
     bool goes_on = service->calls != NULL || service->is_open;
     tn_time next_at = service->unticked != NULL ? 0 : service->ticked_at + TN_ETCD_TICK_NS;

@@ -88,7 +88,9 @@ static void show_node(const json_t *node)
     size_t i;
     tn__cmd_print(stdout, "%s of cluster %s, tenured %s%s\n", tn__tool_text(node, "name", "?"),
                   tn__tool_text(node, "cluster", "?"), tn__tool_text(node, "version", "?"),
-                  tn__tool_flag(node, "fenced") ? "" : ", without a disk: no fencing tokens");
+                  tn__tool_flag(node, "witness")  ? ", a witness: it votes, and has no data"
+                  : tn__tool_flag(node, "fenced") ? ""
+                                                  : ", without a disk: no fencing tokens");
     int64_t silent = tn__tool_number(node, "restart_wait_ms", 0);
     const char *fault = tn__tool_text(node, "not_ready", NULL);
     if (fault != NULL) {
@@ -113,8 +115,9 @@ static void show_node(const json_t *node)
     json_array_foreach(members, i, item)
     {
         const char *why = tn__tool_text(item, "why", NULL);
-        tn__cmd_print(stdout, "  member %-16s %-24s %s%s%s\n", tn__tool_text(item, "name", "?"),
+        tn__cmd_print(stdout, "  member %-16s %-24s %s%s%s%s\n", tn__tool_text(item, "name", "?"),
                       tn__tool_text(item, "address", "?"),
+                      tn__tool_flag(item, "witness") ? "witness, " : "",
                       tn__tool_flag(item, "self")        ? "this node"
                       : tn__tool_flag(item, "connected") ? "connected"
                                                          : "not connected",
@@ -128,6 +131,9 @@ static void show_node(const json_t *node)
                       (long long)tn__tool_number(item, "proposer_ms", 0),
                       (long long)tn__tool_number(item, "renew_ms", 0));
         show_wishes(item);
+    }
+    if (tn__tool_flag(node, "witness")) {
+        return; /* it has no clients */
     }
     tn__cmd_print(
         stdout, "  locks  %lld known, %lld owned here; clients: %lld have one, %lld wait\n",
@@ -444,6 +450,7 @@ int tn__tool_who(struct tn__tool *tool)
     char url[TN_TOOL_URL_BYTES] = "/v1/who";
     add_query(url, "name", tool->name);
     add_query(url, "table", tn__flag_text(&tool->options, "table"));
+    tn__tool_prefer_server(tool);
     if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
         return status;
     }
@@ -613,6 +620,7 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     if (!tool->json) {
         tn__table_init(&listing.table, columns);
     }
+    tn__tool_prefer_server(tool);
     int status = wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, url);
     if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
         status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);

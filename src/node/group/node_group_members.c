@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/group/node_groups.h"
+#include "node/node_obstacles.h"
 #include "os/clock.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/replica_placements.h"
@@ -27,35 +28,14 @@ static bool has_left(const struct tn_node *node, uint32_t id)
     return here != NULL && here->part == TN_GROUP_DELETED;
 }
 
-/* Find the obstacle of a group. If the group was founded anew, and this member still has the former
- * group open with committed slots, the new group counts as closed here. */
-static struct tn__obstacle find_obstacle(const struct tn_node *node, const struct tn__seen *seen,
-                                         const struct tn__placement *placement)
-{
-    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
-    const struct tn_group *group =
-        node->groups != NULL ? node->groups->by_id[placement->key & TN_GROUP_ID_MAX] : NULL;
-    struct tn_log_status status;
-    if (obstacle.kind != TN_OBSTACLE_NONE || placement->version == 0 || group == NULL ||
-        !group->here || group->key >= placement->key || (placement->members & seen->own) == 0) {
-        return obstacle;
-    }
-    tn_log_status(group->log, node->now, &status);
-    const struct tn__obstacle closed = {.kind = TN_OBSTACLE_CLOSED,
-                                        .group = placement->key,
-                                        .member = seen->roster->ids[node->config.self]};
-    return status.committed != 0 ? closed : obstacle;
-}
-
-/* `cluster` and `seen` are expensive to collect, so the caller passes them in, and may reuse them
- * for many groups. */
+/* `cluster` and `seen` take long to gather, so a caller may use them for many groups. */
 static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_members *cluster,
                                      const struct tn__seen *seen,
                                      const struct tn__placement *placement,
                                      struct tn_group_members *members)
 {
     const struct tn__roster *roster = &node->config.roster;
-    const struct tn__obstacle obstacle = find_obstacle(node, seen, placement);
+    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
     *members =
         (struct tn_group_members){.group = placement->key & TN_GROUP_ID_MAX,
                                   .version = roster->version,
@@ -210,6 +190,9 @@ void tn__node_group_failure(const struct tn_node *node, const struct tn__member_
                             struct tn__text *why)
 {
     const struct tn__members_order *order = &change->order;
+    if (tn__node_explain_full_disk(node, change->error, why)) {
+        return;
+    }
     if (order->obstacle.kind == TN_OBSTACLE_NONE || change->error == TN_ERROR_REMOVED ||
         change->error == TN_ERROR_CLOSED) {
         tn__node_group_refusal(node, order, change->error, why);
@@ -263,7 +246,7 @@ static struct tn__group_members_report report_of(const struct tn_group *group,
     for (uint32_t i = 0; i < seen->roster->count; i++) {
         report.ids[i] = (placement->members >> i & 1U) != 0 ? seen->roster->ids[i] : 0;
     }
-    const struct tn__obstacle obstacle = find_obstacle(node, seen, placement);
+    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
     bool is_member = (placement->members & seen->own) != 0;
     report.flags = IS_KNOWN | (placement->version != 0) * IS_PLACED |
                    (obstacle.kind == TN_OBSTACLE_NONE) * IS_SETTLED | is_member * IS_MEMBER |
@@ -297,7 +280,7 @@ static void log_own_part(const struct tn_group *group, const struct tn__placemen
     } else if ((now & IS_FORMER) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,
                      "group %u was founded anew, and this member still has the former one. Close "
-                     "it, delete it (tn_group_delete), and open it again",
+                     "it, delete it at this member, and open it again",
                      group->id);
     } else if ((now & HAS_LEFT) != 0 && (now & IS_MEMBER) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,

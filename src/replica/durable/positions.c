@@ -33,6 +33,7 @@ void tn__positions_bound(struct tn__positions *positions, const struct tn__log_p
     if (all_bytes > bytes_max && positions->middle.slot > positions->next.slot) {
         positions->next = positions->middle;
         positions->is_urgent = true;
+        positions->is_at_bound = positions->is_at_bound || positions->middle.is_safe == 0;
     }
 }
 
@@ -52,6 +53,7 @@ bool tn__positions_begin(struct tn__positions *positions, uint64_t stored, bool 
         positions->middle.slot = 0;
     }
     if (is_news) {
+        positions->stored_at = now;
         atomic_store_explicit(&positions->job, TN_TRANSFER_GIVEN, memory_order_release);
     }
     return is_news;
@@ -69,6 +71,7 @@ bool tn__positions_end(struct tn__positions *positions, uint64_t former, uint64_
     positions->has_failed = positions->error != TN_OK;
     if (!positions->has_failed) {
         positions->holders = stored->is_safe != 0 ? 0 : stored->holders;
+        positions->is_at_bound = positions->is_at_bound && stored->is_safe == 0;
         positions->kept_bytes =
             stored->slot < committed
                 ? positions->kept_bytes / (committed - former) * (committed - stored->slot)

@@ -27,13 +27,14 @@
 #define TN_WITNESS_BYTES_DEFAULT (1ULL << 30)
 
 struct tn__positions {
-    /* Only the event loop uses these fields. */
-    struct tn__log_position next;   /* the newest position to store; slot 0: none */
-    struct tn__log_position middle; /* X5: remembered at half the limit; slot 0: none */
-    bool is_urgent;                 /* store `next` at once, even if the witness rests */
-    uint64_t kept_bytes;            /* approximate size of the log after the stored position */
-    tn_time stored_at;              /* when the last job has ended */
-    bool has_failed;                /* the last job has failed */
+    /* The loop. */
+    struct tn__log_position next;   /* the newest that may be stored; slot 0: none */
+    struct tn__log_position middle; /* X5; slot 0: none */
+    bool is_urgent;                 /* `next` is due, though the witness rests */
+    uint64_t kept_bytes;            /* of the committed slots after the stored position, about */
+    tn_time stored_at;              /* when the last job has ended, or the present one has begun */
+    bool has_failed;                /* the last job */
+    bool is_at_bound;               /* X5: from the bound until a safe position is stored */
     /* X5: only these full members are known to have the slots up to the stored position. 0: that
      * position is safe, or there is none. */
     tn_member_set holders;

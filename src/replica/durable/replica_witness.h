@@ -26,6 +26,9 @@ static inline bool tn__replica_is_witness(const struct tn__replica *replica)
 /* The approximate size of the committed slots that this witness keeps, in bytes. */
 uint64_t tn__replica_witnessed_bytes(const struct tn__replica *replica);
 
+/* Does the disk hang at a position? A resting witness writes nothing else that would show it. */
+bool tn__replica_position_hangs(const struct tn__replica *replica);
+
 /* ---- Shared by replica*.c -------------------------------------------------------------------- */
 
 /* Pass the roster's witnesses and leaving members to the group's log machine. */

@@ -53,12 +53,7 @@ int tn__placement_found(const struct tn__roster *roster, uint32_t key, tn_member
 struct tn__placement tn__placement_change(const struct tn__placement *from, tn_member_set added,
                                           tn_member_set removed);
 
-/* The member with index `place` has deleted the group, so mark it as leaving. If it was the last
- * full voter, the group is dissolved. */
-void tn__placement_abandon(const struct tn__placement *from, const struct tn__roster *roster,
-                           uint32_t place, struct tn__placement *to);
-
-/* Does the log's configuration `newest` have the members that the placement requires? */
+/* Is this the configuration that the placement demands? */
 bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,
                            const struct tn_log_configuration *newest);
 

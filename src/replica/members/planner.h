@@ -36,7 +36,8 @@ struct tn__soundness {
     tn_member_set faulty;  /* its disk has a fault: TN_OBSTACLE_DISK */
     tn_member_set damaged; /* the other voters repair its log */
     tn_member_set closed;
-    tn_member_set behind; /* it waits for a checkpoint */
+    tn_member_set behind;  /* it waits for a checkpoint */
+    tn_member_set deleted; /* it has deleted the group, and so is `faulty` there for good */
 };
 
 /* This node's copy of a log. */
@@ -169,6 +170,10 @@ struct tn__obstacle tn__plan_obstacle(const struct tn__seen *seen,
  * at which the group is only closed does not count as missing. Else TN_OBSTACLE_NONE. */
 struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen,
                                     const struct tn__seen_group *group);
+
+/* G1: do the members' static lists allow a change to this roster with these voters? */
+bool tn__plan_keeps_lists(const struct tn__seen *seen, const struct tn__roster *roster,
+                          tn_member_set voters);
 
 /* The learners of a placed group whose change is not DONE. */
 tn_member_set tn__plan_awaited(const struct tn__seen *seen, const struct tn__seen_group *group);

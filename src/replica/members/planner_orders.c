@@ -81,8 +81,16 @@ static int propose(const struct tn__seen *seen, const struct tn__seen_group *gro
     return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
 }
 
-/* X6, G11: withdraw the proposal if a group's data would be lost with a member. `removed` are the
- * members that begin to leave. `replaced` count as lost, so they can't hand a group over. */
+/* A sound voter keeps its copy until another one has it, even if it is leaving. So a learner can be
+ * the only copy only when no such voter is left. */
+static tn_member_set find_only_copies(const struct tn__seen_group *group, tn_member_set full_voters)
+{
+    bool is_kept = (full_voters & ~tn__unsound(group) & ~group->soundness.behind) != 0;
+    return group->only_copy & (is_kept ? group->placement.voters : TN_ALL_MEMBERS);
+}
+
+/* X6, G11: withdraw the proposal if a group's data would go with a member. `removed` begin to
+ * leave. `replaced` are taken for lost, so they can't hand a group over. */
 static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_member_set replaced,
                        struct tn__order_plan *plan)
 {
@@ -90,8 +98,9 @@ static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_me
         const struct tn__seen_group *group = &seen->groups[i];
         tn_member_set full = group->placement.voters & ~seen->roster->witnesses;
         bool is_sole = group->placement.version != 0 && tn__members_in(full) == 1;
-        tn_member_set needed = (removed & group->only_copy) | (is_sole ? replaced & full : 0);
-        if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && !is_sole) {
+        tn_member_set sole = is_sole ? replaced & full : 0;
+        tn_member_set needed = sole != 0 ? sole : removed & find_only_copies(group, full);
+        if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && sole == 0) {
             plan->proposes = TN_PROPOSE_NOTHING;
             return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED,
                                group->placement.key, group->unheard);
@@ -257,11 +266,9 @@ static int cancel_member(const struct tn__seen *seen, struct tn__members_order *
     if (leaves ? order->removed_places != 0 : order->added_places != 0) {
         return leaves ? TN_OK : stay_in_groups(seen, member, plan);
     }
-    for (uint32_t i = 0; i < roster->count; i++) {
-        if (i != place && strcmp(roster->names[i], roster->names[place]) == 0) {
-            return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP,
-                               member);
-        }
+    if (tn__roster_namesakes(roster, place) != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP,
+                           member);
     }
     if ((tn__plan_changing(roster) & member) == 0 && order->removed_places == 0) {
         return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
@@ -281,6 +288,10 @@ static int cancel_member(const struct tn__seen *seen, struct tn__members_order *
     }
     plan->roster.version++;
     plan->roster.leaving &= ~member;
+    if (!tn__plan_keeps_lists(seen, &plan->roster, roster->voters)) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP,
+                           member);
+    }
     int error = propose(seen, NULL, 0, plan);
     order->added_places |= plan->proposes != TN_PROPOSE_NOTHING ? member : 0;
     return error;
@@ -321,8 +332,23 @@ static bool has_order(const struct tn__placement *placement, const struct tn__me
            (order->removed_places & staying) == 0;
 }
 
-/* Each attempt resolves the names again, but only until the order is committed. After that, a
- * removed member may be gone from the roster, and another member may have its name. */
+/* Which of these names may have meant a predecessor, which is in the group, too? A remedy names the
+ * removal of a successor only if that one is a witness, is away, or has a fault. */
+static tn_member_set find_ambiguous(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                    tn_member_set removed)
+{
+    tn_member_set ambiguous = 0;
+    removed &= group->placement.members & ~group->placement.leaving & ~seen->roster->witnesses &
+               ~group->soundness.absent & ~group->soundness.faulty;
+    for (; removed != 0; removed &= removed - 1) {
+        tn_member_set others = tn__roster_namesakes(seen->roster, (uint32_t)__builtin_ctz(removed));
+        ambiguous |= (others & group->placement.members) != 0 ? tn__first_member(removed) : 0;
+    }
+    return ambiguous;
+}
+
+/* The names are resolved until the cluster has taken the order. Later, a removed member may be gone
+ * from the roster, and its name may be another one's. */
 static int change_group(const struct tn__seen *seen, const struct tn__seen_group *group,
                         struct tn__members_order *order, struct tn__order_plan *plan)
 {
@@ -337,12 +363,21 @@ static int change_group(const struct tn__seen *seen, const struct tn__seen_group
         }
     }
     tn_member_set added = order->added_places;
+    if ((added & group->soundness.deleted) != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, group->placement.key,
+                           added & group->soundness.deleted);
+    }
     if (has_order(&group->placement, order)) {
         order->is_taken = true;
         return await_end(seen, group, added | order->removed_places, plan);
     }
     if (order->is_taken || (added & roster->leaving) != 0) {
         return order->is_taken ? TN_ERROR_CONFLICT : TN_ERROR_NOT_FOUND;
+    }
+    tn_member_set ambiguous = added == 0 ? find_ambiguous(seen, group, order->removed_places) : 0;
+    if (ambiguous != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED,
+                           group->placement.key, ambiguous);
     }
     plan->placement = tn__placement_change(&group->placement, added, order->removed_places);
     return propose(seen, group, added == 0 ? order->removed_places : 0, plan);
@@ -363,6 +398,10 @@ static int cancel_group(const struct tn__seen *seen, const struct tn__seen_group
     if ((leavers & ~placement->voters) != 0) {
         return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
                            leavers & ~placement->voters);
+    }
+    if ((leavers & group->soundness.deleted) != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, key,
+                           leavers & group->soundness.deleted);
     }
     if (leave_cluster != 0 && (leavers | learners) == (leavers & leave_cluster)) {
         return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,

@@ -19,6 +19,17 @@ static bool has_state(const struct tn__replica_group *group, const struct tn_log
            (tn__replica_troubles(replica, member) & lacks) == 0;
 }
 
+/* The members to which this one has no connection, but a connected one has. */
+static tn_member_set find_cut_off(const struct tn__replica *replica, tn_member_set connected)
+{
+    const struct tn__health *health = &replica->health;
+    tn_member_set reached = 0;
+    for (tn_member_set left = health->have_reported & connected; left != 0; left &= left - 1) {
+        reached |= ~health->unreached[__builtin_ctz(left)];
+    }
+    return reached & ~connected;
+}
+
 static struct tn__copies count_copies(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
@@ -39,6 +50,12 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
         uint32_t self = replica->frames.options.self;
         bool has_all = status.committed >= status.ahead && has_state(group, &status, self);
         copies.holders = (listed | (has_all ? tn__member_bit(self) : 0)) & full;
+    } else if ((roster->witnesses & status.voters) != 0 && tn__members_in(full & connected) == 1 &&
+               !group->is_witnessed) {
+        copies.holders = find_cut_off(replica, connected) & full & status.voters;
+        uint32_t self = replica->frames.options.self;
+        bool may_have_all = copies.holders != 0 && has_state(group, &status, self);
+        copies.cut_off = may_have_all ? tn__member_bit(self) & full : 0;
     }
     if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
         full &= stored; /* only these have the data, until a leader reports another member */
@@ -51,6 +68,7 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
         copies.awaited = status.voters & full & ~connected;
     }
     copies.holders &= ~(roster->leaving | group->placement.leaving);
+    copies.cut_off &= ~(roster->leaving | group->placement.leaving);
     return copies;
 }
 
@@ -89,9 +107,9 @@ tn_member_set tn__replica_only_copies(const struct tn__replica_group *group, tn_
         return 0;
     }
     const struct tn__copies copies = count_copies(group);
-    tn_member_set known = copies.holders | copies.awaited;
+    tn_member_set known = copies.holders | copies.awaited | copies.cut_off;
     tn_member_set away = roster->voters & ~tn__replica_view(replica).connected;
-    if (copies.holders == tn__member_bit(replica->frames.options.self)) {
+    if (copies.holders == tn__member_bit(replica->frames.options.self) || copies.cut_off != 0) {
         (void)tn__log_witnesses_ahead(group->log, unheard);
         *unheard &= replica->frames.connected[TN_CHANNEL_CONTROL];
     }

@@ -2,17 +2,20 @@
  *
  * In a group with witnesses, each heartbeat of the leader lists the full members that keep up.
  * Without such a leader, a member counts itself and the connected full members of the group, unless
- * they report that they are damaged or behind. A witness, a skipped slot and a leaving member do
- * not count as a copy. */
+ * they report that they are damaged or behind. A witness, a skipped slot and a member that leaves
+ * are no copy. If a full member reaches only witnesses and does not lead, a full voter that those
+ * reach has the newest writes. */
 #ifndef TN_REPLICA_REPLICA_COPIES_H
 #define TN_REPLICA_REPLICA_COPIES_H
 
 #include "replica/replica.h"
 
 struct tn__copies {
-    uint32_t group;        /* the group's key; TN_NO_GROUP: this member has only the cluster log */
-    tn_member_set holders; /* members that have the group's state, and are not leaving */
-    tn_member_set awaited; /* if no connected member has the whole log: those that may have it */
+    uint32_t group;        /* its key; TN_NO_GROUP: this member has none but the cluster log */
+    tn_member_set holders; /* they have the group's state, and stay */
+    tn_member_set awaited; /* no connected member has all of the log, and one of these has */
+    tn_member_set
+        cut_off; /* this member, if it can't reach the holders and knows of no newer slot */
 };
 
 /* The copies of the group that has the fewest. */

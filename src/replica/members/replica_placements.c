@@ -5,6 +5,8 @@
 
 #include "base/numbers.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/members/deletion.h"
+#include "replica/members/replica_deletions.h"
 
 /* The poll interval while a deletion waits for the executor. */
 #define DELETION_POLL_NS (50 * TN_MILLISECOND)
@@ -46,6 +48,7 @@ bool tn__replica_take_placements(struct tn__replica *replica)
         }
         for (uint32_t i = 0; i < at->count; i++) {
             make_due(replica, at->keys[i]);
+            members->has_deletions |= tn__replica_has_deleted(replica, at->keys[i]);
         }
     }
     tn__decisions_free(taken, cluster_log->memory);
@@ -82,36 +85,6 @@ uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t firs
     return tn__foundings_next_id(replica->members.placements, first);
 }
 
-bool tn__replica_has_deleted(const struct tn__replica *replica,
-                             const struct tn__placement *placement)
-{
-    const struct tn__recovery *recovery = replica->recovery;
-    uint32_t id = placement->key & TN_GROUP_ID_MAX;
-    return recovery != NULL && id < recovery->groups_count && recovery->groups[id] != NULL &&
-           recovery->groups[id]->key > placement->key;
-}
-
-/* Find a placed group that has this id under an earlier key, and still has members. After a start,
- * the placements may be older than the group's log. So if that log already has voters, the group is
- * founded, and the result is false. */
-static bool find_predecessor(const struct tn__replica_group *group, struct tn__placement *placement)
-{
-    struct tn_log_status status;
-    if (group->id < TN_GROUP_KEY_STEP ||
-        tn__replica_placement(group->replica, group->id & TN_GROUP_ID_MAX, placement) != TN_OK) {
-        return false;
-    }
-    tn_log_status(group->log, group->replica->now, &status);
-    return status.voters == 0 && placement->key < group->id && placement->version != 0 &&
-           placement->members != 0;
-}
-
-bool tn__replica_awaits_dissolution(const struct tn__replica_group *group)
-{
-    struct tn__placement predecessor;
-    return find_predecessor(group, &predecessor);
-}
-
 /* ---- The peers of a group -------------------------------------------------------------------- */
 
 /* A placeholder for the founders of a group that has no list of founders, and waits until its
@@ -122,8 +95,9 @@ static const char no_founders_yet[] = "";
 static void resolve_group(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
+    struct tn__placement former;
     group->placement = tn__placements_find(members->placements, &members->roster, group->id);
-    if (tn__replica_awaits_dissolution(group)) {
+    if (tn__replica_awaits_dissolution(group, &former)) {
         group->founders = group->founders != NULL ? group->founders : no_founders_yet;
         group->peers = 0;
         return;
@@ -146,10 +120,10 @@ static void refuse_calls_outside(struct tn__replica_group *group)
     if (group->executor == NULL || tn__executor_halted(group->executor) != TN_HALT_NONE) {
         return;
     }
-    struct tn__placement predecessor;
-    if (tn__replica_is_outside(group) ||
-        (find_predecessor(group, &predecessor) &&
-         tn__placement_excludes(&predecessor, tn__replica_self(group->replica)))) {
+    struct tn__placement former;
+    if ((tn__replica_is_outside(group) && !tn__deletion_has_vacated(&group->placement)) ||
+        (tn__replica_awaits_dissolution(group, &former) &&
+         tn__placement_excludes(&former, tn__replica_self(group->replica)))) {
         tn__proposals_halt(group->proposals, TN_ERROR_NOT_IN_GROUP);
         tn__reads_halt(&group->reads, TN_ERROR_NOT_IN_GROUP);
     } else {
@@ -309,21 +283,8 @@ int tn__replica_propose_placement(struct tn__replica *replica,
     return tn__replica_decide(replica, bytes, length);
 }
 
-static bool next_of_deleter(const struct tn__replica *replica, const struct tn__placement *decided,
-                            struct tn__placement *next)
-{
-    uint32_t self = replica->frames.options.self;
-    if (!tn__replica_has_deleted(replica, decided)) {
-        return false;
-    }
-    const struct tn__placement placement = tn__placement_resolve(decided, &replica->members.roster);
-    tn__placement_abandon(&placement, &replica->members.roster, self, next);
-    return !tn__placement_excludes(&placement, self) && next->leaving != placement.leaving;
-}
-
-/* G4: after a recovery, the survivor's roster may refer to a placement that only the lost members
- * had in their logs. Propose a new roster. When it is committed, all members know that the log has
- * no further placement. */
+/* G4: the lost members may have decided the last placement that the survivor's roster names. The
+ * first roster after the recovery shows that the log has no more. */
 static bool close_recovery(struct tn__replica *replica)
 {
     struct tn__roster next = replica->members.roster;
@@ -338,16 +299,10 @@ static bool close_recovery(struct tn__replica *replica)
 bool tn__replica_tidy_placements(struct tn__replica *replica)
 {
     struct tn__placement_value value = {0};
-    bool is_due = false;
     if (!tn__replica_knows_placements(replica)) {
         return close_recovery(replica);
     }
-    const struct tn__group_table *table = replica->members.placements;
-    for (uint32_t i = 0; i < tn__group_table_count(table) && !is_due; i++) {
-        const struct tn__placement *decided = &table->entries[i].placement;
-        is_due = decided->version != 0 && next_of_deleter(replica, decided, &value.placement) &&
-                 tn__replica_here(replica, decided->key) == NULL;
-    }
+    bool is_due = tn__replica_next_of_deletions(replica, &value.placement);
     if (is_due) {
         (void)tn__replica_propose_placement(replica, &value); /* a failed proposal is repeated */
     }

@@ -7,6 +7,7 @@
 #include "lease/quorum.h"
 #include "log/log_stored.h"
 #include "replica/members/replica_copies.h"
+#include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_health.h"
 
@@ -62,16 +63,16 @@ bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
     tn_member_set named =
         tn__members_meant(roster, newest.voters | newest.learners, newest.version);
     bool has_returned = group->placement.version != 0 && status->state == TN_LOG_STATE_DAMAGED;
-    /* A voter leaves the roster only after the log has gone on without it (J10). */
-    bool are_listed =
-        tn__members_meant(roster, status->voters, status->configuration) == status->voters;
+    /* A voter leaves the roster or the placement only after the log has gone on without it (J10). */
+    tn_member_set listed = tn__members_meant(roster, status->voters, status->configuration) &
+                           (group->placement.version != 0 ? group->placement.members : UINT32_MAX);
+    bool are_listed = listed == status->voters;
     return status->voters != 0 && (named >> tn__replica_self(group->replica) & 1U) != 0 &&
            !has_returned && are_listed;
 }
 
-/* Is this member's disk faulty? Its log then can't be written, and stays at an old
- * configuration. */
-static bool is_stuck(const struct tn__seen_group *group, uint32_t place)
+/* A log that can't be written stays at an old configuration. */
+static bool is_frozen_at(const struct tn__seen_group *group, uint32_t place)
 {
     return (group->soundness.faulty >> place & 1U) != 0;
 }
@@ -85,7 +86,7 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     bool is_placed = group->placement.version != 0;
     tn_log_status(here->log, here->replica->now, &status);
     log->is_disputed = here->is_disputed;
-    bool is_recent = !is_stuck(group, tn__replica_self(here->replica));
+    bool is_recent = !is_frozen_at(group, tn__replica_self(here->replica));
     if (roster->version != 0 && tn__replica_has_recent_voters(here, &status) &&
         (status.able != 0 || (group->placement.is_followed == 0 && is_recent))) {
         log->voters = tn__members_meant(roster, status.voters, status.configuration);
@@ -124,7 +125,8 @@ static void note_state(struct tn__soundness *soundness, tn_member_set member,
     soundness->closed |= state == TN_GROUP_CLOSED ? member : 0;
     soundness->behind |= state == TN_GROUP_BEHIND ? member : 0;
     soundness->damaged |= state == TN_GROUP_DAMAGED ? member : 0;
-    soundness->faulty |= state == TN_GROUP_FAULTY ? member : 0;
+    soundness->faulty |= state >= TN_GROUP_FAULTY ? member : 0;
+    soundness->deleted |= state == TN_GROUP_ERASED ? member : 0;
 }
 
 /* Add what the members report about the log `key`. `group` already has its placement, and the
@@ -143,12 +145,14 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
             tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
         note_state(&group->soundness, tn__first_member(left), reported.state);
         if (reported.voters != 0 && placement->is_followed == 0 &&
-            !is_stuck(group, (uint32_t)__builtin_ctz(left))) {
+            !is_frozen_at(group, (uint32_t)__builtin_ctz(left))) {
             group->log.voters = reported.voters;
         }
     }
-    note_state(&group->soundness, tn__member_bit(self), tn__replica_own_state(here).state);
-    group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: opened on demand */
+    bool is_erased = here == NULL && tn__replica_has_deleted(replica, key);
+    note_state(&group->soundness, tn__member_bit(self),
+               is_erased ? TN_GROUP_ERASED : tn__replica_own_state(here).state);
+    group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: they open on demand */
     if (here != NULL && here->proposals != NULL && here->peers != 0 &&
         !tn__replica_is_dormant(here)) {
         see_log(here, group);
@@ -350,6 +354,12 @@ void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *s
 
 /* ---- For people ------------------------------------------------------------------------------ */
 
+static struct tn__obstacle blame(const struct tn__seen *seen, enum tn__obstacle_kind kind,
+                                 uint32_t key, tn_member_set members)
+{
+    return (struct tn__obstacle){kind, key, seen->roster->ids[__builtin_ctz(members)]};
+}
+
 struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place)
 {
     tn_member_set member = tn__plan_changing(seen->roster) & tn__member_bit(place);
@@ -362,12 +372,19 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
 {
     const struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
     if (placement->version != 0) {
-        return tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
+        const struct tn__obstacle why = tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
+        bool is_outdated = why.kind == TN_OBSTACLE_NONE && (placement->members & seen->own) != 0 &&
+                           tn__replica_serves_former(replica, placement->key);
+        return is_outdated ? blame(seen, TN_OBSTACLE_CLOSED, placement->key, seen->own) : why;
     }
     struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
     const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
     if (quorum.kind != TN_OBSTACLE_NONE && cluster.kind != TN_OBSTACLE_NONE) {
         quorum = cluster; /* the cluster must regain its quorum first */
+    }
+    tn_member_set deleters = group.soundness.deleted & ~placement->leaving;
+    if (quorum.kind == TN_OBSTACLE_NONE && deleters != 0) {
+        return blame(seen, TN_OBSTACLE_DELETED, placement->key, deleters);
     }
     tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
     return quorum.kind != TN_OBSTACLE_NONE || changing == 0

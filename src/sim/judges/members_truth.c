@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/numbers.h"
-#include "replica/peers/replica_health.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)
@@ -143,7 +142,8 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
         const struct tn__truth_process *other = &truth->processes[i];
         bool is_damaged = has_lasted(truth, other->damaged_since[group], truth->notice_ns) &&
                           find_troubles_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
-        if (is_damaged || has_lasted(truth, other->stalled_since, truth->notice_ns)) {
+        if (is_damaged || has_lasted(truth, other->stalled_since, truth->notice_ns) ||
+            has_lasted(truth, other->full_since, truth->notice_ns)) {
             unsound |= tn__truth_bit(truth->world->processes[i].id);
         }
     }
@@ -234,9 +234,10 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
                   (writer->job != TN_LOG_JOB_NONE && writer->gathered);
     record(&own->stalled_since, writes && writer->durable == own->batch, world->now);
     own->batch = writer->durable;
+    record(&own->full_since, tn__world_free_bytes(world, index) == 0, world->now);
     bool is_failing = has_lasted(truth, own->stalled_since, SLOW_WRITE_NS) ||
                       writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
-                      tn__replica_cannot_catch_up(process->replica);
+                      own->full_since != 0;
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
@@ -276,11 +277,24 @@ static void see_move(struct tn__members_truth *truth, const struct tn__sight *si
     }
 }
 
+/* A node reports a failed write at once, so that must not wait for the next sample. */
+static void see_failed_write(struct tn__members_truth *truth, uint32_t index)
+{
+    const struct tn__world *world = truth->world;
+    if (index < world->nodes_count && world->processes[index].writer.disk != TN_LOG_DISK_SOUND) {
+        for (uint32_t g = 0; g < world->options.groups_count; g++) {
+            record_troubles(truth, index, g, TN_TRUTH_DISK);
+        }
+    }
+}
+
 static void see_stored(struct tn__members_truth *truth, const struct tn__sight *sight,
                        uint64_t slot)
 {
     uint64_t *stored = &truth->processes[sight->process].stored[sight->group];
     *stored = tn__larger(*stored, slot);
+    truth->have_stored[sight->group] |=
+        slot != 0 ? tn__truth_bit(truth->world->processes[sight->process].id) : 0;
 }
 
 static void see_for_truth(void *context, const struct tn__sight *sight)
@@ -292,6 +306,8 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
     }
     if (sight->kind == TN_SIGHT_TURN_ENDED && sight->real >= truth->sampled_at + SAMPLE_NS) {
         sample(truth);
+    } else if (sight->kind == TN_SIGHT_TURN_ENDED) {
+        see_failed_write(truth, sight->process);
     } else if (sight->kind == TN_SIGHT_STARTED || sight->kind == TN_SIGHT_CRASHED ||
                sight->kind == TN_SIGHT_PAUSED || sight->kind == TN_SIGHT_RESUMED) {
         see_move(truth, sight);
@@ -300,13 +316,15 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
     } else if (!tn__log_judge_is_newest(truth->logs, sight)) {
         return;
     } else if (sight->kind == TN_SIGHT_FOUNDED_ANEW) {
+        truth->have_stored[sight->group] = 0;
         for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
             truth->processes[i].stored[sight->group] = 0;
             truth->processes[i].damaged_since[sight->group] = 0;
         }
-    } else if (sight->kind == TN_SIGHT_RECOVERED && sight->recovered->damaged == 0) {
-        /* Ignore a damaged log. A disk that has lost synced data makes its member unsound, but does
-         * not make an earlier answer false. */
+    } else if (sight->kind == TN_SIGHT_RECOVERED && sight->recovered->damaged != 0) {
+        /* A disk that has lied makes its member unsound, but no earlier answer false. */
+        record_troubles(truth, sight->process, sight->group, TN_TRUTH_DAMAGED);
+    } else if (sight->kind == TN_SIGHT_RECOVERED) {
         truth->processes[sight->process].stored[sight->group] = sight->recovered->committed;
     } else if (sight->kind == TN_SIGHT_DURABLE) {
         see_stored(truth, sight, sight->record->committed);

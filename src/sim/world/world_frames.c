@@ -248,6 +248,9 @@ static void report_health(struct tn__world_process *process)
 {
     if (process->world->options.changes != 0) {
         process->reported_at = process->world->now;
+        tn__replica_free_space(
+            process->replica, tn__world_free_bytes(process->world, process->index),
+            process->world->options.segment_bytes, tn__world_local(process->world, process->index));
         TN__GIVE(process, tn__replica_report_health, find_disk_fault(process));
     }
 }
@@ -505,6 +508,7 @@ bool tn__world_send(void *context, uint32_t member, enum tn__channel channel,
     tn__sim_levels_judge_frame(process, member, frame->bytes[VERSION_OFFSET]);
     frame->of_lease = frame->bytes[KIND_OFFSET] == TN_FRAME_ITEMS;
     frame->kind = frame->bytes[TN_FRAME_HEADER_BYTES] & (frame->of_lease ? 0x0f : 0xff);
+    frame->is_bulk = channel == TN_CHANNEL_BULK;
     frame->from_word = process->restart_word;
     frame->to_word = world->processes[member].restart_word;
     frame->from = process->index;

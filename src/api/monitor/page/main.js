@@ -73,7 +73,14 @@ class Visit {
 
     async lookOnce() {
         /* The first call of etcd's API would create the store, and this page only reads. */
-        const mayCall = cluster.store !== undefined && !session.needsLogin;
+        const {witness} = cluster.status;
+        const mayCall = cluster.store !== undefined && !session.needsLogin && !witness;
+        if (witness && this.view.needsStore) {
+            this.show(section(
+                "unused", this.view.title,
+                remark("This member is a witness, and has no data. Open a full member's page.")));
+            return;
+        }
         if (!this.view.needsStore) {
             await this.look();
         } else if (!mayCall) {
@@ -145,6 +152,7 @@ function changeUser(user, token, needsLogin) {
     setLogin(user, token);
     session.needsLogin = needsLogin;
     lastSearch = undefined;
+    slowRequests = [];
     update($("view"), []);
     update($("below"), []);
     beginVisit(token !== "");
@@ -179,8 +187,8 @@ async function readCluster() {
         /** @type {Json[]} */
         const all = next ? [...groups, ...(await getJson(`/v1/groups?after=${STORE}`)).groups
             .filter((/** @type {Json} */ group) => group.group >= Number(next))] : groups;
-        Object.assign(cluster,
-            {members, copies, groups: all, store: all.find(one => one.group === STORE)});
+        Object.assign(cluster, {members, copies, groups: all, events: await getEvents(),
+            store: all.find(one => one.group === STORE)});
         say($("about"), `tenured ${status.version}, up ${span(status.up_ms)}`);
     }
     cluster.status = status;
@@ -205,7 +213,7 @@ function lockOut(refusal) {
     if (session.token) say($("refusal"), "Your login has ended.");
     if (session.isLockedOut && !session.token) return;
     session.isLockedOut = true;
-    Object.assign(cluster, {status: {}, members: [], groups: [], store: undefined});
+    Object.assign(cluster, {status: {}, members: [], groups: [], events: [], store: undefined});
     $("main").hidden = false;
     $("tabs").hidden = true;
     changeUser("", "", true);
