@@ -63,7 +63,7 @@ bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
     tn_member_set named =
         tn__members_meant(roster, newest.voters | newest.learners, newest.version);
     bool has_returned = group->placement.version != 0 && status->state == TN_LOG_STATE_DAMAGED;
-    /* A voter leaves the roster or the placement only after the log has gone on without it (J10). */
+    /* J10: a voter leaves the roster or the placement only after the log has dropped it. */
     tn_member_set listed = tn__members_meant(roster, status->voters, status->configuration) &
                            (group->placement.version != 0 ? group->placement.members : UINT32_MAX);
     bool are_listed = listed == status->voters;
