@@ -185,7 +185,8 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
 {
     tn_assert(way->check_at != 0 && way->check_at <= view->now && view->self < TN_MEMBERS_MAX);
     follow_progress(way, view->progress, view->now, view->lease_ns);
-    bool queries = way->cause != 0 || view->now - way->waits_since >= view->lease_ns / 2;
+    bool queries =
+        way->cause != 0 || way->is_isolated || view->now - way->waits_since >= view->lease_ns / 2;
     bool is_isolated = (queries || way->better_since != 0) &&
                        !is_majority_of(find_partners(way, view, view->self), view->voters) &&
                        find_better_leader(way, view, 0, UINT32_MAX) != TN_WAY_NOBODY;

@@ -35,7 +35,8 @@
  *   any other cause              The leader has stalled, and gives way.
  *
  * A member that queries is *isolated* if for L it has exchanged long frames with no majority, while
- * another member has. It then reports that as a trouble (health.h), and does not campaign.
+ * another member has. It then reports that as a trouble (health.h), does not campaign, and goes on
+ * querying until that has ended.
  *
  * Below TN_FEATURE_GIVING_WAY there are no queries. The leader then writes the reports itself, for
  * the voters that have synced more slots than it has. That finds a disk that hangs.

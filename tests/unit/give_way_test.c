@@ -229,6 +229,33 @@ static void S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_le
     }
 }
 
+/* Its waits come and go: a forward, a catch-up, nothing. */
+static void S4_a_member_stays_isolated_until_its_links_work(void **state)
+{
+    (void)state;
+    struct cluster cluster = {.count = 3};
+    struct tn__way way = {0};
+    struct tn__way_view view = {.lease_ns = LEASE, .progress.wait = TN_WAIT_FORWARD, .voters = 0x7};
+    (void)assign(&cluster, NO_LONG);
+    tn__way_watch(&way, view.progress, 1, LEASE);
+    for (view.now = way.check_at; view.now < 10 * LEASE; view.now = way.check_at) {
+        view.progress.wait = view.now < 3 * LEASE ? TN_WAIT_FORWARD : TN_WAIT_NONE;
+        view.own = report_of(&cluster, 0, view.now);
+        way.reports[1] = report_of(&cluster, 1, view.now);
+        way.reports[2] = report_of(&cluster, 2, view.now);
+        (void)tn__way_check(&way, &view);
+        assert_true(way.is_isolated || view.now < 2 * LEASE);
+    }
+    (void)assign(&cluster, SOUND);
+    for (; way.check_at != 0 && view.now < 11 * LEASE; view.now = way.check_at) {
+        view.own = report_of(&cluster, 0, view.now);
+        way.reports[1] = report_of(&cluster, 1, view.now);
+        (void)tn__way_check(&way, &view);
+    }
+    assert_false(way.is_isolated);
+    assert_int_equal(way.check_at, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -237,6 +264,7 @@ int main(void)
         cmocka_unit_test(S4_one_bad_link_moves_the_lead_only_to_a_member_that_reaches_both_ends),
         cmocka_unit_test(S4_a_member_whose_values_are_in_the_queue_deposes_no_leader),
         cmocka_unit_test(S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead),
+        cmocka_unit_test(S4_a_member_stays_isolated_until_its_links_work),
     };
     return cmocka_run_group_tests_name("give_way", tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
  *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
  *   < has not caught up      = has the only copy   & a restart would find damage
  *   _ not in the log's configuration               @ this node, which has not read the cluster log
+ *   | isolated
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
  * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
@@ -115,7 +116,8 @@ static struct tn__seen *see(const struct row *row)
     const struct tn__members_view view = {.connected = ~marked(text, "!"),
                                           .places = TN_MEMBERS_MAX};
     scene.seen = tn__plan_ideal_view(roster, view);
-    scene.seen.cluster.soundness.faulty = marked(text, "#");
+    scene.seen.cluster.soundness.faulty = marked(text, "#|");
+    scene.seen.cluster.soundness.isolated = marked(text, "|");
     scene.seen.unconfirmed = marked(text, "?");
     scene.seen.fragile = marked(text, "&");
     scene.seen.restarting = scene.seen.unfit = marked(text, "~");
@@ -195,6 +197,7 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b c d! er", NULL, "cluster", "give e"},
         {"a b c dr#", NULL, "cluster", "wait disk d"},
         {"a b- c#", NULL, "cluster", "wait disk c"},
+        {"a b- c|", NULL, "cluster", "wait isolated c"},
         {"a b- c?", NULL, "cluster", "wait unconfirmed c"},
         {"a b- c&", NULL, "cluster", "wait repairing c"},
         {"a b- c&", "*: c#", "cluster", "wait disk c"},
@@ -370,6 +373,7 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a- b! c- dr", NULL, "remove b", "leaving: a b c"},
         {"a b c!", NULL, "remove b", "NO_QUORUM not_connected c"},
         {"a b c#", NULL, "remove b", "NO_QUORUM disk c"},
+        {"a b c|", NULL, "remove b", "NO_QUORUM isolated c"},
         {"a b c~?", NULL, "remove b", "leaving: b"},
         {"a b c#", NULL, "remove c", "leaving: c"},
         {"a b c-!", NULL, "remove b", "leaving: b c"},

@@ -49,6 +49,10 @@ static struct wording in_group(enum tn__obstacle_kind kind)
         return (struct wording){"the disk of @ is full, hangs or has lost data",
                                 "Repair it, or remove the member: tenure groups remove # @. To "
                                 "keep members that are leaving, first: tenure groups cancel #"};
+    case TN_OBSTACLE_ISOLATED:
+        return (struct wording){"@ can't exchange long packets with a majority",
+                                "Check its MTU, or remove it: tenure groups remove # @. To keep "
+                                "members that are leaving, first: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){
             "& has no quorum without @, which is away or damaged",
@@ -89,6 +93,10 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_DISK:
         return (struct wording){"the disk of @ is full, hangs or has lost data",
                                 "Repair it, or remove the member: tenure members remove @"};
+    case TN_OBSTACLE_ISOLATED:
+        return (struct wording){"@ can't exchange long packets with a majority",
+                                "Check the MTU and the firewalls, or remove the member: tenure "
+                                "members remove @"};
     case TN_OBSTACLE_CLOSED:
         return (struct wording){"& is not open at @", "Have its program open the group (anew, if "
                                                       "it has left it before), or delete it"};

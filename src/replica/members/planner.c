@@ -80,6 +80,9 @@ static struct tn__step check_sound(const struct tn__seen *seen, const struct tn_
     if ((members & soundness->deleted) != 0) {
         return waiting(seen, TN_OBSTACLE_DELETED, key, members & soundness->deleted);
     }
+    if ((members & soundness->isolated) != 0) {
+        return waiting(seen, TN_OBSTACLE_ISOLATED, removes, members & soundness->isolated);
+    }
     if ((members & soundness->faulty) != 0) {
         return waiting(seen, TN_OBSTACLE_DISK, removes, members & soundness->faulty);
     }

@@ -33,11 +33,12 @@
 /* Why members can't vote in a log. A member is *sound* there if it is in none of the first four. */
 struct tn__soundness {
     tn_member_set absent;  /* not connected to this node */
-    tn_member_set faulty;  /* its disk has a fault: TN_OBSTACLE_DISK */
+    tn_member_set faulty;  /* it is connected, but can't store values */
     tn_member_set damaged; /* the other voters repair its log */
     tn_member_set closed;
     tn_member_set behind;  /* it waits for a checkpoint */
     tn_member_set deleted; /* it has deleted the group, and so is `faulty` there for good */
+    tn_member_set isolated; /* it is `faulty` because of its links, not its disk (give_way.h) */
 };
 
 /* This node's copy of a log. */

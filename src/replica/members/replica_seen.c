@@ -249,6 +249,8 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
     tn_member_set member = tn__member_bit(place);
     uint32_t troubles = sees_all || member != seen->own ? tn__replica_troubles(replica, place) : 0;
     seen->restarting |= (troubles & TN_TROUBLE_RESTART_WAIT) != 0 ? member : 0;
+    seen->common.isolated |= (troubles & TN_TROUBLE_ISOLATED) != 0 ? member : 0;
+    seen->common.faulty |= seen->common.isolated;
     if (seen->level >= TN_FEATURE_HEALTH && (troubles & TN_TROUBLES_UNFIT) != 0) {
         seen->unfit |= member;
     }

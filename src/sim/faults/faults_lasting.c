@@ -68,6 +68,9 @@ static void pick_links(struct tn__faults *faults, uint32_t process, bool may_jam
 static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
     faults->world->lasting |= tn__member_bit(process);
+    if ((tn__fault_bit(fault) & TN_LINK_FAULTS) != 0) {
+        faults->world->bad_links |= tn__member_bit(process);
+    }
     faults->ailing[fault] |= tn__member_bit(process);
     faults->hits[fault]++;
     pick_links(faults, process, true);
@@ -146,6 +149,7 @@ void tn__faults_lasting_heal(struct tn__faults *faults)
 void tn__faults_lasting_end(struct tn__faults *faults, uint32_t process)
 {
     faults->world->lasting &= ~tn__member_bit(process);
+    faults->world->bad_links &= ~tn__member_bit(process);
     for (uint32_t i = 0; i < LASTING_COUNT; i++) {
         faults->ailing[lasting_faults[i]] &= ~tn__member_bit(process);
     }

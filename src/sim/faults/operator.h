@@ -142,6 +142,9 @@ bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t pro
 
 /* ---- operator_losses.c ----------------------------------------------------------------------- */
 
+/* The members that are lost, may have lost data, or have a fault that lasts: a bit for each id. */
+uint32_t tn__operator_failed(const struct tn__faults *faults);
+
 /* May this process lose its data, or get a fault that lasts? */
 bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process);
 /* Z5: does this process know of all failures and changes so far, so that its MAY STOP must be

@@ -8,8 +8,7 @@
 
 #define STOP_NS (4 * TN_SECOND)
 
-/* The members that are lost, may have lost data, or have a fault that lasts. */
-static uint32_t find_failed(const struct tn__faults *faults)
+uint32_t tn__operator_failed(const struct tn__faults *faults)
 {
     tn_member_set processes = faults->hurt | tn__faults_lasting(faults);
     uint32_t existing = 0;
@@ -65,7 +64,8 @@ bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
     if (faults->op.truth == NULL) {
         return false;
     }
-    uint32_t gone = find_failed(faults) | tn__truth_bit(faults->world->processes[process].id);
+    uint32_t gone =
+        tn__operator_failed(faults) | tn__truth_bit(faults->world->processes[process].id);
     return keeps_majority(faults, gone) && keeps_copies(faults, gone);
 }
 
@@ -74,7 +74,7 @@ bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
 bool tn__operator_is_informed(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;
-    uint32_t unknown = find_failed(faults) & tn__truth_ids(truth->roster, UINT32_MAX);
+    uint32_t unknown = tn__operator_failed(faults) & tn__truth_ids(truth->roster, UINT32_MAX);
     uint32_t known = UINT32_MAX;
     for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
         known &= tn__truth_unsound(truth, process, g);

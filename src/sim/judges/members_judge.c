@@ -50,7 +50,7 @@ static uint32_t voters_of(const struct tn__judged_group *group, uint64_t first, 
  * members." The promoted member or a coordinator has taken it for lost. */
 static bool may_be_lost(const struct tn__members_judge *judge, uint32_t group)
 {
-    uint32_t troubles = TN_TRUTH_APART | TN_TRUTH_DISK | TN_TRUTH_DAMAGED;
+    uint32_t troubles = TN_TRUTH_MISSING;
     bool may = false;
     for (uint32_t i = 0; i < judge->world->nodes_count && !may; i++) {
         may = !tn__truth_survives(judge->truth, group,

@@ -126,6 +126,13 @@ static uint32_t find_troubles_of_log(const struct tn__world *world, uint32_t ind
            (state == TN_LOG_STATE_BEHIND ? TN_TRUTH_BEHIND : 0);
 }
 
+/* A disk that is only slow still counts for a quorum. */
+static bool is_only_slow(const struct tn__world_process *process)
+{
+    return process->writer.disk == TN_LOG_DISK_SOUND && process->writer.job == TN_LOG_JOB_WRITE &&
+           process->jobs[TN_JOB_WRITE].at != TN_TIME_NEVER;
+}
+
 uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
@@ -142,8 +149,9 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
         const struct tn__truth_process *other = &truth->processes[i];
         bool is_damaged = has_lasted(truth, other->damaged_since[group], truth->notice_ns) &&
                           find_troubles_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
-        if (is_damaged || has_lasted(truth, other->stalled_since, truth->notice_ns) ||
-            has_lasted(truth, other->full_since, truth->notice_ns)) {
+        bool hangs = has_lasted(truth, other->stalled_since, truth->notice_ns) &&
+                     !is_only_slow(&truth->world->processes[i]);
+        if (is_damaged || hangs || has_lasted(truth, other->full_since, truth->notice_ns)) {
             unsound |= tn__truth_bit(truth->world->processes[i].id);
         }
     }
@@ -239,6 +247,7 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
                       writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
                       own->full_since != 0;
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) |
+                      ((world->bad_links >> index & 1U) != 0 ? TN_TRUTH_LINKS : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         uint32_t troubles = find_troubles_of_log(world, index, g);

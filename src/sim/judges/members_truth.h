@@ -30,8 +30,12 @@ enum tn__truth_trouble {
     TN_TRUTH_CLOSED = 1 << 3,     /* the group is not open, or the member is outside it */
     TN_TRUTH_BEHIND = 1 << 4,     /* it needs a checkpoint */
     TN_TRUTH_RESTARTING = 1 << 5, /* its restart wait is not over */
+    TN_TRUTH_LINKS = 1 << 6,      /* its links lose long frames, or jam one channel */
 };
-#define TN_TRUTH_TROUBLES 6U
+#define TN_TRUTH_TROUBLES 7U
+
+/* With one of these troubles a member does not count for a quorum. */
+#define TN_TRUTH_MISSING (TN_TRUTH_APART | TN_TRUTH_DISK | TN_TRUTH_DAMAGED | TN_TRUTH_LINKS)
 
 /* A time that is named `since` is 0 while its condition does not hold. */
 struct tn__truth_process {

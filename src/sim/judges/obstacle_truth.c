@@ -40,8 +40,8 @@ static bool has_had(const struct claim *claim, uint32_t troubles)
 static bool lacks_quorum(const struct claim *claim)
 {
     const struct tn__true_group *group = &claim->group;
-    uint32_t missing = tn__truth_troubled(claim->truth, claim->observer, claim->log,
-                                          TN_TRUTH_APART | TN_TRUTH_DISK | TN_TRUTH_DAMAGED);
+    uint32_t missing =
+        tn__truth_troubled(claim->truth, claim->observer, claim->log, TN_TRUTH_MISSING);
     bool is_lost = !tn__truth_survives(claim->truth, claim->log, missing) ||
                    !tn__truth_is_majority(~missing, group->voters) ||
                    (group->log_voters & ~missing & claim->leaders) == 0;
@@ -109,6 +109,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return has_had(claim, TN_TRUTH_APART);
     case TN_OBSTACLE_DISK:
         return has_had(claim, TN_TRUTH_DISK | TN_TRUTH_DAMAGED);
+    case TN_OBSTACLE_ISOLATED:
+        return has_had(claim, TN_TRUTH_LINKS);
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
     case TN_OBSTACLE_SETTINGS: /* they never differ here, but a comparison takes a moment */
