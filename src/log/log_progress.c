@@ -37,7 +37,7 @@ struct tn__log_progress tn__log_progress(const struct tn_log *log)
     if (log->own.count > log->own.waiting) {
         return (struct tn__log_progress){TN_WAIT_FORWARD, log->forwards_answered};
     }
-    if (log->behind_since != TN_TIME_NEVER && log->checkpoint_asked == 0) {
+    if (log->behind_since != TN_TIME_NEVER) {
         return (struct tn__log_progress){TN_WAIT_CATCH_UP, tn__log_committed(log)};
     }
     return (struct tn__log_progress){TN_WAIT_NONE, log->forwards_answered};

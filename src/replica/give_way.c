@@ -10,6 +10,9 @@
 /* A leader gives way after a wait of so many lease times. The handover takes one more at most. */
 #define PATIENCE_LEASES 2U
 
+/* A fetch without an answer counts as a wait for so many lease times: enough to test the links. */
+#define LOST_FETCH_LEASES 4U
+
 /* ---- The reports ----------------------------------------------------------------------------- */
 
 static bool is_majority_of(tn_member_set members, tn_member_set voters)
@@ -93,6 +96,14 @@ static bool has_lost_forward(const struct tn__way *way, struct tn__log_progress 
 {
     return way->progress.wait == TN_WAIT_FORWARD && progress.wait == TN_WAIT_NONE &&
            way->progress.position == progress.position && now - way->waited_at < lease_ns;
+}
+
+/* The log forgets that a member is ahead if that one does not answer, until its next heartbeat. */
+static bool has_lost_fetch(const struct tn__way *way, const struct tn__way_view *view)
+{
+    return way->progress.wait == TN_WAIT_CATCH_UP && view->progress.wait == TN_WAIT_NONE &&
+           way->progress.position == view->own.committed &&
+           (view->now - way->waited_at) / LOST_FETCH_LEASES < view->lease_ns;
 }
 
 static void follow_progress(struct tn__way *way, struct tn__log_progress progress, tn_time now,
@@ -184,7 +195,9 @@ void tn__way_watch(struct tn__way *way, struct tn__log_progress progress, tn_tim
 bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
 {
     tn_assert(way->check_at != 0 && way->check_at <= view->now && view->self < TN_MEMBERS_MAX);
-    follow_progress(way, view->progress, view->now, view->lease_ns);
+    if (!has_lost_fetch(way, view)) {
+        follow_progress(way, view->progress, view->now, view->lease_ns);
+    }
     bool queries =
         way->cause != 0 || way->is_isolated || view->now - way->waits_since >= view->lease_ns / 2;
     bool is_isolated = (queries || way->better_since != 0) &&

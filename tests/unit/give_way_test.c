@@ -229,17 +229,16 @@ static void S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_le
     }
 }
 
-/* Its waits come and go: a forward, a catch-up, nothing. */
-static void S4_a_member_stays_isolated_until_its_links_work(void **state)
+/* The member's log shows the wait only until `ends_at`. */
+static void check_isolation(enum tn__log_wait wait, tn_time ends_at)
 {
-    (void)state;
     struct cluster cluster = {.count = 3};
     struct tn__way way = {0};
-    struct tn__way_view view = {.lease_ns = LEASE, .progress.wait = TN_WAIT_FORWARD, .voters = 0x7};
+    struct tn__way_view view = {.lease_ns = LEASE, .progress.wait = wait, .voters = 0x7};
     (void)assign(&cluster, NO_LONG);
     tn__way_watch(&way, view.progress, 1, LEASE);
     for (view.now = way.check_at; view.now < 10 * LEASE; view.now = way.check_at) {
-        view.progress.wait = view.now < 3 * LEASE ? TN_WAIT_FORWARD : TN_WAIT_NONE;
+        view.progress.wait = view.now < ends_at ? wait : TN_WAIT_NONE;
         view.own = report_of(&cluster, 0, view.now);
         way.reports[1] = report_of(&cluster, 1, view.now);
         way.reports[2] = report_of(&cluster, 2, view.now);
@@ -254,6 +253,13 @@ static void S4_a_member_stays_isolated_until_its_links_work(void **state)
     }
     assert_false(way.is_isolated);
     assert_int_equal(way.check_at, 0);
+}
+
+static void S4_a_member_stays_isolated_until_its_links_work(void **state)
+{
+    (void)state;
+    check_isolation(TN_WAIT_FORWARD, 3 * LEASE);
+    check_isolation(TN_WAIT_CATCH_UP, LEASE / 4);
 }
 
 int main(void)
