@@ -212,6 +212,17 @@ static void follow_way(struct tn__replica_group *group)
     tn__replica_look(replica, group, 0);
 }
 
+/* The log of a member that lags has former voters, or none. */
+static tn_member_set find_way_voters(const struct tn__replica_group *group,
+                                     const struct tn_log_status *status)
+{
+    const struct tn__roster *roster = &group->replica->members.roster;
+    if (roster->version == 0 || tn__log_is_proposer(group->log)) {
+        return status->voters;
+    }
+    return group->placement.version != 0 ? group->placement.voters : roster->voters;
+}
+
 void tn__replica_check_way(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
@@ -223,7 +234,7 @@ void tn__replica_check_way(struct tn__replica_group *group)
                                 .own = make_own_report(group, &status, lease_time_of(group)),
                                 .self = tn__replica_self(replica),
                                 .window_slots = status.window_slots,
-                                .voters = status.voters,
+                                .voters = find_way_voters(group, &status),
                                 .guests = tn__log_guest_members(group->log),
                                 .leads = tn__log_is_proposer(group->log)};
     bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;

@@ -142,8 +142,8 @@ bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t pro
 
 /* ---- operator_losses.c ----------------------------------------------------------------------- */
 
-/* The members that are lost, may have lost data, or have a fault that lasts: a bit for each id. */
-uint32_t tn__operator_failed(const struct tn__faults *faults);
+/* The processes with bad links without which some log has no majority, or no copy. */
+tn_member_set tn__operator_needed_links(const struct tn__faults *faults);
 
 /* May this process lose its data, or get a fault that lasts? */
 bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process);

@@ -8,7 +8,8 @@
 
 #define STOP_NS (4 * TN_SECOND)
 
-uint32_t tn__operator_failed(const struct tn__faults *faults)
+/* The members that are lost, may have lost data, or have a fault that lasts. */
+static uint32_t find_failed(const struct tn__faults *faults)
 {
     tn_member_set processes = faults->hurt | tn__faults_lasting(faults);
     uint32_t existing = 0;
@@ -59,13 +60,47 @@ static bool keeps_copies(const struct tn__faults *faults, uint32_t gone)
     return keeps;
 }
 
+/* Is one of these members a full one that has the slots which a witness may have dropped? */
+static bool has_sound_copy(const struct tn__faults *faults, uint32_t group, uint32_t members)
+{
+    const struct tn__world *world = faults->world;
+    bool has = false;
+    for (uint32_t i = 0; i < faults->nodes_count && !has; i++) {
+        has = (members & tn__truth_bit(world->processes[i].id)) != 0 &&
+              !tn__world_is_witness(world, i) &&
+              faults->op.truth->processes[i].stored[group] >= world->exposed[group];
+    }
+    return has;
+}
+
+/* log.md, S4: "A bad link is found only beside a sound majority that has the data. A change of the
+ * members does not test links, so it may come to rely on a bad one. Then repair the link." */
+tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
+{
+    const struct tn__world *world = faults->world;
+    const struct tn__members_truth *truth = faults->op.truth;
+    uint32_t failed = find_failed(faults);
+    uint32_t needed = 0;
+    for (uint32_t g = 0; g < faults->shape->groups_count && world->bad_links != 0; g++) {
+        const struct tn__true_group group = tn__truth_group(truth, g);
+        bool survives = tn__truth_survives(truth, g, failed) &&
+                        tn__truth_is_majority(~failed, group.voters) &&
+                        has_sound_copy(faults, g, group.log_voters & ~failed);
+        needed |= survives ? 0 : group.voters | group.log_voters;
+    }
+    tn_member_set processes = 0;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        processes |= (needed & tn__truth_bit(world->processes[i].id)) != 0 ? 1U << i : 0;
+    }
+    return processes & world->bad_links;
+}
+
 bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
 {
     if (faults->op.truth == NULL) {
         return false;
     }
-    uint32_t gone =
-        tn__operator_failed(faults) | tn__truth_bit(faults->world->processes[process].id);
+    uint32_t gone = find_failed(faults) | tn__truth_bit(faults->world->processes[process].id);
     return keeps_majority(faults, gone) && keeps_copies(faults, gone);
 }
 
@@ -74,7 +109,7 @@ bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
 bool tn__operator_is_informed(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;
-    uint32_t unknown = tn__operator_failed(faults) & tn__truth_ids(truth->roster, UINT32_MAX);
+    uint32_t unknown = find_failed(faults) & tn__truth_ids(truth->roster, UINT32_MAX);
     uint32_t known = UINT32_MAX;
     for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
         known &= tn__truth_unsound(truth, process, g);

@@ -288,26 +288,6 @@ static tn_member_set find_unreported_leavers(const struct tn__faults *faults, ui
     return is_reported ? 0 : tn__world_roster(world, process)->leaving & faulty;
 }
 
-/* log.md, S4: a change "does not test links, so it may rely on a bad one that no
- * value has met yet. Then repair the link." Returns the processes with such links. */
-static tn_member_set find_needed_bad_links(const struct tn__faults *faults)
-{
-    const struct tn__world *world = faults->world;
-    uint32_t failed = tn__operator_failed(faults);
-    uint32_t needed = 0;
-    for (uint32_t g = 0; g < faults->shape->groups_count && world->bad_links != 0; g++) {
-        const struct tn__true_group group = tn__truth_group(faults->op.truth, g);
-        bool survives = tn__truth_survives(faults->op.truth, g, failed) &&
-                        tn__truth_is_majority(~failed, group.voters);
-        needed |= survives ? 0 : group.voters | group.log_voters;
-    }
-    tn_member_set processes = 0;
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        processes |= (needed & tn__truth_bit(world->processes[i].id)) != 0 ? 1U << i : 0;
-    }
-    return processes & world->bad_links;
-}
-
 static void tend_machines(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = tn__world_roster(faults->world, process);
@@ -358,7 +338,7 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     }
     op->patience_ns = op->truth->notice_ns / 2 + tn__faults_below(faults, PATIENCE_NS);
     op->remedy_at = now + TN_SECOND;
-    tn_member_set bad_links = find_needed_bad_links(faults);
+    tn_member_set bad_links = tn__operator_needed_links(faults);
     if (bad_links != 0) {
         tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(bad_links));
     } else if (!tn__operator_take_advice(faults, process)) {

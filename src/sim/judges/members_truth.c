@@ -329,6 +329,7 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
         for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
             truth->processes[i].stored[sight->group] = 0;
             truth->processes[i].damaged_since[sight->group] = 0;
+            record_troubles(truth, i, sight->group, TN_TRUTH_CLOSED); /* it has the former one */
         }
     } else if (sight->kind == TN_SIGHT_RECOVERED && sight->recovered->damaged != 0) {
         /* A disk that has lied makes its member unsound, but no earlier answer false. */
