@@ -65,8 +65,12 @@ tn_member_set tn__log_synced_more(const struct tn_log *log)
     return members & tn__log_now(log)->voters;
 }
 
-void tn__log_stand_aside(struct tn_log *log, bool stands_aside)
+bool tn__log_stand_aside(struct tn_log *log, bool stands_aside)
 {
-    log->stands_aside = stands_aside && !tn__log_is_leased(log);
+    if (tn__log_is_leased(log) || (log->stands_aside != 0) == stands_aside) {
+        return false;
+    }
+    log->stands_aside = stands_aside;
     log->deadline = 0;
+    return true;
 }

@@ -34,7 +34,7 @@ tn_member_set tn__log_guest_members(const struct tn_log *log);
 tn_member_set tn__log_synced_more(const struct tn_log *log);
 
 /* While `stands_aside` is true, this member does not lead a free group, and forwards its values.
- * The change takes effect with the next step. */
-void tn__log_stand_aside(struct tn_log *log, bool stands_aside);
+ * Returns true if that is a change. It takes effect with the next step. */
+bool tn__log_stand_aside(struct tn_log *log, bool stands_aside);
 
 #endif

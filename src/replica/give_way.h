@@ -57,6 +57,7 @@ struct tn__way_report {
     tn_time at;          /* when it arrived; 0: there is none */
     tn_time waits_ns;    /* how long its forwarded values have had no answer; 0: less than L / 2 */
     uint64_t committed;  /* its commit index */
+    tn_member_set voters; /* of its next slot */
     tn_member_set hears; /* a long frame of these members has arrived there within L */
     tn_member_set busy;  /* those among them whose frame was longer than a probe */
     bool is_quick;       /* it votes, and its recent writes took less than L / 2 */

@@ -72,6 +72,7 @@ static struct tn__way_report make_own_report(const struct tn__replica_group *gro
         .at = now,
         .waits_ns = tn__way_forward_wait(&group->way, tn__log_progress(group->log), now, lease_ns),
         .committed = status->committed,
+        .voters = status->voters,
         .hears = find_recent(replica->long_frames.heard_at, now, lease_ns) & group->peers,
         .busy = find_recent(replica->long_frames.busy_at, now, lease_ns) & group->peers,
         .is_quick = votes && tn__stall_is_quick(&group->stall, is_writing, now, lease_ns),
@@ -122,6 +123,7 @@ static void send_way_report(const struct tn__replica_group *group, tn_member_set
     tn__put_u64(note + 32, own.committed);
     tn__put_u32(note + 40, own.hears);
     tn__put_u32(note + 44, own.busy);
+    tn__put_u32(note + 48, own.voters);
     for (; to != 0; to &= to - 1) {
         tn__frames_send_note(&replica->frames, (uint32_t)__builtin_ctz(to), note, sizeof(note));
     }
@@ -156,6 +158,7 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
                                       .committed = tn__get_u64(at + 32),
                                       .hears = tn__get_u32(at + 40),
                                       .busy = tn__get_u32(at + 44),
+                                      .voters = tn__get_u32(at + 48),
                                       .is_quick = (flags & WAY_IS_QUICK) != 0,
                                       .can_lead = (flags & WAY_CAN_LEAD) != 0};
     if ((flags & WAY_IS_QUERY) != 0) {
@@ -199,6 +202,23 @@ static void infer_reports(struct tn__replica_group *group, struct tn__way_view *
     }
 }
 
+/* The leader of the cluster log takes the steps of a change. It needs all groups for that. */
+static bool must_stand_aside(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    return group->way.cause != 0 ||
+           (group->id == replica->members.group && tn__replica_is_isolated(replica));
+}
+
+void tn__replica_follow_isolation(struct tn__replica *replica)
+{
+    struct tn__replica_group *group = tn__replica_here(replica, replica->members.group);
+    if (group != NULL && tn__log_stand_aside(group->log, must_stand_aside(group))) {
+        tn__replica_look(replica, group, 0);
+        tn__replica_follow(replica, group);
+    }
+}
+
 /* The member has given way, or has kept up again. */
 static void follow_way(struct tn__replica_group *group)
 {
@@ -208,19 +228,22 @@ static void follow_way(struct tn__replica_group *group)
         replica->world.gives_way(replica->world.context, group->id, way->cause,
                                  replica->frames.options.members[way->successor]);
     }
-    tn__log_stand_aside(group->log, way->cause != 0);
+    (void)tn__log_stand_aside(group->log, must_stand_aside(group));
     tn__replica_look(replica, group, 0);
 }
 
-/* The log of a member that lags has former voters, or none. */
-static tn_member_set find_way_voters(const struct tn__replica_group *group,
-                                     const struct tn_log_status *status)
+/* The voters of the log that has committed most. One that lags has former voters, or none. */
+static tn_member_set find_way_voters(const struct tn__way *way, const struct tn_log_status *status)
 {
-    const struct tn__roster *roster = &group->replica->members.roster;
-    if (roster->version == 0 || tn__log_is_proposer(group->log)) {
-        return status->voters;
+    uint64_t committed = status->committed;
+    tn_member_set voters = status->voters;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        if (way->reports[i].committed > committed) {
+            committed = way->reports[i].committed;
+            voters = way->reports[i].voters;
+        }
     }
-    return group->placement.version != 0 ? group->placement.voters : roster->voters;
+    return voters;
 }
 
 void tn__replica_check_way(struct tn__replica_group *group)
@@ -234,7 +257,7 @@ void tn__replica_check_way(struct tn__replica_group *group)
                                 .own = make_own_report(group, &status, lease_time_of(group)),
                                 .self = tn__replica_self(replica),
                                 .window_slots = status.window_slots,
-                                .voters = find_way_voters(group, &status),
+                                .voters = find_way_voters(&group->way, &status),
                                 .guests = tn__log_guest_members(group->log),
                                 .leads = tn__log_is_proposer(group->log)};
     bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;
@@ -258,7 +281,8 @@ bool tn__replica_is_isolated(const struct tn__replica *replica)
     bool is = false;
     for (uint32_t i = 0; i < replica->groups_count && !is; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        is = group->presence == TN__GROUP_HERE && group->way.is_isolated;
+        is = group->presence == TN__GROUP_HERE && group->placement.version == 0 &&
+             group->way.is_isolated;
     }
     return is;
 }

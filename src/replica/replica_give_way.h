@@ -13,6 +13,7 @@
  *       32      8  committed
  *       40      4  hears
  *       44      4  busy
+ *       48      4  voters
  *
  * A probe, over the bulk connection: TN_WAY_PROBE_KIND, then zeros up to TN_WAY_PROBE_BYTES. One
  * probe serves all groups. Both may be lost. A group in which nothing waits sends neither.
@@ -24,7 +25,7 @@
 
 #define TN_WAY_REPORT_KIND 520U
 #define TN_WAY_PROBE_KIND 521U
-#define TN_WAY_REPORT_BYTES 48U
+#define TN_WAY_REPORT_BYTES 52U
 
 /* The length of a probe's frame. It exceeds a jumbo packet. */
 #define TN_WAY_PROBE_BYTES 10240U
@@ -40,7 +41,11 @@ void tn__replica_watch_way(struct tn__replica_group *group);
 /* Call this at group->way.check_at. */
 void tn__replica_check_way(struct tn__replica_group *group);
 
-/* Is this member isolated (give_way.h) in some group? */
+/* Is this member isolated (give_way.h) in a group on all members? In a placed group, the links of
+ * its only voter may be the cause. So that counts for that group alone. */
 bool tn__replica_is_isolated(const struct tn__replica *replica);
+
+/* An isolated member does not lead the cluster log. Call this before each periodic report. */
+void tn__replica_follow_isolation(struct tn__replica *replica);
 
 #endif

@@ -172,8 +172,8 @@ static void a_malformed_range_is_refused(void **state)
 {
     (void)state;
     enum { KEY = 0, COUNT = 4, STATE = 6, VOTERS = 8 };
-    assert_true(is_valid_with(STATE, TN_GROUP_ERASED));
-    assert_false(is_valid_with(STATE, TN_GROUP_ERASED + 1));
+    assert_true(is_valid_with(STATE, TN_GROUP_ISOLATED));
+    assert_false(is_valid_with(STATE, TN_GROUP_ISOLATED + 1));
     assert_true(is_valid_with(VOTERS, (1U << TN_MEMBERS_MAX) - 1));
     assert_false(is_valid_with(VOTERS, 1U << TN_MEMBERS_MAX));
     assert_true(is_valid_with(KEY, 3));

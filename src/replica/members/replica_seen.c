@@ -127,6 +127,7 @@ static void note_state(struct tn__soundness *soundness, tn_member_set member,
     soundness->damaged |= state == TN_GROUP_DAMAGED ? member : 0;
     soundness->faulty |= state >= TN_GROUP_FAULTY ? member : 0;
     soundness->deleted |= state == TN_GROUP_ERASED ? member : 0;
+    soundness->isolated |= state == TN_GROUP_ISOLATED ? member : 0;
 }
 
 /* Add what the members report about the log `key`. `group` already has its placement, and the

@@ -71,7 +71,7 @@ bool tn__group_report_valid(struct tn__span note)
          at += TN_GROUP_REPORT_RANGE_BYTES) {
         uint64_t first = tn__get_u32(note.at + at);
         uint16_t count = tn__get_u16(note.at + at + 4);
-        if (first < end || count == 0 || tn__get_u16(note.at + at + 6) > TN_GROUP_ERASED ||
+        if (first < end || count == 0 || tn__get_u16(note.at + at + 6) > TN_GROUP_ISOLATED ||
             tn__get_u16(note.at + at + 8) >> TN_MEMBERS_MAX != 0) {
             return false;
         }

@@ -112,6 +112,8 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
         own.state = TN_GROUP_FAULTY;
     } else if (status.state == TN_LOG_STATE_DAMAGED) {
         own.state = TN_GROUP_DAMAGED;
+    } else if (group->way.is_isolated) {
+        own.state = TN_GROUP_ISOLATED;
     } else if (status.state == TN_LOG_STATE_BEHIND ||
                tn__log_witnesses_ahead(group->log, &unheard) != 0) {
         own.state = TN_GROUP_BEHIND;
@@ -211,6 +213,7 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
 {
     tn__replica_enter(replica, now, random);
     replica->health.of_world = of_world;
+    tn__replica_follow_isolation(replica);
     send_reports(replica, true);
 }
 

@@ -40,8 +40,9 @@ static uint32_t voters_of(const struct tn__judged_group *group, uint64_t first, 
     for (uint32_t i = 0; i < group->configurations_count; i++) {
         bool is_over =
             i + 1 < group->configurations_count && group->configurations[i + 1].from <= first;
-        voters |=
-            !is_over && group->configurations[i].from <= last ? group->configurations[i].voters : 0;
+        bool is_founded = group->configurations[i].version != 0 || group->placed_in == 0;
+        bool applies = is_founded && !is_over && group->configurations[i].from <= last;
+        voters |= applies ? group->configurations[i].voters : 0;
     }
     return voters;
 }

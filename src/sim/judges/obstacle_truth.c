@@ -110,7 +110,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
     case TN_OBSTACLE_DISK:
         return has_had(claim, TN_TRUTH_DISK | TN_TRUTH_DAMAGED);
     case TN_OBSTACLE_ISOLATED:
-        return has_had(claim, TN_TRUTH_LINKS);
+        return has_had(claim, TN_TRUTH_LINKS) ||
+               !tn__truth_survives(truth, claim->log, find_troubled(claim, TN_TRUTH_LINKS));
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
     case TN_OBSTACLE_SETTINGS: /* they never differ here, but a comparison takes a moment */
