@@ -57,8 +57,8 @@ bool tn__node_describe_trouble(const struct tn_node *node, enum tn__polled_troub
         describe_space(space, text);
     } else if (trouble == TN_POLLED_DROPS_WRITES && tn__replica_drops_writes(node->replica)) {
         tn__text_add(text, "this witness has reached --witness-log-bytes, and drops writes that a "
-                           "server lacks. Start that server, and stop no other one until it has "
-                           "caught up");
+                           "server lacks. Start or repair that server, and stop no other one until "
+                           "it has caught up");
     }
     return text->length > before;
 }

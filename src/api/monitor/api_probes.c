@@ -104,6 +104,16 @@ static bool is_stuck(struct tn__api *api, tn_time now)
     return waits >= STUCK_NS_MIN && waits >= 2 * api->store->service.options.election_ns;
 }
 
+static const char *explain_no_commits(const struct tn_node *node)
+{
+    uint32_t own = tn__replica_troubles(tn__node_replica_of(node), tn__node_config_of(node)->self);
+    return (own & TN_TROUBLE_ISOLATED) != 0
+               ? "this member commits nothing, as it can't exchange long packets with a majority: "
+                 "check the MTU and the firewalls"
+               : "the store has a leader, but this member commits nothing: check the disks of all "
+                 "members, and the network between them";
+}
+
 /* Is the key-value store open, and has its first leader been elected? */
 static bool has_had_leader(const struct tn__etcd_store *store)
 {
@@ -148,9 +158,7 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
     }
     note(facts, has_had_leader(store) ? TN_FACT_NO_LEADER : TN_FACT_NO_LEADER_YET,
          !tn__etcd_is_led(&store->service), tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER));
-    note(facts, TN_FACT_NOTHING_COMMITS, is_stuck(api, now),
-         "the store has a leader, but commits nothing: check the disks of all members, and the "
-         "network between them");
+    note(facts, TN_FACT_NOTHING_COMMITS, is_stuck(api, now), explain_no_commits(api->node));
     note(facts, TN_FACT_UNSURE, status.leases_count > 0 && !tn__service_is_sure(&store->service),
          "this member does not know yet how much time the leases of keys have left");
 }
