@@ -233,14 +233,17 @@ static void follow_way(struct tn__replica_group *group)
 }
 
 /* The voters of the log that has committed most. One that lags has former voters, or none. */
-static tn_member_set find_way_voters(const struct tn__way *way, const struct tn_log_status *status)
+static tn_member_set find_way_voters(const struct tn__replica_group *group,
+                                     const struct tn_log_status *status)
 {
     uint64_t committed = status->committed;
     tn_member_set voters = status->voters;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        if (way->reports[i].committed > committed) {
-            committed = way->reports[i].committed;
-            voters = way->reports[i].voters;
+        const struct tn__way_report *report = &group->way.reports[i];
+        bool is_fresh = report->at != 0 && group->replica->now - report->at < lease_time_of(group);
+        if (is_fresh && report->committed > committed) {
+            committed = report->committed;
+            voters = report->voters;
         }
     }
     return voters;
@@ -257,7 +260,7 @@ void tn__replica_check_way(struct tn__replica_group *group)
                                 .own = make_own_report(group, &status, lease_time_of(group)),
                                 .self = tn__replica_self(replica),
                                 .window_slots = status.window_slots,
-                                .voters = find_way_voters(&group->way, &status),
+                                .voters = find_way_voters(group, &status),
                                 .guests = tn__log_guest_members(group->log),
                                 .leads = tn__log_is_proposer(group->log)};
     bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;
