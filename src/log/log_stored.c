@@ -74,3 +74,8 @@ bool tn__log_has_lost_promise(const struct tn_log *log)
 {
     return log->damaged == 2;
 }
+
+bool tn__log_has_seen_ballot(const struct tn_log *log)
+{
+    return !tn_log_ballot_is_none(log->seen) || !tn_log_ballot_is_none(log->said_ballot);
+}

@@ -8,6 +8,9 @@
 /* The members that are known to have committed this slot, this one included. */
 tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot);
 
+/* Has any member shown a ballot to this machine? Unlike the leader, that is never forgotten. */
+bool tn__log_has_seen_ballot(const struct tn_log *log);
+
 /* V4: may damage to the disk have erased a promise of this member? If so, it never votes in the
  * group again. */
 bool tn__log_has_lost_promise(const struct tn_log *log);

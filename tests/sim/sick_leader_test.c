@@ -116,6 +116,15 @@ static uint64_t count_elections(void)
     return count;
 }
 
+/* Only a group on all members makes that a trouble of the whole member. */
+static bool is_isolated(uint32_t process)
+{
+    const struct tn__replica_group *group = tn__world_here(world, process, 0);
+    assert_int_equal(tn__replica_is_isolated(group->replica),
+                     group->way.is_isolated && group->placement.version == 0);
+    return group->way.is_isolated;
+}
+
 /* Process 0 leads, and has the best priority. */
 static void begin(const struct shape *shape, uint32_t level)
 {
@@ -170,11 +179,11 @@ static void try_sick_leader(const struct shape *shape, enum sickness sickness, u
     uint64_t elections = count_elections();
     assert_true(write_for(1, 8 * LEASE));
     assert_int_equal(count_elections(), elections);
-    assert_int_equal(tn__replica_is_isolated(world->processes[0].replica), sickness != DISK_HANGS);
+    assert_int_equal(is_isolated(0), sickness != DISK_HANGS);
     heal(0);
     assert_true(write_for(0, 8 * LEASE));
     assert_int_equal(judged_leader() == 0, is_leased); /* by its priority */
-    assert_false(tn__replica_is_isolated(world->processes[0].replica));
+    assert_false(is_isolated(0));
     judged_end(NULL);
 }
 
@@ -205,8 +214,8 @@ static void S4_the_bad_links_of_the_only_writer_depose_no_leader(void **state)
         faults.is[1] = i % 2 == 0 ? GETS_NO_LONG : SENDS_NO_LONG;
         (void)write_for(1, 6 * LEASE);
         assert_int_equal(count_elections(), elections);
-        assert_false(tn__replica_is_isolated(world->processes[0].replica));
-        assert_true(tn__replica_is_isolated(world->processes[1].replica));
+        assert_false(is_isolated(0));
+        assert_true(is_isolated(1));
         judged_end(state);
     }
 }

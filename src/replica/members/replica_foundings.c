@@ -38,6 +38,7 @@
 #include "convert/former_groups.h"
 #include "lease/quorum.h"
 #include "replica/members/replica_deletions.h"
+#include "log/log_stored.h"
 #include "replica/members/replica_placements.h"
 
 /* The ballot of slot 1. It is below all that a proposer can have. */
@@ -65,14 +66,17 @@ static void found_group(struct tn__replica_group *group, const struct tn__foundi
     tn__replica_look(group->replica, group, 0); /* it may lead now */
 }
 
-/* The machine has stored nothing, and no other member has shown it a slot or a ballot. */
+/* The machine has stored nothing, and no other member has shown it a slot or a ballot. A group that
+ * is founded anew uses the same ballots again. So a former leader's commit index would count in it
+ * (C1), and slots would be committed that are not chosen. */
 static bool is_blank(const struct tn__replica_group *group)
 {
     struct tn_log_status status;
     tn_log_status(group->log, group->replica->now, &status);
     return group->line.appended == 0 && status.committed == 0 && status.proposed == 0 &&
            status.ahead == 0 && status.leader == 0 && tn_log_ballot_is_none(status.promise) &&
-           status.state != TN_LOG_STATE_DAMAGED && status.state != TN_LOG_STATE_STOPPED;
+           !tn__log_has_seen_ballot(group->log) && status.state != TN_LOG_STATE_DAMAGED &&
+           status.state != TN_LOG_STATE_STOPPED;
 }
 
 static void leave_former_group(struct tn__replica_group *group, uint32_t key)
