@@ -440,7 +440,8 @@ static bool is_mere_vote(const struct tn__log_turn *turn)
            tn__log_leads(log) && log->peers[from].next == log->proposer.next &&
            log->own.waiting == 0 && log->guests.waiting == 0 &&
            log->proposer.next > log->proposer.reported && log->proposer.next > log->resolve_upto &&
-           !tn__log_commit_waits(log, turn->now);
+           !tn__log_commit_waits(log, turn->now) &&
+           (log->witnesses == 0 || log->witnessing.holders == tn__log_holders(log));
 }
 
 /* True: all of settle() that could do anything is done. */
