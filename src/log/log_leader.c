@@ -294,6 +294,14 @@ void tn__log_advanced(struct tn__log_turn *turn)
 
 /* ---- Tenure ---------------------------------------------------------------------------------- */
 
+/* A retired leader goes on under the same ballot. */
+static void resume_leading(struct tn_log *log)
+{
+    log->retired = 0;
+    log->leader = tn__log_self(log);
+    log->heartbeat_last = 0;
+}
+
 void tn__log_on_tenure(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
@@ -316,9 +324,7 @@ void tn__log_on_tenure(struct tn__log_turn *turn)
     }
     log->tenure_end = event->deadline;
     if (log->retired != 0 && event->deadline > turn->now) {
-        log->retired = 0; /* the same tenure after all */
-        log->leader = tn__log_self(log);
-        log->heartbeat_last = 0;
+        resume_leading(log); /* the same tenure after all */
     }
     tn_assert(log->token != 0);
 }
@@ -430,6 +436,9 @@ void tn__log_role_due(struct tn__log_turn *turn)
         if (log->leader == tn__log_self(log)) {
             log->leader = TN__LOG_NOBODY;
         }
+    }
+    if (log->retired != 0 && !tn__log_is_leased(log) && !must_retire(log, turn->now)) {
+        resume_leading(log); /* W4: there is space again, and no member has taken over */
     }
     bool in_flight =
         log->proposer.phase == TN__LOG_LEADING && log->proposer.next > tn__log_committed(log) + 1;

@@ -602,6 +602,25 @@ static void W4_the_leader_of_a_free_group_steps_down_while_its_disk_is_full(void
     cluster_free(cluster);
 }
 
+/* No other member has a value, so none takes over the slot that it has in flight. */
+static void W4_the_leader_of_a_free_group_goes_on_when_there_is_space(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = free_cluster(3);
+    cluster_propose(cluster, 1, 1);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster->cut = 2;
+    cluster_propose(cluster, 1, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_STORE_FULL, 1);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster->cut = 0;
+    cluster_event(cluster, 1, TN_LOG_EVENT_STORE_FULL, 0);
+    cluster_propose(cluster, 1, 1);
+    cluster_run(cluster, cluster->now + 10 * TN_SECOND);
+    assert_int_equal(cluster->committed, 3);
+    cluster_free(cluster);
+}
+
 /* It can't fetch what the others have committed, so its Phase 1 would never end. */
 static void W4_a_candidate_of_a_free_group_gives_up_when_its_disk_is_full(void **state)
 {
@@ -732,6 +751,7 @@ int main(void)
         cmocka_unit_test(V3_a_failed_write_stops_the_machine),
         cmocka_unit_test(W4_a_full_disk_accepts_nothing_and_goes_on_when_there_is_space),
         cmocka_unit_test(W4_the_leader_of_a_free_group_steps_down_while_its_disk_is_full),
+        cmocka_unit_test(W4_the_leader_of_a_free_group_goes_on_when_there_is_space),
         cmocka_unit_test(W4_a_candidate_of_a_free_group_gives_up_when_its_disk_is_full),
         cmocka_unit_test(W4_a_leader_that_no_member_could_replace_stays_with_a_full_disk),
         cmocka_unit_test(a_lost_accept_is_sent_again),
