@@ -427,6 +427,9 @@ void tn__log_followers_due(struct tn__log_turn *turn)
         tn__log_witnesses_due(turn);
     }
     heartbeats_due(turn);
+    if (log->witnesses != 0) {
+        tn__log_copies_due(turn); /* last, as the heartbeats find the silent members */
+    }
     tn_assert(log->peers[tn__log_self(log)].next == log->proposer.next);
 }
 

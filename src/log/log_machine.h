@@ -576,6 +576,9 @@ uint64_t tn__log_stored(const struct tn_log *log);
 void tn__log_witnesses_begin(struct tn__log_turn *turn);
 /* Leader, X4: let the witnesses rest, or wake them. */
 void tn__log_witnesses_due(struct tn__log_turn *turn);
+
+/* Leader: tell the others at once when the set of full members that keep up has changed. */
+void tn__log_copies_due(struct tn__log_turn *turn);
 /* Leader, before heartbeats: see which positions are stored. */
 void tn__log_offers_due(struct tn__log_turn *turn);
 /* X3: a position needs a record that calls its slot committed, also if no value follows. */

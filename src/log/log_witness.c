@@ -207,8 +207,13 @@ void tn__log_witnesses_due(struct tn__log_turn *turn)
         }
     }
     log->resting = resting;
-    if (log->witnesses != 0 && witnessing->holders != tn__log_holders(log)) {
-        witnessing->holders = tn__log_holders(log);
+}
+
+void tn__log_copies_due(struct tn__log_turn *turn)
+{
+    struct tn_log *log = turn->log;
+    if (log->witnessing.holders != tn__log_holders(log)) {
+        log->witnessing.holders = tn__log_holders(log);
         log->heartbeat_last = 0; /* send a heartbeat now: the others count copies by this list */
         turn->left = true;
     }
