@@ -10,6 +10,7 @@
 
 #include <tenure/error.h>
 
+#include "log/log_machine.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
 #include "store/wal_codec.h"
@@ -17,6 +18,7 @@
 
 static struct story story;
 static uint32_t deaf;                   /* these members get no frame of group 0 */
+static uint32_t starved;                /* these get only its heartbeats */
 static struct tn_log_message heartbeat; /* the last one of that group */
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
@@ -32,7 +34,8 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
         heartbeat = first;
         heartbeat.from = (uint8_t)frame->from;
     }
-    if (is_of_group && (deaf >> frame->to & 1U) != 0) {
+    uint32_t missed = deaf | (is_of_group && first.kind != TN_LOG_HEARTBEAT ? starved : 0);
+    if (is_of_group && (missed >> frame->to & 1U) != 0) {
         tn__world_drop_frame(story.world, frame);
     } else {
         tn__world_plan_frame(story.world, frame, story.world->now + TN_MILLISECOND);
@@ -42,7 +45,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 /* `founders`: of group 0; "": all members. */
 static void begin(uint32_t count, const char *founders)
 {
-    deaf = 0;
+    deaf = starved = 0;
     story_begin_unjudged(&story, count, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
@@ -274,6 +277,35 @@ static void Z4_a_member_that_lags_does_not_count_voters_that_have_left(void **st
     story_end(&story);
 }
 
+static void finish_order(enum tn__order_kind kind, const char *added)
+{
+    struct tn__members_order order = {.kind = kind, .added = added};
+    assert_int_equal(tn__world_obey(story.world, 2, &order), TN_ERROR_BUSY);
+    story_pass(&story, 5 * TN_SECOND);
+}
+
+/* c has stored nothing, and has forgotten the leader. The new group uses the same ballots. */
+static void C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one(void **state)
+{
+    (void)state;
+    begin(3, "a,b");
+    const struct tn__world_group *group = &story.world->processes[2].groups[0];
+    starved = 4;
+    order_change("c", NULL);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_not_equal(group->log->said_committed, 0);
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 10 * TN_SECOND);
+    finish_order(TN_ORDER_DISSOLVE_GROUP, NULL);
+    finish_order(TN_ORDER_FOUND_GROUP, "c");
+    assert_true(group->key == 0 || group->log->said_committed == 0);
+    restart(2); /* its program opens the group anew */
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(group->key, TN_GROUP_KEY_STEP);
+    assert_int_equal(voters_at(2), 4);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +316,7 @@ int main(void)
         cmocka_unit_test(Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
+        cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
