@@ -38,7 +38,7 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "OPERATIONS": [
         "Install",  # tests/install
-        "Clock skew",  # no procedure
+        "Free space",  # tests/cluster/health.test.py
         "A rolling upgrade",  # make upgrade
         '"Written by a later version"',  # tests/cluster/later_version.test.py
     ],
