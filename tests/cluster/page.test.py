@@ -9,7 +9,6 @@ import pathlib
 import re
 import shutil
 import signal
-import socket
 import sys
 import tempfile
 import threading
@@ -105,18 +104,19 @@ def hints_and_alarms():
     suite.check("a_backup_is_an_event", events("backup"))
 
 
-def slow_write():
-    def write_slowly():
-        others = [members.members[i] for i in (1, 2)]
-        for other in others:
-            other.send_signal(signal.SIGSTOP)
-        pause = threading.Timer(0.2, lambda: [one.send_signal(signal.SIGCONT) for one in others])
-        pause.start()
-        first.put("/solo", "1")
-        pause.join()
-        return events("slow_write")
+def write_slowly(seconds):
+    others = [members.members[i] for i in (1, 2)]
+    for other in others:
+        other.send_signal(signal.SIGSTOP)
+    pause = threading.Timer(seconds, lambda: [one.send_signal(signal.SIGCONT) for one in others])
+    pause.start()
+    first.put("/solo", "1")
+    pause.join()
+    return events("slow_write")
 
-    slow = cluster.wait_for(write_slowly)
+
+def slow_write():
+    slow = cluster.wait_for(lambda: write_slowly(0.2))
     suite.check("a_slow_write_is_an_event", slow and slow[0]["longest_ms"] >= 100, slow)
 
 
@@ -278,13 +278,7 @@ def verdicts():
     seen = with_state("cluster.events = [{kind: 'slow_write', ago_ms: 0, longest_ms: 1200}]",
                       "judge()")
     suite.check("so_does_a_slow_write_of_this_member", "1.2 s" in seen[1], seen)
-    body = b'{"key": "L3NvbG8=", "value": "MQ=="}'
-    with socket.create_connection(("127.0.0.1", members.client_ports[0])) as slow:
-        slow.sendall(b"POST /v3/kv/put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%s"
-                     % (len(body), body[:5]))
-        time.sleep(1.5)
-        slow.sendall(body[5:])
-        slow.recv(1)
+    write_slowly(1.2)
     window.go("#overview")
     check("does_not_call_slow_requests_well", window.shows("#verdict", r"a request took [\d.]+ s"))
 
