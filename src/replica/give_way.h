@@ -54,13 +54,13 @@
 
 /* A member's status in one group. Sets have the members by their places. */
 struct tn__way_report {
-    tn_time at;          /* when it arrived; 0: there is none */
-    tn_time waits_ns;    /* how long its forwarded values have had no answer; 0: less than L / 2 */
-    uint64_t committed;  /* its commit index */
+    tn_time at;           /* when it arrived; 0: there is none */
+    tn_time waits_ns;     /* how long its forwarded values have had no answer; 0: less than L / 2 */
+    uint64_t committed;   /* its commit index */
     tn_member_set voters; /* of its next slot */
-    tn_member_set hears; /* a long frame of these members has arrived there within L */
-    tn_member_set busy;  /* those among them whose frame was longer than a probe */
-    bool is_quick;       /* it votes, and its recent writes took less than L / 2 */
+    tn_member_set hears;  /* a long frame of these members has arrived there within L */
+    tn_member_set busy;   /* those among them whose frame was longer than a probe */
+    bool is_quick;        /* it votes, and its recent writes took less than L / 2 */
     bool can_lead;
 };
 
@@ -92,10 +92,10 @@ struct tn__way {
     tn_time waited_at;                /* when it was last seen */
     tn_time better_since;             /* a better leader has been in sight since; 0: none is */
     tn_time isolated_since; /* the condition of `is_isolated` has held since; 0: it does not */
-    tn_time kept_up_since;            /* GAVE WAY; 0: it does not keep up */
-    uint64_t mark;                    /* the others' commit index at `kept_up_since` */
-    uint32_t successor;               /* GAVE WAY: the place of the better leader */
-    uint32_t cause;                   /* enum tn__way_cause; not 0: GAVE WAY */
+    tn_time kept_up_since;  /* GAVE WAY; 0: it does not keep up */
+    uint64_t mark;          /* the others' commit index at `kept_up_since` */
+    uint32_t successor;     /* GAVE WAY: the place of the better leader */
+    uint32_t cause;         /* enum tn__way_cause; not 0: GAVE WAY */
     bool is_isolated;
     struct tn__way_report reports[TN_MEMBERS_MAX];
 };

@@ -32,7 +32,7 @@ struct tn__activity {
     uint64_t seed;                   /* secret, so that no client can choose its hash */
     /* NULL: no request in that minute. */
     struct tn__activity_minute *minutes[TN_ACTIVITY_MINUTES + 1];
-    struct tn__usage total;                                       /* since the start */
+    struct tn__usage total; /* since the start */
     struct tn__slow_log slow;
 };
 

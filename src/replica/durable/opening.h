@@ -20,7 +20,7 @@ struct tn__opening {
     struct tn_log_options log;
     struct tn__executor_options executor;
     const struct tn__memory *payloads;
-    struct tn__recovery_source source;          /* `read` gets the opening as its context */
+    struct tn__recovery_source source; /* `read` gets the opening as its context */
     /* Lets the simulator check `recovered`; may be NULL. */
     int (*watch)(const struct tn__opening *at);
 

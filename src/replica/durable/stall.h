@@ -29,8 +29,8 @@ enum tn__stall_verdict {
 
 /* State for detecting a stalled disk, kept for each consensus group. Starts zeroed. */
 struct tn__stall {
-    tn_time since;   /* start of the wait for the disk; valid while a write is in flight */
-    tn_time last_ns; /* how long the previous wait for the disk took */
+    tn_time since;    /* start of the wait for the disk; valid while a write is in flight */
+    tn_time last_ns;  /* how long the previous wait for the disk took */
     uint32_t verdict; /* enum tn__stall_verdict last reported since a write completed */
 };
 

@@ -36,8 +36,8 @@ struct tn__soundness {
     tn_member_set faulty;  /* it is connected, but can't store values */
     tn_member_set damaged; /* the other voters repair its log */
     tn_member_set closed;
-    tn_member_set behind;  /* it waits for a checkpoint */
-    tn_member_set deleted; /* it has deleted the group, and so is `faulty` there for good */
+    tn_member_set behind;   /* it waits for a checkpoint */
+    tn_member_set deleted;  /* it has deleted the group, and so is `faulty` there for good */
     tn_member_set isolated; /* it is `faulty` because of its links, not its disk (give_way.h) */
 };
 

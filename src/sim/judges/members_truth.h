@@ -59,7 +59,7 @@ struct tn__members_truth {
     tn_time changed_at; /* when `roster` was decided */
     tn_time moved_at;   /* when a process last started, ended or went on after a pause */
     tn_time sampled_at;
-    uint32_t version; /* of the roster at `changed_at` */
+    uint32_t version;                          /* of the roster at `changed_at` */
     uint32_t have_stored[TN_WORLD_GROUPS_MAX]; /* the members that have ever had a slot of it */
     struct tn__truth_process processes[TN_WORLD_NODES_MAX];
 };
