@@ -13,6 +13,9 @@
 /* A fetch without an answer counts as a wait for so many lease times: enough to test the links. */
 #define LOST_FETCH_LEASES 4U
 
+/* A witness tests its links once in so many lease times. */
+#define TEST_LEASES 20U
+
 /* ---- The reports ----------------------------------------------------------------------------- */
 
 static bool is_majority_of(tn_member_set members, tn_member_set voters)
@@ -192,16 +195,30 @@ void tn__way_watch(struct tn__way *way, struct tn__log_progress progress, tn_tim
     way->check_at = now + lease_ns / CHECKS_PER_LEASE;
 }
 
+bool tn__way_test_links(struct tn__way *way, tn_time now, tn_time lease_ns)
+{
+    if (now < way->test_at) {
+        return false;
+    }
+    way->test_at = now + TEST_LEASES * lease_ns;
+    way->is_testing = true;
+    if (way->check_at == 0) {
+        tn__way_watch(way, (struct tn__log_progress){0}, now, lease_ns);
+    }
+    return true;
+}
+
 bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
 {
     tn_assert(way->check_at != 0 && way->check_at <= view->now && view->self < TN_MEMBERS_MAX);
     if (!has_lost_fetch(way, view)) {
         follow_progress(way, view->progress, view->now, view->lease_ns);
     }
-    bool queries =
-        way->cause != 0 || way->is_isolated || view->now - way->waits_since >= view->lease_ns / 2;
-    bool is_isolated = (queries || way->better_since != 0) &&
-                       !is_majority_of(find_partners(way, view, view->self), view->voters) &&
+    bool has_majority = is_majority_of(find_partners(way, view, view->self), view->voters);
+    way->is_testing = way->is_testing && !has_majority;
+    bool queries = way->cause != 0 || way->is_isolated || way->is_testing ||
+                   view->now - way->waits_since >= view->lease_ns / 2;
+    bool is_isolated = (queries || way->better_since != 0) && !has_majority &&
                        find_better_leader(way, view, 0, UINT32_MAX) != TN_WAY_NOBODY;
     way->isolated_since = held_since(way->isolated_since, is_isolated, view->now);
     way->is_isolated = is_isolated && view->now - way->isolated_since >= view->lease_ns;

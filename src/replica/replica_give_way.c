@@ -217,6 +217,11 @@ void tn__replica_follow_isolation(struct tn__replica *replica)
         tn__replica_look(replica, group, 0);
         tn__replica_follow(replica, group);
     }
+    if (group != NULL && takes_part_in_way(group) && tn__replica_is_witness(replica) &&
+        tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY &&
+        tn__way_test_links(&group->way, replica->now, lease_time_of(group))) {
+        tn__replica_follow(replica, group);
+    }
 }
 
 /* The member has given way, or has kept up again. */

@@ -16,7 +16,8 @@
  *       48      4  voters
  *
  * A probe, over the bulk connection: TN_WAY_PROBE_KIND, then zeros up to TN_WAY_PROBE_BYTES. One
- * probe serves all groups. Both may be lost. A group in which nothing waits sends neither.
+ * probe serves all groups. Both may be lost. A group in which nothing waits sends neither, except
+ * for a witness's tests.
  */
 #ifndef TN_REPLICA_REPLICA_GIVE_WAY_H
 #define TN_REPLICA_REPLICA_GIVE_WAY_H
@@ -45,7 +46,8 @@ void tn__replica_check_way(struct tn__replica_group *group);
  * its only voter may be the cause. So that counts for that group alone. */
 bool tn__replica_is_isolated(const struct tn__replica *replica);
 
-/* An isolated member does not lead the cluster log. Call this before each periodic report. */
+/* Call this before each periodic report. An isolated member does not lead the cluster log, and a
+ * witness tests its links if that is due. */
 void tn__replica_follow_isolation(struct tn__replica *replica);
 
 #endif

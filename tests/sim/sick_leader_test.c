@@ -264,6 +264,52 @@ static void S4_a_sound_cluster_sends_no_probe(void **state)
     judged_end(state);
 }
 
+/* No client writes. The members only report their health. */
+static void rest_for(tn_time span)
+{
+    for (tn_time end = world->now + span; world->now < end; step()) {
+        tn__world_keep_connections(world);
+    }
+}
+
+static uint32_t troubles_at(uint32_t process, uint32_t member)
+{
+    return tn__replica_troubles(world->processes[process].replica, member);
+}
+
+static void S4_the_bad_links_of_a_resting_witness_are_found(void **state)
+{
+    for (enum sickness sickness = GETS_NO_LONG; sickness < SICKNESSES; sickness++) {
+        begin(&shapes[1], TN_FEATURE_LEVEL);
+        uint64_t elections = count_elections();
+        faults.is[2] = sickness;
+        rest_for(24 * LEASE);
+        for (uint32_t at = 0; at < 3; at++) {
+            assert_int_equal(troubles_at(at, 2), TN_TROUBLE_ISOLATED);
+            assert_int_equal(troubles_at(at, 0) | troubles_at(at, 1), 0);
+        }
+        heal(2);
+        rest_for(3 * LEASE);
+        assert_int_equal(troubles_at(0, 2), 0);
+        assert_int_equal(count_elections(), elections);
+        judged_end(state);
+    }
+}
+
+/* One test sends one probe in each direction of each link. */
+static void S4_only_a_witness_tests_its_links_and_rarely(void **state)
+{
+    const uint32_t cases[][3] = {
+        {1, TN_FEATURE_LEVEL, 2 * 6}, {1, TN_FEATURE_GIVING_WAY - 1, 0}, {0, TN_FEATURE_LEVEL, 0}};
+    for (uint32_t i = 0; i < 3; i++) {
+        begin(&shapes[cases[i][0]], cases[i][1]);
+        faults.probes = 0;
+        rest_for(40 * LEASE);
+        assert_int_equal(faults.probes, cases[i][2]);
+        judged_end(state);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,6 +319,8 @@ int main(void)
         cmocka_unit_test(S4_slow_links_depose_no_leader),
         cmocka_unit_test(S4_overload_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
+        cmocka_unit_test(S4_the_bad_links_of_a_resting_witness_are_found),
+        cmocka_unit_test(S4_only_a_witness_tests_its_links_and_rarely),
     };
     return cmocka_run_group_tests_name("sick_leader", tests, NULL, NULL);
 }
