@@ -140,6 +140,9 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
     uint32_t self = tn__replica_self(replica);
     group->log = (struct tn__seen_log){
         .voters = placement->voters, .able = TN_ALL_MEMBERS, .caught_up = placement->voters};
+    /* The only member of a group needs no links to commit. */
+    group->soundness.isolated &= tn__members_in(placement->members) > 1 ? TN_ALL_MEMBERS : 0;
+    group->soundness.faulty |= group->soundness.isolated;
     tn_member_set left = placement->members & replica->health.have_group_reports;
     for (; left != 0; left &= left - 1) {
         const struct tn__reported_group reported = tn__group_report_find(
@@ -251,7 +254,6 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
     uint32_t troubles = sees_all || member != seen->own ? tn__replica_troubles(replica, place) : 0;
     seen->restarting |= (troubles & TN_TROUBLE_RESTART_WAIT) != 0 ? member : 0;
     seen->common.isolated |= (troubles & TN_TROUBLE_ISOLATED) != 0 ? member : 0;
-    seen->common.faulty |= seen->common.isolated;
     if (seen->level >= TN_FEATURE_HEALTH && (troubles & TN_TROUBLES_UNFIT) != 0) {
         seen->unfit |= member;
     }
