@@ -92,7 +92,7 @@ tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         processes |= (needed & tn__truth_bit(world->processes[i].id)) != 0 ? 1U << i : 0;
     }
-    return processes & world->bad_links;
+    return processes & world->bad_links & world->lasting;
 }
 
 bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
