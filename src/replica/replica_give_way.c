@@ -254,6 +254,17 @@ static tn_member_set find_way_voters(const struct tn__replica_group *group,
     return voters;
 }
 
+/* Isolation in the cluster log bears on tn__replica_is_fit() of each group. */
+static void look_at_all_leases(struct tn__replica *replica)
+{
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE) {
+            tn__replica_look(replica, group, 0);
+        }
+    }
+}
+
 void tn__replica_check_way(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
@@ -281,6 +292,9 @@ void tn__replica_check_way(struct tn__replica_group *group)
         follow_way(group);
     } else if (group->way.is_isolated != was_isolated) {
         tn__replica_look(replica, group, 0);
+    }
+    if (group->id == replica->members.group && (was_isolated || group->way.is_isolated)) {
+        look_at_all_leases(replica);
     }
 }
 
