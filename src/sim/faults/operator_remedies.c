@@ -325,6 +325,14 @@ static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
            (knows_most && !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
 }
 
+/* members.md gives its promises "from feature level 4 on". Below TN_FEATURE_HEALTH no member knows
+ * that another one is damaged, so no obstacle says that a stopped one is needed for the quorum. */
+static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
+{
+    return faults->op.stopped != 0 && faults->hurt != 0 &&
+           tn__replica_level(faults->world->processes[process].replica) < TN_FEATURE_HEALTH;
+}
+
 void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
 {
     struct tn__operator *op = &faults->op;
@@ -341,7 +349,8 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     tn_member_set bad_links = tn__operator_needed_links(faults);
     if (bad_links != 0) {
         tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(bad_links));
-    } else if (!tn__operator_take_advice(faults, process)) {
+    } else if (may_miss_quorum_unnoticed(faults, process) ||
+               !tn__operator_take_advice(faults, process)) {
         tend_machines(faults, process);
     }
 }
