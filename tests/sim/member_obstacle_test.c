@@ -306,6 +306,51 @@ static void C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_on
     story_end(&story);
 }
 
+static tn_time hang_third_node_file(void *context, uint32_t process, enum tn__world_job job,
+                                    tn_time due, struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)faults;
+    return process == 2 && job == TN_JOB_RECORD ? TN_TIME_NEVER : due;
+}
+
+static tn_member_set faulty_at(uint32_t process)
+{
+    const struct tn__replica *replica = story.world->processes[process].replica;
+    struct tn__seen seen;
+    tn__replica_see(replica, &seen);
+    tn__replica_free_seen(replica, &seen);
+    return seen.common.faulty;
+}
+
+/* c stays at its level, so it drops the frames of the others, and sends no group report. */
+static void Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound(void **state)
+{
+    (void)state;
+    for (uint32_t level = TN_FEATURE_LEVEL_FIRST; level < TN_FEATURE_LEVEL; level++) {
+        story_begin_unjudged(&story, 3, 0);
+        struct tn__world_process *processes = story.world->processes;
+        for (uint32_t i = 0; i < 3; i++) {
+            processes[i].level = level;
+            processes[i].level_known = i == 0 ? level : TN_FEATURE_LEVEL;
+        }
+        story_start(&story, 3);
+        story_pass(&story, 5 * TN_SECOND);
+        story.world->hooks.when = hang_third_node_file;
+        processes[0].level_known = TN_FEATURE_LEVEL;
+        restart(0);
+        story_pass(&story, 5 * TN_SECOND);
+        assert_int_equal(tn__replica_level(processes[0].replica), TN_FEATURE_LEVEL);
+        assert_int_equal(faulty_at(0), 4);
+        story.world->hooks.when = NULL;
+        tn__world_do(story.world, 2, TN_JOB_LEVEL, &(struct tn__sim_disk_plan){0});
+        story_pass(&story, TN_SECOND);
+        assert_int_equal(faulty_at(0), 0);
+        assert_int_equal(tn__replica_troubles(processes[0].replica, 2), 0);
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +362,7 @@ int main(void)
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
+        cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -266,6 +266,7 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
         const struct tn__span report = tn__replica_group_report(replica, place);
         see_disk(seen, member, tn__group_report_flags(report), tn__group_report_version(report));
     } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
+        seen->common.faulty |= health->below_level & member;
         seen->unconfirmed |= member;
         seen->unfit |= member;
     } else {

@@ -67,6 +67,8 @@ struct tn__health {
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
     /* The peers that each member reports as disconnected. */
     tn_member_set unreached[TN_MEMBERS_MAX];
+    /* Members that fail to store the feature level in use, and so drop this node's frames (U5). */
+    tn_member_set below_level;
 
     tn_member_set have_group_reports; /* members that sent a group report (group_report.h) */
     struct tn__buffer group_reports[TN_MEMBERS_MAX];
@@ -79,6 +81,7 @@ static inline void tn__health_forget(struct tn__health *health, uint32_t place)
 {
     health->have_reported &= ~((tn_member_set)1 << place);
     health->have_group_reports &= ~((tn_member_set)1 << place);
+    health->below_level &= ~((tn_member_set)1 << place);
 }
 
 void tn__health_free(struct tn__health *health, const struct tn__memory *memory);

@@ -262,6 +262,9 @@ uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member
         (replica->frames.connected[TN_CHANNEL_CONTROL] >> member & 1U) == 0) {
         return 0;
     }
+    if ((replica->health.below_level >> member & 1U) != 0) {
+        return TN_TROUBLE_DISK_FAULT;
+    }
     return (replica->health.have_reported >> member & 1U) != 0 ? replica->health.reported[member]
                                                                : TN_TROUBLE_UNKNOWN;
 }
