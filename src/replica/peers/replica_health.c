@@ -110,10 +110,10 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
     tn_log_status(group->log, group->replica->now, &status);
     if (status.state == TN_LOG_STATE_STOPPED || tn__log_has_lost_promise(group->log)) {
         own.state = TN_GROUP_FAULTY;
+    } else if (group->way.is_isolated) { /* it also holds up a repair */
+        own.state = TN_GROUP_ISOLATED;
     } else if (status.state == TN_LOG_STATE_DAMAGED) {
         own.state = TN_GROUP_DAMAGED;
-    } else if (group->way.is_isolated) {
-        own.state = TN_GROUP_ISOLATED;
     } else if (status.state == TN_LOG_STATE_BEHIND ||
                tn__log_witnesses_ahead(group->log, &unheard) != 0) {
         own.state = TN_GROUP_BEHIND;
