@@ -333,13 +333,20 @@ static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t 
            tn__replica_level(faults->world->processes[process].replica) < TN_FEATURE_HEALTH;
 }
 
+/* A trial of the leader makes all disks slow for a while (lead_judge.h), and the members may then
+ * report that a group has no quorum. They come back by themselves, so it must not be given up. */
+static bool are_disks_slowed(const struct tn__faults *faults)
+{
+    return faults->slow_write_ns != 0;
+}
+
 void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
 {
     struct tn__operator *op = &faults->op;
     tn_time now = faults->world->now;
     if (!faults->is_calm || op->orders_left > 0 || now < op->remedy_at ||
         !tn__truth_is_quiet(op->truth, op->patience_ns) || op->newcomer.state != TN_NEWCOMER_NONE ||
-        !is_worth_asking(faults, process)) {
+        !is_worth_asking(faults, process) || are_disks_slowed(faults)) {
         /* Read the obstacles anyway, so that the judge checks them. */
         tn_maybe(pick_obstacle(faults, process).kind == TN_OBSTACLE_NONE);
         return;
