@@ -333,6 +333,19 @@ static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t 
            tn__replica_level(faults->world->processes[process].replica) < TN_FEATURE_HEALTH;
 }
 
+/* For the same reason no obstacle names a quorum that faulty disks have taken. Return the members
+ * whose disks must be repaired then. Their own status shows the fault. */
+static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__world *world = faults->world;
+    tn_member_set disks = faults->ailing[TN_FAULT_STAYS_FULL] | faults->ailing[TN_FAULT_DISK_HANGS];
+    tn_member_set unsound = tn__faults_lasting(faults) | faults->hurt;
+    const struct tn__roster *roster = faults->op.truth->roster;
+    bool is_unreported = tn__replica_level(world->processes[process].replica) < TN_FEATURE_HEALTH &&
+                         !tn__truth_is_majority(~unsound, roster->voters);
+    return is_unreported ? disks & roster->voters : 0;
+}
+
 /* A trial of the leader makes all disks slow for a while (lead_judge.h), and the members may then
  * report that a group has no quorum. They come back by themselves, so it must not be given up. */
 static bool are_disks_slowed(const struct tn__faults *faults)
@@ -356,6 +369,8 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     tn_member_set bad_links = tn__operator_needed_links(faults);
     if (bad_links != 0) {
         tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(bad_links));
+    } else if (find_unreported_disks(faults, process) != 0) {
+        repair_one(faults, find_unreported_disks(faults, process));
     } else if (may_miss_quorum_unnoticed(faults, process) ||
                !tn__operator_take_advice(faults, process)) {
         tend_machines(faults, process);
