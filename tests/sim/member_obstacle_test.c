@@ -324,29 +324,49 @@ static tn_member_set faulty_at(uint32_t process)
 }
 
 /* c stays at its level, so it drops the frames of the others, and sends no group report. */
+static void rise_without_third(uint32_t level)
+{
+    story_begin_unjudged(&story, 3, 0);
+    struct tn__world_process *processes = story.world->processes;
+    for (uint32_t i = 0; i < 3; i++) {
+        processes[i].level = level;
+        processes[i].level_known = i == 0 ? level : TN_FEATURE_LEVEL;
+    }
+    story_start(&story, 3);
+    story_pass(&story, 5 * TN_SECOND);
+    story.world->hooks.when = hang_third_node_file;
+    processes[0].level_known = TN_FEATURE_LEVEL;
+    restart(0);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__replica_level(processes[0].replica), TN_FEATURE_LEVEL);
+}
+
 static void Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound(void **state)
 {
     (void)state;
     for (uint32_t level = TN_FEATURE_LEVEL_FIRST; level < TN_FEATURE_LEVEL; level++) {
-        story_begin_unjudged(&story, 3, 0);
-        struct tn__world_process *processes = story.world->processes;
-        for (uint32_t i = 0; i < 3; i++) {
-            processes[i].level = level;
-            processes[i].level_known = i == 0 ? level : TN_FEATURE_LEVEL;
-        }
-        story_start(&story, 3);
-        story_pass(&story, 5 * TN_SECOND);
-        story.world->hooks.when = hang_third_node_file;
-        processes[0].level_known = TN_FEATURE_LEVEL;
-        restart(0);
-        story_pass(&story, 5 * TN_SECOND);
-        assert_int_equal(tn__replica_level(processes[0].replica), TN_FEATURE_LEVEL);
+        rise_without_third(level);
         assert_int_equal(faulty_at(0), 4);
         story.world->hooks.when = NULL;
         tn__world_do(story.world, 2, TN_JOB_LEVEL, &(struct tn__sim_disk_plan){0});
         story_pass(&story, TN_SECOND);
         assert_int_equal(faulty_at(0), 0);
-        assert_int_equal(tn__replica_troubles(processes[0].replica, 2), 0);
+        assert_int_equal(tn__replica_troubles(story.world->processes[0].replica, 2), 0);
+        story_end(&story);
+    }
+}
+
+/* c gets no promise, so it repeats its PREPARE. The others must not wait for that candidate. */
+static void U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election(void **state)
+{
+    (void)state;
+    for (uint32_t level = TN_FEATURE_LEVEL_FIRST; level < TN_FEATURE_LEVEL; level++) {
+        rise_without_third(level);
+        for (uint32_t i = 0; i < 10; i++) {
+            assert_int_equal(tn__world_remove(story.world, 2, "c"), TN_ERROR_BUSY);
+            story_pass(&story, TN_SECOND / 2);
+        }
+        story_leave(&story, "c");
         story_end(&story);
     }
 }
@@ -363,6 +383,7 @@ int main(void)
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
         cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
+        cmocka_unit_test(U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
