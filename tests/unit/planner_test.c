@@ -523,9 +523,9 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1},
                      &scene.roster);
-    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1, which is away or "
-                               "damaged. Bring that member back with its data, or give the group "
-                               "up: tenure groups dissolve 65533");
+    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1. Bring that member back "
+                               "with its data. It may only be slow: see tenure status. If it is "
+                               "lost for good: tenure groups dissolve 65533");
 }
 
 static void texts_tell_two_members_of_one_name_apart(void **state)
@@ -539,7 +539,7 @@ static void texts_tell_two_members_of_one_name_apart(void **state)
          "the new b is not connected. Start it, or remove it: tenure groups remove 7 b."},
         {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 2}, "the former b is not connected. It is leaving"},
         {{TN_OBSTACLE_NO_QUORUM, GROUP, 2},
-         "group 7 has no quorum without the former b, which is away or damaged. Bring that"},
+         "group 7 has no quorum without the former b. Bring that"},
         {{TN_OBSTACLE_REPLACED, TN_NO_GROUP, 2}, "a new member has taken the name b,"},
         {{TN_OBSTACLE_CATCHING_UP, GROUP, 1}, "a is catching up"},
     };
