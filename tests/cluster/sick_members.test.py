@@ -113,6 +113,10 @@ def try_fault(row, fault, name, servers):
         suite.check(f"{row}_is_named", all(
             wait_for(lambda at=at: three.put(at, LONG) and is_named(at)) for at in sound),
             [three.tool(at, "status")[1] for at in sound])
+        if fault is lost_long_packets:
+            suite.check(f"{row}_is_reported_by_that_member", wait_for(
+                lambda: three.put(sound[0], LONG) and "isolated" in three.conditions(name)
+                and "check the MTU" in three.log(name)), three.conditions(name))
         if name not in servers:
             suite.check(f"{row}_lets_no_server_stop", wait_for(
                 lambda: not set(three.may_stop("a")) & set(servers)), three.listed("a"))
