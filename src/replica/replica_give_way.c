@@ -6,6 +6,8 @@
 #include "base/feature_level.h"
 #include "lease/quorum.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/members/replica_placements.h"
+#include "replica/peers/replica_health.h"
 #include "replica/peers/replica_status.h"
 
 enum { WAY_IS_QUICK = 1, WAY_CAN_LEAD = 2, WAY_IS_QUERY = 4 };
@@ -202,21 +204,44 @@ static void infer_reports(struct tn__replica_group *group, struct tn__way_view *
     }
 }
 
-/* The leader of the cluster log takes the steps of a change. It needs all groups for that. */
-static bool must_stand_aside(const struct tn__replica_group *group)
+bool tn__replica_leaves_lead(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
-    return group->way.cause != 0 ||
-           (group->id == replica->members.group && tn__replica_is_isolated(replica));
+    const struct tn__replica_group *cluster = tn__replica_here(replica, replica->members.group);
+    if (group == cluster) {
+        return tn__replica_is_isolated(replica);
+    }
+    if (cluster == NULL || !cluster->way.is_isolated) {
+        return false;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    if (!tn__replica_knows_placements(replica)) {
+        return status.voters != tn__member_bit(tn__replica_self(replica));
+    }
+    tn_member_set others = 0;
+    for (tn_member_set left = find_way_peers(group); left != 0; left &= left - 1) {
+        uint32_t troubles = tn__replica_troubles(replica, (uint32_t)__builtin_ctz(left));
+        others |= (troubles & TN_TROUBLE_ISOLATED) == 0 ? tn__first_member(left) : 0;
+    }
+    return 2 * tn__members_in(others & status.voters) > tn__members_in(status.voters);
+}
+
+static bool must_stand_aside(const struct tn__replica_group *group)
+{
+    return group->way.cause != 0 || tn__replica_leaves_lead(group);
 }
 
 void tn__replica_follow_isolation(struct tn__replica *replica)
 {
-    struct tn__replica_group *group = tn__replica_here(replica, replica->members.group);
-    if (group != NULL && tn__log_stand_aside(group->log, must_stand_aside(group))) {
-        tn__replica_look(replica, group, 0);
-        tn__replica_follow(replica, group);
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *each = &replica->groups[replica->order[i]];
+        if (each->presence == TN__GROUP_HERE &&
+            tn__log_stand_aside(each->log, must_stand_aside(each))) {
+            tn__replica_follow(replica, each);
+        }
     }
+    struct tn__replica_group *group = tn__replica_here(replica, replica->members.group);
     if (group != NULL && takes_part_in_way(group) && tn__replica_is_witness(replica) &&
         tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY &&
         tn__way_test_links(&group->way, replica->now, lease_time_of(group))) {
@@ -254,7 +279,7 @@ static tn_member_set find_way_voters(const struct tn__replica_group *group,
     return voters;
 }
 
-/* Isolation in the cluster log bears on tn__replica_is_fit() of each group. */
+/* Isolation in the cluster log bears on tn__replica_leaves_lead() of each group. */
 static void look_at_all_leases(struct tn__replica *replica)
 {
     for (uint32_t i = 0; i < replica->groups_count; i++) {

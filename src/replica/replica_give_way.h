@@ -46,7 +46,14 @@ void tn__replica_check_way(struct tn__replica_group *group);
  * its only voter may be the cause. So that counts for that group alone. */
 bool tn__replica_is_isolated(const struct tn__replica *replica);
 
-/* Call this before each periodic report. An isolated member does not lead the cluster log, and a
+/* Must this member leave the lead to another, although no value may wait? A leader takes the steps
+ * of a change (planner.h). In the cluster log it needs all groups on all members for that, and in a
+ * group it needs the cluster log. A member that is isolated there still leads a group that has no
+ * majority without it, unless it lacks a placement. That placement may have removed it, and the
+ * group then ignores it (G8). */
+bool tn__replica_leaves_lead(const struct tn__replica_group *group);
+
+/* Call this before each periodic report. Free groups follow tn__replica_leaves_lead(), and a
  * witness tests its links if that is due. */
 void tn__replica_follow_isolation(struct tn__replica *replica);
 

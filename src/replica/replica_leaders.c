@@ -42,8 +42,8 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
-#include "replica/members/replica_placements.h"
 #include "replica/peers/replica_status.h"
+#include "replica/replica_give_way.h"
 
 /* ---- Names ----------------------------------------------------------------------------------- */
 
@@ -120,14 +120,6 @@ void tn__replica_look(struct tn__replica *replica, struct tn__replica_group *gro
     }
 }
 
-/* A member that is isolated in the cluster log can't get a placement that the roster names. That one
- * may have removed it. The group then ignores it (G8), so it would never find a better leader. */
-static bool may_be_outside(const struct tn__replica *replica)
-{
-    const struct tn__replica_group *cluster = tn__replica_here(replica, replica->members.group);
-    return cluster != NULL && cluster->way.is_isolated && !tn__replica_knows_placements(replica);
-}
-
 /* A member that cannot vote or lead must not keep the lease from the others. */
 bool tn__replica_is_fit(const struct tn__replica_group *group)
 {
@@ -140,10 +132,10 @@ bool tn__replica_is_fit(const struct tn__replica_group *group)
         !tn__quorum_reached(same_table, status.voters)) {
         return false; /* G7 */
     }
-    uint32_t self = replica->frames.options.self;
-    if (status.voters != tn__member_bit(self) && may_be_outside(replica)) {
+    if (tn__replica_leaves_lead(group)) {
         return false;
     }
+    uint32_t self = replica->frames.options.self;
     bool votes = (status.voters >> self & 1U) != 0 &&
                  tn__members_means(&replica->members.roster, self, status.configuration);
     return votes && group->peers != 0 && !group->lag.lags && status.state != TN_LOG_STATE_STOPPED &&

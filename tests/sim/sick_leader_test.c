@@ -35,6 +35,7 @@ static const struct shape shapes[] = {
 
 static struct {
     enum sickness is[NODES_MAX];
+    uint32_t short_bytes; /* the longest frame that passes a bad link */
     tn_time byte_ns; /* how long a bulk connection needs for a byte */
     tn_time free_at[NODES_MAX][NODES_MAX];
     tn_time write_ns;
@@ -46,7 +47,7 @@ static void on_frame(void *context, struct tn__world_frame *frame)
     (void)context;
     tn_time at = world->now + 100 * TN_MICROSECOND;
     faults.probes += frame->bytes_count == TN_WAY_PROBE_BYTES;
-    if (frame->bytes_count > SHORT_BYTES &&
+    if (frame->bytes_count > faults.short_bytes &&
         (faults.is[frame->to] == GETS_NO_LONG || faults.is[frame->from] == SENDS_NO_LONG)) {
         tn__world_drop_frame(world, frame);
         return;
@@ -145,6 +146,7 @@ static void begin(const struct shape *shape, uint32_t level)
     options.lease.tables[0].proposer_ns = LEASE;
     options.lease.tables[0].hand_over_ns = 2 * LEASE;
     memset(&faults, 0, sizeof(faults));
+    faults.short_bytes = SHORT_BYTES;
     faults.write_ns = TN_MILLISECOND;
     judged_begin(&options, on_frame);
     world->hooks.when = when;
@@ -296,6 +298,22 @@ static void S4_the_bad_links_of_a_resting_witness_are_found(void **state)
     }
 }
 
+/* The group is idle, so no value waits there. Only its leader can take the steps of the change. */
+static void S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change(void **state)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        begin(&(struct shape){3, 0, i < 2 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"},
+              TN_FEATURE_LEVEL);
+        faults.is[0] = i % 2 == 0 ? GETS_NO_LONG : SENDS_NO_LONG;
+        faults.short_bytes = 200; /* a roster is longer */
+        struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "a"};
+        assert_int_equal(tn__world_obey(world, 1, &order), TN_ERROR_BUSY);
+        rest_for(20 * LEASE);
+        assert_int_equal(tn__world_here(world, 1, 0)->placement.members, 6);
+        judged_end(state);
+    }
+}
+
 /* One test sends one probe in each direction of each link. */
 static void S4_only_a_witness_tests_its_links_and_rarely(void **state)
 {
@@ -320,6 +338,7 @@ int main(void)
         cmocka_unit_test(S4_overload_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
         cmocka_unit_test(S4_the_bad_links_of_a_resting_witness_are_found),
+        cmocka_unit_test(S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change),
         cmocka_unit_test(S4_only_a_witness_tests_its_links_and_rarely),
     };
     return cmocka_run_group_tests_name("sick_leader", tests, NULL, NULL);
