@@ -325,25 +325,48 @@ static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
            (knows_most && !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
 }
 
-/* members.md gives its promises "from feature level 4 on". Below TN_FEATURE_HEALTH no member knows
- * that another one is damaged, so no obstacle says that a stopped one is needed for the quorum. */
-static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
+static bool has_cluster_quorum(const struct tn__faults *faults)
 {
-    return faults->op.stopped != 0 && faults->hurt != 0 &&
-           tn__replica_level(faults->world->processes[process].replica) < TN_FEATURE_HEALTH;
+    const struct tn__roster *roster = faults->op.truth->roster;
+    tn_member_set unsound = tn__faults_lasting(faults) | faults->hurt | faults->op.stopped |
+                            tn__operator_lost(faults, roster);
+    return tn__truth_is_majority(~unsound, roster->voters);
 }
 
-/* For the same reason no obstacle names a quorum that faulty disks have taken. Return the members
- * whose disks must be repaired then. Their own status shows the fault. */
+/* members.md gives its promises "from feature level 4 on". These members have faulty disks of which
+ * the others do not know at a lower level. Their own status shows the fault. */
 static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint32_t process)
 {
-    const struct tn__world *world = faults->world;
-    tn_member_set disks = faults->ailing[TN_FAULT_STAYS_FULL] | faults->ailing[TN_FAULT_DISK_HANGS];
-    tn_member_set unsound = tn__faults_lasting(faults) | faults->hurt;
-    const struct tn__roster *roster = faults->op.truth->roster;
-    bool is_unreported = tn__replica_level(world->processes[process].replica) < TN_FEATURE_HEALTH &&
-                         !tn__truth_is_majority(~unsound, roster->voters);
-    return is_unreported ? disks & roster->voters : 0;
+    uint32_t level = tn__replica_level(faults->world->processes[process].replica);
+    return (level < TN_FEATURE_HEALTH ? faults->ailing[TN_FAULT_STAYS_FULL] : 0) |
+           (level < TN_FEATURE_GROUP_REPORTS ? faults->ailing[TN_FAULT_DISK_HANGS] : 0);
+}
+
+/* May a stopped member be needed for the quorum, although no obstacle says so? Below
+ * TN_FEATURE_HEALTH no member knows that another one is damaged, either. */
+static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
+{
+    uint32_t level = tn__replica_level(faults->world->processes[process].replica);
+    return faults->op.stopped != 0 &&
+           ((faults->hurt != 0 && level < TN_FEATURE_HEALTH) ||
+            (find_unreported_disks(faults, process) != 0 && !has_cluster_quorum(faults)));
+}
+
+/* The unreported disks to repair: those that have taken the quorum, and those of members that do
+ * not confirm a step ("If that lasts, check its disk"). */
+static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__members_truth *truth = faults->op.truth;
+    struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
+    uint32_t count = tn__world_obstacles(faults->world, process, list);
+    tn_member_set needed = has_cluster_quorum(faults) ? 0 : truth->roster->voters;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t machine = tn__truth_process_of(truth, list[i].member);
+        if (list[i].kind == TN_OBSTACLE_UNCONFIRMED && machine != TN_WORLD_NONE) {
+            needed |= 1U << machine;
+        }
+    }
+    return needed & find_unreported_disks(faults, process);
 }
 
 /* A trial of the leader makes all disks slow for a while (lead_judge.h), and the members may then
@@ -367,12 +390,13 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     op->patience_ns = op->truth->notice_ns / 2 + tn__faults_below(faults, PATIENCE_NS);
     op->remedy_at = now + TN_SECOND;
     tn_member_set bad_links = tn__operator_needed_links(faults);
+    tn_member_set disks = find_needed_disks(faults, process);
+    bool needs_stopped = may_miss_quorum_unnoticed(faults, process);
     if (bad_links != 0) {
         tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(bad_links));
-    } else if (find_unreported_disks(faults, process) != 0) {
-        repair_one(faults, find_unreported_disks(faults, process));
-    } else if (may_miss_quorum_unnoticed(faults, process) ||
-               !tn__operator_take_advice(faults, process)) {
+    } else if (disks != 0 && !needs_stopped) {
+        repair_one(faults, disks);
+    } else if (needs_stopped || !tn__operator_take_advice(faults, process)) {
         tend_machines(faults, process);
     }
 }
