@@ -144,14 +144,18 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
         unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
     }
-    unsound &= ~find_reached(truth->world, observer); /* it may be back since the last sample */
+    /* A trouble may have ended since the last sample, so each one must also hold now. */
+    unsound &= ~find_reached(truth->world, observer);
     for (uint32_t i = 0; i < truth->world->nodes_count && gets_reports; i++) {
         const struct tn__truth_process *other = &truth->processes[i];
         bool is_damaged = has_lasted(truth, other->damaged_since[group], truth->notice_ns) &&
                           find_troubles_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
         bool hangs = has_lasted(truth, other->stalled_since, truth->notice_ns) &&
+                     truth->world->processes[i].writer.durable == other->batch &&
                      !is_only_slow(&truth->world->processes[i]);
-        if (is_damaged || hangs || has_lasted(truth, other->full_since, truth->notice_ns)) {
+        bool is_full = has_lasted(truth, other->full_since, truth->notice_ns) &&
+                       tn__world_free_bytes(truth->world, i) == 0;
+        if (is_damaged || hangs || is_full) {
             unsound |= tn__truth_bit(truth->world->processes[i].id);
         }
     }
