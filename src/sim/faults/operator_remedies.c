@@ -352,8 +352,9 @@ static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t 
             (find_unreported_disks(faults, process) != 0 && !has_cluster_quorum(faults)));
 }
 
-/* The unreported disks to repair: those that have taken the quorum, and those of members that do
- * not confirm a step ("If that lasts, check its disk"). */
+/* The unreported disks to repair: those that have taken the quorum, those of members that do not
+ * confirm a step ("If that lasts, check its disk"), and one that its own member names ("Repair
+ * it"). That member can't store a newer roster, so it may be unable to order its removal. */
 static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;
@@ -362,7 +363,8 @@ static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t
     tn_member_set needed = has_cluster_quorum(faults) ? 0 : truth->roster->voters;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t machine = tn__truth_process_of(truth, list[i].member);
-        if (list[i].kind == TN_OBSTACLE_UNCONFIRMED && machine != TN_WORLD_NONE) {
+        bool is_own = list[i].kind == TN_OBSTACLE_DISK && machine == process;
+        if (is_own || (list[i].kind == TN_OBSTACLE_UNCONFIRMED && machine != TN_WORLD_NONE)) {
             needed |= 1U << machine;
         }
     }
