@@ -326,6 +326,7 @@ static void come_to_rest(struct tn__simulation *simulation, const char *live, co
         return;
     }
     simulation->answers = simulation->world->counts.answers;
+    tn__log_clients_direct(simulation->clients);
     await(simulation, PATIENCE_NS, have_gone_on, live,
           "clients get no answers long after all faults have ended");
     tn__log_clients_rest(simulation->clients, true);
