@@ -466,13 +466,14 @@ static struct tn__step check_goal(const struct tn__seen *seen, const struct tn__
 }
 
 /* Z2: the learners that must get their votes before this leaving full member loses its vote, or its
- * log. */
+ * log. A voter waits for each full learner, even for one that needs a third member first. */
 static tn_member_set awaited_by(const struct tn__seen *seen, const struct tn__seen_group *group,
                                 tn_member_set leaver)
 {
     tn_member_set left = (leaver & seen->roster->witnesses) == 0 ? candidates_of(seen, group) : 0;
-    tn_member_set awaited = 0;
     left &= is_cluster(group) ? successor_of(seen->roster, leaver) : TN_ALL_MEMBERS;
+    bool votes = (leaver & group->placement.voters) != 0;
+    tn_member_set awaited = votes ? left & ~seen->roster->witnesses : 0;
     for (; left != 0; left &= left - 1) {
         awaited |=
             is_done(check_goal(seen, group, tn__first_member(left))) ? tn__first_member(left) : 0;
