@@ -371,6 +371,62 @@ static void U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election
     }
 }
 
+static enum tn__obstacle_kind obstacle_at(uint32_t process)
+{
+    const struct tn__replica *replica = story.world->processes[process].replica;
+    struct tn__placement placement;
+    struct tn__seen seen;
+    assert_int_equal(tn__replica_placement(replica, 0, &placement), TN_OK);
+    tn__replica_see(replica, &seen);
+    const struct tn__obstacle why = tn__replica_group_obstacle(replica, &seen, &placement);
+    tn__replica_free_seen(replica, &seen);
+    return why.kind;
+}
+
+/* a has lost its log, and b alone can't repair it. c learns that anew with each connection. */
+static void Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported(void **state)
+{
+    (void)state;
+    char name[TN_WAL_NAME_BYTES];
+    begin(3, "a,b");
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_NONE);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    for (uint64_t i = 1; i <= story.world->processes[0].data.latest.segment + 2; i++) {
+        tn__wal_name(name, i, false);
+        tn_maybe(tn__sim_disk_remove(story.world->processes[0].data.disk, name));
+    }
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_NO_QUORUM);
+    tn__health_forget(&story.world->processes[2].replica->health, 0);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_UNCONFIRMED);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_NO_QUORUM);
+    story_end(&story);
+}
+
+/* The record of a deletion belongs to no open group. */
+static void Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on(void **state)
+{
+    (void)state;
+    begin(3, "a,b");
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 10 * TN_SECOND);
+    finish_order(TN_ORDER_DISSOLVE_GROUP, NULL);
+    assert_int_equal(tn__world_start(story.world, 1), TN_OK);
+    story_pass(&story, 20 * TN_SECOND);
+    assert_true(tn__world_close_group(story.world, 0, 0));
+    story_pass(&story, TN_SECOND);
+    assert_true(tn__world_may_stop(story.world, 1, 2));
+    story.world->hooks.when = hang_first_disk;
+    assert_false(tn__world_settle_group(story.world, 0, 0, true));
+    story_pass(&story, 10 * TN_SECOND);
+    assert_false(tn__world_may_stop(story.world, 1, 2));
+    assert_int_equal(faulty_at(1), 1);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -384,6 +440,8 @@ int main(void)
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
         cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
         cmocka_unit_test(U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election),
+        cmocka_unit_test(Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported),
+        cmocka_unit_test(Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

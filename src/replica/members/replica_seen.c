@@ -372,23 +372,23 @@ struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uin
     return member != 0 ? tn__plan_obstacle(seen, &seen->cluster, member) : (struct tn__obstacle){0};
 }
 
-struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
-                                               const struct tn__seen *seen,
-                                               const struct tn__placement *placement)
+static struct tn__obstacle find_obstacle(const struct tn__replica *replica,
+                                         const struct tn__seen *seen,
+                                         const struct tn__seen_group *group)
 {
-    const struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
+    const struct tn__placement *placement = &group->placement;
     if (placement->version != 0) {
-        const struct tn__obstacle why = tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
+        const struct tn__obstacle why = tn__plan_obstacle(seen, group, TN_ALL_MEMBERS);
         bool is_outdated = why.kind == TN_OBSTACLE_NONE && (placement->members & seen->own) != 0 &&
                            tn__replica_serves_former(replica, placement->key);
         return is_outdated ? blame(seen, TN_OBSTACLE_CLOSED, placement->key, seen->own) : why;
     }
-    struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
+    struct tn__obstacle quorum = tn__plan_quorum(seen, group);
     const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
     if (quorum.kind != TN_OBSTACLE_NONE && cluster.kind != TN_OBSTACLE_NONE) {
         quorum = cluster; /* the cluster must regain its quorum first */
     }
-    tn_member_set deleters = group.soundness.deleted & ~placement->leaving;
+    tn_member_set deleters = group->soundness.deleted & ~placement->leaving;
     if (quorum.kind == TN_OBSTACLE_NONE && deleters != 0) {
         return blame(seen, TN_OBSTACLE_DELETED, placement->key, deleters);
     }
@@ -396,6 +396,25 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     return quorum.kind != TN_OBSTACLE_NONE || changing == 0
                ? quorum
                : tn__plan_obstacle(seen, &seen->cluster, changing);
+}
+
+/* Z5: a member that has just connected may be damaged, so the quorum must not rest on it before its
+ * first report. */
+struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
+                                               const struct tn__seen *seen,
+                                               const struct tn__placement *placement)
+{
+    struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
+    const struct tn__obstacle why = find_obstacle(replica, seen, &group);
+    tn_member_set silent =
+        group.log.voters & seen->view.connected & ~seen->own & ~replica->health.have_group_reports;
+    if (why.kind != TN_OBSTACLE_NONE || silent == 0 || seen->level < TN_FEATURE_GROUP_REPORTS) {
+        return why;
+    }
+    group.soundness.faulty |= silent;
+    return tn__plan_quorum(seen, &group).kind != TN_OBSTACLE_NONE
+               ? blame(seen, TN_OBSTACLE_UNCONFIRMED, placement->key, silent)
+               : why;
 }
 
 tn_member_set tn__replica_may_stop(const struct tn__replica *replica)
