@@ -290,6 +290,7 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
         {"a b c dr", "*: b% c%", "cluster", "give d"},
         {"a b c d", "*: d^_", "group", "enrol"},
         {"a b c-! Cr", ": b c", "cluster", "take c"},
+        {"a b c-! Cl-", ": b c", "cluster", "take c"},
         {"a b cl-! C", ": b c", "cluster", "wait no_quorum 7 c"},
         {"a b c-!", ": b c", "cluster", "wait no_quorum 7 c"},
         {"a b c-!", ": a b c", "cluster", "take c"},

@@ -329,11 +329,11 @@ static struct tn__step wait_for_actor(const struct tn__seen *seen, tn_member_set
 
 /* ---- Further conditions for the voters of the cluster ---------------------------------------- */
 
-/* The replacement of a leaving member: the member that has the same name and stays. 0: none. */
+/* The member that has taken the name of a leaving one. It may be leaving, too. 0: none. */
 static tn_member_set successor_of(const struct tn__roster *roster, tn_member_set leaver)
 {
     int32_t place = tn__roster_find_name(roster, roster->names[__builtin_ctz(leaver)]);
-    return tn__member_bit((uint32_t)place) & ~roster->leaving;
+    return tn__member_bit((uint32_t)place) & ~leaver;
 }
 
 /* G11: may the group need this leaving member as its leader? Only a voter of the cluster can get a
