@@ -13,12 +13,14 @@
 #include "log/log_machine.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "replica/replica_give_way.h"
 #include "store/wal_codec.h"
 #include "support/cluster_story.h"
 
 static struct story story;
 static uint32_t deaf;                   /* these members get no frame of group 0 */
 static uint32_t starved;                /* these get only its heartbeats */
+static uint32_t cut_off;                /* these get no probe, and no value of any log */
 static struct tn_log_message heartbeat; /* the last one of that group */
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
@@ -27,15 +29,17 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     static const uint8_t *payloads[TN_LOG_RUN_MAX];
     struct tn_log_message first;
     (void)context;
-    bool is_of_group = !frame->of_lease &&
-                       tn__world_read_frame(story.world, frame, &first, entries, payloads) &&
-                       first.group == 0;
+    bool is_of_log =
+        !frame->of_lease && tn__world_read_frame(story.world, frame, &first, entries, payloads);
+    bool is_of_group = is_of_log && first.group == 0;
     if (is_of_group && first.kind == TN_LOG_HEARTBEAT) {
         heartbeat = first;
         heartbeat.from = (uint8_t)frame->from;
     }
-    uint32_t missed = deaf | (is_of_group && first.kind != TN_LOG_HEARTBEAT ? starved : 0);
-    if (is_of_group && (missed >> frame->to & 1U) != 0) {
+    uint32_t missed = is_of_group ? deaf | (first.kind != TN_LOG_HEARTBEAT ? starved : 0) : 0;
+    missed |= frame->bytes_count == TN_WAY_PROBE_BYTES ? cut_off : 0;
+    missed |= is_of_log && first.entries_count != 0 ? cut_off : 0;
+    if ((missed >> frame->to & 1U) != 0) {
         tn__world_drop_frame(story.world, frame);
     } else {
         tn__world_plan_frame(story.world, frame, story.world->now + TN_MILLISECOND);
@@ -45,7 +49,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 /* `founders`: of group 0; "": all members. */
 static void begin(uint32_t count, const char *founders)
 {
-    deaf = starved = 0;
+    deaf = starved = cut_off = 0;
     story_begin_unjudged(&story, count, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
@@ -277,6 +281,29 @@ static void Z4_a_member_that_lags_does_not_count_voters_that_have_left(void **st
     story_end(&story);
 }
 
+/* a has lost its vote, and is still a member. Only the log of d needs one of a and b. */
+static void Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported(void **state)
+{
+    (void)state;
+    begin(4, "");
+    tn__world_crash(story.world, 3, TN_SIM_DISK_LOSE_ALL, 0); /* it must not lead */
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_start(story.world, 3), TN_OK);
+    story_pass(&story, 5 * TN_SECOND);
+    deaf = 8;
+    assert_int_equal(tn__world_remove(story.world, 2, "a"), TN_ERROR_BUSY);
+    for (tn_time end = story.world->now + STORY_PATIENCE_NS; voters_at(2) != 14;) {
+        assert_true(tn__world_step(story.world, end));
+    }
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_roster(story.world, 3)->leaving, 1);
+    assert_int_equal(voters_at(3), 15);
+    assert_int_equal(missing_at(3), -1);
+    story_end(&story);
+}
+
 static void finish_order(enum tn__order_kind kind, const char *added)
 {
     struct tn__members_order order = {.kind = kind, .added = added};
@@ -427,6 +454,41 @@ static void Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on(void **state)
     story_end(&story);
 }
 
+static bool commits_at(uint32_t process)
+{
+    const struct tn__world_group *group = &story.world->processes[process].groups[0];
+    struct tn__log_command command = {.kind = TN_LOG_COMMAND_ADD, .name = ++story.writes};
+    uint64_t before = group->registers.executions;
+    tn__world_propose(story.world, process, 0, &command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = 5 * TN_SECOND});
+    story_pass(&story, 5 * TN_SECOND);
+    return group->registers.executions > before;
+}
+
+/* c has the best priority. It learns the roster from a greeting, but not that it is outside. */
+static void G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group(void **state)
+{
+    (void)state;
+    begin(3, "a,b,c");
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "c"};
+    assert_int_equal(tn__world_obey(story.world, 0, &order), TN_ERROR_BUSY);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(voters_at(0), 3);
+    for (uint32_t i = 0; i < 2; i++) {
+        story.world->processes[i].groups[0].priority = 1;
+        restart(i);
+    }
+    cut_off = 4;
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_true(tn__replica_is_isolated(story.world->processes[2].replica));
+    assert_int_equal(voters_at(2), 7);
+    assert_true(commits_at(0));
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -437,11 +499,13 @@ int main(void)
         cmocka_unit_test(Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
+        cmocka_unit_test(Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported),
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
         cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
         cmocka_unit_test(U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election),
         cmocka_unit_test(Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported),
         cmocka_unit_test(Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on),
+        cmocka_unit_test(G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,7 +77,10 @@ static bool is_frozen_at(const struct tn__seen_group *group, uint32_t place)
     return (group->soundness.faulty >> place & 1U) != 0;
 }
 
-static void see_log(const struct tn__replica_group *here, struct tn__seen_group *group)
+/* `reported`: the version of the newest voters that a member has reported. The voters of this
+ * node's log do not count if they are older, or if a sound member has committed more. */
+static void see_log(const struct tn__replica_group *here, uint32_t reported,
+                    struct tn__seen_group *group)
 {
     const struct tn__roster *roster = &here->replica->members.roster;
     const struct tn_log_configuration newest = tn__replica_newest_configuration(here);
@@ -86,7 +89,9 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     bool is_placed = group->placement.version != 0;
     tn_log_status(here->log, here->replica->now, &status);
     log->is_disputed = here->is_disputed;
-    bool is_recent = !is_frozen_at(group, tn__replica_self(here->replica));
+    tn_member_set ahead = tn__log_committed_by(here->log, status.committed + 1);
+    bool is_recent = status.configuration >= reported && (ahead & ~tn__unsound(group)) == 0 &&
+                     !is_frozen_at(group, tn__replica_self(here->replica));
     if (roster->version != 0 && tn__replica_has_recent_voters(here, &status) &&
         (status.able != 0 || (group->placement.is_followed == 0 && is_recent))) {
         log->voters = tn__members_meant(roster, status.voters, status.configuration);
@@ -143,14 +148,17 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
     /* The only member of a group needs no links to commit. */
     group->soundness.isolated &= tn__members_in(placement->members) > 1 ? TN_ALL_MEMBERS : 0;
     group->soundness.faulty |= group->soundness.isolated;
+    uint32_t newest = 0; /* a member that lags reports former voters */
     tn_member_set left = placement->members & replica->health.have_group_reports;
     for (; left != 0; left &= left - 1) {
         const struct tn__reported_group reported = tn__group_report_find(
             tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
         note_state(&group->soundness, tn__first_member(left), reported.state);
-        if (reported.voters != 0 && placement->is_followed == 0 &&
+        if (reported.voters != 0 && placement->is_followed == 0 && reported.version >= newest &&
+            (reported.voters & ~placement->members) == 0 &&
             !is_frozen_at(group, (uint32_t)__builtin_ctz(left))) {
             group->log.voters = reported.voters;
+            newest = reported.version;
         }
     }
     bool is_erased = here == NULL && tn__replica_has_deleted(replica, key);
@@ -159,7 +167,7 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
     group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: they open on demand */
     if (here != NULL && here->proposals != NULL && here->peers != 0 &&
         !tn__replica_is_dormant(here)) {
-        see_log(here, group);
+        see_log(here, newest, group);
     }
 }
 
