@@ -7,7 +7,7 @@
  *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
  *   < has not caught up      = has the only copy   & a restart would find damage
  *   _ not in the log's configuration               @ this node, which has not read the cluster log
- *   | isolated
+ *   | isolated   $ has lost its promise in a further group, which is on all members
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
  * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
@@ -38,7 +38,7 @@ struct row {
 static struct {
     struct tn__roster roster;
     struct tn__seen seen;
-    struct tn__seen_group groups[3];
+    struct tn__seen_group groups[5];
     char letters[TN_MEMBERS_MAX + 1];
 } scene;
 
@@ -125,9 +125,15 @@ static struct tn__seen *see(const struct row *row)
     scene.seen.is_current = marked(text, "@") == 0;
     scene.seen.gone = 0;
     scene.seen.groups = scene.groups;
-    scene.seen.scratch = scene.groups + 1;
+    scene.seen.scratch = scene.groups + 2;
     if (row->group != NULL) {
         read_group(row->group);
+    }
+    if (marked(text, "$") != 0) {
+        struct tn__seen_group *further = &scene.groups[scene.seen.groups_count++];
+        *further = scene.seen.cluster;
+        further->placement.key = GROUP + 1;
+        further->soundness.faulty |= marked(text, "$");
     }
     return &scene.seen;
 }
@@ -204,6 +210,7 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b-! c&", NULL, "cluster", "wait repairing c"},
         {"a b-! c&", "*: a b c%", "cluster", "wait no_quorum 7 b"},
         {"a b c& dr", NULL, "cluster", "give d"},
+        {"a b c? d- e&", NULL, "cluster", "wait unconfirmed c"},
         {"a b- c~", NULL, "cluster", "wait restart_wait c"},
         {"a~ b-~ c~", NULL, "cluster", "take b"},
         {"a b! c! dr", NULL, "cluster", "wait no_quorum b"},
@@ -296,6 +303,9 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
         {"a b c-!", ": a b c", "cluster", "take c"},
         {"a b- c dw e!", ": a b- d el", "cluster", "wait not_connected 7 e"},
         {"a b c dw-", ": a b d", "cluster", "take d"},
+        {"a b-$ cw dr", ": b- c dl", "cluster", "wait last_voter 7 b"},
+        {"a b-$ cw dr", ": al b- c dl", "group", "give a"},
+        {"a b-$ cw dr", ": a b- c dl", "cluster", "take b"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -400,6 +410,8 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b! cw", ": a% bl= c?", "join b", "BUSY unconfirmed 7 c"},
         {"a b c! d e", ": a b c", "remove b", "NO_QUORUM not_connected 7 c"},
         {"a b c dw ew", ": a b d e", "remove a", "ONLY_COPY witness_majority 7 a"},
+        {"a b$ cw dr", ": b c dl", "remove b", "ONLY_COPY last_voter 7 b"},
+        {"a b! c! dw ew fr", "u: a b d e fl", "remove b", "ONLY_COPY witness_majority 7 b"},
         {"a b c dw", ": a d", "group -a", "ONLY_COPY last_voter 7 a"},
         {"a b c dw", ": a d", "group +b -a", "leaving: a"},
         {"a b cw dw", ": a b c d", "group -a", "LAST_VOTER witness_majority 7 a"},
