@@ -86,7 +86,8 @@ tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
         bool survives = tn__truth_survives(truth, g, failed) &&
                         tn__truth_is_majority(~failed, group.voters) &&
                         has_sound_copy(faults, g, group.log_voters & ~failed);
-        needed |= survives ? 0 : group.voters | group.log_voters;
+        /* A leaving member may vote in an older configuration that is still in force (J10). */
+        needed |= survives ? 0 : group.voters | group.log_voters | group.leaving;
     }
     tn_member_set processes = 0;
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
