@@ -311,6 +311,9 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     }
     group->look_at = TN_TIME_NEVER;
     if ((view.wanted != 0) == fit && request.successor == 0) {
+        if (tn__replica_leaves_lead(group)) { /* no event of this group ends that */
+            group->look_at = replica->now + one_lease(replica, group);
+        }
         return;
     }
     if (fit && replica->now < group->stand_back_until) {

@@ -314,6 +314,52 @@ static void S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change(v
     }
 }
 
+/* The executors wait for the disk, too, as they do for a checkpoint. */
+static tn_time when_executor_waits(void *context, uint32_t process, enum tn__world_job job,
+                                   tn_time due, struct tn__sim_disk_plan *plan)
+{
+    bool waits = faults.is[process] == DISK_HANGS && job == TN_JOB_APPLY;
+    return waits ? TN_TIME_NEVER : when(context, process, job, due, plan);
+}
+
+/* The leader learns of no placement, and so writes nothing in the idle group. */
+static void S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change(void **state)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        begin(&(struct shape){3, 0, i == 0 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"},
+              TN_FEATURE_LEVEL);
+        rest_for(3 * LEASE);
+        world->hooks.when = when_executor_waits;
+        faults.is[0] = DISK_HANGS;
+        struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "a"};
+        assert_int_equal(tn__world_obey(world, 1, &order), TN_ERROR_BUSY);
+        rest_for(20 * LEASE);
+        assert_int_equal(tn__world_here(world, 1, 0)->placement.members, 6);
+        judged_end(state);
+    }
+}
+
+/* Two of four voters get no long frames, so no member has a majority. Only the leader waits. */
+static void S4_bad_links_that_take_the_quorum_are_found(void **state)
+{
+    begin(&(struct shape){4, 0, TN_LOG_MODE_LEASED, ""}, TN_FEATURE_LEVEL);
+    rest_for(3 * LEASE);
+    faults.is[2] = faults.is[3] = GETS_NO_LONG;
+    (void)put(0, SHORT_BYTES);
+    rest_for(6 * LEASE);
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(troubles_at(0, i) & TN_TROUBLE_ISOLATED, i < 2 ? 0 : TN_TROUBLE_ISOLATED);
+    }
+    heal(2);
+    heal(3);
+    assert_true(write_for(0, 4 * LEASE));
+    faults.probes = 0;
+    rest_for(3 * LEASE);
+    assert_int_equal(faults.probes, 0);
+    assert_int_equal(troubles_at(0, 2) | troubles_at(0, 3), 0);
+    judged_end(state);
+}
+
 /* One test sends one probe in each direction of each link. */
 static void S4_only_a_witness_tests_its_links_and_rarely(void **state)
 {
@@ -339,6 +385,8 @@ int main(void)
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
         cmocka_unit_test(S4_the_bad_links_of_a_resting_witness_are_found),
         cmocka_unit_test(S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change),
+        cmocka_unit_test(S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change),
+        cmocka_unit_test(S4_bad_links_that_take_the_quorum_are_found),
         cmocka_unit_test(S4_only_a_witness_tests_its_links_and_rarely),
     };
     return cmocka_run_group_tests_name("sick_leader", tests, NULL, NULL);
