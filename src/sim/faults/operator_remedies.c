@@ -343,13 +343,14 @@ static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint
 }
 
 /* May a stopped member be needed for the quorum, although no obstacle says so? Below
- * TN_FEATURE_HEALTH no member knows that another one is damaged, either. */
+ * TN_FEATURE_HEALTH no member knows that another one is damaged, either. And two members that are
+ * alone can't tell whose links are bad (log.md, S4). */
 static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
 {
     uint32_t level = tn__replica_level(faults->world->processes[process].replica);
-    return faults->op.stopped != 0 &&
-           ((faults->hurt != 0 && level < TN_FEATURE_HEALTH) ||
-            (find_unreported_disks(faults, process) != 0 && !has_cluster_quorum(faults)));
+    tn_member_set unreported = find_unreported_disks(faults, process) | faults->world->bad_links;
+    return faults->op.stopped != 0 && ((faults->hurt != 0 && level < TN_FEATURE_HEALTH) ||
+                                       (unreported != 0 && !has_cluster_quorum(faults)));
 }
 
 /* The unreported disks to repair: those that have taken the quorum, those of members that do not
