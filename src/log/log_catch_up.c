@@ -15,8 +15,6 @@
  * serves no one (C3).
  *
  * Slot 1 of an unfounded group is learned likewise. Another log has decided it (G5). */
-#include "log/log_catch_up.h"
-
 #include "base/assert.h"
 #include "base/random.h"
 #include "log/log_machine.h"
@@ -310,19 +308,6 @@ static uint64_t committed_by_others(const struct tn_log *log)
     }
     tn_assert(most <= TN__LOG_SLOT_MAX);
     return most;
-}
-
-bool tn__log_must_load_first(const struct tn_log *log)
-{
-    if (log->checkpoint_asked == 0) {
-        return false;
-    }
-    tn_member_set lacking = tn__log_bit(tn__log_self(log));
-    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
-        uint64_t committed = log->peers[i].committed; /* 0 also if it has not answered */
-        lacking |= committed != 0 && committed <= known_upto(log) ? tn__log_bit(i) : 0;
-    }
-    return !tn__log_configuration_quorum(tn__log_now(log), lacking & ~log->witnessing.never_lead);
 }
 
 /* The disk is behind: its next completion asks on. */

@@ -21,7 +21,6 @@
  * earlier one's forward would be taken for that of a forward under way, which then would be
  * proposed twice. */
 #include "base/assert.h"
-#include "log/log_catch_up.h"
 #include "log/log_machine.h"
 
 /* So many times election_ns without an answer: LOST. */
@@ -291,7 +290,7 @@ uint32_t tn__log_forward_target(const struct tn_log *log, tn_time now)
             log->leader != tn__log_self(log) && peer->restart_word != 0 && peer->silent_at == 0;
         return other ? log->leader : TN__LOG_NOBODY;
     }
-    bool may_lead = tn__log_is_voter(log) && tn__log_votes(log) && !tn__log_must_load_first(log);
+    bool may_lead = tn__log_is_voter(log) && tn__log_votes(log) && log->checkpoint_asked == 0;
     if (!free_group || may_lead) {
         return TN__LOG_NOBODY;
     }

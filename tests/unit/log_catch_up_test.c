@@ -228,36 +228,6 @@ static void C2_what_the_peers_have_deleted_needs_a_checkpoint(void **state)
     cluster_free(cluster);
 }
 
-/* Only node 1 knows that the last slots are committed. Its checkpoint never arrives. */
-static void C2_a_majority_that_lacks_a_deleted_slot_decides_it_again(void **state)
-{
-    (void)state;
-    struct log_cluster *cluster = led(NULL);
-    propose_many(cluster, 1);
-    cluster_run(cluster, cluster->now + TN_SECOND);
-    cluster_propose(cluster, 0, 1);
-    while (cluster->committed < 11) {
-        cluster_deliver(cluster, 0);
-    }
-    cluster_drop_all(cluster);
-    cluster_crash(cluster, 0);
-    cluster->cut = 1;
-    log_cluster_start(cluster, 0);
-    cluster_load(cluster, 0, 11);
-    cluster_run(cluster, cluster->now + MS);
-    cluster->cut = 0;
-    log_cluster_connect(cluster, 0, 1);
-    log_cluster_connect(cluster, 0, 2);
-    cluster_run(cluster, cluster->now + 10 * TN_SECOND);
-    assert_int_equal(cluster->nodes[1].committed, 10);
-    assert_int_equal(log_cluster_status(cluster, 1).state, TN_LOG_STATE_BEHIND);
-    cluster_tenure(cluster, 1, 2, FAR);
-    cluster_run(cluster, cluster->now + TN_SECOND);
-    assert_int_equal(log_cluster_status(cluster, 1).state, TN_LOG_STATE_ACTIVE);
-    assert_true(cluster_agrees(cluster, 11));
-    cluster_free(cluster);
-}
-
 static void C2_an_answer_that_does_not_come_is_asked_for_elsewhere(void **state)
 {
     (void)state;
@@ -588,7 +558,6 @@ int main(void)
         cmocka_unit_test(C2_the_leader_serves_the_stream_if_nobody_else_has_it),
         cmocka_unit_test(C2_a_member_that_falls_silent_is_not_asked_for_ever),
         cmocka_unit_test(C2_what_the_peers_have_deleted_needs_a_checkpoint),
-        cmocka_unit_test(C2_a_majority_that_lacks_a_deleted_slot_decides_it_again),
         cmocka_unit_test(C2_an_answer_that_does_not_come_is_asked_for_elsewhere),
         cmocka_unit_test(C2_a_poll_without_news_does_not_delay_a_new_leader),
         cmocka_unit_test(C2_a_process_that_has_ended_does_not_delay_a_new_leader),
