@@ -114,8 +114,8 @@ static bool start_if_stopped(const struct notice *notice)
     return is_stopped;
 }
 
-/* "Bring that member back with its data, or give the group up." The obstacle names only one of the
- * missing voters. recovery.md: "First try to bring members back". */
+/* "Bring that member back with its data." The obstacle names only one of the missing voters. A
+ * group whose voters are lost for good is dissolved. */
 static void bring_back(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
