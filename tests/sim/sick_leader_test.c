@@ -36,7 +36,7 @@ static const struct shape shapes[] = {
 static struct {
     enum sickness is[NODES_MAX];
     uint32_t short_bytes; /* the longest frame that passes a bad link */
-    tn_time byte_ns; /* how long a bulk connection needs for a byte */
+    tn_time byte_ns;      /* how long a bulk connection needs for a byte */
     tn_time free_at[NODES_MAX][NODES_MAX];
     tn_time write_ns;
     uint32_t probes;
