@@ -380,9 +380,9 @@ struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uin
     return member != 0 ? tn__plan_obstacle(seen, &seen->cluster, member) : (struct tn__obstacle){0};
 }
 
-static struct tn__obstacle find_obstacle(const struct tn__replica *replica,
-                                         const struct tn__seen *seen,
-                                         const struct tn__seen_group *group)
+static struct tn__obstacle find_group_obstacle(const struct tn__replica *replica,
+                                               const struct tn__seen *seen,
+                                               const struct tn__seen_group *group)
 {
     const struct tn__placement *placement = &group->placement;
     if (placement->version != 0) {
@@ -413,7 +413,7 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
                                                const struct tn__placement *placement)
 {
     struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
-    const struct tn__obstacle why = find_obstacle(replica, seen, &group);
+    const struct tn__obstacle why = find_group_obstacle(replica, seen, &group);
     tn_member_set silent =
         group.log.voters & seen->view.connected & ~seen->own & ~replica->health.have_group_reports;
     if (why.kind != TN_OBSTACLE_NONE || silent == 0 || seen->level < TN_FEATURE_GROUP_REPORTS) {
