@@ -1,8 +1,8 @@
 /* The members of one group (docs/members.md, "The members of a group").
  *
- * By default a group is on all members of the cluster, and follows them. From feature level 3 on it
- * can have members of its own. Then the others get and store none of its values, so more machines
- * carry more groups. Any node of the cluster can call the functions below, in the group or not.
+ * By default each member of the cluster replicates each group. From feature level 3 on, a group can
+ * have its own member list. Other nodes then receive and store none of its values, so more machines
+ * can hold more groups. Any node of the cluster can call the functions below, in the group or not.
  *
  * A program may open each group at each node. At a node outside the group, proposals and reads end
  * with TN_ERROR_NOT_IN_GROUP, and nothing is executed until the node is added. A program may also
@@ -30,13 +30,13 @@ struct tn_group_members {
     uint32_t version;   /* rises with each change, and may rise without one */
     uint32_t count;     /* 0: the group is dissolved */
     uint32_t witnesses; /* bit i is set if list[i] is a witness */
-    tn_node_id leader;  /* the owner of the group's lease; 0: there is none, or the group is free */
-    uint8_t is_placed;  /* 1: the group has members of its own. 0: it follows the cluster */
+    tn_node_id leader;  /* holds the leader's lease; 0: no node does, or TN_LOG_MODE_FREE */
+    uint8_t is_placed;  /* 1: the group has its own member list. 0: it has all cluster members */
     uint8_t is_settled; /* 1: it has a quorum, and no change is under way (see changes.h) */
     uint8_t is_member;  /* 1: this node is in the list */
     uint8_t has_left;   /* 1: the group is open at this node, and has halted with TN_HALT_LEFT */
     uint8_t reserved[6];
-    /* `role` and `leaving` are about the group, the other fields about the cluster. */
+    /* Each entry's `role` and `leaving` describe this group. Other fields describe the cluster. */
     struct tn_member list[TN_MEMBERS_MAX];
 };
 
@@ -71,10 +71,10 @@ TN_EXPORT int tn_node_group_found(struct tn_node *node, uint32_t id, const char 
                                   tn_time timeout_ns, char *why, size_t why_size);
 
 /* Add members to a group, remove others, or replace some by giving both. Either list may be NULL.
- * An added member learns the log, then votes. A replaced one votes until then. The function returns
- * when the added members vote and the removed ones are outside. For that the group must be open at
- * the added members, and have a quorum. Without one, only a plain removal is refused: any other
- * change waits, and can be cancelled. A group that has followed the cluster does so no more.
+ * An added member copies the log, then votes. A replaced one votes until then. The function returns
+ * when the added members vote and the removed ones have left. For that the group must be open at
+ * the added members, and have a quorum. Without a quorum, a plain removal is refused, and any other
+ * change waits and can be cancelled. After a change, the group always has its own member list.
  *
  * Further errors: TN_ERROR_ONLY_COPY (no full member that can vote would stay); TN_ERROR_CONFLICT
  * (this change was cancelled, a later one has undone it, an added member has deleted the group, or

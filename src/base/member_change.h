@@ -38,7 +38,7 @@ enum tn__order_kind {
     TN_ORDER_MOVE,
     TN_ORDER_ADD, /* a member that has not started yet */
     TN_ORDER_CANCEL,
-    /* These are about the members of one group (G8). */
+    /* These change the member list of one group, not that of the cluster (G8). */
     TN_ORDER_FOUND_GROUP,
     TN_ORDER_CHANGE_GROUP,
     TN_ORDER_DISSOLVE_GROUP,
@@ -62,7 +62,7 @@ struct tn__members_order {
     /* The replica sets these. */
     tn_member_set added_places;
     tn_member_set removed_places;
-    bool is_taken;                /* the change is committed in the roster or the placement */
+    bool is_taken;                /* the new member list of the cluster or group is committed */
     struct tn__obstacle obstacle; /* why the change waits, has timed out, or is refused; or none */
 };
 

@@ -40,7 +40,7 @@ int32_t tn__roster_find_name(const struct tn__roster *roster, const char *name)
         if ((roster->leaving >> i & 1U) == 0) {
             return (int32_t)i;
         }
-        leaving = (int32_t)i;
+        leaving = leaving < 0 || roster->ids[i] > roster->ids[leaving] ? (int32_t)i : leaving;
     }
     return leaving;
 }

@@ -4,7 +4,7 @@
  * A configuration says how many proposers and acceptors there are, what may happen to them, and how
  * far the search goes. The state of a cluster (explore_lease_state.h) is packed to about a hundred
  * bytes; each transition unpacks the one rule object concerned, calls its function, checks it and
- * packs it again, so what is searched is src/paxos and nothing else.
+ * packs it again, so what is searched is src/lease and nothing else.
  *
  * What stands around the rule objects here is what a node does around them: the restart wait (A4),
  * the choice of a fresh ballot, the ceiling's gate before each answer (F1), the floor after a

@@ -86,6 +86,7 @@ const char *tn__fact_name(enum tn__fact fact)
         [TN_FACT_NO_COPY] = "no_copy",
         [TN_FACT_DISK_LOW] = "disk_low",
         [TN_FACT_DROPS_WRITES] = "drops_writes",
+        [TN_FACT_ISOLATED] = "isolated",
         [TN_FACT_ONE_COPY] = "one_copy",
         [TN_FACT_OBSTACLE] = "obstacle",
         [TN_FACT_MEMBER_AWAY] = "member_away",

@@ -67,6 +67,7 @@ enum tn__fact {
     TN_FACT_NO_COPY,        /* X5: a group waits for a member that has its only copy */
     TN_FACT_DISK_LOW,       /* the disk is full or nearly, but this member still stores writes */
     TN_FACT_DROPS_WRITES,   /* X5: this witness has reached its bound */
+    TN_FACT_ISOLATED,       /* this member's long packets reach no majority (give_way.h) */
     TN_FACT_ONE_COPY,       /* beside a witness, one member has the newest writes */
     TN_FACT_OBSTACLE,       /* a change of members, or a lost group, needs an operator */
     TN_FACT_MEMBER_AWAY,    /* another member is not connected */
@@ -83,7 +84,7 @@ struct tn__facts {
     char away[256]; /* these hold the reason texts that name other members */
     char copies[256];
     char troubled[512];
-    char own[4][256]; /* and these describe this member's troubles (node/node_troubles.h) */
+    char own[5][256]; /* and these describe this member's troubles (node/node_troubles.h) */
 };
 
 enum tn__verdict { TN_VERDICT_OK = 0, TN_VERDICT_WARNING, TN_VERDICT_FAILING };

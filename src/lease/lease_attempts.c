@@ -469,10 +469,9 @@ static void let_go(struct tn__lease_turn *turn, uint32_t table,
     bool held = proposer->lease_deadline != 0;
     uint64_t token = proposer->token;
     tn_node_id successor = contender->successor;
-    /* H5: an attempt without votes is withdrawn by a hint. A Release would raise the promises (A3),
-     * so that the owner's renewal could be refused. */
-    bool needs_release =
-        held || proposer->phase == TN__LEASE_ACCEPTING || contender->turn == TN_TURN_NONE;
+    /* An attempt without votes sends no Release. That would raise the promises (A3), so that the
+     * owner's renewal could be refused. A contender that takes turns withdraws by a hint (H5). */
+    bool needs_release = held || proposer->phase == TN__LEASE_ACCEPTING;
     struct tn_ballot ballots[2];
     uint32_t count = tn__lease_proposer_release(proposer, ballots); /* P6 */
     tn_assert(count <= 2 && (count > 0 || !held));

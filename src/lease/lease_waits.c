@@ -7,7 +7,8 @@
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
 
-/* A contender's key in the timer heap while its review is due. It sorts before every timer. */
+/* The key in the timer heap of a contender that must check, at the end of this step, whether it may
+ * start an attempt. It sorts before every timer. */
 #define REVIEW_KEY 0U
 
 /* The random part of a wait doubles with each failure in a row, at most this often. */
@@ -69,9 +70,9 @@ void tn__lease_wait_until(struct tn__lease_turn *turn, uint32_t table,
                           contender->retry_at <= turn->now ? REVIEW_KEY : contender->retry_at);
 }
 
-/* P5: wait until a lease with `remaining` time left has ended, plus a random back-off. H7: a
- * contender that waits for messages waits at least one further back-off for them. H1: during a
- * hand-over, the timer stays as it is. */
+/* Set the retry timer to the end of the blocking lease, `remaining` from now, plus a random
+ * back-off (P5). If a message is expected to wake the contender, add the back-off to at least
+ * `back_off_ns` (H7). While this node hands the name over, the timer stays as it is (H1). */
 static void wait_for_lease(struct tn__lease_turn *turn, uint32_t table,
                            struct tn__lease_contender *contender, tn_time remaining)
 {
@@ -105,7 +106,7 @@ static bool stands_back(const struct tn__lease_turn *turn,
     return contender->passed_to != 0 || turn->now < contender->stand_back_until;
 }
 
-/* H7: may the contender start an attempt now? This is the table in lease_waits.h. */
+/* May the contender start an attempt now? lease_waits.h has the cases as a table (H7). */
 static bool has_turn(const struct tn__lease_turn *turn, uint32_t table,
                      const struct tn__lease_contender *contender)
 {
@@ -178,7 +179,8 @@ static bool may_begin(const struct tn__lease_turn *turn, uint32_t table,
         return !stands_back(turn, contender) && contender->priority == 0 &&
                tn__lease_vote_remaining(turn, table, contender) == 0;
     }
-    /* L2: if winners do not announce themselves, a try can get its answer only from an attempt. */
+    /* With TN_OBSERVE_OWNER, an owner does not announce itself. So a request that does not wait
+     * must start an attempt to learn whether the name is taken (L2). */
     bool must_ask =
         contender->turn == TN_TURN_TRY && wait_options(turn, table)->observe == TN_OBSERVE_OWNER;
     return must_ask ? !stands_back(turn, contender) : has_turn(turn, table, contender);
@@ -228,7 +230,8 @@ void tn__lease_waits_after_release(struct tn__lease_turn *turn, uint32_t table,
         return;
     }
     if (contender->wanted == 0) {
-        contender->stand_back_until = 0; /* H2 applies only to a node that wants the name */
+        /* The delay after a release (H2) only holds back a node that still competes. */
+        contender->stand_back_until = 0;
     }
     contender->is_successor = 0;
     contender->retrying_since = 0;
@@ -263,7 +266,7 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
     contender->retries = 0;
     contender->retrying_since = 0;
     bool is_named = release->successor == tn__lease_self(turn->lease);
-    if (is_named) { /* a named successor does not stand back: H1 overrides H2 */
+    if (is_named) { /* the chosen successor skips the delay after its own release (H1, H2) */
         contender->is_successor = 1;
         contender->stand_back_until = 0;
         contender->passed_to = 0;
@@ -271,7 +274,7 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
     if (!is_named && waits_for_messages(contender) &&
         tn__lease_expects_owner(turn, table, contender->name)) {
         /* The sender has lost to the current owner, or held the name before it. So do not abort the
-         * attempt: a try still needs the refusals that it gets. */
+         * attempt: its refusals tell a request that does not wait that the name is taken. */
         tn__lease_waits_review(turn, table, contender);
         return;
     }
@@ -288,7 +291,7 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
     } else if (is_named) {
         tn__lease_wait_until(turn, table, contender, turn->now);
     } else {
-        if (release->successor != 0) { /* H1 */
+        if (release->successor != 0) { /* give that successor a head start (H1) */
             contender->stand_back_until = turn->now + wait_options(turn, table)->back_off_ns;
         }
         wait_for_lease(turn, table, contender, 0);
@@ -302,10 +305,11 @@ void tn__lease_waits_on_message(struct tn__lease_turn *turn, const struct tn_mes
     if (contender == NULL) {
         return;
     }
-    bool is_release = turn->event->kind == TN_EVENT_CRASHED || /* A5: with any ballot */
+    bool is_release = turn->event->kind == TN_EVENT_CRASHED || /* a crash report (A5) */
                       (message->kind == TN_MESSAGE_RELEASE && !tn__lease_turns_is_hint(message));
     if (is_release && message->successor == tn__lease_self(turn->lease)) {
-        *active_rivals(turn, message->table, contender) = 0; /* H1: it waits for no other member */
+        /* This node is the chosen successor, so it waits for no other member (H1). */
+        *active_rivals(turn, message->table, contender) = 0;
     }
     if (is_release && contender->wanted != 0) {
         wake_contender(turn, message, contender);

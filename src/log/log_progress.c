@@ -14,6 +14,11 @@ tn_time tn__log_election_ns(const struct tn_log *log)
     return log->options.election_ns;
 }
 
+uint32_t tn__log_drift_ppm(const struct tn_log *log)
+{
+    return log->options.drift_ppm;
+}
+
 static struct tn__log_progress progress_of_leader(const struct tn_log *log)
 {
     uint64_t committed = tn__log_committed(log);

@@ -26,6 +26,7 @@ struct tn__log_progress tn__log_progress(const struct tn_log *log);
 bool tn__log_is_proposer(const struct tn_log *log);
 
 tn_time tn__log_election_ns(const struct tn_log *log);
+uint32_t tn__log_drift_ppm(const struct tn_log *log);
 
 /* Leader: the members whose forwarded values wait here for a slot. */
 tn_member_set tn__log_guest_members(const struct tn_log *log);

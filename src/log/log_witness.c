@@ -102,6 +102,18 @@ const struct tn__log_position *tn__log_position(const struct tn_log *log)
 
 /* ---- The leader ------------------------------------------------------------------------------ */
 
+/* May the member need a checkpoint (K2)? It does not if the next slot that it needs is in this log,
+ * or still reaches it by ACCEPT: this leader has proposed it, and has it in the ring. */
+static bool is_left_behind(const struct tn_log *log, const struct tn__log_peer *peer)
+{
+    uint64_t slot = peer->committed + 1;
+    struct tn__log_slot *slots = tn__log_slots(log);
+    return slot < log->retained &&
+           !(tn__log_acceptor_holds(&log->acceptor, slots, slot) &&
+             tn_log_ballot_equal(tn__log_slot_at(&log->acceptor, slots, slot)->ballot,
+                                 log->proposer.ballot));
+}
+
 static tn_member_set keeping_up(const struct tn_log *log)
 {
     uint64_t lag = (uint64_t)LAG_WINDOWS * tn__log_now(log)->window_slots;
@@ -109,7 +121,8 @@ static tn_member_set keeping_up(const struct tn_log *log)
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         const struct tn__log_peer *peer = &log->peers[i];
         bool answers = peer->votes != 0 && peer->probing == 0 && peer->answered >= peer->silent_at;
-        members |= answers && peer->committed + lag >= tn__log_committed(log) ? tn__log_bit(i) : 0;
+        bool is_near = peer->committed + lag >= tn__log_committed(log);
+        members |= answers && is_near && !is_left_behind(log, peer) ? tn__log_bit(i) : 0;
     }
     return members;
 }

@@ -59,6 +59,10 @@ bool tn__node_describe_trouble(const struct tn_node *node, enum tn__polled_troub
         tn__text_add(text, "this witness has reached --witness-log-bytes, and drops writes that a "
                            "server lacks. Start or repair that server, and stop no other one until "
                            "it has caught up");
+    } else if (trouble == TN_POLLED_ISOLATED &&
+               (node->replica->health.own & TN_TROUBLE_ISOLATED) != 0) {
+        tn__text_add(text, "this member can't exchange long packets with a majority: check the MTU "
+                           "and the firewalls. Stop no other member until then");
     }
     return text->length > before;
 }
@@ -69,6 +73,7 @@ void tn__node_log_troubles(const struct tn_node *node, struct tn__trouble_log *l
         [TN_POLLED_STUCK] = "no state machine is stuck any more",
         [TN_POLLED_LOW_SPACE] = "the disk of the data directory has free space again",
         [TN_POLLED_DROPS_WRITES] = "all servers have the writes that this witness has dropped",
+        [TN_POLLED_ISOLATED] = "long packets pass between this member and a majority again",
     };
     for (enum tn__polled_trouble trouble = 0; trouble < TN_POLLED_END; trouble++) {
         char bytes[TN_TROUBLE_TEXT_BYTES];

@@ -1,6 +1,6 @@
 /* Describes the health problems that this node finds by polling, for its probes and its log: too
- * little free space, a state machine that is stuck, and a witness that drops writes. The functions
- * run on the event loop's thread. */
+ * little free space, a state machine that is stuck, a witness that drops writes, and links that
+ * lose long packets. The functions run on the event loop's thread. */
 #ifndef TN_NODE_NODE_TROUBLES_H
 #define TN_NODE_NODE_TROUBLES_H
 
@@ -13,6 +13,7 @@ enum tn__polled_trouble {
     TN_POLLED_LOW_SPACE, /* the disk is full, or nearly */
     TN_POLLED_SMALL_DISK,
     TN_POLLED_DROPS_WRITES,
+    TN_POLLED_ISOLATED,
     TN_POLLED_END,
 };
 

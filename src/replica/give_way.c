@@ -13,6 +13,9 @@
 /* A fetch without an answer counts as a wait for so many lease times: enough to test the links. */
 #define LOST_FETCH_LEASES 4U
 
+/* A witness tests its links once in so many lease times. */
+#define TEST_LEASES 20U
+
 /* ---- The reports ----------------------------------------------------------------------------- */
 
 static bool is_majority_of(tn_member_set members, tn_member_set voters)
@@ -68,6 +71,24 @@ static uint32_t find_better_leader(const struct tn__way *way, const struct tn__w
         }
     }
     return best;
+}
+
+/* Are this member's own links the reason why it lacks a majority? Other members show that: one that
+ * has a majority, or two that exchange long frames while this one has no partner. */
+static bool has_worse_links(const struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_member_set own = tn__member_bit(view->self);
+    bool have_others = false;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        have_others |= i != view->self && tn__members_in(find_partners(way, view, i) & ~own) > 1;
+    }
+    return (have_others && find_partners(way, view, view->self) == own) ||
+           find_better_leader(way, view, 0, UINT32_MAX) != TN_WAY_NOBODY;
+}
+
+tn_time tn__way_probe_gap(tn_time lease_ns, uint32_t drift_ppm)
+{
+    return lease_ns / 5 * 2 / (1000000U + drift_ppm) * (1000000U - drift_ppm);
 }
 
 /* Is the leader's wait explained by long frames that are still arriving? */
@@ -192,17 +213,36 @@ void tn__way_watch(struct tn__way *way, struct tn__log_progress progress, tn_tim
     way->check_at = now + lease_ns / CHECKS_PER_LEASE;
 }
 
+void tn__way_begin_test(struct tn__way *way, tn_time now, tn_time lease_ns)
+{
+    way->is_testing = true;
+    if (way->check_at == 0) {
+        tn__way_watch(way, (struct tn__log_progress){0}, now, lease_ns);
+    }
+}
+
+bool tn__way_test_links(struct tn__way *way, tn_time now, tn_time lease_ns)
+{
+    if (now < way->test_at) {
+        return false;
+    }
+    way->test_at = now + TEST_LEASES * lease_ns;
+    tn__way_begin_test(way, now, lease_ns);
+    return true;
+}
+
 bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
 {
     tn_assert(way->check_at != 0 && way->check_at <= view->now && view->self < TN_MEMBERS_MAX);
     if (!has_lost_fetch(way, view)) {
         follow_progress(way, view->progress, view->now, view->lease_ns);
     }
-    bool queries =
-        way->cause != 0 || way->is_isolated || view->now - way->waits_since >= view->lease_ns / 2;
-    bool is_isolated = (queries || way->better_since != 0) &&
-                       !is_majority_of(find_partners(way, view, view->self), view->voters) &&
-                       find_better_leader(way, view, 0, UINT32_MAX) != TN_WAY_NOBODY;
+    bool has_majority = is_majority_of(find_partners(way, view, view->self), view->voters);
+    way->is_testing = way->is_testing && !has_majority;
+    bool queries = way->cause != 0 || way->is_isolated || way->is_testing ||
+                   view->now - way->waits_since >= view->lease_ns / 2;
+    bool is_isolated =
+        (queries || way->better_since != 0) && !has_majority && has_worse_links(way, view);
     way->isolated_since = held_since(way->isolated_since, is_isolated, view->now);
     way->is_isolated = is_isolated && view->now - way->isolated_since >= view->lease_ns;
     if (way->cause != 0 || !view->leads) {

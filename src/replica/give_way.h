@@ -35,8 +35,13 @@
  *   any other cause              The leader has stalled, and gives way.
  *
  * A member that queries is *isolated* if for L it has exchanged long frames with no majority, while
- * another member has. It then reports that as a trouble (health.h), does not campaign, and goes on
- * querying until that has ended.
+ * another member has; or with no member, while two others have. It then reports that as a trouble
+ * (health.h), does not campaign, and goes on querying until that has ended.
+ *
+ * A resting witness gets no values, so nothing waits there. It *tests its links* instead: at its
+ * start and then every 20 L it queries, until it exchanges long frames with a majority. It does so
+ * in the cluster log only. With sound links, a test costs one probe each way between two members.
+ * Any member tests its links if another one keeps querying, and they exchange no long frames.
  *
  * Below TN_FEATURE_GIVING_WAY there are no queries. The leader then writes the reports itself, for
  * the voters that have synced more slots than it has. That finds a disk that hangs.
@@ -94,9 +99,11 @@ struct tn__way {
     tn_time isolated_since; /* the condition of `is_isolated` has held since; 0: it does not */
     tn_time kept_up_since;  /* GAVE WAY; 0: it does not keep up */
     uint64_t mark;          /* the others' commit index at `kept_up_since` */
+    tn_time test_at;        /* a witness: its next test of the links */
     uint32_t successor;     /* GAVE WAY: the place of the better leader */
     uint32_t cause;         /* enum tn__way_cause; not 0: GAVE WAY */
     bool is_isolated;
+    bool is_testing; /* its last test of the links has found no majority yet */
     struct tn__way_report reports[TN_MEMBERS_MAX];
 };
 
@@ -104,8 +111,17 @@ struct tn__way {
 void tn__way_watch(struct tn__way *way, struct tn__log_progress progress, tn_time now,
                    tn_time lease_ns);
 
+void tn__way_begin_test(struct tn__way *way, tn_time now, tn_time lease_ns);
+
+/* A witness calls this regularly. Returns true if a test of its links begins. */
+bool tn__way_test_links(struct tn__way *way, tn_time now, tn_time lease_ns);
+
 /* Call this at `check_at`. Returns true if the caller must query the other members. */
 bool tn__way_check(struct tn__way *way, const struct tn__way_view *view);
+
+/* The least time between two probes to a member. Queries come every L / 4, so every second one
+ * sends probes. More would burden a slow link, and fewer leave gaps of L on a fast clock. */
+tn_time tn__way_probe_gap(tn_time lease_ns, uint32_t drift_ppm);
 
 /* The `waits_ns` of this member's own report. */
 tn_time tn__way_forward_wait(const struct tn__way *way, struct tn__log_progress progress,

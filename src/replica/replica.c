@@ -374,6 +374,13 @@ enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t mem
     if (header->level > replica->levels.used && !tn__replica_takes_level(replica, header->level)) {
         return TN_FRAME_FAULT_NONE; /* U5: a network may lose it, too */
     }
+    if (header->level == replica->levels.used && member < TN_MEMBERS_MAX) {
+        replica->health.below_level &= ~tn__member_bit(member);
+    }
+    if (member < TN_MEMBERS_MAX && (replica->health.below_level >> member & 1U) != 0 &&
+        header->kind != TN_FRAME_NOTE) {
+        return TN_FRAME_FAULT_NONE; /* it drops the answers, so its ballots only block others */
+    }
     if (header->kind == TN_FRAME_ITEMS) {
         return take_items(replica, member, bytes, header);
     }

@@ -6,6 +6,8 @@
 #include "base/feature_level.h"
 #include "lease/quorum.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/members/replica_placements.h"
+#include "replica/peers/replica_health.h"
 #include "replica/peers/replica_status.h"
 
 enum { WAY_IS_QUICK = 1, WAY_CAN_LEAD = 2, WAY_IS_QUERY = 4 };
@@ -89,13 +91,12 @@ static tn_member_set find_way_peers(const struct tn__replica_group *group)
            tn__members_all(frames->options.members_count) & ~tn__member_bit(frames->options.self);
 }
 
-/* Queries come every L / 4, so every second one sends probes. More would burden a slow link. */
 static void send_probes(const struct tn__replica_group *group, tn_time lease_ns)
 {
     struct tn__replica *replica = group->replica;
     tn_time *probed_at = replica->long_frames.probed_at;
-    tn_member_set to =
-        find_way_peers(group) & ~find_recent(probed_at, replica->now, lease_ns / 5 * 2);
+    tn_time gap = tn__way_probe_gap(lease_ns, tn__log_drift_ppm(group->log));
+    tn_member_set to = find_way_peers(group) & ~find_recent(probed_at, replica->now, gap);
     uint8_t probe[TN_WAY_PROBE_BYTES - TN_FRAME_HEADER_BYTES] = {0};
     tn__put_u64(probe, TN_WAY_PROBE_KIND);
     for (; to != 0; to &= to - 1) {
@@ -130,6 +131,15 @@ static void send_way_report(const struct tn__replica_group *group, tn_member_set
     send_probes(group, lease_ns);
 }
 
+/* Do long frames pass in both directions, according to the member's newest report? */
+static bool is_partner(const struct tn__replica_group *group, uint32_t member, tn_time lease_ns)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_member_set hears = find_recent(replica->long_frames.heard_at, replica->now, lease_ns);
+    return (hears >> member & 1U) != 0 &&
+           (group->way.reports[member].hears >> tn__replica_self(replica) & 1U) != 0;
+}
+
 bool tn__is_way_note(struct tn__span note)
 {
     return note.count >= 8 && (tn__get_u64(note.at) == TN_WAY_REPORT_KIND ||
@@ -153,6 +163,8 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
     }
     uint32_t flags = tn__get_u32(at + 12);
     struct tn__way_report *report = &group->way.reports[member];
+    tn_time lease_ns = tn__get_u64(at + 16);
+    bool is_repeated = report->at != 0 && replica->now - report->at < lease_ns;
     *report = (struct tn__way_report){.at = replica->now,
                                       .waits_ns = tn__get_u64(at + 24),
                                       .committed = tn__get_u64(at + 32),
@@ -162,12 +174,16 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
                                       .is_quick = (flags & WAY_IS_QUICK) != 0,
                                       .can_lead = (flags & WAY_CAN_LEAD) != 0};
     if ((flags & WAY_IS_QUERY) != 0) {
-        send_way_report(group, tn__member_bit(member), 0, tn__get_u64(at + 16));
+        send_way_report(group, tn__member_bit(member), 0, lease_ns);
     }
     if (report->waits_ns != 0 && group->way.check_at == 0 && tn__log_is_proposer(group->log)) {
         tn__way_watch(&group->way, tn__log_progress(group->log), replica->now,
                       lease_time_of(group));
         send_way_report(group, find_way_peers(group), WAY_IS_QUERY, lease_time_of(group));
+        tn__replica_follow(replica, group);
+    }
+    if ((flags & WAY_IS_QUERY) != 0 && is_repeated && !is_partner(group, member, lease_ns)) {
+        tn__way_begin_test(&group->way, replica->now, lease_time_of(group));
         tn__replica_follow(replica, group);
     }
     return true;
@@ -202,19 +218,69 @@ static void infer_reports(struct tn__replica_group *group, struct tn__way_view *
     }
 }
 
-/* The leader of the cluster log takes the steps of a change. It needs all groups for that. */
-static bool must_stand_aside(const struct tn__replica_group *group)
+/* A member whose disk hangs in the cluster log executes no roster and no placement. */
+static bool hangs_in(const struct tn__replica_group *cluster)
+{
+    return cluster->line.appended > cluster->line.durable &&
+           tn__stall_hangs(&cluster->stall, cluster->replica->now, lease_time_of(cluster));
+}
+
+/* Has this member reported neither isolation nor a faulty disk? */
+static bool can_take_steps(const struct tn__replica *replica, uint32_t member)
+{
+    bool has_reported = (replica->health.have_group_reports >> member & 1U) != 0;
+    uint32_t disk =
+        has_reported ? tn__group_report_flags(tn__replica_group_report(replica, member)) : 0;
+    return (disk & TN_DISK_FAULTY) == 0 &&
+           (tn__replica_troubles(replica, member) & TN_TROUBLE_ISOLATED) == 0;
+}
+
+bool tn__replica_leaves_lead(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
-    return group->way.cause != 0 ||
-           (group->id == replica->members.group && tn__replica_is_isolated(replica));
+    const struct tn__replica_group *cluster = tn__replica_here(replica, replica->members.group);
+    if (group == cluster) {
+        return tn__replica_is_isolated(replica);
+    }
+    if (cluster == NULL || !(cluster->way.is_isolated || hangs_in(cluster))) {
+        return false;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    if (cluster->way.is_isolated && !tn__replica_knows_placements(replica)) {
+        return status.voters != tn__member_bit(tn__replica_self(replica));
+    }
+    tn_member_set others = 0;
+    for (tn_member_set left = find_way_peers(group); left != 0; left &= left - 1) {
+        others |=
+            can_take_steps(replica, (uint32_t)__builtin_ctz(left)) ? tn__first_member(left) : 0;
+    }
+    return 2 * tn__members_in(others & status.voters) > tn__members_in(status.voters);
+}
+
+static bool must_stand_aside(const struct tn__replica_group *group)
+{
+    return group->way.cause != 0 || tn__replica_leaves_lead(group);
 }
 
 void tn__replica_follow_isolation(struct tn__replica *replica)
 {
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *each = &replica->groups[replica->order[i]];
+        if (each->presence != TN__GROUP_HERE) {
+            continue;
+        }
+        if (tn__replica_leaves_lead(each)) {
+            tn__replica_look(replica, each, 0);
+        }
+        if (tn__log_stand_aside(each->log, must_stand_aside(each))) {
+            tn__replica_follow(replica, each);
+        }
+    }
     struct tn__replica_group *group = tn__replica_here(replica, replica->members.group);
-    if (group != NULL && tn__log_stand_aside(group->log, must_stand_aside(group))) {
-        tn__replica_look(replica, group, 0);
+    if (group != NULL && takes_part_in_way(group) && tn__replica_is_witness(replica) &&
+        tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY &&
+        tn__way_test_links(&group->way, replica->now, lease_time_of(group))) {
         tn__replica_follow(replica, group);
     }
 }

@@ -16,7 +16,8 @@
  *       48      4  voters
  *
  * A probe, over the bulk connection: TN_WAY_PROBE_KIND, then zeros up to TN_WAY_PROBE_BYTES. One
- * probe serves all groups. Both may be lost. A group in which nothing waits sends neither.
+ * probe serves all groups. Both may be lost. A group in which nothing waits sends neither, except
+ * for tests of the links.
  */
 #ifndef TN_REPLICA_REPLICA_GIVE_WAY_H
 #define TN_REPLICA_REPLICA_GIVE_WAY_H
@@ -45,7 +46,15 @@ void tn__replica_check_way(struct tn__replica_group *group);
  * its only voter may be the cause. So that counts for that group alone. */
 bool tn__replica_is_isolated(const struct tn__replica *replica);
 
-/* An isolated member does not lead the cluster log. Call this before each periodic report. */
+/* Must this member leave the lead to another, although no value may wait? A leader takes the steps
+ * of a change (planner.h). In the cluster log it needs all groups on all members for that, and in a
+ * group it needs the cluster log. A member that is isolated there, or whose disk hangs there, still
+ * leads a group that has no majority without it. An isolated one does not if it lacks a placement.
+ * That placement may have removed it, and the group then ignores it (G8). */
+bool tn__replica_leaves_lead(const struct tn__replica_group *group);
+
+/* Call this before each periodic report. The groups follow tn__replica_leaves_lead(), and a
+ * witness tests its links if that is due. */
 void tn__replica_follow_isolation(struct tn__replica *replica);
 
 #endif

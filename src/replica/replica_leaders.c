@@ -43,6 +43,7 @@
 #include "base/random.h"
 #include "lease/quorum.h"
 #include "replica/peers/replica_status.h"
+#include "replica/replica_give_way.h"
 
 /* ---- Names ----------------------------------------------------------------------------------- */
 
@@ -130,6 +131,9 @@ bool tn__replica_is_fit(const struct tn__replica_group *group)
     if (comparison->own.mode != TN_LOG_MODE_LEASED || status.voters == 0 ||
         !tn__quorum_reached(same_table, status.voters)) {
         return false; /* G7 */
+    }
+    if (tn__replica_leaves_lead(group)) {
+        return false;
     }
     uint32_t self = replica->frames.options.self;
     bool votes = (status.voters >> self & 1U) != 0 &&
@@ -307,6 +311,9 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     }
     group->look_at = TN_TIME_NEVER;
     if ((view.wanted != 0) == fit && request.successor == 0) {
+        if (tn__replica_leaves_lead(group)) { /* no event of this group ends that */
+            group->look_at = replica->now + one_lease(replica, group);
+        }
         return;
     }
     if (fit && replica->now < group->stand_back_until) {

@@ -1,4 +1,4 @@
-/* Maintenance and Health: what etcd's API tells of one member, and the move of the leader. */
+/* The calls of etcd's Maintenance and Health services that report on one member, and MoveLeader. */
 #include "service/etcd_internal.h"
 
 #include <tenure/error.h>
@@ -111,7 +111,8 @@ static void answer_status(struct tn__etcd_call *call)
 
 static const struct tn__etcd_family status_family = {.tick = answer_status, .end = stop_waiting};
 
-/* A member of etcd that is ready names its leader. Here this call may be the first to need one. */
+/* Clients expect Status to name a leader. This call may be the store's first use, so wait for the
+ * first election. */
 void tn__etcd_status(struct tn__etcd_call *call)
 {
     await_leader(call, &status_family);

@@ -326,6 +326,7 @@ static void come_to_rest(struct tn__simulation *simulation, const char *live, co
         return;
     }
     simulation->answers = simulation->world->counts.answers;
+    tn__log_clients_direct(simulation->clients);
     await(simulation, PATIENCE_NS, have_gone_on, live,
           "clients get no answers long after all faults have ended");
     tn__log_clients_rest(simulation->clients, true);
@@ -479,6 +480,20 @@ static void compare_stores(struct tn__simulation *simulation, const char *rule)
     }
 }
 
+/* A full member without a lasting fault, drawn. TN_WORLD_NONE: changes have left only a full member
+ * whose fault does not show yet. */
+static uint32_t draw_sound_server(struct tn__world *world)
+{
+    uint32_t first = tn__world_someone(world, &world->random);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        uint32_t process = (first + i) % world->nodes_count;
+        if (tn__world_service(world, process) != NULL && !tn__world_stays_faulty(world, process)) {
+            return process;
+        }
+    }
+    return TN_WORLD_NONE;
+}
+
 static void run_trial(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
@@ -492,14 +507,13 @@ static void run_trial(struct tn__simulation *simulation)
     await_equality(simulation, is_whole, "converged");
     tn__service_judge_calm(simulation->service, true);
     await_callers(simulation, "liveness");
-    uint32_t process = tn__world_someone(world, &world->random);
+    uint32_t process = draw_sound_server(world);
     if (has_failed(simulation)) {
         return;
     }
-    while (tn__world_service(world, process) == NULL || tn__world_stays_faulty(world, process)) {
-        process = (process + 1) % world->nodes_count;
-    }
-    if (simulation->swarm.trial == TN_TRIAL_LONG) {
+    if (process == TN_WORLD_NONE) {
+        tn__service_clients_rest(simulation->callers, true);
+    } else if (simulation->swarm.trial == TN_TRIAL_LONG) {
         execute_slowly(simulation, process);
     } else if (simulation->swarm.trial <= TN_TRIAL_HAND_OVER) {
         change_leader(simulation, process);

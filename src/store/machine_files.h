@@ -28,7 +28,7 @@ struct tn__machine_file {
     uint64_t first_piece;
     tn__file file; /* open at the sender; at the receiver while it is written */
     uint32_t machine;
-    char name[TN_FILE_NAME_BYTES_MAX + 1]; /* "": no file; the files of `machine` follow */
+    char name[TN_FILE_NAME_BYTES_MAX + 1]; /* "": a marker before the files of `machine` */
 };
 
 struct tn_files {

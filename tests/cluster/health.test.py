@@ -99,6 +99,10 @@ def other_data_fills_a_server():
         and "is full" in three.conditions("b").get("disk_low", "") and three.put("b")))
     write_until_full("b")
     wait_for(lambda: three.put("a"))
+    for words in (("put", "k", "v"), ("get", "k")):
+        status, _, error = three.tool("b", *words, "--timeout", "2s")
+        suite.check(f"a_{words[0]}_that_fails_names_the_full_disk", status != 0
+                    and "data directory is full" in error and "raise" not in error, error)
     status, _, error = three.tool("b", "members", "remove", "b")
     suite.check("a_removal_at_a_member_with_a_full_disk_says_to_ask_another",
                 status == 1 and "is full" in error and "Use another member" in error, error)

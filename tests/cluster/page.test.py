@@ -270,6 +270,11 @@ def verdicts():
     seen = [with_state(f"cluster.copies = {copies}; cluster.members = [{{witness: true}}]",
                        "copiesLine().className") for copies in (0, 1, 2)]
     suite.check("no_copy_of_the_newest_writes_is_an_alarm", seen == ["alarm", "warn", ""], seen)
+    seen = [with_state(f"cluster.status.witness = {is_witness}", """groupRow({group: 1,
+        state: "follower", committed: 4, executed: 1, checkpoint_slot: 0}).slice(3)""")
+            for is_witness in ("false", "true")]
+    suite.check("a_witness_shows_no_position_in_a_log",
+                seen == [["4", "3 behind", "none yet"], ["", "", ""]], seen)
     seen = with_state("""cluster.status.health = {verdict: "failing", conditions: [
         {name: "no_leader", verdict: "failing", reason: "etcdserver: no leader"},
         {name: "no_copy", verdict: "warning", reason: "the store waits for n2"}]}""", "judge()")

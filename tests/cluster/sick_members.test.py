@@ -73,10 +73,9 @@ def no_packets_in(name):
 
 @contextlib.contextmanager
 def lost_long_packets(name):
-    """The bridge drops them, and sends no error. A resting witness gets and sends none."""
-    is_witness = three.listed(name)[name].get("witness")
+    """The bridge drops them, and sends no error. A resting witness finds that by its probes."""
     hosts.ip_batch([f"link set {three.hosts[name].port} mtu 1300"])
-    yield None if is_witness else "long packets|gave way|not connected"
+    yield "long packets|gave way|not connected"
     hosts.ip_batch([f"link set {three.hosts[name].port} mtu 1500"])
 
 
@@ -111,10 +110,16 @@ def try_fault(row, fault, name, servers):
         pause = longest_pause(sound)
         print(f"# {row}: the longest pause was {pause:.1f} s")
         suite.check(f"{row}_stops_no_write", pause < cluster.PATIENCE, three.logs())
-        if seen is not None:
-            suite.check(f"{row}_is_named", all(
-                wait_for(lambda at=at: three.put(at, LONG) and is_named(at)) for at in sound),
-                [three.tool(at, "status")[1] for at in sound])
+        suite.check(f"{row}_is_named", all(
+            wait_for(lambda at=at: three.put(at, LONG) and is_named(at)) for at in sound),
+            [three.tool(at, "status")[1] for at in sound])
+        if fault is lost_long_packets:
+            suite.check(f"{row}_is_reported_by_that_member", wait_for(
+                lambda: three.put(sound[0], LONG) and "isolated" in three.conditions(name)
+                and "check the MTU" in three.log(name)), three.conditions(name))
+        if name not in servers:
+            suite.check(f"{row}_lets_no_server_stop", wait_for(
+                lambda: not set(three.may_stop("a")) & set(servers)), three.listed("a"))
 
 
 def main():

@@ -55,7 +55,8 @@ class ThreeHosts:
         return json.loads(text) if status == 200 else {}
 
     def tool(self, name, *words):
-        return self.hosts[name].run([TENURE, *words], seconds=2 * cluster.PATIENCE)
+        return self.hosts[name].run(["env", "TENURE_ENDPOINTS=127.0.0.1:2379", TENURE, *words],
+                                    seconds=2 * cluster.PATIENCE)
 
     def put(self, name, size=1):
         value = base64.b64encode(b"v" * size).decode()

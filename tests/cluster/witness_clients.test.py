@@ -74,7 +74,7 @@ REFUSED = [
     ("auth enable", ""), ("get /k --user root:word", "^v$"), ("auth disable --user root:word", ""),
     ("leader drop", "leads next"),
 ]
-LAST = [("members remove n1", "n1 leaves the cluster")]
+LAST = [("members remove n1", "")]  # see a_removal_says_what_is_left()
 
 # All other routes are refused.
 SERVED_PATHS = {"/", "/health", "/livez", "/readyz", "/metrics", "/v1/status", "/v1/members",
@@ -152,6 +152,25 @@ def it_says_that_it_knows_no_durable_lock():
         seen = [tool(command, three.endpoint(WITNESS))[2] for command, _ in WARNED]
     suite.check("it_warns_of_durable_locks", all("durable locks are missing" in s for s in seen),
                 seen)
+
+
+def it_shows_no_figure_that_it_does_not_know():
+    out = tool("leader", three.endpoint(WITNESS))[1]
+    suite.check("it_shows_no_version_of_the_leader", re.search("n[23] leads\n", out), out)
+    out = tool("status --groups", three.endpoint(WITNESS))[1]
+    suite.check("it_shows_no_executed_slots", re.search("group +65534 .* leader n[23] *\n", out),
+                out)
+
+
+def a_removal_says_what_is_left():
+    """The warning of one copy ends with the witness."""
+    seen = tool("members remove n1", three.endpoint(WITNESS))
+    suite.check("a_removal_at_the_witness", seen[0] == 1 and REFUSAL in seen[2], seen)
+    seen = tool("members remove n1", three.endpoints)
+    suite.check("a_removal_with_the_witness_first", seen[0] == 0 and "n1 leaves" in seen[1], seen)
+    suite.check("two_servers_are_left", "tolerate no failure" in seen[2], seen)
+    seen = tool("members remove n3", SERVERS)
+    suite.check("one_copy_is_left", seen[0] == 0 and "n2 has the only copy" in seen[2], seen)
 
 
 def routes():
@@ -310,10 +329,11 @@ def main():
     grpc_clients_are_turned_away()
     the_python_client_passes_over_it()
     try_commands("commands_for_monitors", SERVED, True)
+    it_shows_no_figure_that_it_does_not_know()
     it_says_that_it_knows_no_durable_lock()
     try_commands("commands_for_clients", REFUSED, False)
     it_starts_with_the_options_of_all_members()
-    try_commands("a_removal", LAST, False)
+    a_removal_says_what_is_left()
 
 
 cluster.play(main, suite, SCRATCH)

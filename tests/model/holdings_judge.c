@@ -49,7 +49,8 @@ void holdings_judge_step(struct holdings *state, const struct tn__placement *pla
     tn_member_set copies = step.kind == TN_STEP_TAKE_VOTE ? sound
                            : step.kind == TN_STEP_RELEASE ? ~(tn_member_set)state->lost
                                                           : 0;
-    bool lacks_third = tn__members_in(state->roster.voters) == 1; /* then no learner can vote */
+    /* Beside a lone voter no learner can vote. A member without a vote does not wait for that. */
+    bool lacks_third = step.kind == TN_STEP_RELEASE && tn__members_in(state->roster.voters) == 1;
     if (!is_cluster && !lacks_third && added != 0 &&
         (step.member & copies & ~(tn_member_set)state->witnesses) != 0) {
         state->broken = BREAKS_Z2;

@@ -1,14 +1,17 @@
 /* A model of a cluster and two of its groups. In each group, a member either holds all data, or
  * only votes (a witness), or takes no part.
  *
- * The decisions are the real code: the planner with its orders (replica/members/planner.h), and X3
- * of log/log_witness.h. The logs are modelled. The cluster log decides at once while a majority of
- * the voters is up. In a group's log, each slot has the configuration that governs after it. A
- * proposed configuration is committed at any later time, and each member stores slots as committed
- * whenever it can.
+ * Two decisions use the real code: the next step of a membership change
+ * (replica/members/planner.h), and how much of the log a witness may drop (X3, log/log_witness.h).
  *
- * Views are stale in three ways. A member sees a log as far as it has stored it. A failure may stay
- * unnoticed for any time. And a member that has been outside a group may act on that for ever.
+ * The logs are modelled. The log of the cluster's membership commits at once while a majority of
+ * the voters is up. Each slot of a group's log holds the configuration that is in effect after that
+ * slot. A proposed configuration is committed at any later time. Each member persists the commit
+ * index at any time after that.
+ *
+ * A member's knowledge can be stale in three ways. It knows only the part of a log that it has
+ * stored. It may take a failed member to be up, for any time. And after it was removed from a group
+ * and added again, it may still act on the removal at any later time.
  *
  * Members are numbered from 0, and no number is reused. */
 #ifndef TN_TESTS_HOLDINGS_MODEL_H
@@ -19,7 +22,7 @@
 
 enum { HOLDINGS_PLACES = 10, HOLDINGS_SLOTS = 16, HOLDINGS_GROUPS = 2 };
 
-/* A rule that the model leaves out. */
+/* A rule that the model leaves out, to show that the search then finds a violation. */
 enum holdings_lack {
     LACKS_NONE,
     LACKS_LEARNING,
@@ -44,26 +47,28 @@ struct holdings_configuration {
 };
 
 struct holdings_group {
-    struct holdings_configuration placed; /* as decided; version 0: on all members */
+    struct holdings_configuration placed; /* the group's member list; version 0: the cluster's */
     uint16_t leaving;
     uint16_t damaged;
-    uint16_t bound;                                        /* bit i: X8 holds for proposed[i] */
-    struct holdings_configuration log[HOLDINGS_SLOTS + 1]; /* from 1 on */
-    struct holdings_configuration proposed[2];             /* in their order */
+    /* Bit i: proposed[i] may give a vote only to members that have stored the log (X8). */
+    uint16_t bound;
+    struct holdings_configuration log[HOLDINGS_SLOTS + 1]; /* indexed by slot, from 1 on */
+    struct holdings_configuration proposed[2];             /* not committed yet, oldest first */
     uint8_t is_followed;
     uint8_t is_doomed; /* 1: faults have taken more members than the group tolerates */
     uint8_t last;
-    uint8_t since; /* the slot of the newest configuration; later ones have a value */
-    /* Commit index on each disk; for a witness, its position. */
+    uint8_t since; /* the slot of the newest configuration; later slots hold data */
+    /* The commit index on each member's disk. For a witness: the last slot that it has dropped. */
     uint8_t stored[HOLDINGS_PLACES];
-    /* The last version without this member that it may still act on. */
+    /* For a member that was removed and added again: the last version of the group's member list
+     * without it. The member may still delete its log because of that version. */
     uint8_t outside_in[HOLDINGS_PLACES];
 };
 
 struct holdings {
     uint8_t lack;         /* enum holdings_lack */
-    uint8_t listed_count; /* the number of first names in the members' startup list (G1) */
-    uint8_t is_prompt;    /* 1: members that are up store and delete at once */
+    uint8_t listed_count; /* the startup option --peers names the first so many members (G1) */
+    uint8_t is_prompt;    /* 1: running members persist commits and delete logs without delay */
     uint8_t is_stale;     /* 1: failures are not noticed at once */
 
     /* Budgets: how many events of each kind may still happen. */
@@ -78,7 +83,7 @@ struct holdings {
     uint8_t broken; /* the invariant that the last step broke, as an index; 0: none */
     uint8_t founded;
     uint8_t places_count;           /* member indexes given out so far */
-    uint8_t names[HOLDINGS_PLACES]; /* the first place that had this name */
+    uint8_t names[HOLDINGS_PLACES]; /* each member's name, as the first index that had it */
     struct holdings_configuration roster;
     uint16_t ready;
     uint16_t leaving;
@@ -89,8 +94,8 @@ struct holdings {
     uint16_t called[2]; /* the learners that an operator has added as voters, and as learners */
 
     uint16_t down;
-    uint16_t lost;      /* they are down, too */
-    uint16_t unnoticed; /* they are down, and seem to be up */
+    uint16_t lost;      /* lost for good; these are also in `down` */
+    uint16_t unnoticed; /* down, but the other members take them to be up */
     uint16_t groups_count;
     struct holdings_group groups[HOLDINGS_GROUPS];
 };
@@ -105,22 +110,24 @@ struct holdings_event {
     uint32_t budget; /* the offset of the state's field that each such event uses up; 0: none */
 };
 
-/* The last one has no name. An argument has a digit for the group, and one for each member. */
+/* All kinds of events. The array ends with an entry without a name. An event's argument is a
+ * decimal number: one digit selects the group, and one more each member that it concerns. */
 extern const struct holdings_event holdings_events[];
 
-/* Found a cluster of `count` voters. Then found each group; `founders` 0: on all members. */
+/* Bootstrap a cluster of `count` voters. Then create each group, with `founders` as the bit mask of
+ * its members, or 0 for all members. */
 void holdings_found(struct holdings *state, uint32_t count, uint32_t witnesses);
 void holdings_found_group(struct holdings *state, uint32_t founders);
 
-/* After each step: equal states get equal bytes. */
+/* Give equivalent states the same bytes, so that the search merges them. Call after each step. */
 void holdings_normalise(struct holdings *state);
 
 /* The invariant that the state breaks; NULL: none. */
 const char *holdings_judge(const struct holdings *state);
 
-/* The next step when nothing fails any more. Members that are not lost come back. When the members
- * have no step left, an operator applies the remedy of an obstacle, and at last replaces or removes
- * the lost member. False: there is none. */
+/* Take one step of a run without further faults. Members that are not lost come back. When the
+ * members can do nothing more, the operator follows the advice of a blocked change, and finally
+ * replaces or removes the lost member. Returns false if no step is left. */
 bool holdings_go_on(struct holdings *state);
 
 /* Print the members and the obstacles, as comments of TAP. */

@@ -11,10 +11,10 @@ enum role { FULL, WITNESS, FOLLOWER, CALLED_VOTER, CALLED_LEARNER };
 /* Bounds a chain of remedies: a remedy may be refused, and that refusal has a remedy too. */
 #define REMEDIES_MAX 4U
 
-/* ---- Orders. Each returns whether it is accepted --------------------------------------------- */
+/* ---- Requests for membership changes. Each returns whether it is accepted -------------------- */
 
 static struct tn__order_plan plan;
-static struct tn__obstacle refusal; /* of the last order */
+static struct tn__obstacle refusal; /* why the last request was refused */
 
 /* The operator asks a full member, a voter if one is up. */
 static struct tn__seen *ask(const struct holdings *state)

@@ -13,12 +13,14 @@
 #include "log/log_machine.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "replica/replica_give_way.h"
 #include "store/wal_codec.h"
 #include "support/cluster_story.h"
 
 static struct story story;
 static uint32_t deaf;                   /* these members get no frame of group 0 */
 static uint32_t starved;                /* these get only its heartbeats */
+static uint32_t cut_off;                /* these get no probe, and no value of any log */
 static struct tn_log_message heartbeat; /* the last one of that group */
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
@@ -27,15 +29,17 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     static const uint8_t *payloads[TN_LOG_RUN_MAX];
     struct tn_log_message first;
     (void)context;
-    bool is_of_group = !frame->of_lease &&
-                       tn__world_read_frame(story.world, frame, &first, entries, payloads) &&
-                       first.group == 0;
+    bool is_of_log =
+        !frame->of_lease && tn__world_read_frame(story.world, frame, &first, entries, payloads);
+    bool is_of_group = is_of_log && first.group == 0;
     if (is_of_group && first.kind == TN_LOG_HEARTBEAT) {
         heartbeat = first;
         heartbeat.from = (uint8_t)frame->from;
     }
-    uint32_t missed = deaf | (is_of_group && first.kind != TN_LOG_HEARTBEAT ? starved : 0);
-    if (is_of_group && (missed >> frame->to & 1U) != 0) {
+    uint32_t missed = is_of_group ? deaf | (first.kind != TN_LOG_HEARTBEAT ? starved : 0) : 0;
+    missed |= frame->bytes_count == TN_WAY_PROBE_BYTES ? cut_off : 0;
+    missed |= is_of_log && first.entries_count != 0 ? cut_off : 0;
+    if ((missed >> frame->to & 1U) != 0) {
         tn__world_drop_frame(story.world, frame);
     } else {
         tn__world_plan_frame(story.world, frame, story.world->now + TN_MILLISECOND);
@@ -45,7 +49,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 /* `founders`: of group 0; "": all members. */
 static void begin(uint32_t count, const char *founders)
 {
-    deaf = starved = 0;
+    deaf = starved = cut_off = 0;
     story_begin_unjudged(&story, count, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
@@ -277,6 +281,29 @@ static void Z4_a_member_that_lags_does_not_count_voters_that_have_left(void **st
     story_end(&story);
 }
 
+/* a has lost its vote, and is still a member. Only the log of d needs one of a and b. */
+static void Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported(void **state)
+{
+    (void)state;
+    begin(4, "");
+    tn__world_crash(story.world, 3, TN_SIM_DISK_LOSE_ALL, 0); /* it must not lead */
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_start(story.world, 3), TN_OK);
+    story_pass(&story, 5 * TN_SECOND);
+    deaf = 8;
+    assert_int_equal(tn__world_remove(story.world, 2, "a"), TN_ERROR_BUSY);
+    for (tn_time end = story.world->now + STORY_PATIENCE_NS; voters_at(2) != 14;) {
+        assert_true(tn__world_step(story.world, end));
+    }
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_roster(story.world, 3)->leaving, 1);
+    assert_int_equal(voters_at(3), 15);
+    assert_int_equal(missing_at(3), -1);
+    story_end(&story);
+}
+
 static void finish_order(enum tn__order_kind kind, const char *added)
 {
     struct tn__members_order order = {.kind = kind, .added = added};
@@ -306,6 +333,162 @@ static void C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_on
     story_end(&story);
 }
 
+static tn_time hang_third_node_file(void *context, uint32_t process, enum tn__world_job job,
+                                    tn_time due, struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)faults;
+    return process == 2 && job == TN_JOB_RECORD ? TN_TIME_NEVER : due;
+}
+
+static tn_member_set faulty_at(uint32_t process)
+{
+    const struct tn__replica *replica = story.world->processes[process].replica;
+    struct tn__seen seen;
+    tn__replica_see(replica, &seen);
+    tn__replica_free_seen(replica, &seen);
+    return seen.common.faulty;
+}
+
+/* c stays at its level, so it drops the frames of the others, and sends no group report. */
+static void rise_without_third(uint32_t level)
+{
+    story_begin_unjudged(&story, 3, 0);
+    struct tn__world_process *processes = story.world->processes;
+    for (uint32_t i = 0; i < 3; i++) {
+        processes[i].level = level;
+        processes[i].level_known = i == 0 ? level : TN_FEATURE_LEVEL;
+    }
+    story_start(&story, 3);
+    story_pass(&story, 5 * TN_SECOND);
+    story.world->hooks.when = hang_third_node_file;
+    processes[0].level_known = TN_FEATURE_LEVEL;
+    restart(0);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__replica_level(processes[0].replica), TN_FEATURE_LEVEL);
+}
+
+static void Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound(void **state)
+{
+    (void)state;
+    for (uint32_t level = TN_FEATURE_LEVEL_FIRST; level < TN_FEATURE_LEVEL; level++) {
+        rise_without_third(level);
+        assert_int_equal(faulty_at(0), 4);
+        story.world->hooks.when = NULL;
+        tn__world_do(story.world, 2, TN_JOB_LEVEL, &(struct tn__sim_disk_plan){0});
+        story_pass(&story, TN_SECOND);
+        assert_int_equal(faulty_at(0), 0);
+        assert_int_equal(tn__replica_troubles(story.world->processes[0].replica, 2), 0);
+        story_end(&story);
+    }
+}
+
+/* c gets no promise, so it repeats its PREPARE. The others must not wait for that candidate. */
+static void U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election(void **state)
+{
+    (void)state;
+    for (uint32_t level = TN_FEATURE_LEVEL_FIRST; level < TN_FEATURE_LEVEL; level++) {
+        rise_without_third(level);
+        for (uint32_t i = 0; i < 10; i++) {
+            assert_int_equal(tn__world_remove(story.world, 2, "c"), TN_ERROR_BUSY);
+            story_pass(&story, TN_SECOND / 2);
+        }
+        story_leave(&story, "c");
+        story_end(&story);
+    }
+}
+
+static enum tn__obstacle_kind obstacle_at(uint32_t process)
+{
+    const struct tn__replica *replica = story.world->processes[process].replica;
+    struct tn__placement placement;
+    struct tn__seen seen;
+    assert_int_equal(tn__replica_placement(replica, 0, &placement), TN_OK);
+    tn__replica_see(replica, &seen);
+    const struct tn__obstacle why = tn__replica_group_obstacle(replica, &seen, &placement);
+    tn__replica_free_seen(replica, &seen);
+    return why.kind;
+}
+
+/* a has lost its log, and b alone can't repair it. c learns that anew with each connection. */
+static void Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported(void **state)
+{
+    (void)state;
+    char name[TN_WAL_NAME_BYTES];
+    begin(3, "a,b");
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_NONE);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    for (uint64_t i = 1; i <= story.world->processes[0].data.latest.segment + 2; i++) {
+        tn__wal_name(name, i, false);
+        tn_maybe(tn__sim_disk_remove(story.world->processes[0].data.disk, name));
+    }
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_NO_QUORUM);
+    tn__health_forget(&story.world->processes[2].replica->health, 0);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_UNCONFIRMED);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_NO_QUORUM);
+    story_end(&story);
+}
+
+/* The record of a deletion belongs to no open group. */
+static void Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on(void **state)
+{
+    (void)state;
+    begin(3, "a,b");
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 10 * TN_SECOND);
+    finish_order(TN_ORDER_DISSOLVE_GROUP, NULL);
+    assert_int_equal(tn__world_start(story.world, 1), TN_OK);
+    story_pass(&story, 20 * TN_SECOND);
+    assert_true(tn__world_close_group(story.world, 0, 0));
+    story_pass(&story, TN_SECOND);
+    assert_true(tn__world_may_stop(story.world, 1, 2));
+    story.world->hooks.when = hang_first_disk;
+    assert_false(tn__world_settle_group(story.world, 0, 0, true));
+    story_pass(&story, 10 * TN_SECOND);
+    assert_false(tn__world_may_stop(story.world, 1, 2));
+    assert_int_equal(faulty_at(1), 1);
+    story_end(&story);
+}
+
+static bool commits_at(uint32_t process)
+{
+    const struct tn__world_group *group = &story.world->processes[process].groups[0];
+    struct tn__log_command command = {.kind = TN_LOG_COMMAND_ADD, .name = ++story.writes};
+    uint64_t before = group->registers.executions;
+    tn__world_propose(story.world, process, 0, &command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = 5 * TN_SECOND});
+    story_pass(&story, 5 * TN_SECOND);
+    return group->registers.executions > before;
+}
+
+/* c has the best priority. It learns the roster from a greeting, but not that it is outside. */
+static void G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group(void **state)
+{
+    (void)state;
+    begin(3, "a,b,c");
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "c"};
+    assert_int_equal(tn__world_obey(story.world, 0, &order), TN_ERROR_BUSY);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(voters_at(0), 3);
+    for (uint32_t i = 0; i < 2; i++) {
+        story.world->processes[i].groups[0].priority = 1;
+        restart(i);
+    }
+    cut_off = 4;
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_true(tn__replica_is_isolated(story.world->processes[2].replica));
+    assert_int_equal(voters_at(2), 7);
+    assert_true(commits_at(0));
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -316,7 +499,13 @@ int main(void)
         cmocka_unit_test(Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
+        cmocka_unit_test(Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported),
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),
+        cmocka_unit_test(Z4_a_member_that_fails_to_store_the_feature_level_is_not_sound),
+        cmocka_unit_test(U5_a_member_that_fails_to_store_the_feature_level_blocks_no_election),
+        cmocka_unit_test(Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported),
+        cmocka_unit_test(Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on),
+        cmocka_unit_test(G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

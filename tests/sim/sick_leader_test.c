@@ -35,7 +35,8 @@ static const struct shape shapes[] = {
 
 static struct {
     enum sickness is[NODES_MAX];
-    tn_time byte_ns; /* how long a bulk connection needs for a byte */
+    uint32_t short_bytes; /* the longest frame that passes a bad link */
+    tn_time byte_ns;      /* how long a bulk connection needs for a byte */
     tn_time free_at[NODES_MAX][NODES_MAX];
     tn_time write_ns;
     uint32_t probes;
@@ -46,7 +47,7 @@ static void on_frame(void *context, struct tn__world_frame *frame)
     (void)context;
     tn_time at = world->now + 100 * TN_MICROSECOND;
     faults.probes += frame->bytes_count == TN_WAY_PROBE_BYTES;
-    if (frame->bytes_count > SHORT_BYTES &&
+    if (frame->bytes_count > faults.short_bytes &&
         (faults.is[frame->to] == GETS_NO_LONG || faults.is[frame->from] == SENDS_NO_LONG)) {
         tn__world_drop_frame(world, frame);
         return;
@@ -145,6 +146,7 @@ static void begin(const struct shape *shape, uint32_t level)
     options.lease.tables[0].proposer_ns = LEASE;
     options.lease.tables[0].hand_over_ns = 2 * LEASE;
     memset(&faults, 0, sizeof(faults));
+    faults.short_bytes = SHORT_BYTES;
     faults.write_ns = TN_MILLISECOND;
     judged_begin(&options, on_frame);
     world->hooks.when = when;
@@ -264,6 +266,114 @@ static void S4_a_sound_cluster_sends_no_probe(void **state)
     judged_end(state);
 }
 
+/* No client writes. The members only report their health. */
+static void rest_for(tn_time span)
+{
+    for (tn_time end = world->now + span; world->now < end; step()) {
+        tn__world_keep_connections(world);
+    }
+}
+
+static uint32_t troubles_at(uint32_t process, uint32_t member)
+{
+    return tn__replica_troubles(world->processes[process].replica, member);
+}
+
+static void S4_the_bad_links_of_a_resting_witness_are_found(void **state)
+{
+    for (enum sickness sickness = GETS_NO_LONG; sickness < SICKNESSES; sickness++) {
+        begin(&shapes[1], TN_FEATURE_LEVEL);
+        uint64_t elections = count_elections();
+        faults.is[2] = sickness;
+        rest_for(24 * LEASE);
+        for (uint32_t at = 0; at < 3; at++) {
+            assert_int_equal(troubles_at(at, 2), TN_TROUBLE_ISOLATED);
+            assert_int_equal(troubles_at(at, 0) | troubles_at(at, 1), 0);
+        }
+        heal(2);
+        rest_for(3 * LEASE);
+        assert_int_equal(troubles_at(0, 2), 0);
+        assert_int_equal(count_elections(), elections);
+        judged_end(state);
+    }
+}
+
+/* The group is idle, so no value waits there. Only its leader can take the steps of the change. */
+static void S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change(void **state)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        begin(&(struct shape){3, 0, i < 2 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"},
+              TN_FEATURE_LEVEL);
+        faults.is[0] = i % 2 == 0 ? GETS_NO_LONG : SENDS_NO_LONG;
+        faults.short_bytes = 200; /* a roster is longer */
+        struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "a"};
+        assert_int_equal(tn__world_obey(world, 1, &order), TN_ERROR_BUSY);
+        rest_for(20 * LEASE);
+        assert_int_equal(tn__world_here(world, 1, 0)->placement.members, 6);
+        judged_end(state);
+    }
+}
+
+/* The executors wait for the disk, too, as they do for a checkpoint. */
+static tn_time when_executor_waits(void *context, uint32_t process, enum tn__world_job job,
+                                   tn_time due, struct tn__sim_disk_plan *plan)
+{
+    bool waits = faults.is[process] == DISK_HANGS && job == TN_JOB_APPLY;
+    return waits ? TN_TIME_NEVER : when(context, process, job, due, plan);
+}
+
+/* The leader learns of no placement, and so writes nothing in the idle group. */
+static void S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change(void **state)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        begin(&(struct shape){3, 0, i == 0 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE, "a,b,c"},
+              TN_FEATURE_LEVEL);
+        rest_for(3 * LEASE);
+        world->hooks.when = when_executor_waits;
+        faults.is[0] = DISK_HANGS;
+        struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "a"};
+        assert_int_equal(tn__world_obey(world, 1, &order), TN_ERROR_BUSY);
+        rest_for(20 * LEASE);
+        assert_int_equal(tn__world_here(world, 1, 0)->placement.members, 6);
+        judged_end(state);
+    }
+}
+
+/* Two of four voters get no long frames, so no member has a majority. Only the leader waits. */
+static void S4_bad_links_that_take_the_quorum_are_found(void **state)
+{
+    begin(&(struct shape){4, 0, TN_LOG_MODE_LEASED, ""}, TN_FEATURE_LEVEL);
+    rest_for(3 * LEASE);
+    faults.is[2] = faults.is[3] = GETS_NO_LONG;
+    (void)put(0, SHORT_BYTES);
+    rest_for(6 * LEASE);
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(troubles_at(0, i) & TN_TROUBLE_ISOLATED, i < 2 ? 0 : TN_TROUBLE_ISOLATED);
+    }
+    heal(2);
+    heal(3);
+    assert_true(write_for(0, 4 * LEASE));
+    faults.probes = 0;
+    rest_for(3 * LEASE);
+    assert_int_equal(faults.probes, 0);
+    assert_int_equal(troubles_at(0, 2) | troubles_at(0, 3), 0);
+    judged_end(state);
+}
+
+/* One test sends one probe in each direction of each link. */
+static void S4_only_a_witness_tests_its_links_and_rarely(void **state)
+{
+    const uint32_t cases[][3] = {
+        {1, TN_FEATURE_LEVEL, 2 * 6}, {1, TN_FEATURE_GIVING_WAY - 1, 0}, {0, TN_FEATURE_LEVEL, 0}};
+    for (uint32_t i = 0; i < 3; i++) {
+        begin(&shapes[cases[i][0]], cases[i][1]);
+        faults.probes = 0;
+        rest_for(40 * LEASE);
+        assert_int_equal(faults.probes, cases[i][2]);
+        judged_end(state);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,6 +383,11 @@ int main(void)
         cmocka_unit_test(S4_slow_links_depose_no_leader),
         cmocka_unit_test(S4_overload_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
+        cmocka_unit_test(S4_the_bad_links_of_a_resting_witness_are_found),
+        cmocka_unit_test(S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change),
+        cmocka_unit_test(S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change),
+        cmocka_unit_test(S4_bad_links_that_take_the_quorum_are_found),
+        cmocka_unit_test(S4_only_a_witness_tests_its_links_and_rarely),
     };
     return cmocka_run_group_tests_name("sick_leader", tests, NULL, NULL);
 }

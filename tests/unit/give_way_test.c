@@ -262,6 +262,24 @@ static void S4_a_member_stays_isolated_until_its_links_work(void **state)
     check_isolation(TN_WAIT_CATCH_UP, LEASE / 4);
 }
 
+/* The sender of the probes has the slowest clock, and their receiver the fastest. The member that
+ * queries may have any. */
+static void S4_probes_arrive_within_each_lease_time_on_any_clock(void **state)
+{
+    (void)state;
+    const uint32_t drifts[] = {0, 500, 100000, 250000, TN_DRIFT_PPM_MAX};
+    for (size_t i = 0; i < sizeof(drifts) / sizeof(drifts[0]); i++) {
+        uint64_t slow = 1000000U - drifts[i];
+        uint64_t fast = 1000000U + drifts[i];
+        for (uint64_t rate = slow; rate <= fast; rate += 1000) {
+            tn_time between_queries = LEASE / 4 * slow / rate;
+            uint64_t queries = tn__way_probe_gap(LEASE, drifts[i]) / between_queries + 1;
+            assert_true(queries * between_queries * fast / slow < LEASE);
+        }
+    }
+    assert_true(tn__way_probe_gap(LEASE, 500) > LEASE / 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +289,7 @@ int main(void)
         cmocka_unit_test(S4_a_member_whose_values_are_in_the_queue_deposes_no_leader),
         cmocka_unit_test(S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead),
         cmocka_unit_test(S4_a_member_stays_isolated_until_its_links_work),
+        cmocka_unit_test(S4_probes_arrive_within_each_lease_time_on_any_clock),
     };
     return cmocka_run_group_tests_name("give_way", tests, NULL, NULL);
 }

@@ -15,6 +15,7 @@ enum { HEAD = TN_GROUP_REPORT_HEAD_BYTES, RANGE = TN_GROUP_REPORT_RANGE_BYTES };
 
 static uint8_t bytes[TN_GROUP_REPORT_BYTES_MAX + RANGE];
 static size_t length;
+static uint32_t version; /* of the voters that add() writes */
 
 static struct tn__span report(void)
 {
@@ -23,7 +24,8 @@ static struct tn__span report(void)
 
 static void add(uint32_t key, enum tn__group_state state, tn_member_set voters)
 {
-    length = tn__group_report_add(bytes, length, key, (struct tn__reported_group){state, voters});
+    const struct tn__reported_group group = {state, voters, version};
+    length = tn__group_report_add(bytes, length, key, group);
 }
 
 static void expect(uint32_t key, enum tn__group_state state, tn_member_set voters)
@@ -37,7 +39,8 @@ static void a_report_has_the_documented_bytes(void **state)
 {
     (void)state;
     const uint8_t head[HEAD] = {1, 2, 0, 0, 0, 0, 0, 0, 4, 3, 2, 1, 1, 0, 0, 0};
-    const uint8_t range[RANGE] = {7, 0, 1, 0, 2, 0, 3, 0, 5, 0};
+    const uint8_t range[RANGE] = {7, 0, 1, 0, 2, 0, 3, 0, 5, 0, 9, 8, 7, 6};
+    version = 0x06070809;
     length = tn__group_report_begin(bytes, 0x01020304, TN_DISK_FAULTY);
     add(TN_GROUP_KEY_STEP + 7, TN_GROUP_DAMAGED, 5);
     add(TN_GROUP_KEY_STEP + 8, TN_GROUP_DAMAGED, 5);
@@ -47,6 +50,10 @@ static void a_report_has_the_documented_bytes(void **state)
     assert_true(tn__is_group_report(report()) && tn__group_report_valid(report()));
     assert_int_equal(tn__group_report_version(report()), 0x01020304);
     assert_int_equal(tn__group_report_flags(report()), TN_DISK_FAULTY);
+    version = 0;
+    add(TN_GROUP_KEY_STEP + 9, TN_GROUP_DAMAGED, 5); /* another version begins a range */
+    assert_int_equal(tn__group_report_find(report(), TN_GROUP_KEY_STEP + 8).version, 0x06070809);
+    assert_int_equal(tn__group_report_find(report(), TN_GROUP_KEY_STEP + 9).version, 0);
 }
 
 static void each_group_is_closed_in_an_empty_report(void **state)

@@ -55,7 +55,7 @@ static int begin(void **state)
     run(TN_KV_USER_GRANT_ROLE, &(struct tn__etcd_user_grant_role_request){root.user, root.user});
     run(TN_KV_USER_GRANT_ROLE,
         &(struct tn__etcd_user_grant_role_request){reader.user, reader.user});
-    for (size_t i = 0; i < 4; i++) { /* the right to write gives no sizes */
+    for (size_t i = 0; i < 4; i++) { /* the last grants only writing, which shows no sizes */
         struct tn__etcd_permission permission = {
             i < 3 ? TN_ETCD_PERMISSION_READ : TN_ETCD_PERMISSION_WRITE,
             text(i < 3 ? readable[i][0] : "e"), text(i < 3 ? readable[i][1] : "f")};

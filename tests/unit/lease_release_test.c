@@ -200,6 +200,24 @@ static void P6_a_release_during_a_renewal_releases_both_ballots(void **state)
     }
 }
 
+static void P6_a_contender_that_gives_up_does_not_disturb_a_renewal(void **state)
+{
+    (void)state;
+    struct lease_world *world = world_new(3, &table, true);
+    world->cut = 4; /* node 3 learns of no owner, and uses up its first ballot */
+    world_request(world, 0, TN_REQUEST_ACQUIRE, NAME);
+    world_request(world, 2, TN_REQUEST_ACQUIRE, NAME);
+    let_go(world, 2, TN_REQUEST_RELEASE, 0, 0);
+    world_run(world, world->now);
+    world->cut = 0;
+    world_request(world, 0, TN_REQUEST_REOPEN, NAME);
+    world_request(world, 2, TN_REQUEST_ACQUIRE, NAME);
+    let_go(world, 2, TN_REQUEST_RELEASE, 0, 0);
+    world_deliver_all(world);
+    assert_int_equal(world_count(world, 0, TN_NOTICE_REOPENED), 1);
+    world_free(world);
+}
+
 /* The self-check finds the clock suspended in the middle of that renewal. The lease is lost to the
  * program, but a client may still act until the time that it was told. An acceptor that has granted
  * the renewal holds nothing else for the name, so a Release would free it too early. */
@@ -397,6 +415,7 @@ int main(void)
         cmocka_unit_test(P6_a_name_is_acquired_again_after_a_release_that_waits),
         cmocka_unit_test(P6_a_release_that_waits_is_made_at_once_when_nothing_is_told_any_more),
         cmocka_unit_test(a_suspend_ends_the_leases_of_every_table),
+        cmocka_unit_test(P6_a_contender_that_gives_up_does_not_disturb_a_renewal),
         cmocka_unit_test(P6_a_forsaken_lease_is_not_released),
         cmocka_unit_test(P6_a_release_during_a_renewal_releases_both_ballots),
         cmocka_unit_test(

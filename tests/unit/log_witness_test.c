@@ -401,6 +401,55 @@ static void X6_the_members_learn_at_once_that_a_copy_counts_again(void **state)
     cluster_free(cluster);
 }
 
+static void X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lags(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    kill_member(cluster, B);
+    propose(cluster, A, 3);
+    pass(cluster, 5 * TN_SECOND);
+    cluster_store_position(cluster, W); /* it is at its bound */
+    cluster_crash(cluster, W);          /* both forget the slots that they have in memory */
+    cluster_crash(cluster, A);
+    log_cluster_start(cluster, W);
+    log_cluster_start(cluster, A);
+    cluster_event(cluster, A, TN_LOG_EVENT_RETAIN, 4);
+    lead(cluster, A, 2);
+    log_cluster_start(cluster, B);
+    pass(cluster, 20 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, B).state, TN_LOG_STATE_BEHIND);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A));
+    assert_int_equal(tn__log_resting(cluster->nodes[A].log), 0);
+    cluster_load(cluster, B, 3);
+    pass(cluster, 20 * TN_SECOND);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A) | BIT(B));
+    assert_int_equal(tn__log_resting(cluster->nodes[A].log), BIT(W));
+    cluster_free(cluster);
+}
+
+static bool drop_heartbeats(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                            const struct tn_log_message *message)
+{
+    (void)cluster;
+    (void)from;
+    (void)to;
+    return message->kind != TN_LOG_HEARTBEAT;
+}
+
+static void X6_a_member_that_learns_of_a_commit_late_stays_a_copy(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    cluster->filter = drop_heartbeats;
+    cluster_propose(cluster, A, 3);
+    pass(cluster, TN_MILLISECOND);
+    assert_int_equal(log_cluster_status(cluster, A).committed, 3);
+    assert_true(log_cluster_status(cluster, B).committed < 3);
+    cluster_event(cluster, A, TN_LOG_EVENT_RETAIN, 4);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A) | BIT(B));
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -424,6 +473,8 @@ int main(void)
         cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
         cmocka_unit_test(W3_a_damaged_learner_beside_one_full_member_is_repaired),
         cmocka_unit_test(X6_the_members_learn_at_once_that_a_copy_counts_again),
+        cmocka_unit_test(X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lags),
+        cmocka_unit_test(X6_a_member_that_learns_of_a_commit_late_stays_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

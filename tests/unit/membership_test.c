@@ -91,6 +91,9 @@ static void a_name_is_given_to_another_node_only_if_its_member_is_gone(void **st
     assert_int_equal(next.ids[3], 4); /* never the id of the former one */
     assert_int_equal(tn__roster_find_name(&next, "c"), 3);
     assert_true(tn__roster_is_replaced(&next, 2));
+    next.leaving |= 8;
+    next.ids[2] = 5; /* both leave, and the newer one has the lower place */
+    assert_int_equal(tn__roster_find_name(&next, "c"), 2);
 }
 
 static void an_address_is_given_to_another_node_only_if_its_member_is_not_connected(void **state)

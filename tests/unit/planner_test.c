@@ -7,7 +7,7 @@
  *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
  *   < has not caught up      = has the only copy   & a restart would find damage
  *   _ not in the log's configuration               @ this node, which has not read the cluster log
- *   | isolated
+ *   | isolated   $ has lost its promise in a further group, which is on all members
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
  * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
@@ -38,7 +38,7 @@ struct row {
 static struct {
     struct tn__roster roster;
     struct tn__seen seen;
-    struct tn__seen_group groups[3];
+    struct tn__seen_group groups[5];
     char letters[TN_MEMBERS_MAX + 1];
 } scene;
 
@@ -125,9 +125,15 @@ static struct tn__seen *see(const struct row *row)
     scene.seen.is_current = marked(text, "@") == 0;
     scene.seen.gone = 0;
     scene.seen.groups = scene.groups;
-    scene.seen.scratch = scene.groups + 1;
+    scene.seen.scratch = scene.groups + 2;
     if (row->group != NULL) {
         read_group(row->group);
+    }
+    if (marked(text, "$") != 0) {
+        struct tn__seen_group *further = &scene.groups[scene.seen.groups_count++];
+        *further = scene.seen.cluster;
+        further->placement.key = GROUP + 1;
+        further->soundness.faulty |= marked(text, "$");
     }
     return &scene.seen;
 }
@@ -204,6 +210,7 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b-! c&", NULL, "cluster", "wait repairing c"},
         {"a b-! c&", "*: a b c%", "cluster", "wait no_quorum 7 b"},
         {"a b c& dr", NULL, "cluster", "give d"},
+        {"a b c? d- e&", NULL, "cluster", "wait unconfirmed c"},
         {"a b- c~", NULL, "cluster", "wait restart_wait c"},
         {"a~ b-~ c~", NULL, "cluster", "take b"},
         {"a b! c! dr", NULL, "cluster", "wait no_quorum b"},
@@ -244,6 +251,9 @@ static void Z2_a_replacement_keeps_the_copies(void **state)
         {"a b cw dw!", ": a b c- dl", "group", "take c"},
         {"a br", ": a- bl", "group", "wait third_member b"},
         {"a br", ": a bl", "group", "done"},
+        {"a bl- cr", ": a b- cl", "group", "wait third_member c"},
+        {"a bl- cwr", ": a b- cl", "group", "take b"},
+        {"a bl- cr", ": a bl cl", "group", "release b"},
         {"a b c", ": a- b<", "group", "wait catching_up 7 b"},
         {"a b c dl-", ": a- d", "group", "take d"},
         {"a bl- c d!", ": a- b- dl", "group", "wait not_connected 7 d"},
@@ -287,11 +297,15 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
         {"a b c dr", "*: b% c%", "cluster", "give d"},
         {"a b c d", "*: d^_", "group", "enrol"},
         {"a b c-! Cr", ": b c", "cluster", "take c"},
+        {"a b c-! Cl-", ": b c", "cluster", "take c"},
         {"a b cl-! C", ": b c", "cluster", "wait no_quorum 7 c"},
         {"a b c-!", ": b c", "cluster", "wait no_quorum 7 c"},
         {"a b c-!", ": a b c", "cluster", "take c"},
         {"a b- c dw e!", ": a b- d el", "cluster", "wait not_connected 7 e"},
         {"a b c dw-", ": a b d", "cluster", "take d"},
+        {"a b-$ cw dr", ": b- c dl", "cluster", "wait last_voter 7 b"},
+        {"a b-$ cw dr", ": al b- c dl", "group", "give a"},
+        {"a b-$ cw dr", ": a b- c dl", "cluster", "take b"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -396,6 +410,8 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b! cw", ": a% bl= c?", "join b", "BUSY unconfirmed 7 c"},
         {"a b c! d e", ": a b c", "remove b", "NO_QUORUM not_connected 7 c"},
         {"a b c dw ew", ": a b d e", "remove a", "ONLY_COPY witness_majority 7 a"},
+        {"a b$ cw dr", ": b c dl", "remove b", "ONLY_COPY last_voter 7 b"},
+        {"a b! c! dw ew fr", "u: a b d e fl", "remove b", "ONLY_COPY witness_majority 7 b"},
         {"a b c dw", ": a d", "group -a", "ONLY_COPY last_voter 7 a"},
         {"a b c dw", ": a d", "group +b -a", "leaving: a"},
         {"a b cw dw", ": a b c d", "group -a", "LAST_VOTER witness_majority 7 a"},
@@ -523,9 +539,9 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1},
                      &scene.roster);
-    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1, which is away or "
-                               "damaged. Bring that member back with its data, or give the group "
-                               "up: tenure groups dissolve 65533");
+    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1. Bring that member back "
+                               "with its data. It may only be slow: see tenure status. If it is "
+                               "lost for good: tenure groups dissolve 65533");
 }
 
 static void texts_tell_two_members_of_one_name_apart(void **state)
@@ -539,7 +555,7 @@ static void texts_tell_two_members_of_one_name_apart(void **state)
          "the new b is not connected. Start it, or remove it: tenure groups remove 7 b."},
         {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 2}, "the former b is not connected. It is leaving"},
         {{TN_OBSTACLE_NO_QUORUM, GROUP, 2},
-         "group 7 has no quorum without the former b, which is away or damaged. Bring that"},
+         "group 7 has no quorum without the former b. Bring that"},
         {{TN_OBSTACLE_REPLACED, TN_NO_GROUP, 2}, "a new member has taken the name b,"},
         {{TN_OBSTACLE_CATCHING_UP, GROUP, 1}, "a is catching up"},
     };

@@ -17,7 +17,7 @@ static const uint32_t columns[] = {
 
 #define OTHERS "warning: another member is away, or has a trouble"
 #define COPIES "warning: with a witness, a group has one copy, or waits for it"
-#define SPACE "warning: little free space, or a witness drops writes"
+#define SPACE "warning: little free space, lost long packets, or a witness drops writes"
 #define SOON "warning: the last backup failed, or a certificate expires within 30 days"
 #define READS "serializable_read linearizable_read"
 
@@ -60,6 +60,7 @@ static const struct {
     [TN_FACT_NO_COPY] = {COPIES, ".......", ""},
     [TN_FACT_DISK_LOW] = {SPACE, ".......", ""},
     [TN_FACT_DROPS_WRITES] = {SPACE, ".......", ""},
+    [TN_FACT_ISOLATED] = {SPACE, ".......", ""},
     [TN_FACT_ONE_COPY] = {COPIES, ".......", ""},
     [TN_FACT_OBSTACLE] = {"warning: a change of members or a lost group needs an operator",
                           ".......", ""},

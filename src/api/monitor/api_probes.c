@@ -60,6 +60,7 @@ static void gather_troubles(const struct tn_node *node, struct tn__facts *facts)
         [TN_POLLED_LOW_SPACE] = TN_FACT_DISK_LOW,
         [TN_POLLED_SMALL_DISK] = TN_FACT_DISK_SMALL,
         [TN_POLLED_DROPS_WRITES] = TN_FACT_DROPS_WRITES,
+        [TN_POLLED_ISOLATED] = TN_FACT_ISOLATED,
     };
     _Static_assert(sizeof(facts->own) == (size_t)TN_POLLED_END * TN_TROUBLE_TEXT_BYTES,
                    "a text for each");

@@ -119,6 +119,13 @@ __attribute__((format(printf, 4, 5))) int tn__tool_fail(const struct tn__tool *t
 /* What to append to the reason of a failure. `is_late`: the time of --timeout has run out. */
 const char *tn__tool_timeout_advice(bool is_late);
 
+/* What to append to a failure at the current endpoint: the reason why that member is not healthy,
+ * or else `otherwise`. etcd's errors can't carry it, because clients compare them to the letter. */
+struct tn__tool_cause {
+    char text[400];
+};
+struct tn__tool_cause tn__tool_find_cause(struct tn__tool *tool, const char *otherwise);
+
 /* The object alone, without the words for people. `details` is taken over and may be NULL. */
 int tn__tool_end(const struct tn__tool *tool, int status, const char *error, const char *message,
                  json_t *details);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "cmd/tenure/tool_auth.h"
 #include "os/clock.h"
 #include "os/journal.h"
@@ -161,6 +162,25 @@ const char *tn__tool_timeout_advice(bool is_late)
     return is_late ? ". To wait longer, raise --timeout" : "";
 }
 
+/* The time of --timeout may be used up, so this takes a fifth more at most. */
+struct tn__tool_cause tn__tool_find_cause(struct tn__tool *tool, const char *otherwise)
+{
+    struct tn__tool_cause cause;
+    struct tn__tool_answer answer;
+    struct tn__http *node = &tool->nodes[tool->current];
+    tn_time end = tn__clock_now() + tn__smaller(tool->timeout / 5, TN_SECOND);
+    (void)tn__tool_call_node(node, "GET", "/health?exclude=NOSPACE", NULL, end, &answer);
+    const char *reason = tn__tool_text(answer.json, "reason", "");
+    if (reason[0] != '\0' && strstr(reason, "etcdserver: ") == NULL) {
+        snprintf(cause.text, sizeof(cause.text), ". %.100s is not healthy: %.250s", node->endpoint,
+                 reason);
+    } else {
+        snprintf(cause.text, sizeof(cause.text), "%s", otherwise);
+    }
+    json_decref(answer.json);
+    return cause;
+}
+
 const char *tn__tool_text(const json_t *object, const char *name, const char *otherwise)
 {
     const char *text = json_string_value(json_object_get(object, name));
@@ -274,9 +294,9 @@ static int call_in_turn(struct tn__tool *tool, const char *method, const char *p
     if (answer->json != NULL) {
         return TN_OK;
     }
-    *status =
-        tn__tool_fail(tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
-                      late ? "timeout" : "unreachable", "%s%s", why, tn__tool_timeout_advice(late));
+    *status = late ? tn__tool_fail(tool, TN_TOOL_TIMEOUT, "timeout", "%s%s", why,
+                                   tn__tool_find_cause(tool, tn__tool_timeout_advice(true)).text)
+                   : tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", why);
     return late ? TN_ERROR_TIMEOUT : TN_ERROR_REFUSED;
 }
 

@@ -67,9 +67,13 @@ static int show(const struct tn__tool *tool, const json_t *groups)
             tn__cmd_print(stdout, "group %lld: no leader now\n",
                           (long long)tn__tool_number(group, "group", 0));
         } else if (!tool->json) {
-            tn__cmd_print(stdout, "group %lld: %s leads, version %lld\n",
+            tn__cmd_print(stdout, "group %lld: %s leads",
                           (long long)tn__tool_number(group, "group", 0),
-                          tn__tool_text(leader, "name", "?"), (long long)version);
+                          tn__tool_text(leader, "name", "?"));
+            if (version != 0) { /* known only after the leader's first entry was executed */
+                tn__cmd_print(stdout, ", version %lld", (long long)version);
+            }
+            tn__cmd_print(stdout, "\n");
         }
     }
     if (tool->json) {

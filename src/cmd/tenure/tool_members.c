@@ -426,6 +426,7 @@ struct removal {
     bool can_wait;   /* the server takes `node` and `wait`, which release afc5a8d9 does not */
     enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_CANCELLED, REMOVAL_OVER } state;
     json_t *last; /* the last member or error that had the field `obstacle`; NULL: none */
+    json_t *members; /* the last list that had the member; NULL: none */
 };
 
 static void note_obstacle(struct removal *removal, json_t *object)
@@ -463,7 +464,7 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
     if (answer.status != 200) {
         return tn__tool_refused(tool, &answer);
     }
-    const json_t *members = json_object_get(answer.json, "members");
+    json_t *members = json_object_get(answer.json, "members");
     json_t *member;
     size_t i;
     bool was_decided = removal->state == REMOVAL_DECIDED;
@@ -481,6 +482,8 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
                                  : was_decided                    ? REMOVAL_CANCELLED
                                                                   : REMOVAL_WISHED;
                 note_obstacle(removal, member);
+                json_decref(removal->members);
+                removal->members = json_incref(members);
             }
         }
     }
@@ -573,6 +576,34 @@ static int await_removal(struct tn__tool *tool, struct removal *removal)
     return status;
 }
 
+/* Without a witness, the status has no warning about copies. So report here what is left. */
+static void warn_of_what_is_left(const struct removal *removal)
+{
+    const json_t *member;
+    size_t i;
+    const char *server = NULL;
+    uint32_t servers = 0;
+    uint32_t witnesses = 0;
+    bool was_witness = false;
+    json_array_foreach(removal->members, i, member)
+    {
+        if (tn__tool_number(member, "node", 0) == removal->id) {
+            was_witness = tn__tool_flag(member, "witness");
+        } else if (!tn__tool_flag(member, "leaving") && tn__tool_flag(member, "witness")) {
+            witnesses++;
+        } else if (!tn__tool_flag(member, "leaving")) {
+            servers++;
+            server = tn__tool_text(member, "name", "?");
+        }
+    }
+    fflush(stdout);
+    if (servers == 1) {
+        tn__cmd_print(stderr, "tenure: %s has the only copy of the data. Add members\n", server);
+    } else if (servers == 2 && witnesses == 0 && was_witness) {
+        tn__cmd_print(stderr, "tenure: two servers alone tolerate no failure. Add a member\n");
+    }
+}
+
 static int leave(struct tn__tool *tool, const char *name)
 {
     struct removal removal = {.name = name, .version = -1};
@@ -585,7 +616,9 @@ static int leave(struct tn__tool *tool, const char *name)
         tn__cmd_print(stdout,
                       "%s leaves the cluster. It is not needed any more, and stops by itself\n",
                       name);
+        warn_of_what_is_left(&removal);
     }
+    json_decref(removal.members);
     return status;
 }
 

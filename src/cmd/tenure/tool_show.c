@@ -142,13 +142,18 @@ static void show_node(const json_t *node)
         (long long)tn__tool_number(clients, "waiting", 0));
 }
 
-static void show_group(const json_t *group)
+/* A witness executes nothing, and while it rests it does not follow the commits. */
+static void show_group(const json_t *group, bool is_witness)
 {
-    tn__cmd_print(stdout,
-                  "  group  %-6lld %-6s %-18s leader %-12s committed %lld, executed %lld%s\n",
+    const char *leader = tn__tool_text(json_object_get(group, "leader"), "name", "-");
+    tn__cmd_print(stdout, "  group  %-6lld %-6s %-18s leader ",
                   (long long)tn__tool_number(group, "group", 0), tn__tool_text(group, "mode", "?"),
-                  tn__tool_text(group, "state", "?"),
-                  tn__tool_text(json_object_get(group, "leader"), "name", "-"),
+                  tn__tool_text(group, "state", "?"));
+    if (is_witness) {
+        tn__cmd_print(stdout, "%s\n", leader);
+        return;
+    }
+    tn__cmd_print(stdout, "%-12s committed %lld, executed %lld%s\n", leader,
                   (long long)tn__tool_number(group, "committed", 0),
                   (long long)tn__tool_number(group, "executed", 0),
                   json_object_get(group, "halt") != NULL ? ", halted: see the node's messages"
@@ -213,7 +218,7 @@ static void show_groups(const json_t *node)
     size_t i;
     json_array_foreach(groups, i, group)
     {
-        show_group(group);
+        show_group(group, tn__tool_flag(node, "witness"));
     }
     if (json_array_size(groups) == 0) {
         tn__cmd_print(stdout, "  groups none\n");

@@ -12,7 +12,7 @@
 /* More than the longest transaction that a server can accept, in base64. */
 #define INPUT_BYTES_MAX (2 * TN_STORE_REQUEST_BYTES_MAX)
 
-int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
+int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
 {
     static const struct {
         const char *part; /* of the message */
@@ -48,13 +48,16 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
         {"too many operations",
          "Split the transaction, or start all members with a higher --max-txn-ops", TN_CMD_FAILED},
     };
-    char message[700];
+    char message[TN_TOOL_MESSAGE_BYTES];
     int status = TN_CMD_FAILED;
     const char *text = tn__tool_text(error, "message", "the server refused without a reason");
+    bool is_unserved = strstr(text, "timed out") != NULL || strstr(text, "no leader") != NULL;
+    const struct tn__tool_cause cause =
+        is_unserved ? tn__tool_find_cause(tool, "") : (struct tn__tool_cause){""};
     snprintf(message, sizeof(message), "%.500s", text);
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
         if (strstr(text, known[i].part) != NULL) {
-            snprintf(message, sizeof(message), "%.500s. %s", text, known[i].advice);
+            snprintf(message, sizeof(message), "%.300s%s. %s", text, cause.text, known[i].advice);
             status = known[i].status;
             break;
         }
@@ -68,7 +71,7 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
 }
 
 /* Errors of streams are objects within the answer. */
-static int finish(const struct tn__tool *tool, struct tn__tool_answer *answer)
+static int finish(struct tn__tool *tool, struct tn__tool_answer *answer)
 {
     json_t *error = json_object_get(answer->json, "error");
     if (answer->status == 200 && error == NULL) {
@@ -140,9 +143,12 @@ int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
     json_decref(answer->json);
     answer->json = NULL;
     bool late = result == TN_ERROR_TIMEOUT;
+    char why[sizeof(node->why)];
+    memcpy(why, node->why, sizeof(why)); /* the search for the cause may overwrite it */
+    const char *advice = tn__tool_timeout_advice(late);
     return tn__tool_fail(
         tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED, late ? "timeout" : "unreachable", "%s%s%s",
-        node->why, tn__tool_timeout_advice(late),
+        why, late && sent ? tn__tool_find_cause(tool, advice).text : advice,
         sent ? ". The change may have been done, or may be done yet: check before you repeat it"
              : "");
 }

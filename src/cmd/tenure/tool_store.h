@@ -37,7 +37,7 @@ int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
                     struct tn__tool_answer *answer);
 
 /* Complain about an error of etcd's API, with what to do next. Takes its JSON. */
-int tn__tool_store_refused(const struct tn__tool *tool, json_t *error);
+int tn__tool_store_refused(struct tn__tool *tool, json_t *error);
 
 /* Bytes as a JSON text in base64. */
 json_t *tn__tool_encode(const char *bytes, size_t count);

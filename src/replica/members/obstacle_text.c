@@ -54,9 +54,9 @@ static struct wording in_group(enum tn__obstacle_kind kind)
                                 "Check its MTU, or remove it: tenure groups remove # @. To keep "
                                 "members that are leaving, first: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
-        return (struct wording){
-            "& has no quorum without @, which is away or damaged",
-            "Bring that member back with its data, or give the group up: tenure groups dissolve #"};
+        return (struct wording){"& has no quorum without @",
+                                "Bring that member back with its data. It may only be slow: see "
+                                "tenure status. If it is lost for good: tenure groups dissolve #"};
     case TN_OBSTACLE_WITNESS_MAJORITY:
         return (struct wording){
             "witnesses would be a majority of &",
@@ -108,9 +108,10 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"the members of & differ in its window or mode",
                                 "Start each with the group's first options: see their logs"};
     case TN_OBSTACLE_NO_QUORUM:
-        return (struct wording){"& has no quorum without @, which is away or damaged",
-                                "Bring that member back with its data. If a majority is lost, see "
-                                "tenure recover"};
+        return (struct wording){"& has no quorum without @",
+                                "Bring that member back with its data. It may only be slow: see "
+                                "tenure status. If a majority is lost for good, see tenure "
+                                "recover"};
     case TN_OBSTACLE_THIRD_MEMBER:
         return (struct wording){"@ does not vote before a third member is ready, as two voters "
                                 "tolerate no failure",

@@ -195,7 +195,8 @@ static struct tn__step check_majorities(const struct tn__seen *seen,
     if (!is_majority(~(unsound | seen->fragile), after)) {
         return await_repair(seen, after & seen->fragile);
     }
-    return keeps_quorum(~(unsound | unproven(seen, group)), voters, after)
+    tn_member_set proven = ~(unsound | unproven(seen, group));
+    return keeps_quorum(proven, voters, after) && is_majority(proven & ~seen->fragile, after)
                ? done
                : check_proven(seen, group, voters & ~unsound);
 }
@@ -329,11 +330,23 @@ static struct tn__step wait_for_actor(const struct tn__seen *seen, tn_member_set
 
 /* ---- Further conditions for the voters of the cluster ---------------------------------------- */
 
-/* The replacement of a leaving member: the member that has the same name and stays. 0: none. */
+/* The member that has taken the name of a leaving one. It may be leaving, too. 0: none. */
 static tn_member_set successor_of(const struct tn__roster *roster, tn_member_set leaver)
 {
     int32_t place = tn__roster_find_name(roster, roster->names[__builtin_ctz(leaver)]);
-    return tn__member_bit((uint32_t)place) & ~roster->leaving;
+    return tn__member_bit((uint32_t)place) & ~leaver;
+}
+
+/* Is this member sound for a step of the cluster? A fault in any log on all members counts, because
+ * it may keep a learner from its vote until the member has lost its own (Z1). */
+static bool is_sound_in_cluster(const struct tn__seen *seen, tn_member_set member)
+{
+    bool is_sound = (tn__unsound(&seen->cluster) & member) == 0;
+    for (uint32_t i = 0; i < seen->groups_count && is_sound; i++) {
+        const struct tn__seen_group *group = log_on_all(seen, i);
+        is_sound = group == NULL || (group->soundness.faulty & member) == 0;
+    }
+    return is_sound;
 }
 
 /* G11: may the group need this leaving member as its leader? Only a voter of the cluster can get a
@@ -344,9 +357,8 @@ static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_g
 {
     const struct tn__placement *placement = &group->placement;
     tn_member_set others = possible_leaders(seen->roster) & ~leaver;
-    bool is_sound = (tn__unsound(&seen->cluster) & leaver) == 0;
     if ((leaver & placement->members & ~seen->roster->witnesses) == 0 ||
-        (!is_sound && successor_of(seen->roster, leaver) != 0)) {
+        (successor_of(seen->roster, leaver) != 0 && !is_sound_in_cluster(seen, leaver))) {
         return false;
     }
     if (!is_placed(group)) {
@@ -356,7 +368,8 @@ static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_g
         return false;
     }
     return tn__members_in(placement->voters & others) + placement->is_followed < 2 ||
-           (is_sound && !tn__has_full_majorities(placement->voters, ~others));
+           (!tn__has_full_majorities(placement->voters, ~others) &&
+            is_sound_in_cluster(seen, leaver));
 }
 
 /* Does this log, which is on all members, allow the cluster's voters to become `after`? The log
@@ -466,13 +479,14 @@ static struct tn__step check_goal(const struct tn__seen *seen, const struct tn__
 }
 
 /* Z2: the learners that must get their votes before this leaving full member loses its vote, or its
- * log. */
+ * log. A voter waits for each full learner, even for one that needs a third member first. */
 static tn_member_set awaited_by(const struct tn__seen *seen, const struct tn__seen_group *group,
                                 tn_member_set leaver)
 {
     tn_member_set left = (leaver & seen->roster->witnesses) == 0 ? candidates_of(seen, group) : 0;
-    tn_member_set awaited = 0;
     left &= is_cluster(group) ? successor_of(seen->roster, leaver) : TN_ALL_MEMBERS;
+    bool votes = (leaver & group->placement.voters) != 0;
+    tn_member_set awaited = votes ? left & ~seen->roster->witnesses : 0;
     for (; left != 0; left &= left - 1) {
         awaited |=
             is_done(check_goal(seen, group, tn__first_member(left))) ? tn__first_member(left) : 0;
@@ -561,6 +575,26 @@ static struct tn__step give_vote(const struct tn__seen *seen, const struct tn__s
                : step;
 }
 
+/* The learners of a group that can't make room for this leaving member: they get their votes in the
+ * cluster only after it has lost its own (Z1), which it keeps for the group (G11). */
+static tn_member_set held_up_by(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                tn_member_set leaver)
+{
+    const struct tn__roster *roster = seen->roster;
+    tn_member_set held_up = 0;
+    if (is_cluster(group) || !needs_as_leader(seen, group, leaver)) {
+        return 0;
+    }
+    for (tn_member_set left = candidates_of(seen, group) & roster->ready; left != 0;
+         left &= left - 1) {
+        const struct tn__obstacle why = give_vote(seen, &seen->cluster, tn__first_member(left)).why;
+        if (why.kind == TN_OBSTACLE_TURN && why.member == roster->ids[__builtin_ctz(leaver)]) {
+            held_up |= tn__first_member(left);
+        }
+    }
+    return held_up;
+}
+
 static struct tn__step take_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
                                  tn_member_set member)
 {
@@ -568,7 +602,7 @@ static struct tn__step take_vote(const struct tn__seen *seen, const struct tn__s
     tn_member_set after = placement->voters & ~member;
     tn_member_set leaders = after & possible_leaders(seen->roster);
     if (leaders == 0 || !tn__has_full_majorities(after, seen->roster->witnesses)) {
-        tn_member_set room = making_room(seen, group) & ~member;
+        tn_member_set room = making_room(seen, group) & ~member & ~held_up_by(seen, group, member);
         enum tn__obstacle_kind kind = room != 0      ? TN_OBSTACLE_TURN
                                       : leaders == 0 ? TN_OBSTACLE_LAST_VOTER
                                                      : TN_OBSTACLE_WITNESS_MAJORITY;

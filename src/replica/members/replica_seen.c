@@ -77,7 +77,10 @@ static bool is_frozen_at(const struct tn__seen_group *group, uint32_t place)
     return (group->soundness.faulty >> place & 1U) != 0;
 }
 
-static void see_log(const struct tn__replica_group *here, struct tn__seen_group *group)
+/* `reported`: the version of the newest voters that a member has reported. The voters of this
+ * node's log do not count if they are older, or if a sound member has committed more. */
+static void see_log(const struct tn__replica_group *here, uint32_t reported,
+                    struct tn__seen_group *group)
 {
     const struct tn__roster *roster = &here->replica->members.roster;
     const struct tn_log_configuration newest = tn__replica_newest_configuration(here);
@@ -86,7 +89,9 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     bool is_placed = group->placement.version != 0;
     tn_log_status(here->log, here->replica->now, &status);
     log->is_disputed = here->is_disputed;
-    bool is_recent = !is_frozen_at(group, tn__replica_self(here->replica));
+    tn_member_set ahead = tn__log_committed_by(here->log, status.committed + 1);
+    bool is_recent = status.configuration >= reported && (ahead & ~tn__unsound(group)) == 0 &&
+                     !is_frozen_at(group, tn__replica_self(here->replica));
     if (roster->version != 0 && tn__replica_has_recent_voters(here, &status) &&
         (status.able != 0 || (group->placement.is_followed == 0 && is_recent))) {
         log->voters = tn__members_meant(roster, status.voters, status.configuration);
@@ -140,14 +145,20 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
     uint32_t self = tn__replica_self(replica);
     group->log = (struct tn__seen_log){
         .voters = placement->voters, .able = TN_ALL_MEMBERS, .caught_up = placement->voters};
+    /* The only member of a group needs no links to commit. */
+    group->soundness.isolated &= tn__members_in(placement->members) > 1 ? TN_ALL_MEMBERS : 0;
+    group->soundness.faulty |= group->soundness.isolated;
+    uint32_t newest = 0; /* a member that lags reports former voters */
     tn_member_set left = placement->members & replica->health.have_group_reports;
     for (; left != 0; left &= left - 1) {
         const struct tn__reported_group reported = tn__group_report_find(
             tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
         note_state(&group->soundness, tn__first_member(left), reported.state);
-        if (reported.voters != 0 && placement->is_followed == 0 &&
+        if (reported.voters != 0 && placement->is_followed == 0 && reported.version >= newest &&
+            (reported.voters & ~placement->members) == 0 &&
             !is_frozen_at(group, (uint32_t)__builtin_ctz(left))) {
             group->log.voters = reported.voters;
+            newest = reported.version;
         }
     }
     bool is_erased = here == NULL && tn__replica_has_deleted(replica, key);
@@ -156,7 +167,7 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
     group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: they open on demand */
     if (here != NULL && here->proposals != NULL && here->peers != 0 &&
         !tn__replica_is_dormant(here)) {
-        see_log(here, group);
+        see_log(here, newest, group);
     }
 }
 
@@ -251,7 +262,6 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
     uint32_t troubles = sees_all || member != seen->own ? tn__replica_troubles(replica, place) : 0;
     seen->restarting |= (troubles & TN_TROUBLE_RESTART_WAIT) != 0 ? member : 0;
     seen->common.isolated |= (troubles & TN_TROUBLE_ISOLATED) != 0 ? member : 0;
-    seen->common.faulty |= seen->common.isolated;
     if (seen->level >= TN_FEATURE_HEALTH && (troubles & TN_TROUBLES_UNFIT) != 0) {
         seen->unfit |= member;
     }
@@ -264,6 +274,7 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
         const struct tn__span report = tn__replica_group_report(replica, place);
         see_disk(seen, member, tn__group_report_flags(report), tn__group_report_version(report));
     } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
+        seen->common.faulty |= health->below_level & member;
         seen->unconfirmed |= member;
         seen->unfit |= member;
     } else {
@@ -369,23 +380,23 @@ struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uin
     return member != 0 ? tn__plan_obstacle(seen, &seen->cluster, member) : (struct tn__obstacle){0};
 }
 
-struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
+static struct tn__obstacle find_group_obstacle(const struct tn__replica *replica,
                                                const struct tn__seen *seen,
-                                               const struct tn__placement *placement)
+                                               const struct tn__seen_group *group)
 {
-    const struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
+    const struct tn__placement *placement = &group->placement;
     if (placement->version != 0) {
-        const struct tn__obstacle why = tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
+        const struct tn__obstacle why = tn__plan_obstacle(seen, group, TN_ALL_MEMBERS);
         bool is_outdated = why.kind == TN_OBSTACLE_NONE && (placement->members & seen->own) != 0 &&
                            tn__replica_serves_former(replica, placement->key);
         return is_outdated ? blame(seen, TN_OBSTACLE_CLOSED, placement->key, seen->own) : why;
     }
-    struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
+    struct tn__obstacle quorum = tn__plan_quorum(seen, group);
     const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
     if (quorum.kind != TN_OBSTACLE_NONE && cluster.kind != TN_OBSTACLE_NONE) {
         quorum = cluster; /* the cluster must regain its quorum first */
     }
-    tn_member_set deleters = group.soundness.deleted & ~placement->leaving;
+    tn_member_set deleters = group->soundness.deleted & ~placement->leaving;
     if (quorum.kind == TN_OBSTACLE_NONE && deleters != 0) {
         return blame(seen, TN_OBSTACLE_DELETED, placement->key, deleters);
     }
@@ -393,6 +404,25 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     return quorum.kind != TN_OBSTACLE_NONE || changing == 0
                ? quorum
                : tn__plan_obstacle(seen, &seen->cluster, changing);
+}
+
+/* Z5: a member that has just connected may be damaged, so the quorum must not rest on it before its
+ * first report. */
+struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
+                                               const struct tn__seen *seen,
+                                               const struct tn__placement *placement)
+{
+    struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
+    const struct tn__obstacle why = find_group_obstacle(replica, seen, &group);
+    tn_member_set silent =
+        group.log.voters & seen->view.connected & ~seen->own & ~replica->health.have_group_reports;
+    if (why.kind != TN_OBSTACLE_NONE || silent == 0 || seen->level < TN_FEATURE_GROUP_REPORTS) {
+        return why;
+    }
+    group.soundness.faulty |= silent;
+    return tn__plan_quorum(seen, &group).kind != TN_OBSTACLE_NONE
+               ? blame(seen, TN_OBSTACLE_UNCONFIRMED, placement->key, silent)
+               : why;
 }
 
 tn_member_set tn__replica_may_stop(const struct tn__replica *replica)

@@ -20,6 +20,7 @@ static void put_range(uint8_t *range, uint32_t key, struct tn__reported_group gr
     tn__put_u16(range + 4, 1);
     tn__put_u16(range + 6, (uint16_t)group.state);
     tn__put_u16(range + 8, (uint16_t)group.voters);
+    tn__put_u32(range + 10, group.version);
 }
 
 size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
@@ -30,7 +31,7 @@ size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
         uint8_t *last = bytes + length - TN_GROUP_REPORT_RANGE_BYTES;
         uint16_t count = tn__get_u16(last + 4);
         if (tn__get_u32(last) + count == key && tn__get_u16(last + 6) == group.state &&
-            tn__get_u16(last + 8) == group.voters) {
+            tn__get_u16(last + 8) == group.voters && tn__get_u32(last + 10) == group.version) {
             tn__put_u16(last + 4, (uint16_t)(count + 1));
             return length;
         }
@@ -112,7 +113,8 @@ struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t
         } else if (key - tn__get_u32(range) >= tn__get_u16(range + 4)) {
             low = middle + 1;
         } else {
-            return (struct tn__reported_group){tn__get_u16(range + 6), tn__get_u16(range + 8)};
+            return (struct tn__reported_group){tn__get_u16(range + 6), tn__get_u16(range + 8),
+                                               tn__get_u32(range + 10)};
         }
     }
     return (struct tn__reported_group){.state = TN_GROUP_CLOSED};

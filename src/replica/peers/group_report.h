@@ -6,11 +6,13 @@
  *        0      8  TN_GROUP_REPORT_KIND
  *        8      4  the newest roster version that the sender's disk has confirmed
  *       12      4  enum tn__disk_flag; unknown bits are ignored
- *       16  10 * n ranges of groups, by rising key:
- *                    the first key 4, the number of keys 2, enum tn__group_state 2, voters 2
+ *       16  14 * n ranges of groups, by rising key:
+ *                    the first key 4, the number of keys 2, enum tn__group_state 2, voters 2,
+ *                    the version of their configuration 4
  *
  * A group that is in no range is closed at the sender. `voters` are those of the group's log, if
- * they differ from the decided ones, and else 0. Pure. */
+ * they differ from the decided ones or a member is leaving. Else they and their version are 0.
+ * Pure. */
 #ifndef TN_REPLICA_GROUP_REPORT_H
 #define TN_REPLICA_GROUP_REPORT_H
 
@@ -21,7 +23,7 @@
 
 #define TN_GROUP_REPORT_KIND 513U
 #define TN_GROUP_REPORT_HEAD_BYTES 16U
-#define TN_GROUP_REPORT_RANGE_BYTES 10U
+#define TN_GROUP_REPORT_RANGE_BYTES 14U
 #define TN_GROUP_REPORT_BYTES_MAX                                                                  \
     (TN_GROUP_REPORT_HEAD_BYTES + TN_GROUP_REPORT_RANGE_BYTES * (TN_GROUPS_MAX + 2U))
 
@@ -43,6 +45,7 @@ enum tn__group_state {
 struct tn__reported_group {
     enum tn__group_state state;
     tn_member_set voters;
+    uint32_t version;
 };
 
 /* Both return the length of the report. Keys must be added in rising order. */

@@ -19,6 +19,7 @@
 #include "base/buffer.h"
 #include "base/span.h"
 #include "replica/durable/free_space.h"
+#include "replica/durable/stall.h"
 
 /* The message type of a health report. It is higher than the types of the other messages that
  * bypass the log (service/etcd_note.h, api/v1/api_hints.h), so that they do not collide. */
@@ -62,11 +63,15 @@ struct tn__health {
      * backup. The I/O layer passes them to tn__replica_report_health(). */
     uint32_t of_world;
     struct tn__free_space space;
+    uint64_t awaited_batch;            /* of the WAL, at the last periodic report; 0: none */
+    struct tn__stall stall;            /* of that batch */
     uint32_t own;                      /* all troubles in the last report of this member */
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
     /* The peers that each member reports as disconnected. */
     tn_member_set unreached[TN_MEMBERS_MAX];
+    /* Members that fail to store the feature level in use, and so drop this node's frames (U5). */
+    tn_member_set below_level;
 
     tn_member_set have_group_reports; /* members that sent a group report (group_report.h) */
     struct tn__buffer group_reports[TN_MEMBERS_MAX];
@@ -79,6 +84,7 @@ static inline void tn__health_forget(struct tn__health *health, uint32_t place)
 {
     health->have_reported &= ~((tn_member_set)1 << place);
     health->have_group_reports &= ~((tn_member_set)1 << place);
+    health->below_level &= ~((tn_member_set)1 << place);
 }
 
 void tn__health_free(struct tn__health *health, const struct tn__memory *memory);

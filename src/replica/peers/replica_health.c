@@ -110,19 +110,29 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
     tn_log_status(group->log, group->replica->now, &status);
     if (status.state == TN_LOG_STATE_STOPPED || tn__log_has_lost_promise(group->log)) {
         own.state = TN_GROUP_FAULTY;
+    } else if (group->way.is_isolated) { /* it also holds up a repair */
+        own.state = TN_GROUP_ISOLATED;
     } else if (status.state == TN_LOG_STATE_DAMAGED) {
         own.state = TN_GROUP_DAMAGED;
-    } else if (group->way.is_isolated) {
-        own.state = TN_GROUP_ISOLATED;
     } else if (status.state == TN_LOG_STATE_BEHIND ||
                tn__log_witnesses_ahead(group->log, &unheard) != 0) {
         own.state = TN_GROUP_BEHIND;
     }
     if (group->placement.is_followed == 0 && !group->is_witnessed &&
+        (status.voters != group->placement.voters || group->placement.leaving != 0) &&
         tn__replica_has_recent_voters(group, &status)) {
-        own.voters = status.voters != group->placement.voters ? status.voters : 0;
+        own.voters = status.voters;
+        own.version = status.configuration;
     }
     return own;
+}
+
+/* The WAL's next batch, if records wait for it; else 0. They need not belong to an open group. */
+static uint64_t find_awaited_batch(const struct tn__replica *replica)
+{
+    const struct tn__log_writer *writer = replica->writer;
+    bool waits = writer != NULL && (writer->gathered || writer->gathering > writer->durable + 1);
+    return waits ? writer->durable + 1 : 0;
 }
 
 /* The cluster log has no lease, so the shortest one measures a hang. */
@@ -137,13 +147,11 @@ uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
         lease_ns =
             replica->lease_ns[i] != 0 ? tn__smaller(lease_ns, replica->lease_ns[i]) : lease_ns;
     }
+    uint64_t batch = find_awaited_batch(replica);
+    bool hangs = batch != 0 && batch == replica->health.awaited_batch &&
+                 tn__stall_hangs(&replica->health.stall, replica->now, lease_ns);
     bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
-                     replica->health.space.level == TN_SPACE_FULL;
-    for (uint32_t i = 0; i < replica->groups_count && !is_faulty; i++) {
-        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        is_faulty = group->line.appended > group->line.durable &&
-                    tn__stall_hangs(&group->stall, replica->now, lease_ns);
-    }
+                     replica->health.space.level == TN_SPACE_FULL || hangs;
     return (is_faulty ? TN_DISK_FAULTY : 0) |
            (tn__replica_is_fragile(replica) ? TN_DISK_FRAGILE : 0);
 }
@@ -213,6 +221,11 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
 {
     tn__replica_enter(replica, now, random);
     replica->health.of_world = of_world;
+    uint64_t batch = find_awaited_batch(replica);
+    if (batch != replica->health.awaited_batch) {
+        replica->health.awaited_batch = batch;
+        tn__stall_begin(&replica->health.stall, replica->now);
+    }
     tn__replica_follow_isolation(replica);
     send_reports(replica, true);
 }
@@ -261,6 +274,9 @@ uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member
     if (tn__replica_level(replica) < TN_FEATURE_HEALTH ||
         (replica->frames.connected[TN_CHANNEL_CONTROL] >> member & 1U) == 0) {
         return 0;
+    }
+    if ((replica->health.below_level >> member & 1U) != 0) {
+        return TN_TROUBLE_DISK_FAULT;
     }
     return (replica->health.have_reported >> member & 1U) != 0 ? replica->health.reported[member]
                                                                : TN_TROUBLE_UNKNOWN;

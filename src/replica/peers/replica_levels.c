@@ -12,7 +12,8 @@
  *
  * The voter that coordinates membership changes (replica_seen.h) asks all members to confirm
  * that they support a new level, and then proposes it. Frames and disk writes can be lost, so both
- * are retried.
+ * are retried. A member that can't store the level can't send that level's reports either. So with
+ * each retry it repeats the notice of its former level, which the others take as a disk fault.
  *
  * Invariant: while a level can be proposed, or is decided and not yet used, the timer
  * members.look_at is set. A node without a data directory needs no timer. It counts a level as
@@ -119,6 +120,9 @@ enum tn__frame_fault tn__replica_take_level_message(struct tn__replica *replica,
     }
     tn__levels_hear(&replica->levels, member, &message);
     follow_levels(replica, &former);
+    if (message.kind == TN_LEVEL_MESSAGE_NOTICE && message.stored < replica->levels.used) {
+        replica->health.below_level |= tn__member_bit(member);
+    }
     if (message.kind == TN_LEVEL_MESSAGE_QUESTION) {
         send_level_message(replica, tn__member_bit(member), TN_LEVEL_MESSAGE_ANSWER,
                            message.question);
@@ -173,6 +177,7 @@ void tn__replica_do_levels(struct tn__replica *replica, bool coordinates)
     follow_levels(replica, &former);
     if (levels->used < levels->decided && replica->now >= members->level_until) {
         show_levels(replica); /* retry: the write of the node file has failed, or is slow */
+        send_level_message(replica, other_members(replica), TN_LEVEL_MESSAGE_NOTICE, 0);
     } else if (levels->used < levels->decided) {
         tn__replica_look_at_members(replica, members->level_until);
     }

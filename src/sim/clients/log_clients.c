@@ -43,6 +43,7 @@ struct tn__log_clients {
     uint64_t argument;
     uint32_t chosen; /* ids, so far */
     bool is_stopped;
+    bool are_directed;
     struct client clients[TN_LOG_CLIENTS_MAX];
 };
 
@@ -179,6 +180,24 @@ static void call_commands(struct tn__log_clients *clients, struct client *client
     propose(clients, client, commands);
 }
 
+/* The member that gets a call which was drawn for `drawn`. */
+static uint32_t direct_call(const struct tn__log_clients *clients, uint32_t drawn, uint32_t group)
+{
+    const struct tn__world *world = clients->world;
+    if (!clients->are_directed || drawn == TN_WORLD_NONE) {
+        return drawn;
+    }
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        uint32_t process = (drawn + i) % world->nodes_count;
+        if (tn__world_runs(world, process) && tn__world_serves(world, process, group) &&
+            !tn__world_is_outside(world, process, group) &&
+            !tn__world_stays_faulty(world, process)) {
+            return process;
+        }
+    }
+    return drawn;
+}
+
 static void call(struct tn__log_clients *clients, struct client *client)
 {
     const struct tn__world_options *options = &clients->world->options;
@@ -187,6 +206,7 @@ static void call(struct tn__log_clients *clients, struct client *client)
     /* A client with an id keeps to its group: its sequence is one there. */
     uint32_t group = client->is_once ? (uint32_t)((uint64_t)(client - clients->clients) % groups)
                                      : (uint32_t)below(clients, groups);
+    process = direct_call(clients, process, group);
     if (process == TN_WORLD_NONE || !tn__world_serves(clients->world, process, group)) {
         finish(clients, client); /* no member is up, or this one lacks the group */
         return;
@@ -228,6 +248,7 @@ static void call(struct tn__log_clients *clients, struct client *client)
 static void call_again(struct tn__log_clients *clients, struct client *client)
 {
     uint32_t process = tn__world_someone(clients->world, &clients->random);
+    process = direct_call(clients, process, client->group);
     client->generation++;
     wake_in(clients, client, clients->options.timeout_ns);
     if (process == TN_WORLD_NONE || tn__world_is_witness(clients->world, process)) {
@@ -349,11 +370,17 @@ struct tn__log_clients *tn__log_clients_new(struct tn__world *world, struct tn__
 void tn__log_clients_rest(struct tn__log_clients *clients, bool rest)
 {
     clients->is_stopped = rest;
+    clients->are_directed = false;
     for (uint32_t i = 0; i < clients->options.count && !rest; i++) {
         if (!clients->clients[i].is_waiting) {
             finish(clients, &clients->clients[i]);
         }
     }
+}
+
+void tn__log_clients_direct(struct tn__log_clients *clients)
+{
+    clients->are_directed = true;
 }
 
 uint32_t tn__log_clients_waiting(const struct tn__log_clients *clients)

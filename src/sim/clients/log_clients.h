@@ -39,4 +39,7 @@ struct tn__log_clients *tn__log_clients_new(struct tn__world *world, struct tn__
 void tn__log_clients_rest(struct tn__log_clients *clients, bool rest);
 uint32_t tn__log_clients_waiting(const struct tn__log_clients *clients);
 
+/* Until they rest, the clients call only at sound members of their group, if it has any. */
+void tn__log_clients_direct(struct tn__log_clients *clients);
+
 #endif

@@ -174,6 +174,15 @@ static void see_crashed(struct tn__faults *faults, const struct tn__sight *sight
     }
 }
 
+/* A new machine has nothing of the one that had its place: no fault, and no block of its disk. */
+static void forget_machine(struct tn__faults *faults, uint32_t process)
+{
+    faults->reporters[process].restart_word = 0;
+    tn__sim_disk_free(faults->backups[process].disk);
+    faults->backups[process].disk = NULL;
+    tn__faults_lasting_end(faults, process);
+}
+
 static void see(void *context, const struct tn__sight *sight)
 {
     struct tn__faults *faults = context;
@@ -182,8 +191,7 @@ static void see(void *context, const struct tn__sight *sight)
         notice->name_bytes == sizeof("log/0") - 1) {
         faults->tokens[sight->process][notice->name[notice->name_bytes - 1] - '0'] = notice->token;
     } else if (sight->kind == TN_SIGHT_ADMITTED) {
-        faults->reporters[sight->process].restart_word = 0; /* the member is another one */
-        tn__faults_lasting_end(faults, sight->process);
+        forget_machine(faults, sight->process);
     } else if (sight->kind == TN_SIGHT_CRASHED) {
         see_crashed(faults, sight);
     } else if (sight->kind == TN_SIGHT_WRITE_FAILED) {

@@ -65,13 +65,18 @@ static void pick_links(struct tn__faults *faults, uint32_t process, bool may_jam
     faults->jams_control = (faults->jams_control & ~bit) | (jams_control ? bit : 0);
 }
 
-static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
+static void afflict(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
-    faults->world->lasting |= tn__member_bit(process);
     if ((tn__fault_bit(fault) & TN_LINK_FAULTS) != 0) {
         faults->world->bad_links |= tn__member_bit(process);
     }
     faults->ailing[fault] |= tn__member_bit(process);
+}
+
+static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
+{
+    faults->world->lasting |= tn__member_bit(process);
+    afflict(faults, fault, process);
     faults->hits[fault]++;
     pick_links(faults, process, true);
     if (fault == TN_FAULT_DEAD) {
@@ -83,13 +88,14 @@ static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_
 void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
     tn_assert(faults->is_calm && !tn__world_stays_faulty(faults->world, process));
-    faults->ailing[fault] |= tn__member_bit(process);
+    afflict(faults, fault, process);
     pick_links(faults, process, false);
 }
 
 void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
     struct tn__world *world = faults->world;
+    world->bad_links &= ~tn__member_bit(process);
     faults->ailing[fault] &= ~tn__member_bit(process);
     for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END && tn__world_runs(world, process); job++) {
         if (job != TN_JOB_SERVE && world->processes[process].jobs[job].at == TN_TIME_NEVER) {

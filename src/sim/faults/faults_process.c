@@ -474,6 +474,8 @@ static bool start_elsewhere(struct tn__faults *faults, uint32_t process, bool is
         .is_new = is_new};
     if (!is_new) {
         memcpy(faults->true_directory.databases, backup->databases, sizeof(backup->databases));
+        memcpy(faults->true_directory.database_keys, backup->database_keys,
+               sizeof(backup->database_keys));
     }
     tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
     tn__world_swap_directory(faults->world, process, &faults->true_directory);

@@ -2,6 +2,7 @@
  * members one by one with the configured duration, a half of it or a quarter. Sometimes the
  * operator picks a new value before the previous one is rolled out. When fault injection ends, all
  * members get the full duration again. */
+#include "base/numbers.h"
 #include "sim/faults/faults_internal.h"
 
 static void restart_with_time(struct tn__faults *faults, uint32_t process, uint32_t halvings)
@@ -9,6 +10,22 @@ static void restart_with_time(struct tn__faults *faults, uint32_t process, uint3
     tn__faults_crash(faults, process, tn__faults_below(faults, 4));
     faults->world->processes[process].halvings = halvings;
     tn__faults_start(faults, process);
+}
+
+/* Beside a lasting fault the members may keep a shorter time to the end (Q5), and must then work
+ * with it. Its back-off shrinks in proportion, and simulation.md asks for "at least four round
+ * trips" and "two steps of the clock". In other seeds, times that are too short end with the
+ * healing. */
+static uint32_t draw_halvings(struct tn__faults *faults)
+{
+    const struct tn__faults_options *options = &faults->options;
+    uint32_t halvings = (uint32_t)tn__faults_below(faults, 3);
+    tn_time least = tn__larger(8 * options->delay_ns, 2 * options->granularity);
+    bool may_last = (options->faults & TN_LASTING_FAULTS) != 0;
+    while (may_last && halvings > 0 && faults->table->back_off_ns >> halvings < least) {
+        halvings--;
+    }
+    return halvings;
 }
 
 void tn__faults_retime(void *context, uint64_t halvings)
@@ -23,7 +40,7 @@ void tn__faults_retime(void *context, uint64_t halvings)
         next++;
     }
     if (next == faults->nodes_count || tn__faults_below(faults, 4ULL * faults->nodes_count) == 0) {
-        halvings = tn__faults_below(faults, 3);
+        halvings = draw_halvings(faults);
     } else if (!tn__world_is_up(world, faults->nodes_count)) {
         /* Restart the next member only while no extra process runs on a copy of a member's data
          * directory (fault.C9). That process would keep the old lease duration, and members switch

@@ -73,8 +73,8 @@ static bool has_sound_copy(const struct tn__faults *faults, uint32_t group, uint
     return has;
 }
 
-/* log.md, S4: "A bad link is found only beside a sound majority that has the data. A change of the
- * members does not test links, so it may come to rely on a bad one. Then repair the link." */
+/* log.md, S4: "A bad link may go unnoticed without a sound majority that has the data. A change of
+ * the members does not test links, so it may come to rely on a bad one. Then repair the link." */
 tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
 {
     const struct tn__world *world = faults->world;
@@ -86,13 +86,14 @@ tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
         bool survives = tn__truth_survives(truth, g, failed) &&
                         tn__truth_is_majority(~failed, group.voters) &&
                         has_sound_copy(faults, g, group.log_voters & ~failed);
-        needed |= survives ? 0 : group.voters | group.log_voters;
+        /* A leaving member may vote in an older configuration that is still in force (J10). */
+        needed |= survives ? 0 : group.voters | group.log_voters | group.leaving;
     }
     tn_member_set processes = 0;
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         processes |= (needed & tn__truth_bit(world->processes[i].id)) != 0 ? 1U << i : 0;
     }
-    return processes & world->bad_links;
+    return processes & world->bad_links & world->lasting;
 }
 
 bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)

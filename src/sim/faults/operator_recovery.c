@@ -11,6 +11,15 @@
 
 #define NEW_MEMBERS 2U
 
+/* A crash may lose the end of the log, and keep what a machine has stored of it. state_machine.h,
+ * of that slot: "If the log ends before it, a single node does not open the group." */
+static bool has_machine_ahead(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    const struct tn_log_status status = tn__world_log_status(world, process, group);
+    uint64_t covered = world->processes[process].groups[group].covered;
+    return covered > status.proposed && covered > status.committed;
+}
+
 /* `tenure recover` refuses a witness, and advises a restore if the log is damaged. */
 static bool can_survive(const struct tn__faults *faults, uint32_t process)
 {
@@ -21,7 +30,8 @@ static bool can_survive(const struct tn__faults *faults, uint32_t process)
                (tn__world_roster(world, process)->voters & ~(1U << process)) != 0;
     for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
         can = can && (tn__world_is_outside(world, process, g) ||
-                      tn__world_log_status(world, process, g).state != TN_LOG_STATE_DAMAGED);
+                      (tn__world_log_status(world, process, g).state != TN_LOG_STATE_DAMAGED &&
+                       !has_machine_ahead(world, process, g)));
     }
     return can;
 }

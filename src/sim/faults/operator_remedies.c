@@ -114,8 +114,8 @@ static bool start_if_stopped(const struct notice *notice)
     return is_stopped;
 }
 
-/* "Bring that member back with its data, or give the group up." The obstacle names only one of the
- * missing voters. recovery.md: "First try to bring members back". */
+/* "Bring that member back with its data." The obstacle names only one of the missing voters. A
+ * group whose voters are lost for good is dissolved. */
 static void bring_back(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
@@ -325,13 +325,67 @@ static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
            (knows_most && !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
 }
 
+static bool has_cluster_quorum(const struct tn__faults *faults)
+{
+    const struct tn__roster *roster = faults->op.truth->roster;
+    tn_member_set unsound = tn__faults_lasting(faults) | faults->hurt | faults->op.stopped |
+                            tn__operator_lost(faults, roster);
+    return tn__truth_is_majority(~unsound, roster->voters);
+}
+
+/* members.md gives its promises "from feature level 4 on". These members have faulty disks of which
+ * the others do not know at a lower level. Their own status shows the fault. */
+static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint32_t process)
+{
+    uint32_t level = tn__replica_level(faults->world->processes[process].replica);
+    return (level < TN_FEATURE_HEALTH ? faults->ailing[TN_FAULT_STAYS_FULL] : 0) |
+           (level < TN_FEATURE_GROUP_REPORTS ? faults->ailing[TN_FAULT_DISK_HANGS] : 0);
+}
+
+/* May a stopped member be needed for the quorum, although no obstacle says so? Below
+ * TN_FEATURE_HEALTH no member knows that another one is damaged, either. And two members that are
+ * alone can't tell whose links are bad (log.md, S4). */
+static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
+{
+    uint32_t level = tn__replica_level(faults->world->processes[process].replica);
+    tn_member_set unreported = find_unreported_disks(faults, process) | faults->world->bad_links;
+    return faults->op.stopped != 0 && ((faults->hurt != 0 && level < TN_FEATURE_HEALTH) ||
+                                       (unreported != 0 && !has_cluster_quorum(faults)));
+}
+
+/* The unreported disks to repair: those that have taken the quorum, those of members that do not
+ * confirm a step ("If that lasts, check its disk"), and one that its own member names ("Repair
+ * it"). That member can't store a newer roster, so it may be unable to order its removal. */
+static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__members_truth *truth = faults->op.truth;
+    struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
+    uint32_t count = tn__world_obstacles(faults->world, process, list);
+    tn_member_set needed = has_cluster_quorum(faults) ? 0 : truth->roster->voters;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t machine = tn__truth_process_of(truth, list[i].member);
+        bool is_own = list[i].kind == TN_OBSTACLE_DISK && machine == process;
+        if (is_own || (list[i].kind == TN_OBSTACLE_UNCONFIRMED && machine != TN_WORLD_NONE)) {
+            needed |= 1U << machine;
+        }
+    }
+    return needed & find_unreported_disks(faults, process);
+}
+
+/* A trial of the leader makes all disks slow for a while (lead_judge.h), and the members may then
+ * report that a group has no quorum. They come back by themselves, so it must not be given up. */
+static bool are_disks_slowed(const struct tn__faults *faults)
+{
+    return faults->slow_write_ns != 0;
+}
+
 void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
 {
     struct tn__operator *op = &faults->op;
     tn_time now = faults->world->now;
     if (!faults->is_calm || op->orders_left > 0 || now < op->remedy_at ||
         !tn__truth_is_quiet(op->truth, op->patience_ns) || op->newcomer.state != TN_NEWCOMER_NONE ||
-        !is_worth_asking(faults, process)) {
+        !is_worth_asking(faults, process) || are_disks_slowed(faults)) {
         /* Read the obstacles anyway, so that the judge checks them. */
         tn_maybe(pick_obstacle(faults, process).kind == TN_OBSTACLE_NONE);
         return;
@@ -339,9 +393,13 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     op->patience_ns = op->truth->notice_ns / 2 + tn__faults_below(faults, PATIENCE_NS);
     op->remedy_at = now + TN_SECOND;
     tn_member_set bad_links = tn__operator_needed_links(faults);
+    tn_member_set disks = find_needed_disks(faults, process);
+    bool needs_stopped = may_miss_quorum_unnoticed(faults, process);
     if (bad_links != 0) {
         tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(bad_links));
-    } else if (!tn__operator_take_advice(faults, process)) {
+    } else if (disks != 0 && !needs_stopped) {
+        repair_one(faults, disks);
+    } else if (needs_stopped || !tn__operator_take_advice(faults, process)) {
         tend_machines(faults, process);
     }
 }

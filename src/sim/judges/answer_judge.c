@@ -58,6 +58,26 @@ static bool is_replaced(const struct tn__members_truth *truth, uint32_t place)
            tn__roster_find_name(roster, roster->names[place]) != (int32_t)place;
 }
 
+/* docs/members.md: "The new voters need a majority without members whose repair (W3) is not on
+ * their disks yet." A group without a quorum holds that repair up. */
+static bool may_await_repair(const struct tn__members_truth *truth, uint32_t observer, uint32_t log)
+{
+    uint32_t voters = tn__truth_ids(truth->roster, truth->roster->voters) & ~tn__truth_lost(truth);
+    return (voters & tn__truth_lately_troubled(truth, observer, log, TN_TRUTH_DAMAGED)) != 0;
+}
+
+static bool is_held_by_its_group(const struct tn__members_truth *truth,
+                                 const struct tn__sight *sight)
+{
+    if (sight->obstacle->kind != TN_OBSTACLE_NO_QUORUM || sight->obstacle->group == TN_NO_GROUP) {
+        return false;
+    }
+    uint32_t log = tn__world_index_of(sight->obstacle->group);
+    const struct tn__true_group group = tn__truth_group(truth, log);
+    return group.is_placed && (group.members & tn__truth_bit((tn_node_id)sight->word)) != 0 &&
+           !may_await_repair(truth, sight->process, log);
+}
+
 static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__roster *roster = judge->truth->roster;
@@ -72,10 +92,7 @@ static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn_
     }
     judge_wait(judge, sight);
     if ((roster->voters >> place & 1U) != 0 && is_replaced(judge->truth, place) &&
-        obstacle->kind == TN_OBSTACLE_NO_QUORUM && obstacle->group != TN_NO_GROUP &&
-        tn__truth_group(judge->truth, obstacle->group).is_placed &&
-        (tn__truth_group(judge->truth, obstacle->group).members &
-         tn__truth_bit(roster->ids[place])) != 0) {
+        is_held_by_its_group(judge->truth, sight)) {
         object_to(judge, sight, "Z4.replaced", "a replaced member keeps its vote");
     }
 }

@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "log/log_witness.h"
+
 /* S1: a member with the group's lease is known as its leader. */
 static bool is_led(const struct tn__world *world, uint32_t group)
 {
@@ -47,12 +49,28 @@ static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint
     return tn__executor_executed(executor);
 }
 
+/* A free group has a leader only after a member has had something to propose. */
+static bool is_free_and_unled(const struct tn__world *world, uint32_t group)
+{
+    bool is = true;
+    for (uint32_t i = 0; i < world->nodes_count && is; i++) {
+        if (tn__world_is_up(world, i) && world->processes[i].groups[group].log != NULL) {
+            const struct tn_log_status status = tn__world_log_status(world, i, group);
+            is = status.mode == TN_LOG_MODE_FREE && status.able == 0;
+        }
+    }
+    return is;
+}
+
 /* log.md, X4: "It gets only positions while all full voters keep up and are a majority." So a
- * witness without a vote gets nothing while no position is due. */
+ * witness without a vote gets nothing while no position is due. One with a vote rests until a
+ * leader wakes it. */
 static bool is_idle_witness(const struct tn__world *world, uint32_t process, uint32_t group)
 {
-    return world->processes[process].groups[group].executor->options.is_witness &&
-           (voters_of(world, process, group) >> process & 1U) == 0 &&
+    const struct tn__world_group *own = &world->processes[process].groups[group];
+    return own->executor->options.is_witness &&
+           ((voters_of(world, process, group) >> process & 1U) == 0 ||
+            (tn__log_resting(own->log) != 0 && is_free_and_unled(world, group))) &&
            !must_move_position(world, process, group);
 }
 

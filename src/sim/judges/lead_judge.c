@@ -1,6 +1,7 @@
 /* See lead_judge.h. */
 #include "sim/judges/lead_judge.h"
 
+#include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
 
@@ -372,6 +373,24 @@ static void try_sickness(const struct trial *trial)
     }
 }
 
+/* A member in its restart wait grants no lease (A4), which is a second fault. The leader's lease
+ * may run out for that until it has been renewed after the wait. */
+static void await_acceptors(struct tn__world *world, tn_time lease_ns)
+{
+    tn_time until = world->now;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (!tn__world_runs(world, i)) {
+            continue;
+        }
+        struct tn_lease_status lease;
+        tn_lease_status(world->processes[i].lease, 0, &lease);
+        if (lease.restart_wait_end + lease_ns > tn__world_local(world, i)) {
+            until = tn__larger(until, tn__world_real(world, i, lease.restart_wait_end) + lease_ns);
+        }
+    }
+    tn__world_run(world, until);
+}
+
 void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
                         struct tn__faults *faults, const struct tn__lead_times *times)
 {
@@ -381,6 +400,7 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
         .faults = faults,
         .group = (uint32_t)tn__random_below(&world->random, world->options.groups_count),
         .times = *times};
+    await_acceptors(world, times->lease_ns);
     if (tn__random_below(&world->random, 2) == 0) {
         try_stuck(&trial);
     } else {

@@ -60,6 +60,14 @@ static bool may_be_lost(const struct tn__members_judge *judge, uint32_t group)
     return may && !tn__world_decides_members(&judge->world->options, group);
 }
 
+/* G8: a group with named founders has no voters until the cluster log has founded it. */
+static bool awaits_founding(const struct tn__members_judge *judge, uint32_t group)
+{
+    const struct tn__judged_group *judged = &judge->logs->groups[group];
+    return judge->world->options.founders[group][0] != '\0' && judged->founded_by == 0 &&
+           judged->slots_count == 0;
+}
+
 static void judge_success(struct tn__members_judge *judge, const struct tn__sight *sight)
 {
     tn_node_id id = sight->order->member;
@@ -67,6 +75,7 @@ static void judge_success(struct tn__members_judge *judge, const struct tn__sigh
         const struct tn__judged_group *group = &judge->logs->groups[g];
         uint64_t next = group->replayed + 1;
         if (sight->order->kind == TN_ORDER_REMOVE && !tn__log_judge_is_dissolved(judge->logs, g) &&
+            !awaits_founding(judge, g) &&
             (voters_of(group, next, UINT64_MAX) & tn__truth_bit(id)) != 0) {
             BROKEN("G6.removed", "member %u still votes in group %u", id, g);
         }

@@ -144,14 +144,18 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
         unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
     }
-    unsound &= ~find_reached(truth->world, observer); /* it may be back since the last sample */
+    /* A trouble may have ended since the last sample, so each one must also hold now. */
+    unsound &= ~find_reached(truth->world, observer);
     for (uint32_t i = 0; i < truth->world->nodes_count && gets_reports; i++) {
         const struct tn__truth_process *other = &truth->processes[i];
         bool is_damaged = has_lasted(truth, other->damaged_since[group], truth->notice_ns) &&
                           find_troubles_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
         bool hangs = has_lasted(truth, other->stalled_since, truth->notice_ns) &&
+                     truth->world->processes[i].writer.durable == other->batch &&
                      !is_only_slow(&truth->world->processes[i]);
-        if (is_damaged || hangs || has_lasted(truth, other->full_since, truth->notice_ns)) {
+        bool is_full = has_lasted(truth, other->full_since, truth->notice_ns) &&
+                       tn__world_free_bytes(truth->world, i) == 0;
+        if (is_damaged || hangs || is_full) {
             unsound |= tn__truth_bit(truth->world->processes[i].id);
         }
     }
@@ -234,6 +238,7 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
     const struct tn__world *world = truth->world;
     const struct tn__world_process *process = &world->processes[index];
     const struct tn__log_writer *writer = &process->writer;
+    const struct tn__levels *levels = &process->replica->levels;
     struct tn__truth_process *own = &truth->processes[index];
     tn_time local = tn__world_local(world, index);
     struct tn_lease_status lease;
@@ -243,7 +248,9 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
     record(&own->stalled_since, writes && writer->durable == own->batch, world->now);
     own->batch = writer->durable;
     record(&own->full_since, tn__world_free_bytes(world, index) == 0, world->now);
+    record(&own->level_since, levels->stored < levels->decided, world->now);
     bool is_failing = has_lasted(truth, own->stalled_since, SLOW_WRITE_NS) ||
+                      has_lasted(truth, own->level_since, SLOW_WRITE_NS) ||
                       writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
                       own->full_since != 0;
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) |
@@ -275,7 +282,7 @@ static void see_move(struct tn__members_truth *truth, const struct tn__sight *si
     struct tn__truth_process *own = &truth->processes[sight->process];
     tn_node_id id = truth->world->processes[sight->process].id;
     truth->moved_at = own->runs_since = sight->real;
-    own->stalled_since = 0;
+    own->stalled_since = own->level_since = 0;
     memset(own->apart_since, 0, sizeof(own->apart_since));
     memset(own->damaged_since, 0, sizeof(own->damaged_since));
     for (uint32_t i = 0; i < truth->world->nodes_count && sight->kind == TN_SIGHT_STARTED; i++) {

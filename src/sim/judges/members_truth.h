@@ -42,6 +42,7 @@ struct tn__truth_process {
     tn_time apart_since[TN_TRUTH_IDS_MAX]; /* disconnected from each member, while it runs */
     tn_time apart_at[TN_TRUTH_IDS_MAX];    /* when that was last seen */
     tn_time stalled_since;                 /* one write of its log is pending */
+    tn_time level_since;                   /* its node file lacks a level that it has learned */
     tn_time full_since;                    /* its disk has no free space */
     tn_time damaged_since[TN_WORLD_GROUPS_MAX];
     tn_time troubled_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_TROUBLES]; /* when each was last seen */

@@ -142,6 +142,18 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
     }
 }
 
+/* G11: the successors of those among `members` that leave the cluster. */
+static uint32_t find_successors(const struct tn__roster *roster, uint32_t members)
+{
+    tn_member_set successors = 0;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if ((tn__truth_ids(roster, roster->leaving & 1U << i) & members) != 0) {
+            successors |= tn__roster_namesakes(roster, i);
+        }
+    }
+    return tn__truth_ids(roster, successors & ~roster->leaving);
+}
+
 static void add_order(struct claim *claim, const struct tn__members_order *order)
 {
     const struct tn__roster *roster = claim->truth->roster;
@@ -170,6 +182,7 @@ bool tn__obstacle_is_true(const struct tn__members_truth *truth, uint32_t observ
                           .member = tn__truth_bit(obstacle.member),
                           .witnesses = tn__truth_ids(roster, roster->witnesses),
                           .leaders = tn__truth_ids(roster, roster->voters & ~roster->witnesses)};
+    claim.group.members |= find_successors(roster, claim.group.members);
     if (order != NULL) {
         add_order(&claim, order);
     }

@@ -16,6 +16,7 @@ struct recovered_group {
     uint64_t digests_count;
     uint64_t kept; /* the last slot whose value the survivor had */
     uint32_t key;  /* the group's key at the survivor */
+    bool was_dissolved;
     /* The allowed outcomes for the group. Both are set if the survivor had missed a change of the
      * placement, because the recovery uses what the survivor knew. */
     bool may_stay;
@@ -58,6 +59,7 @@ static void note_values(struct tn__recovery_judge *judge, uint32_t index)
     struct recovered_group *group = &judge->groups[index];
     uint64_t stored = judge->truth->processes[judge->survivor].stored[index];
     group->key = judged->key;
+    group->was_dissolved = tn__log_judge_is_dissolved(judge->truth->logs, index);
     for (uint64_t s = 1; s < judged->slots_count; s++) {
         const struct tn__judged_slot *slot = &judged->slots[s];
         if (slot->is_chosen && (s <= stored || has_chosen_value(slot, judge->survivor))) {
@@ -175,7 +177,10 @@ static void judge_group(struct tn__recovery_judge *judge, uint32_t index)
         judge->world->counts.changes[TN_CHANGE_NOT_RECOVERED]++;
         return;
     }
-    if (tn__world_log_status(world, judge->survivor, index).committed < group->kept) {
+    /* The survivor may have accepted the founding of a dissolved group's successor. */
+    bool is_successor = group->was_dissolved && placement.key > group->key;
+    if (!is_successor &&
+        tn__world_log_status(world, judge->survivor, index).committed < group->kept) {
         OBJECT("G4.kept", SLOT " of group %u is lost", group->kept, index);
     }
     for (uint32_t i = 0; i < world->nodes_count; i++) {

@@ -470,7 +470,7 @@ struct tn__world {
     uint64_t exposed[TN_WORLD_GROUPS_MAX];
     uint32_t keys[TN_WORLD_GROUPS_MAX]; /* the newest ones that are founded */
     tn_member_set lasting;  /* processes whose fault never ends; the plan of faults writes it */
-    tn_member_set bad_links; /* those of them whose fault is in their links */
+    tn_member_set bad_links; /* processes whose links are bad for ever, or in a trial */
     uint32_t unfoundable;   /* the groups whose founders can't found them, a bit each */
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
     uint32_t dropped_lists; /* these first names start without their list from now on */

@@ -58,6 +58,19 @@ static tn_node_id dismiss(const struct tn__world_process *process, const char *n
     return id;
 }
 
+/* A witness or a follower can't take the place of a full voter. So under a member's name, its
+ * admission amounts to the removal of that member. */
+static void tell_refusal(struct tn__world_process *node, const struct tn__newcomer *newcomer)
+{
+    const struct tn__roster *roster = tn__world_roster(node->world, node->index);
+    int32_t place = tn__roster_find_name(roster, newcomer->name);
+    bool removes = place >= 0 && (newcomer->is_witness || newcomer->follows);
+    const struct tn__members_order removal = {.kind = TN_ORDER_REMOVE,
+                                              .member = removes ? roster->ids[place] : 0};
+    TN__TELL(node, .kind = TN_SIGHT_OBSTACLE, .order = removes ? &removal : NULL,
+             .obstacle = &node->world->admission);
+}
+
 int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__newcomer *newcomer,
                     uint32_t *place)
 {
@@ -66,7 +79,7 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
     if (error == TN_ERROR_BUSY) {
         (void)dismiss(node, newcomer->name);
     } else if (error != TN_OK && world->admission.kind != TN_OBSTACLE_NONE) {
-        TN__TELL(node, .kind = TN_SIGHT_OBSTACLE, .obstacle = &world->admission);
+        tell_refusal(node, newcomer);
     }
     const struct tn__roster roster = *tn__world_roster(world, process);
     uint32_t level = node->replica->levels.decided;

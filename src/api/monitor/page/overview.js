@@ -159,13 +159,14 @@ function groupRow(group) {
     const isIll = group.stalled || ["damaged", "stopped", "behind"].includes(group.state);
     const leader = group.leader ? nameOfMember({...group.leader, url: ""})
         : group.mode === "free" ? "any member" : element("span", "none", "bad");
+    const positions = [number(group.committed), behind > 0 ? `${number(behind)} behind` : "all",
+        group.checkpoint_slot === 0 ? "none yet"
+            : [number(group.checkpoint_slot), quiet(`, ${size(group.checkpoint_bytes)}`)]];
     return [nameOfGroup(group),
         [leader, group.leader_ms === undefined ? "" : quiet(` for ${span(group.leader_ms)}`)],
         element("span", group.stalled ? "stalled" : PARTS[group.state] ?? group.state,
             isIll ? "bad" : ""),
-        number(group.committed), behind > 0 ? `${number(behind)} behind` : "all",
-        group.checkpoint_slot === 0 ? "none yet"
-            : [number(group.checkpoint_slot), quiet(`, ${size(group.checkpoint_bytes)}`)]];
+        ...cluster.status.witness ? ["", "", ""] : positions]; // a witness does not follow the log
 }
 
 function storeRemark() {
