@@ -1,0 +1,149 @@
+/* What the files of the planner share. See planner.h.
+ *
+ *   planner.c --> planner_votes.c --> planner_logs.c --> planner_quorum.c
+ *
+ * A function with "check" in its name returns DONE if its condition holds, and else WAIT. If
+ * another member's change must come first, a function returns TN_OBSTACLE_TURN with that member.
+ * tn__plan_next() then plans for that member. */
+#ifndef TN_REPLICA_PLANNER_INTERNAL_H
+#define TN_REPLICA_PLANNER_INTERNAL_H
+
+#include "lease/quorum.h"
+#include "replica/members/planner.h"
+
+static const struct tn__step done = {.kind = TN_STEP_DONE};
+
+static inline bool is_done(struct tn__step step)
+{
+    return step.kind == TN_STEP_DONE;
+}
+
+static inline bool is_majority(tn_member_set members, tn_member_set voters)
+{
+    return tn__quorum_reached(members & voters, voters);
+}
+
+static inline bool is_cluster(const struct tn__seen_group *group)
+{
+    return group->placement.key == TN_NO_GROUP;
+}
+
+static inline bool is_placed(const struct tn__seen_group *group)
+{
+    return group->placement.version != 0;
+}
+
+/* Iterate over the logs that are on all members: the groups, and at `index` == seen->groups_count
+ * the cluster log. NULL: that log has members of its own, or is not open here. */
+static inline const struct tn__seen_group *log_on_all(const struct tn__seen *seen, uint32_t index)
+{
+    const struct tn__seen_group *group =
+        index < seen->groups_count ? &seen->groups[index] : &seen->cluster;
+    return !is_placed(group) && group->log.is_open ? group : NULL;
+}
+
+/* The obstacle names the first of `members`, if there is one. */
+static inline struct tn__step waiting(const struct tn__seen *seen, enum tn__obstacle_kind kind,
+                                      uint32_t key, tn_member_set members)
+{
+    tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
+    return (struct tn__step){.kind = TN_STEP_WAIT, .why = {kind, key, id}};
+}
+
+static inline struct tn__step step_if(bool is_actor, enum tn__step_kind kind,
+                                      const struct tn__seen_group *group, tn_member_set member)
+{
+    const struct tn__obstacle why = {TN_OBSTACLE_UNDER_WAY, group->placement.key, 0};
+    return is_actor ? (struct tn__step){.kind = kind, .member = member}
+                    : (struct tn__step){.kind = TN_STEP_WAIT, .why = why};
+}
+
+static inline struct tn__step under_way(const struct tn__seen_group *group)
+{
+    return step_if(false, TN_STEP_WAIT, group, 0);
+}
+
+/* The voters of the cluster that can get the lease of a group. */
+static inline tn_member_set possible_leaders(const struct tn__roster *roster)
+{
+    return tn__roster_voters(roster) & ~roster->witnesses;
+}
+
+/* The learners that are to vote. */
+static inline tn_member_set candidates_of(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group)
+{
+    const struct tn__placement *placement = &group->placement;
+    return placement->members & ~placement->voters & ~placement->leaving &
+           ~seen->roster->followers & ~seen->roster->held;
+}
+
+/* ---- planner_quorum.c ------------------------------------------------------------------------ */
+
+/* Are all of these members sound? To remove one from a group on all members, it must be removed
+ * from the cluster. So that obstacle names the cluster. */
+struct tn__step tn__plan_check_sound(const struct tn__seen *seen,
+                                     const struct tn__seen_group *group, tn_member_set members);
+
+/* Are they sound, and have they shown it? */
+struct tn__step tn__plan_check_proven(const struct tn__seen *seen,
+                                      const struct tn__seen_group *group, tn_member_set members);
+
+/* Does the log lack a quorum? */
+bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *group);
+
+/* Z1: is `counted` a majority of both `voters` and `after`? A new voter counts only if all current
+ * voters are in `counted`. */
+bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after);
+
+/* Z1: may the voters of this log become `after`? */
+struct tn__step tn__plan_check_majorities(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group, tn_member_set after);
+
+/* ---- planner_logs.c -------------------------------------------------------------------------- */
+
+enum {
+    WITH_LOST = 1,   /* also check groups that lack a quorum */
+    WITH_STORED = 2, /* the configuration must also be stored (J10) */
+};
+
+/* J10: has a majority of the log's voters stored its configuration? */
+struct tn__step tn__plan_check_stored(const struct tn__seen *seen,
+                                      const struct tn__seen_group *group);
+
+/* The next step that gives a log the members that the cluster log has decided for it. */
+struct tn__step tn__plan_log(const struct tn__seen *seen, const struct tn__seen_group *group);
+
+/* Like tn__plan_log(), for a caller that only waits for the log. A step becomes
+ * TN_OBSTACLE_UNDER_WAY. */
+struct tn__step tn__plan_check_log(const struct tn__seen *seen, const struct tn__seen_group *group);
+
+/* Does each log on all members have the roster's members? */
+struct tn__step tn__plan_check_logs(const struct tn__seen *seen, uint32_t demands);
+
+/* The next step is up to one of `actors`. A member takes no step until its program has opened each
+ * group that is on all members. If an actor has such a group closed, return that as the obstacle.
+ * If not, return `otherwise`. */
+struct tn__step tn__plan_wait_for_actor(const struct tn__seen *seen, tn_member_set actors,
+                                        struct tn__step otherwise);
+
+/* ---- planner_votes.c ------------------------------------------------------------------------- */
+
+/* Can this candidate get its vote without a further order? */
+struct tn__step tn__plan_check_goal(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                    tn_member_set member);
+
+/* Z2: the learners that must get their votes before this leaving full member loses its vote, or its
+ * log. A voter waits for each full learner, even for one that needs a third member first. */
+tn_member_set tn__plan_awaited_by(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                  tn_member_set leaver);
+
+/* The next step towards this learner's vote. */
+struct tn__step tn__plan_give_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   tn_member_set member);
+
+/* The step that takes this leaving member's vote. */
+struct tn__step tn__plan_take_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   tn_member_set member);
+
+#endif

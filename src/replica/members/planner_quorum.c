@@ -1,0 +1,127 @@
+/* The planner: which members are sound, and whether they are a quorum (Z1). */
+#include "replica/members/planner_internal.h"
+
+struct tn__step tn__plan_check_sound(const struct tn__seen *seen,
+                                     const struct tn__seen_group *group, tn_member_set members)
+{
+    const struct tn__soundness *soundness = &group->soundness;
+    uint32_t key = group->placement.key;
+    uint32_t removes = is_placed(group) ? key : TN_NO_GROUP;
+    if ((members & soundness->absent) != 0) {
+        return waiting(seen, TN_OBSTACLE_NOT_CONNECTED, removes, members & soundness->absent);
+    }
+    if ((members & soundness->deleted) != 0) {
+        return waiting(seen, TN_OBSTACLE_DELETED, key, members & soundness->deleted);
+    }
+    if ((members & soundness->isolated) != 0) {
+        return waiting(seen, TN_OBSTACLE_ISOLATED, removes, members & soundness->isolated);
+    }
+    if ((members & soundness->faulty) != 0) {
+        return waiting(seen, TN_OBSTACLE_DISK, removes, members & soundness->faulty);
+    }
+    if ((members & soundness->closed) != 0) {
+        return waiting(seen, TN_OBSTACLE_CLOSED, key, members & soundness->closed);
+    }
+    members &= soundness->damaged;
+    return members != 0 ? waiting(seen, TN_OBSTACLE_REPAIRING, key, members) : done;
+}
+
+/* The members that may be sound, but have not shown it yet. */
+static tn_member_set unproven(const struct tn__seen *seen, const struct tn__seen_group *group)
+{
+    return group->soundness.behind | seen->unconfirmed | ~group->log.able;
+}
+
+struct tn__step tn__plan_check_proven(const struct tn__seen *seen,
+                                      const struct tn__seen_group *group, tn_member_set members)
+{
+    uint32_t key = group->placement.key;
+    struct tn__step step = tn__plan_check_sound(seen, group, members);
+    members &= unproven(seen, group);
+    if (!is_done(step) || members == 0) {
+        return step;
+    }
+    return (members & group->soundness.behind) != 0
+               ? waiting(seen, TN_OBSTACLE_CATCHING_UP, key, members & group->soundness.behind)
+               : waiting(seen, TN_OBSTACLE_UNCONFIRMED, key, members);
+}
+
+struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn__seen_group *group)
+{
+    const struct tn__soundness *soundness = &group->soundness;
+    tn_member_set voters = group->log.voters;
+    tn_member_set away = soundness->absent;
+    for (uint32_t i = 0; i < seen->roster->count && !is_cluster(group); i++) {
+        away &= ~seen->reached[i]; /* another member reaches it, so only this node's link is down */
+    }
+    tn_member_set missing = away | soundness->faulty | soundness->damaged;
+    bool has_quorum = is_majority(~missing, voters);
+    if (is_cluster(group)) {
+        voters |= group->placement.voters;
+        has_quorum = has_quorum && is_majority(~missing, group->placement.voters);
+    } else {
+        has_quorum = has_quorum && (voters & ~missing & possible_leaders(seen->roster)) != 0;
+    }
+    voters &= tn__roster_members(seen->roster);
+    /* If no voter is missing, the cause is that the full voters have lost their votes in the
+     * cluster, and can't lead. */
+    missing = voters & ((missing & voters) != 0 ? missing : ~seen->roster->witnesses);
+    return has_quorum || group->placement.members == 0
+               ? done.why
+               : waiting(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, missing).why;
+}
+
+bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *group)
+{
+    return tn__plan_quorum(seen, group).kind != TN_OBSTACLE_NONE;
+}
+
+bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after)
+{
+    return is_majority(counted, voters) &&
+           is_majority((voters & ~counted) == 0 ? counted : counted & voters, after);
+}
+
+/* W3: find the obstacle that delays the repair of these members. A WAL is marked as repaired only
+ * when all of its groups are. A group without a quorum is never repaired, nor is one in which the
+ * member has lost its promise (V4). */
+static struct tn__step await_repair(const struct tn__seen *seen, tn_member_set members)
+{
+    for (uint32_t i = 0; i < seen->groups_count; i++) {
+        const struct tn__seen_group *group = &seen->groups[i];
+        if ((group->soundness.damaged & members) != 0 && tn__plan_is_lost(seen, group)) {
+            return (struct tn__step){.kind = TN_STEP_WAIT, .why = tn__plan_quorum(seen, group)};
+        }
+        tn_member_set faulty = members & group->placement.members & group->soundness.faulty;
+        if (faulty != 0) {
+            return tn__plan_check_sound(seen, group, faulty);
+        }
+    }
+    return waiting(seen, TN_OBSTACLE_REPAIRING, TN_NO_GROUP, members);
+}
+
+struct tn__step tn__plan_check_majorities(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group, tn_member_set after)
+{
+    tn_member_set voters = group->placement.voters;
+    tn_member_set unsound = tn__unsound(group);
+    struct tn__step step = tn__plan_check_proven(seen, group, after & ~voters);
+    if (!is_done(step)) {
+        return step;
+    }
+    if (!tn__plan_keeps_quorum(~unsound, voters, after)) {
+        tn_member_set leavers = unsound & after & group->placement.leaving;
+        bool is_next = (unsound & voters & ~after) == 0 && leavers != 0;
+        return is_next ? waiting(seen, TN_OBSTACLE_TURN,
+                                 is_placed(group) ? group->placement.key : TN_NO_GROUP, leavers)
+                       : tn__plan_check_sound(seen, group, (after & unsound) != 0 ? after : voters);
+    }
+    if (!is_majority(~(unsound | seen->fragile), after)) {
+        return await_repair(seen, after & seen->fragile);
+    }
+    tn_member_set proven = ~(unsound | unproven(seen, group));
+    return tn__plan_keeps_quorum(proven, voters, after) &&
+                   is_majority(proven & ~seen->fragile, after)
+               ? done
+               : tn__plan_check_proven(seen, group, voters & ~unsound);
+}

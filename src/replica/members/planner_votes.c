@@ -1,0 +1,287 @@
+/* The planner: when a member gets its vote, and when it loses it. */
+#include "replica/members/planner_internal.h"
+
+/* ---- Further conditions for the voters of the cluster ---------------------------------------- */
+
+/* The member that has taken the name of a leaving one. It may be leaving, too. 0: none. */
+static tn_member_set successor_of(const struct tn__roster *roster, tn_member_set leaver)
+{
+    int32_t place = tn__roster_find_name(roster, roster->names[__builtin_ctz(leaver)]);
+    return tn__member_bit((uint32_t)place) & ~leaver;
+}
+
+/* Is this member sound for a step of the cluster? A fault in any log on all members counts, because
+ * it may keep a learner from its vote until the member has lost its own (Z1). */
+static bool is_sound_in_cluster(const struct tn__seen *seen, tn_member_set member)
+{
+    bool is_sound = (tn__unsound(&seen->cluster) & member) == 0;
+    for (uint32_t i = 0; i < seen->groups_count && is_sound; i++) {
+        const struct tn__seen_group *group = log_on_all(seen, i);
+        is_sound = group == NULL || (group->soundness.faulty & member) == 0;
+    }
+    return is_sound;
+}
+
+/* G11: may the group need this leaving member as its leader? Only a voter of the cluster can get a
+ * group's lease. A sound member keeps that vote while some majority of the group has no other
+ * possible leader. Until a placement is followed, the group's log may have one voter less. */
+static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_group *group,
+                            tn_member_set leaver)
+{
+    const struct tn__placement *placement = &group->placement;
+    tn_member_set others = possible_leaders(seen->roster) & ~leaver;
+    if ((leaver & placement->members & ~seen->roster->witnesses) == 0 ||
+        (successor_of(seen->roster, leaver) != 0 && !is_sound_in_cluster(seen, leaver))) {
+        return false;
+    }
+    if (!is_placed(group)) {
+        return (group->log.voters & others) == 0 && (group->log.voters & leaver) != 0;
+    }
+    if (placement->is_followed != 0 && (placement->voters & leaver) == 0) {
+        return false;
+    }
+    return tn__members_in(placement->voters & others) + placement->is_followed < 2 ||
+           (!tn__has_full_majorities(placement->voters, ~others) &&
+            is_sound_in_cluster(seen, leaver));
+}
+
+/* Does this log, which is on all members, allow the cluster's voters to become `after`? The log
+ * must first have the current voters. That is not required if it has lost its quorum, or if it
+ * waits for the removal of an unsound member. */
+static struct tn__step check_follower(const struct tn__seen *seen,
+                                      const struct tn__seen_group *group, tn_member_set after)
+{
+    tn_member_set voters = seen->roster->voters;
+    tn_member_set leaver = voters & ~after;
+    bool has_quorum = is_majority(~tn__unsound(group), voters);
+    struct tn__step step = tn__plan_check_log(seen, group);
+    if (!is_done(step)) {
+        bool is_passed = step.why.kind == TN_OBSTACLE_NO_QUORUM ||
+                         (!has_quorum && (leaver & tn__unsound(group)) != 0);
+        return is_passed && !needs_as_leader(seen, group, leaver) ? done : step;
+    }
+    if (group->log.is_disputed) {
+        return waiting(seen, TN_OBSTACLE_SETTINGS, group->placement.key, 0);
+    }
+    /* A program may open its groups only once its member votes. So ignore that the group is closed
+     * at a new voter. The group's own change waits until it is open. */
+    struct tn__seen_group opened = *group;
+    opened.soundness.closed &= voters;
+    opened.log.able |= ~voters;
+    return has_quorum ? tn__plan_check_majorities(seen, &opened, after) : done;
+}
+
+bool tn__plan_keeps_lists(const struct tn__seen *seen, const struct tn__roster *roster,
+                          tn_member_set voters)
+{
+    const struct tn__members_view *view = &seen->view;
+    const struct tn__lists_view before = {seen->roster, view->lists, view->connected,
+                                          seen->roster->voters};
+    const struct tn__lists_view after = {roster, view->lists, view->connected, voters};
+    return view->lists == NULL || tn__lists_allow(&before, &after);
+}
+
+static struct tn__step check_cluster(const struct tn__seen *seen, tn_member_set after)
+{
+    tn_member_set voters = seen->roster->voters;
+    tn_member_set granting = ~(tn__unsound(&seen->cluster) | seen->restarting);
+    if (!tn__plan_keeps_lists(seen, seen->roster, after)) {
+        return waiting(seen, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, voters ^ after);
+    }
+    struct tn__step step = done;
+    for (uint32_t i = 0; i <= seen->groups_count && is_done(step); i++) {
+        if (log_on_all(seen, i) != NULL) {
+            step = check_follower(seen, log_on_all(seen, i), after);
+        } else if (i < seen->groups_count && is_placed(&seen->groups[i]) &&
+                   needs_as_leader(seen, &seen->groups[i], voters & ~after)) {
+            step = waiting(seen, TN_OBSTACLE_TURN, seen->groups[i].placement.key, voters & ~after);
+        }
+    }
+    if (!is_done(step)) {
+        return step;
+    }
+    if (is_majority(granting, voters) && !tn__plan_keeps_quorum(granting, voters, after)) {
+        return waiting(seen, TN_OBSTACLE_RESTART_WAIT, TN_NO_GROUP, after & seen->restarting);
+    }
+    return seen->may_change ? done : waiting(seen, TN_OBSTACLE_LEASE_WAIT, TN_NO_GROUP, 0);
+}
+
+/* ---- Votes ----------------------------------------------------------------------------------- */
+
+/* X2: would a vote for this witness make witnesses a majority, even after the other pending
+ * changes? */
+static bool is_surplus(const struct tn__seen *seen, const struct tn__seen_group *group,
+                       tn_member_set member)
+{
+    tn_member_set witnesses = seen->roster->witnesses;
+    tn_member_set voters = group->placement.voters | (candidates_of(seen, group) & ~witnesses);
+    return (member & witnesses) != 0 &&
+           !tn__has_full_majorities((voters & ~group->placement.leaving) | member, witnesses);
+}
+
+/* Two voters tolerate no failure. So a lone voter gets a second one together with a third, or when
+ * an operator wants it. */
+static bool needs_third(const struct tn__roster *roster, tn_member_set member)
+{
+    return tn__members_in(roster->voters) == 1 && (roster->voters & roster->leaving) == 0 &&
+           (member & roster->wanted) == 0;
+}
+
+struct tn__step tn__plan_check_goal(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                    tn_member_set member)
+{
+    const struct tn__roster *roster = seen->roster;
+    if ((roster->ready & ~roster->held) == member && needs_third(roster, member)) {
+        return waiting(seen, TN_OBSTACLE_THIRD_MEMBER, TN_NO_GROUP, member);
+    }
+    if ((roster->ready & member) != 0 && is_surplus(seen, &seen->cluster, member)) {
+        return waiting(seen, TN_OBSTACLE_WITNESS_MAJORITY, TN_NO_GROUP, member);
+    }
+    return is_surplus(seen, group, member)
+               ? waiting(seen, TN_OBSTACLE_WITNESS_MAJORITY, group->placement.key, member)
+               : done;
+}
+
+tn_member_set tn__plan_awaited_by(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                  tn_member_set leaver)
+{
+    tn_member_set left = (leaver & seen->roster->witnesses) == 0 ? candidates_of(seen, group) : 0;
+    left &= is_cluster(group) ? successor_of(seen->roster, leaver) : TN_ALL_MEMBERS;
+    bool votes = (leaver & group->placement.voters) != 0;
+    tn_member_set awaited = votes ? left & ~seen->roster->witnesses : 0;
+    for (; left != 0; left &= left - 1) {
+        awaited |= is_done(tn__plan_check_goal(seen, group, tn__first_member(left)))
+                       ? tn__first_member(left)
+                       : 0;
+    }
+    return awaited;
+}
+
+/* X2 forbids a step now. Return the members whose pending changes will allow it: leaving witnesses,
+ * or else full learners. */
+static tn_member_set making_room(const struct tn__seen *seen, const struct tn__seen_group *group)
+{
+    const struct tn__placement *placement = &group->placement;
+    tn_member_set witnesses = placement->voters & placement->leaving & seen->roster->witnesses;
+    return witnesses != 0 ? witnesses : candidates_of(seen, group) & ~seen->roster->witnesses;
+}
+
+/* J1, G9: the voters change by one member. */
+static struct tn__step change_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   enum tn__step_kind kind, tn_member_set member)
+{
+    tn_member_set after = group->placement.voters ^ member;
+    struct tn__step step = tn__plan_check_majorities(seen, group, after);
+    step = is_done(step) && is_cluster(group) ? check_cluster(seen, after) : step;
+    if (!is_done(step)) {
+        return step;
+    }
+    if (is_cluster(group) && (!group->log.leads || seen->closed_of_all != TN_NO_GROUP)) {
+        return tn__plan_wait_for_actor(
+            seen, group->log.leads ? seen->own : possible_leaders(seen->roster), under_way(group));
+    }
+    return step_if(group->log.leads, kind, group, member);
+}
+
+/* G3: the step that marks a learner as ready to vote. */
+static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set member)
+{
+    if ((seen->own & member) != 0 && seen->calling != TN_CALLING_UNKNOWN) {
+        return (struct tn__step){.kind = TN_STEP_READY, .member = member};
+    }
+    const struct tn__step logs =
+        tn__plan_check_logs(seen, 0); /* the logs must list the learner first */
+    if (seen->closed_of_all == TN_NO_GROUP && tn__obstacle_needs_operator(logs.why.kind)) {
+        return logs;
+    }
+    bool restarts = (seen->restarting & member) != 0;
+    return tn__plan_wait_for_actor(
+        seen, member,
+        waiting(seen, restarts ? TN_OBSTACLE_RESTART_WAIT : TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP,
+                member));
+}
+
+struct tn__step tn__plan_give_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   tn_member_set member)
+{
+    const struct tn__roster *roster = seen->roster;
+    const struct tn__placement *placement = &group->placement;
+    struct tn__step step = tn__plan_check_sound(seen, group, member);
+    if (is_cluster(group) && (roster->ready & member) == 0) {
+        return is_done(step) ? plan_readiness(seen, member) : step;
+    }
+    const struct tn__step goal = tn__plan_check_goal(seen, group, member);
+    if (!is_done(goal) || !is_done(step)) {
+        return is_done(goal) ? step : goal;
+    }
+    tn_member_set others = roster->ready & ~roster->held & ~member;
+    if (is_cluster(group) && needs_third(roster, member) && (others & ~tn__unsound(group)) == 0) {
+        return tn__plan_check_sound(seen, group, others);
+    }
+    if (!is_cluster(group) && (roster->voters & member) == 0) {
+        return waiting(seen, TN_OBSTACLE_TURN, TN_NO_GROUP, member);
+    }
+    /* X2. A witness gets no vote that would keep a full voter from being removed, if that one
+     * leaves or is not sound. */
+    tn_member_set after = placement->voters | member;
+    tn_member_set staying = after & ~placement->leaving & (~tn__unsound(group) | roster->witnesses);
+    if ((member & roster->witnesses) != 0 &&
+        !(tn__has_full_majorities(after, roster->witnesses) &&
+          tn__has_full_majorities(staying, roster->witnesses))) {
+        return making_room(seen, group) != 0
+                   ? waiting(seen, TN_OBSTACLE_TURN, placement->key, making_room(seen, group))
+                   : tn__plan_check_sound(seen, group,
+                                          after & ~roster->witnesses & ~placement->leaving);
+    }
+    step = change_vote(seen, group, TN_STEP_GIVE_VOTE, member);
+    bool is_next = step.kind != TN_STEP_WAIT || step.why.kind == TN_OBSTACLE_UNDER_WAY;
+    return is_next && !is_cluster(group) && (group->log.caught_up & member) == 0
+               ? waiting(seen, TN_OBSTACLE_CATCHING_UP, placement->key, member)
+               : step;
+}
+
+/* The learners of a group that can't make room for this leaving member: they get their votes in the
+ * cluster only after it has lost its own (Z1), which it keeps for the group (G11). */
+static tn_member_set held_up_by(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                tn_member_set leaver)
+{
+    const struct tn__roster *roster = seen->roster;
+    tn_member_set held_up = 0;
+    if (is_cluster(group) || !needs_as_leader(seen, group, leaver)) {
+        return 0;
+    }
+    for (tn_member_set left = candidates_of(seen, group) & roster->ready; left != 0;
+         left &= left - 1) {
+        const struct tn__obstacle why =
+            tn__plan_give_vote(seen, &seen->cluster, tn__first_member(left)).why;
+        if (why.kind == TN_OBSTACLE_TURN && why.member == roster->ids[__builtin_ctz(leaver)]) {
+            held_up |= tn__first_member(left);
+        }
+    }
+    return held_up;
+}
+
+struct tn__step tn__plan_take_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   tn_member_set member)
+{
+    const struct tn__placement *placement = &group->placement;
+    tn_member_set after = placement->voters & ~member;
+    tn_member_set leaders = after & possible_leaders(seen->roster);
+    if (leaders == 0 || !tn__has_full_majorities(after, seen->roster->witnesses)) {
+        tn_member_set room = making_room(seen, group) & ~member & ~held_up_by(seen, group, member);
+        enum tn__obstacle_kind kind = room != 0      ? TN_OBSTACLE_TURN
+                                      : leaders == 0 ? TN_OBSTACLE_LAST_VOTER
+                                                     : TN_OBSTACLE_WITNESS_MAJORITY;
+        return waiting(seen, kind, placement->key, room != 0 ? room : member);
+    }
+    tn_member_set awaited =
+        (tn__unsound(group) & member) == 0 ? tn__plan_awaited_by(seen, group, member) : 0;
+    if (awaited != 0) {
+        return waiting(seen, TN_OBSTACLE_TURN, placement->key, awaited);
+    }
+    struct tn__step step = change_vote(seen, group, TN_STEP_TAKE_VOTE, member);
+    bool keeps_state = is_cluster(group) || (leaders & group->log.caught_up) != 0;
+    return step.kind == TN_STEP_WAIT || keeps_state
+               ? step
+               : waiting(seen, TN_OBSTACLE_CATCHING_UP, placement->key, leaders);
+}
