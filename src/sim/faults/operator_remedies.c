@@ -62,8 +62,9 @@ static tn_member_set find_staying(const struct notice *notice)
                : tn__roster_members(notice->roster) & ~notice->roster->leaving;
 }
 
-/* Add a full member. If the group has all full voters already, add one to the cluster. False: no
- * machine is left for it. */
+/* Add a full member. If the group has all full voters already, add one to the cluster. False: the
+ * simulator has no machine left for it. A user would get one. The operator starts one that it has
+ * stopped instead, because the other remedies may need more sound voters. */
 static bool add_full_member(const struct notice *notice)
 {
     const struct tn__roster *roster = notice->roster;
@@ -75,8 +76,13 @@ static bool add_full_member(const struct notice *notice)
         change_group(notice, 1U << place, 0);
         return true;
     }
-    return tn__operator_has_room(notice->faults, roster) &&
-           tn__operator_introduce(notice->faults, roster, -1);
+    if (tn__operator_has_room(notice->faults, roster)) {
+        return tn__operator_introduce(notice->faults, roster, -1);
+    }
+    if (notice->faults->is_calm && notice->faults->op.stopped != 0) {
+        tn__operator_start(notice->faults, (uint32_t)__builtin_ctz(notice->faults->op.stopped));
+    }
+    return false;
 }
 
 /* ---- Bringing a member back ------------------------------------------------------------------ */
