@@ -75,7 +75,10 @@ static int execute(void *data, const struct tn_execution *value)
     bool is_first = sqlite3_get_autocommit(db->sql);
     int error = SQLITE_NOMEM;
     char *sql = strndup(value->bytes, value->bytes_count);
-    bool has_begun = sql != NULL && exec(db, is_first ? "BEGIN; SAVEPOINT s" : "SAVEPOINT s");
+    /* A rollback can unload the schema. Until a statement reads a table, SQLite then reports a
+     * refused CREATE TABLE as SQLITE_SCHEMA, which would be tried again for ever. */
+    const char *begin = "BEGIN; SELECT slot FROM tenure_log; SAVEPOINT s";
+    bool has_begun = sql != NULL && exec(db, is_first ? begin : "SAVEPOINT s");
     char *rows = has_begun ? run(db, WRITE, sql, &error) : NULL;
     /* Any other error, such as a full disk, is this member's own. It must not become a result. */
     bool is_done =

@@ -28,6 +28,7 @@ static size_t draw(void *context, uint64_t random, void *value, size_t capacity)
         "INSERT OR ROLLBACK INTO t (v) VALUES ($)",
         "UPDATE t SET v = v + 10 WHERE k = $",
         "DELETE FROM t WHERE v % 10 = $",
+        "DROP INDEX IF EXISTS i; CREATE INDEX i ON t (v, k)",
         "INSERT INTO t (v) VALUES (random())",
         "INSERT INTO t (v) VALUES (strftime('%f', 'now'))",
         "INSERT INTO t (v) VALUES (total_changes())",
