@@ -94,6 +94,29 @@ static void G7_founders_take_the_window_of_one_of_them(void **state)
     story_end(&story);
 }
 
+/* A member that kept its table would miss a leader for ever, and give way by the lease time. */
+static void G7_a_free_group_has_no_lease_at_a_member_that_opened_it_as_leased(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin_unjudged(&story, 1, 0); /* the judge takes `modes` for the group's own */
+    story.world->processes[0].level = TN_FEATURE_GROUP_SETTINGS;
+    story.world->options.modes[0] = TN_LOG_MODE_FREE;
+    story_start(&story, 1);
+    story_write_at(&story, 0);
+    story.world->options.modes[0] = TN_LOG_MODE_LEASED;
+    (void)story_join(&story, "b");
+    (void)story_join(&story, "c");
+    story_await_voters(&story, 3);
+    story_write_at(&story, 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct tn__replica *replica = story.world->processes[i].replica;
+        assert_int_equal(status_of(&story, i).mode, TN_LOG_MODE_FREE);
+        assert_int_equal(tn__replica_count_leaderless(replica, UINT32_MAX, replica->now), 0);
+    }
+    story_end(&story);
+}
+
 /* A cluster that has grown at level 2 is upgraded. Its last member gets this window. */
 static void upgrade_a_grown_cluster(struct story *story, uint32_t last_window_slots)
 {
@@ -201,6 +224,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G7_a_new_group_keeps_its_window_without_a_checkpoint),
         cmocka_unit_test(G7_founders_take_the_window_of_one_of_them),
+        cmocka_unit_test(G7_a_free_group_has_no_lease_at_a_member_that_opened_it_as_leased),
         cmocka_unit_test(G7_an_old_group_records_what_all_members_state),
         cmocka_unit_test(G7_members_that_differ_record_nothing_and_change_no_voters),
         cmocka_unit_test(G7_a_newcomer_that_has_misread_the_log_stops_at_the_record),

@@ -124,7 +124,7 @@ void tn__replica_check_lag(struct tn__replica_group *group)
     bool lagged = group->lag.lags;
     uint32_t steps = atomic_load_explicit(&group->executor->steps, memory_order_relaxed);
     if (tn__lag_check(&group->lag, executed, steps, committed, replica->now,
-                      replica->lease_ns[group->table])) {
+                      replica->lease_ns[group->comparison.own.table])) {
         send_status(group, TN_LOG_STATUS_QUERY, find_other_members(group));
     }
     if (group->lag.lags != lagged) {
@@ -162,6 +162,23 @@ static void report_members(struct tn__replica_group *group, tn_member_set member
     }
 }
 
+/* A free group has no lease. A member that has opened it as leased is not fit to lead by one, so
+ * replica_leaders.c ends its candidacy. It needs the table until then. */
+static void drop_table(struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    char name[TN_NAME_BYTES_MAX];
+    uint32_t length = tn__group_lease_name(group->id, name);
+    struct tn_lease_view view; /* a name that is not known is not wanted either */
+    (void)tn_lease_who(replica->lease, (uint32_t)group->table, name, length, replica->now, &view);
+    if (view.wanted != 0 || view.owned != 0 || group->token != 0) {
+        tn__replica_look_at_group(group, replica->now + TN_MEMBERS_LOOK_NS);
+        return;
+    }
+    group->table = -1;
+    group->look_at = TN_TIME_NEVER;
+}
+
 /* Switch to the settings recorded in the consensus group's log or checkpoint, if they differ from
  * the configured ones: the window size (slots in flight) and the mode (whether the leader needs a
  * lease). */
@@ -177,6 +194,9 @@ static void adopt_settings(struct tn__replica_group *group, const struct tn_log_
         if (found.mode == TN_LOG_MODE_LEASED && replica->lease != NULL && !group->is_witnessed) {
             group->table = found.table;
         }
+    }
+    if (own->mode == TN_LOG_MODE_FREE && group->table >= 0) {
+        drop_table(group);
     }
     size_t bytes = replica->world.enlarge != NULL ? tn__log_enlarged_size(group->log) : 0;
     struct tn_log *log =
