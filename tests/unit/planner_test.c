@@ -431,6 +431,25 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
     check_rows(rows, COUNT(rows), tell_order);
 }
 
+/* One group would wait for a third member, which is accepted. The other would wait for d. */
+static void Z1_a_removal_is_checked_in_each_group(void **state)
+{
+    (void)state;
+    static const char *const groups[] = {": a b cl", ": a b dl"};
+    static struct tn__order_plan plan;
+    for (uint32_t first = 0; first < 2; first++) {
+        struct tn__seen *seen =
+            see(&(struct row){.cluster = "a b cr! dl!", .group = groups[1 - first]});
+        scene.groups[1] = scene.groups[0];
+        scene.groups[1].placement.key = GROUP + 1;
+        read_group(groups[first]);
+        seen->groups_count = 2;
+        assert_int_equal(give_order(seen, "remove b", &plan), TN_ERROR_NO_QUORUM);
+        assert_int_equal(plan.why.kind, TN_OBSTACLE_NOT_CONNECTED);
+        assert_int_equal(plan.why.group, GROUP + 1 - first);
+    }
+}
+
 static void G6_a_strict_order_is_accepted_only_if_it_is_the_next_change(void **state)
 {
     (void)state;
@@ -579,6 +598,7 @@ int main(void)
         cmocka_unit_test(Z4_a_lost_group_holds_up_nothing_outside_itself),
         cmocka_unit_test(G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added),
         cmocka_unit_test(Z3_an_order_is_accepted_only_if_it_would_end),
+        cmocka_unit_test(Z1_a_removal_is_checked_in_each_group),
         cmocka_unit_test(G6_a_strict_order_is_accepted_only_if_it_is_the_next_change),
         cmocka_unit_test(Z4_a_change_can_be_cancelled_until_the_vote_is_lost),
         cmocka_unit_test(an_address_of_an_operator_is_pinned),

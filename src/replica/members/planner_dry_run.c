@@ -189,6 +189,14 @@ struct tn__obstacle tn__plan_dead_end(const struct tn__seen *seen,
                         : why;
 }
 
+/* Z3: a wait for a third member is no reason to refuse an order. */
+static struct tn__obstacle find_refusal(const struct dry_run *run,
+                                        const struct tn__seen_group *group, tn_member_set leavers)
+{
+    const struct tn__obstacle why = tn__plan_obstacle(&run->seen, group, leavers);
+    return why.kind != TN_OBSTACLE_THIRD_MEMBER ? why : (struct tn__obstacle){0};
+}
+
 /* A group without a quorum does not block the removal of its member from the cluster, unless the
  * group needs that member to keep its vote in the cluster (G11). */
 struct tn__obstacle tn__plan_kept_vote(const struct tn__seen *seen,
@@ -201,15 +209,15 @@ struct tn__obstacle tn__plan_kept_vote(const struct tn__seen *seen,
     begin_run(&run, seen, plan, group, true, false);
     finish_run(&run);
     if (group == NULL && (leavers & run.roster.voters) != 0) {
-        why = tn__plan_obstacle(&run.seen, &run.seen.cluster, leavers);
+        why = find_refusal(&run, &run.seen.cluster, leavers);
     }
     uint32_t count = group != NULL ? 1 : run.seen.groups_count;
     for (uint32_t i = 0; i < count && why.kind == TN_OBSTACLE_NONE; i++) {
         const struct tn__seen_group *one = &run.seen.groups[i];
         if ((leavers & one->placement.voters) != 0 &&
             (group != NULL || tn__plan_quorum(&run.seen, one).kind == TN_OBSTACLE_NONE)) {
-            why = tn__plan_obstacle(&run.seen, one, leavers & one->placement.voters);
+            why = find_refusal(&run, one, leavers & one->placement.voters);
         }
     }
-    return why.kind != TN_OBSTACLE_THIRD_MEMBER ? why : (struct tn__obstacle){0};
+    return why;
 }
