@@ -21,6 +21,7 @@ static struct story story;
 static uint32_t deaf;                   /* these members get no frame of group 0 */
 static uint32_t starved;                /* these get only its heartbeats */
 static uint32_t cut_off;                /* these get no probe, and no value of any log */
+static uint32_t cut_in_group;           /* these get no probe, and no value of group 0 */
 static struct tn_log_message heartbeat; /* the last one of that group */
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
@@ -37,7 +38,8 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
         heartbeat.from = (uint8_t)frame->from;
     }
     uint32_t missed = is_of_group ? deaf | (first.kind != TN_LOG_HEARTBEAT ? starved : 0) : 0;
-    missed |= frame->bytes_count == TN_WAY_PROBE_BYTES ? cut_off : 0;
+    missed |= frame->bytes_count == TN_WAY_PROBE_BYTES ? cut_off | cut_in_group : 0;
+    missed |= is_of_group && first.entries_count != 0 ? cut_in_group : 0;
     missed |= is_of_log && first.entries_count != 0 ? cut_off : 0;
     if ((missed >> frame->to & 1U) != 0) {
         tn__world_drop_frame(story.world, frame);
@@ -49,7 +51,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 /* `founders`: of group 0; "": all members. */
 static void begin(uint32_t count, const char *founders)
 {
-    deaf = starved = cut_off = 0;
+    deaf = starved = cut_off = cut_in_group = 0;
     story_begin_unjudged(&story, count, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
@@ -87,6 +89,17 @@ static void restart(uint32_t process)
 {
     tn__world_crash(story.world, process, TN_SIM_DISK_LOSE_ALL, 0);
     assert_int_equal(tn__world_start(story.world, process), TN_OK);
+}
+
+/* Stop the process, and delete its WAL. */
+static void lose_log(uint32_t process)
+{
+    char name[TN_WAL_NAME_BYTES];
+    tn__world_crash(story.world, process, TN_SIM_DISK_LOSE_ALL, 0);
+    for (uint64_t i = 1; i <= story.world->processes[process].data.latest.segment + 2; i++) {
+        tn__wal_name(name, i, false);
+        tn_maybe(tn__sim_disk_remove(story.world->processes[process].data.disk, name));
+    }
 }
 
 static void order_change(const char *added, const char *removed)
@@ -203,18 +216,13 @@ static tn_time hang_first_disk(void *context, uint32_t process, enum tn__world_j
 static void Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost(void **state)
 {
     (void)state;
-    char name[TN_WAL_NAME_BYTES];
     begin(2, "");
     for (uint32_t i = 0; i < 100; i++) {
         story_write_at(&story, 0);
     }
     story_join(&story, "c");
     story_await_voters(&story, 3);
-    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
-    for (uint64_t i = 1; i <= story.world->processes[0].data.latest.segment + 2; i++) {
-        tn__wal_name(name, i, false);
-        tn_maybe(tn__sim_disk_remove(story.world->processes[0].data.disk, name));
-    }
+    lose_log(0);
     assert_int_equal(tn__world_start(story.world, 0), TN_OK);
     for (tn_time end = story.world->now + STORY_PATIENCE_NS; voters_at(0) == 0;) {
         tn__world_keep_connections(story.world);
@@ -414,14 +422,9 @@ static enum tn__obstacle_kind obstacle_at(uint32_t process)
 static void Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported(void **state)
 {
     (void)state;
-    char name[TN_WAL_NAME_BYTES];
     begin(3, "a,b");
     assert_int_equal(obstacle_at(2), TN_OBSTACLE_NONE);
-    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
-    for (uint64_t i = 1; i <= story.world->processes[0].data.latest.segment + 2; i++) {
-        tn__wal_name(name, i, false);
-        tn_maybe(tn__sim_disk_remove(story.world->processes[0].data.disk, name));
-    }
+    lose_log(0);
     story_pass(&story, 5 * TN_SECOND);
     assert_int_equal(tn__world_start(story.world, 0), TN_OK);
     story_pass(&story, 5 * TN_SECOND);
@@ -489,6 +492,44 @@ static void G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group
     story_end(&story);
 }
 
+static void Z4_an_isolated_member_keeps_the_group_that_it_has_alone(void **state)
+{
+    (void)state;
+    begin(3, "c");
+    cut_off = 4;
+    story_join(&story, "d");
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(tn__replica_troubles(story.world->processes[0].replica, 2),
+                     TN_TROUBLE_ISOLATED);
+    assert_true(commits_at(2));
+    assert_int_equal(missing_at(0), -1);
+    story_end(&story);
+}
+
+/* c has the whole cluster log, so only its report on the group shows the bad links. */
+static void Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle(void **state)
+{
+    (void)state;
+    begin(3, "a,b,c");
+    char name[TN_WAL_NAME_BYTES];
+    for (uint32_t i = 0; i < 20; i++) {
+        story_write_at(&story, 0);
+    }
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__wal_name(name, story.world->processes[2].data.latest.segment, false);
+    const uint64_t bit = 4800; /* in an early batch, so the newest promise stays whole */
+    assert_true(tn__sim_disk_flip(story.world->processes[2].data.disk, name, bit));
+    cut_in_group = 4;
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, 2, 0).state, TN_LOG_STATE_DAMAGED);
+    assert_false(tn__replica_is_isolated(story.world->processes[2].replica));
+    struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "b"};
+    assert_int_equal(tn__world_obey(story.world, 0, &order), TN_ERROR_NO_QUORUM);
+    assert_int_equal(order.obstacle.kind, TN_OBSTACLE_ISOLATED);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -506,6 +547,8 @@ int main(void)
         cmocka_unit_test(Z5_a_group_is_not_settled_by_a_voter_that_has_not_reported),
         cmocka_unit_test(Z5_a_disk_that_hangs_in_a_deletion_is_not_counted_on),
         cmocka_unit_test(G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group),
+        cmocka_unit_test(Z4_an_isolated_member_keeps_the_group_that_it_has_alone),
+        cmocka_unit_test(Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
