@@ -77,6 +77,7 @@ void tn__node_health_report(struct tn_node *node)
     tn__replica_free_space(node->replica, atomic_load(&node->file_writer.free_bytes),
                            node->config.log_segment_bytes, now);
     tn__replica_report_health(node->replica, troubles, now, tn__random_next(&node->random));
+    tn__node_check_unleased_write(node, now);
     tn__node_leave(node);
 }
 

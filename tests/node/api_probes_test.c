@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +20,8 @@
 
 #include "api/monitor/api_probes.h"
 #include "api/v3/etcd_form.h"
+#include "node/disk/node_store_fault.h"
+#include "node/group/node_groups.h"
 #include "node/node_internal.h"
 #include "os/clock.h"
 #include "support/client_port.h"
@@ -322,6 +325,54 @@ static void a_disk_that_still_hangs_after_a_pause_is_reported(void **state)
     cluster_await_log(cluster, 0, "the disk has answered after");
 }
 
+static void *delete_first_group(void *result)
+{
+    *(int *)result = tn_group_delete(cluster->nodes[0].node, 0, NULL, 0);
+    return NULL;
+}
+
+/* Spares the test five seconds of waiting. */
+static int age_write(struct tn_node *node, void *argument)
+{
+    (void)argument;
+    node->groups->store.begun_at -= 5 * TN_SECOND;
+    node->pause = (struct tn__pause){0};
+    return 0;
+}
+
+static int has_disk_fault(struct tn_node *node, void *argument)
+{
+    (void)argument;
+    return tn__node_disk_fault(node) != NULL;
+}
+
+/* The record of a deletion belongs to no open group, so no lease measures its write. */
+static void a_disk_that_hangs_in_a_deletion_is_reported(void **state)
+{
+    (void)state;
+    cluster_make(cluster, 1, "127.0.0.1");
+    cluster_start(cluster, 0);
+    struct tn_group *group;
+    const struct tn_state_machine machine = {.id = 1, .execute = execute_nothing};
+    const struct tn_group_options options = {.machines = &machine, .machines_count = 1};
+    assert_int_equal(tn_group_open(cluster->nodes[0].node, &options, &group, NULL, 0), 0);
+    assert_int_equal(tn_group_read_wait(group, TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL), TN_OK);
+    assert_int_equal(tn_group_close(group), TN_OK);
+    pthread_t thread;
+    static int result;
+    hung_writes = 0;
+    disks[0] = HANGS;
+    assert_int_equal(pthread_create(&thread, NULL, delete_first_group, &result), 0);
+    AWAIT(hung_writes > 0);
+    assert_int_equal(tn__node_call(cluster->nodes[0].node, age_write, NULL, true), 0);
+    cluster_await_log(cluster, 0, HANG);
+    assert_true(tn__node_call(cluster->nodes[0].node, has_disk_fault, NULL, true));
+    disks[0] = WORKS;
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(result, TN_OK);
+    assert_false(tn__node_call(cluster->nodes[0].node, has_disk_fault, NULL, true));
+}
+
 /* ---- Three members --------------------------------------------------------------------------- */
 
 static void others_count_only_when_the_majority_fails(void **state)
@@ -389,6 +440,7 @@ int main(void)
         cmocka_unit_test_teardown(a_lone_member_from_its_start_to_its_failure, end),
         cmocka_unit_test_teardown(a_pause_is_not_blamed_on_the_disk, end),
         cmocka_unit_test_teardown(a_disk_that_still_hangs_after_a_pause_is_reported, end),
+        cmocka_unit_test_teardown(a_disk_that_hangs_in_a_deletion_is_reported, end),
         cmocka_unit_test_teardown(others_count_only_when_the_majority_fails, end),
         cmocka_unit_test_teardown(a_learner_is_not_ready_and_a_follower_is, end),
     };

@@ -11,6 +11,9 @@
 /* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
 #define FAILED_READ_LOG_NS (60 * TN_SECOND)
 
+/* A write that no lease time measures (stall.h) counts as hanging after this long. */
+#define UNLEASED_HANG_NS (5 * TN_SECOND)
+
 #define HOW_TO_REPLACE                                                                             \
     "Replace this member: while a majority of undamaged members runs, stop it, move its data "     \
     "directory away, and start it with an empty one"
@@ -169,6 +172,31 @@ void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdi
     } else if (store->doubted_since == 0 || verdict == TN_STALL_LEADS_ON) {
         store->doubted_since = now - waits_ns;
         store->doubted_leader = verdict == TN_STALL_LEADS_ON ? key : TN_NO_GROUP;
+    }
+}
+
+static bool has_leased_write(const struct tn__replica *replica)
+{
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && group->table >= 0 &&
+            group->line.appended > group->line.durable) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void tn__node_check_unleased_write(struct tn_node *node, tn_time now)
+{
+    if (node->groups == NULL || node->groups->stopped) {
+        return;
+    }
+    const struct tn__store *store = &node->groups->store;
+    bool waits = store->writer.job == TN_LOG_JOB_WRITE ||
+                 (store->writer.job != TN_LOG_JOB_NONE && store->writer.gathered);
+    if (waits && now >= store->begun_at + UNLEASED_HANG_NS && !has_leased_write(node->replica)) {
+        tn__store_stalled(node, TN_NO_GROUP, TN_STALL_STANDS_ASIDE, now - store->begun_at);
     }
 }
 

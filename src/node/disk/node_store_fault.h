@@ -32,6 +32,10 @@ void tn__store_transfer_failed(void *context, uint32_t key, uint64_t slot, int e
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
                        tn_time waits_ns);
 
+/* Report a hanging write for which no group with a leader's lease waits: one of a free group, of
+ * the cluster log, or of a deletion. Call it periodically on the event loop's thread. */
+void tn__node_check_unleased_write(struct tn_node *node, tn_time now);
+
 /* The report of a disk stall is deferred while a pause of the process may explain the stall
  * (base/pause.h). tn__store_doubt_due() returns the time at which the report is due, or
  * TN_TIME_NEVER if no report is deferred. tn__store_look_at_doubt() logs the report if it is due.
