@@ -11,6 +11,7 @@
 #include <tenure/error.h>
 
 #include "log/log_machine.h"
+#include "replica/members/replica_copies.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
 #include "replica/replica_give_way.h"
@@ -530,6 +531,32 @@ static void Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle(void **state)
     story_end(&story);
 }
 
+static bool parts_the_servers(void *context, uint32_t member, uint32_t other)
+{
+    (void)context;
+    return member + other == 1;
+}
+
+/* The witness reaches both servers. Nothing is written meanwhile, so each of them has all. */
+static void Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy(void **state)
+{
+    (void)state;
+    begin(2, "");
+    story_join_witness(&story, "w");
+    story_await_voters(&story, 3);
+    story_pass(&story, 10 * TN_SECOND);
+    uint32_t follower = 1U - heartbeat.from;
+    story.world->hooks.are_parted = parts_the_servers;
+    assert_true(tn__world_end_connection(story.world, 0, 1));
+    assert_true(tn__world_end_connection(story.world, 1, 0));
+    story_pass(&story, 5 * TN_SECOND);
+    const struct tn__replica *replica = story.world->processes[follower].replica;
+    tn_member_set unheard;
+    assert_int_equal(tn__replica_fewest_copies(replica).holders, 1U << (1 - follower));
+    assert_int_equal(tn__replica_only_copies(tn__replica_here(replica, 0), &unheard), 0);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -549,6 +576,7 @@ int main(void)
         cmocka_unit_test(G8_an_isolated_member_that_lacks_the_newest_placement_leads_no_group),
         cmocka_unit_test(Z4_an_isolated_member_keeps_the_group_that_it_has_alone),
         cmocka_unit_test(Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle),
+        cmocka_unit_test(Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
