@@ -233,6 +233,19 @@ static void sample_connections(struct tn__members_truth *truth, uint32_t index)
     }
 }
 
+/* Does the member still count as isolated, although links have been repaired? It takes a round of
+ * probes to find that out, or reports that expire. A witness and a free group measure both in
+ * election timeouts (give_way.h), which `notice_ns` does not allow for. */
+static bool awaits_probes(const struct tn__members_truth *truth, const struct tn__replica *replica)
+{
+    tn_time span = 2 * truth->world->options.log.election_ns;
+    bool is_isolated = false;
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        is_isolated = is_isolated || replica->groups[replica->order[i]].way.is_isolated;
+    }
+    return is_isolated && truth->mended_at != 0 && !has_lasted(truth, truth->mended_at, span);
+}
+
 static void sample_process(struct tn__members_truth *truth, uint32_t index)
 {
     const struct tn__world *world = truth->world;
@@ -253,8 +266,9 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
                       has_lasted(truth, own->level_since, SLOW_WRITE_NS) ||
                       writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
                       own->full_since != 0;
-    uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) |
-                      ((world->bad_links >> index & 1U) != 0 ? TN_TRUTH_LINKS : 0) |
+    bool has_bad_links =
+        (world->bad_links >> index & 1U) != 0 || awaits_probes(truth, process->replica);
+    uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) | (has_bad_links ? TN_TRUTH_LINKS : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         uint32_t troubles = find_troubles_of_log(world, index, g);
@@ -266,6 +280,10 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
 static void sample(struct tn__members_truth *truth)
 {
     truth->sampled_at = truth->world->now;
+    if ((truth->bad_links & ~truth->world->bad_links) != 0) {
+        truth->mended_at = truth->world->now;
+    }
+    truth->bad_links = truth->world->bad_links;
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
         sample_connections(truth, i);
         if (tn__world_runs(truth->world, i)) {
@@ -370,5 +388,5 @@ struct tn__members_truth *tn__members_truth_new(struct tn__world *world,
 
 void tn__members_truth_heal(struct tn__members_truth *truth)
 {
-    truth->healed_at = truth->world->now;
+    truth->healed_at = truth->mended_at = truth->world->now;
 }

@@ -59,7 +59,9 @@ struct tn__members_truth {
     tn_time healed_at;  /* when fault injection ended; TN_TIME_NEVER: not yet */
     tn_time changed_at; /* when `roster` was decided */
     tn_time moved_at;   /* when a process last started, ended or went on after a pause */
+    tn_time mended_at;  /* when a bad link, or fault injection, last ended; 0: never */
     tn_time sampled_at;
+    tn_member_set bad_links;                   /* of the world, at `sampled_at` */
     uint32_t version;                          /* of the roster at `changed_at` */
     uint32_t have_stored[TN_WORLD_GROUPS_MAX]; /* the members that have ever had a slot of it */
     struct tn__truth_process processes[TN_WORLD_NODES_MAX];
