@@ -123,8 +123,9 @@ void tn__operator_answered(struct tn__faults *faults, const struct tn__operator_
 
 /* ---- The poll -------------------------------------------------------------------------------- */
 
-/* A member that was removed while it was away may never learn that. The operator switches its
- * machine off, once the member is no longer listed. */
+/* members.md: "A roster reaches a member by the cluster log, or in another member's greeting." So a
+ * member that was removed while it was away may never learn that. The operator switches its machine
+ * off, once the member is no longer listed. */
 static bool is_retired(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;

@@ -20,7 +20,8 @@ static bool has_machine_ahead(const struct tn__world *world, uint32_t process, u
     return covered > status.proposed && covered > status.committed;
 }
 
-/* `tenure recover` refuses a witness, and advises a restore if the log is damaged. */
+/* witness.md: "`tenure recover` and `tenure backup` refuse a witness's directory." recovery.md, of
+ * a damaged WAL: "At a single server, save what can be read, and restore that". */
 static bool can_survive(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;

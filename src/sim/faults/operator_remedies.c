@@ -90,8 +90,7 @@ static bool add_full_member(const struct notice *notice)
 /* Z1 keeps the cluster's quorum despite a permanent fault. So the operator repairs such a fault
  * only in two cases, in which the planner could not know of it. A disk that is full fails only when
  * a file has to grow, maybe after the step (recovery.md: "Free space on the file system"). And
- * below this feature level a member does not confirm that its disk answers (members.md: "Only then
- * does it use the level"). */
+ * a member confirms that its disk answers only "from feature level 4 on" (members.md). */
 static bool may_have_failed_unnoticed(const struct tn__faults *faults, uint32_t machine)
 {
     return tn__faults_ails(faults, TN_FAULT_STAYS_FULL, machine) ||
@@ -247,8 +246,8 @@ static void apply_remedy(struct tn__faults *faults, uint32_t process, struct tn_
 
 /* ---- Which obstacle -------------------------------------------------------------------------- */
 
-/* A user would add a third machine. But the simulator has a limited number of machines and member
- * ids. */
+/* A user would add a third machine. simulation.md: "Machines are limited, so a wait for a third
+ * member may last." */
 static bool lacks_machine(const struct tn__faults *faults, uint32_t process,
                           struct tn__obstacle obstacle)
 {
@@ -282,8 +281,8 @@ bool tn__operator_take_advice(struct tn__faults *faults, uint32_t process)
 }
 
 /* members.md gives its promises "from feature level 4 on". Below that, the others don't know that a
- * leaving member can't write. Only its own status shows that (operations.md: "run tenure status
- * there"). */
+ * leaving member can't write. Only its own status shows that (recovery.md: "Run `tenure status`
+ * on each machine that is up"). */
 static tn_member_set find_unreported_leavers(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;
@@ -319,9 +318,9 @@ static bool has_sound_server(const struct tn__world *world)
     return has;
 }
 
-/* Should the operator read the obstacles at this process? A faulty member may show outdated ones.
- * It is asked anyway if there is no other server, or below TN_FEATURE_HEALTH, where only that
- * member knows of its disk's fault (operations.md: "run tenure status there"). */
+/* Should the operator read the obstacles at this process? members.md: "A lagging or faulty member
+ * may show an outdated obstacle." It is asked anyway if there is no other server, or below
+ * TN_FEATURE_HEALTH, where only that member knows of its disk's fault. */
 static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;
@@ -350,7 +349,8 @@ static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint
 
 /* May a stopped member be needed for the quorum, although no obstacle says so? Below
  * TN_FEATURE_HEALTH no member knows that another one is damaged, either. And two members that are
- * alone can't tell whose links are bad (log.md, S4). */
+ * alone can't tell whose links are bad (log.md, S4: "A bad link may go unnoticed without a sound
+ * majority that has the data"). */
 static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
 {
     uint32_t level = tn__replica_level(faults->world->processes[process].replica);
@@ -379,7 +379,8 @@ static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t
 }
 
 /* A trial of the leader makes all disks slow for a while (lead_judge.h), and the members may then
- * report that a group has no quorum. They come back by themselves, so it must not be given up. */
+ * report that a group has no quorum. They come back by themselves, and embedding.md says to
+ * dissolve it only "if a majority of a group is lost for good". */
 static bool are_disks_slowed(const struct tn__faults *faults)
 {
     return faults->slow_write_ns != 0;

@@ -26,19 +26,26 @@ static void object_to(struct tn__answer_judge *judge, const struct tn__sight *si
     BROKEN(rule, "%s: %s", what, bytes);
 }
 
-static bool is_upgraded(const struct tn__answer_judge *judge, const struct tn__sight *sight)
+/* members.md: "A lagging or faulty member may show an outdated obstacle." */
+static bool has_old_roster(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
-    return tn__replica_level(judge->world->processes[sight->process].replica) == TN_FEATURE_LEVEL;
+    return tn__world_roster(judge->world, sight->process)->version != judge->truth->roster->version;
+}
+
+/* members.md: "A lagging or faulty member may show an outdated obstacle." And members report their
+ * disks only "from feature level 4 on". */
+static bool may_stay_uninformed(const struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    return tn__world_stays_faulty(judge->world, sight->process) ||
+           tn__replica_level(judge->world->processes[sight->process].replica) != TN_FEATURE_LEVEL;
 }
 
 /* ---- Pending changes ------------------------------------------------------------------------- */
 
-/* A node whose own disk or link has failed may wait for ever. The promises hold at the highest
- * feature level, where members report their disks. */
 static bool is_overdue(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__members_truth *truth = judge->truth;
-    return !tn__world_stays_faulty(judge->world, sight->process) && is_upgraded(judge, sight) &&
+    return !may_stay_uninformed(judge, sight) &&
            tn__truth_is_quiet(truth, WAIT_NS_MAX + 2 * truth->notice_ns);
 }
 
@@ -58,12 +65,35 @@ static bool is_replaced(const struct tn__members_truth *truth, uint32_t place)
            tn__roster_find_name(roster, roster->names[place]) != (int32_t)place;
 }
 
-/* docs/members.md: "The new voters need a majority without members whose repair (W3) is not on
- * their disks yet." A group without a quorum holds that repair up. */
-static bool may_await_repair(const struct tn__members_truth *truth, uint32_t observer, uint32_t log)
+/* The members whose WAL may have been damaged at their last start. */
+static uint32_t find_fragile(const struct tn__members_truth *truth)
 {
-    uint32_t voters = tn__truth_ids(truth->roster, truth->roster->voters) & ~tn__truth_lost(truth);
-    return (voters & tn__truth_lately_troubled(truth, observer, log, TN_TRUTH_DAMAGED)) != 0;
+    uint32_t fragile = 0;
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        const struct tn__world_process *process = &truth->world->processes[i];
+        bool is_fragile = (truth->logs->harmed >> i & 1U) != 0 || process->writer.damaged;
+        fragile |=
+            is_fragile && tn__world_is_member(truth->world, i) ? tn__truth_bit(process->id) : 0;
+    }
+    return fragile;
+}
+
+/* members.md: "The new voters need a majority without members whose repair (W3) is not on
+ * their disks yet." A group without a quorum holds that repair up. */
+static bool may_await_repair(const struct tn__members_truth *truth, const struct tn__sight *sight,
+                             uint32_t log)
+{
+    const struct tn__roster *roster = truth->roster;
+    uint32_t voters =
+        tn__truth_ids(roster, roster->voters) & ~tn__truth_bit((tn_node_id)sight->word);
+    uint32_t fragile = find_fragile(truth) & voters;
+    uint32_t missing = fragile | tn__truth_ids(roster, roster->leaving);
+    for (uint32_t g = 0; g < truth->world->options.groups_count; g++) {
+        missing |=
+            tn__truth_group(truth, g).is_placed ? 0 : tn__truth_doubtful(truth, sight->process, g);
+    }
+    return !tn__truth_is_majority(~missing, voters) &&
+           (fragile & tn__truth_lately_troubled(truth, sight->process, log, TN_TRUTH_DAMAGED)) != 0;
 }
 
 static bool is_held_by_its_group(const struct tn__members_truth *truth,
@@ -75,7 +105,7 @@ static bool is_held_by_its_group(const struct tn__members_truth *truth,
     uint32_t log = tn__world_index_of(sight->obstacle->group);
     const struct tn__true_group group = tn__truth_group(truth, log);
     return group.is_placed && (group.members & tn__truth_bit((tn_node_id)sight->word)) != 0 &&
-           !may_await_repair(truth, sight->process, log);
+           !may_await_repair(truth, sight, log);
 }
 
 static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn__sight *sight)
@@ -97,15 +127,13 @@ static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn_
     }
 }
 
-/* A node that is cut off can't tell which links of the others are down. */
 static void judge_settled(struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__members_truth *truth = judge->truth;
     const struct tn__true_group group = tn__truth_group(truth, sight->group);
     uint32_t unsound = tn__truth_unsound(truth, sight->process, sight->group);
-    bool sees_all = tn__truth_is_quiet(truth, truth->notice_ns) &&
-                    !tn__world_stays_faulty(judge->world, sight->process) &&
-                    is_upgraded(judge, sight);
+    bool sees_all =
+        tn__truth_is_quiet(truth, truth->notice_ns) && !may_stay_uninformed(judge, sight);
     if (sees_all && !tn__truth_is_majority(~unsound, group.voters)) {
         BROKEN("Z5.settled", "group %u is settled, and has no quorum", sight->group);
     } else if (group.is_placed &&
@@ -135,8 +163,7 @@ static void see_for_answers(void *context, const struct tn__sight *sight)
 {
     struct tn__answer_judge *judge = context;
     const struct tn__obstacle *obstacle = sight->obstacle;
-    if ((obstacle == NULL && sight->kind != TN_SIGHT_MAY_STOP) ||
-        tn__world_roster(judge->world, sight->process)->version != judge->truth->roster->version) {
+    if ((obstacle == NULL && sight->kind != TN_SIGHT_MAY_STOP) || has_old_roster(judge, sight)) {
         return;
     }
     if (obstacle == NULL) {

@@ -49,7 +49,7 @@ static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint
     return tn__executor_executed(executor);
 }
 
-/* A free group has a leader only after a member has had something to propose. */
+/* log.md, X4, of a witness: "A free group without a leader sends it nothing." */
 static bool is_free_and_unled(const struct tn__world *world, uint32_t group)
 {
     bool is = true;
@@ -83,8 +83,8 @@ static bool must_converge(const struct tn__world *world, uint32_t process, uint3
             world->processes[process].groups[group].log != NULL);
 }
 
-/* A disk fault shows only at the next write. Until then, a member that has executed all slots
- * serves its group like a sound one. */
+/* members.md: "A group whose members have failed unnoticed looks sound until its next write." Until
+ * then, a member that has executed all slots serves its group like a sound one. */
 static bool is_fault_latent(const struct tn__world *world, uint32_t process, uint32_t group,
                             uint64_t committed)
 {

@@ -32,7 +32,8 @@ static uint32_t find_leader(const struct trial *trial)
 }
 
 /* Whether the simulated process has recovered from fault injection: its disk writes succeed, and no
- * pending work (write, apply, checkpoint) is delayed by more than `election_ns`. */
+ * pending work (write, apply, checkpoint) is delayed by more than `election_ns`. log.md, S4: "That
+ * takes longer if the vote splits twice, or if another sick member wins it." */
 static bool is_prompt(const struct trial *trial, const struct tn__world_process *process)
 {
     struct tn_lease_status lease;
@@ -45,8 +46,8 @@ static bool is_prompt(const struct trial *trial, const struct tn__world_process 
 }
 
 /* Return the voters without a lasting fault, if each one is healthy enough to lead. Otherwise
- * return 0. Each must also be at the feature level that S4 needs (log.md: "This needs feature level
- * 3"). */
+ * return 0. Each must also have the feature level of log.md, S4: "From level 3 on, a member of a
+ * leased group also gives way while its state machines are stuck". */
 static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world *world = trial->world;
@@ -62,6 +63,13 @@ static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leade
         }
     }
     return voters & ~tn__world_roster(world, leader)->witnesses;
+}
+
+/* log.md, S4: "another member leads within three lease times". That needs a second one among the
+ * sound full `voters`. A leader with a lasting fault may give way for that fault. */
+static bool can_be_replaced(const struct trial *trial, uint32_t leader, tn_member_set voters)
+{
+    return tn__members_in(voters) >= 2 && !tn__world_stays_faulty(trial->world, leader);
 }
 
 /* ---- State machines -------------------------------------------------------------------------- */
@@ -207,7 +215,8 @@ static void try_all_stuck(const struct trial *trial, uint32_t leader)
     }
 }
 
-/* A node with a higher priority may take over as the leader at any time (H3). */
+/* lease.md, H3: "An owner that gets a Prepare of a more preferred node hands over to it". So only a
+ * leader with the best priority must stay. */
 static bool has_best_priority(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world_process *processes = trial->world->processes;
@@ -224,7 +233,7 @@ static void try_stuck(const struct trial *trial)
     struct tn__world *world = trial->world;
     uint32_t leader = find_leader(trial);
     tn_member_set voters = leader != TN_WORLD_NONE ? find_sound_voters(trial, leader) : 0;
-    if (tn__members_in(voters) < 2 || tn__world_stays_faulty(world, leader)) {
+    if (!can_be_replaced(trial, leader, voters)) {
         return;
     }
     uint32_t other = (uint32_t)__builtin_ctz(voters & ~tn__member_bit(leader));
@@ -342,27 +351,32 @@ static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
     return faults[tn__random_below(&trial->world->random, level >= TN_FEATURE_GIVING_WAY ? 3 : 1)];
 }
 
+/* log.md, S4: "If a member's values wait, and a majority without the leader could commit them". */
+static bool has_spare_voter(const struct trial *trial, uint32_t leader)
+{
+    tn_member_set voters = tn__world_log_status(trial->world, leader, trial->group).voters;
+    return tn__quorum_reached(voters & ~trial->world->lasting & ~tn__member_bit(leader), voters);
+}
+
 static void try_sickness(const struct trial *trial)
 {
     struct tn__world *world = trial->world;
     uint32_t leader = find_proposer(trial);
     bool takes_calls = trial->group < world->options.groups_count - world->options.changes;
     tn_member_set full = leader != TN_WORLD_NONE ? find_sound_voters(trial, leader) : 0;
-    if (tn__members_in(full) < 2 || tn__world_stays_faulty(world, leader) || !takes_calls) {
+    if (!can_be_replaced(trial, leader, full) || !takes_calls) {
         return;
     }
-    tn_member_set voters = tn__world_log_status(world, leader, trial->group).voters;
-    bool has_spare = tn__quorum_reached(voters & ~world->lasting & ~tn__member_bit(leader), voters);
     struct writer writer = {.process = (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)),
                             .unit_ns = is_free(trial, leader) ? trial->times.timeout_ns
                                                               : trial->times.lease_ns};
     enum tn__fault fault = pick_sickness(trial, leader);
     uint64_t kind = has_best_priority(trial, leader) ? tn__random_below(&world->random, 3) : 0;
-    if (kind == 0 && has_spare) {
+    if (kind == 0 && has_spare_voter(trial, leader)) {
         tn__faults_impose(trial->faults, fault, leader);
         try_sick_leader(trial, leader, &writer);
         tn__faults_lift(trial->faults, fault, leader);
-    } else if (kind == 1 && has_spare) {
+    } else if (kind == 1 && has_spare_voter(trial, leader)) {
         tn__faults_impose(trial->faults, fault, writer.process);
         try_sound_leader(trial, leader, &writer, "one follower is sick");
         tn__faults_lift(trial->faults, fault, writer.process);
@@ -373,8 +387,8 @@ static void try_sickness(const struct trial *trial)
     }
 }
 
-/* A member in its restart wait grants no lease (A4), which is a second fault. The leader's lease
- * may run out for that until it has been renewed after the wait. */
+/* lease.md, A4: "After a restart the acceptor answers no Prepare, Accept or Release for D_Q." That
+ * is a second fault. The leader's lease may run out until it has been renewed after the wait. */
 static void await_acceptors(struct tn__world *world, tn_time lease_ns)
 {
     tn_time until = world->now;

@@ -272,7 +272,8 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
                                      .was_damaged = found->damaged != 0};
 }
 
-/* A machine with covered() was not given each value again, so some results may be unknown. */
+/* group.h, of a repeated request: "its result was dropped for newer ones, or lost in a restart: see
+ * covered()". */
 static bool has_lost_results(const struct tn__log_judge *judge, const struct tn__once *once)
 {
     const struct tn__once_client *client = NULL;
@@ -585,10 +586,17 @@ void tn__log_judge_see(void *context, const struct tn__sight *sight)
     }
 }
 
+/* group.h, of the values that had no effect: "a checkpoint of feature level 1 or 2 does not have
+ * this knowledge". */
+static bool may_forget_skipped_slots(const struct tn__world *world)
+{
+    return world->options.level < TN_FEATURE_CHECKPOINT_SLOTS;
+}
+
 void tn__log_judge_readers(struct tn__log_judge *judge)
 {
     struct tn__world *world = judge->world;
-    if (world->options.level < TN_FEATURE_CHECKPOINT_SLOTS || world->options.store != 0) {
+    if (may_forget_skipped_slots(world) || world->options.store != 0) {
         return;
     }
     for (uint32_t i = 0; i < world->nodes_count * world->options.groups_count; i++) {

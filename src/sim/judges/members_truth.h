@@ -3,7 +3,8 @@
  * (docs/members.md) compare the planner's decisions with it. It shares no code with the planner.
  *
  * A member is *sound* for a log if it is connected, and can store and vote there. No node can know
- * that at once. So each question has two answers, with a margin between them:
+ * that at once (members.md: "a member that freezes counts until its connections time out"). So each
+ * question has two answers, with a margin between them:
  *
  *   unsound    The observer must know it. The member has had no connection to the observer for
  *              TN_TRUTH_APART_NS. Or the network is healed, and the member's disk or log has been

@@ -80,17 +80,23 @@ static bool has_given_up_log(const struct tn__recovery_judge *judge, uint32_t in
                 TN_LOG_STATE_DAMAGED);
 }
 
+/* recovery.md: "Writes that only the lost members had are lost." So are changes of a placement. */
+static bool may_lack_placement(const struct tn__recovery_judge *judge)
+{
+    uint32_t cluster_log = judge->world->options.groups_count - 1;
+    return judge->world->options.moves_groups != 0 &&
+           judge->truth->processes[judge->survivor].stored[cluster_log] + 1 <
+               judge->truth->logs->groups[cluster_log].slots_count;
+}
+
 static void note_placement(struct tn__recovery_judge *judge, uint32_t index)
 {
     const struct tn__world_process *survivor = &judge->world->processes[judge->survivor];
     const struct tn__true_group decided = tn__truth_group(judge->truth, index);
-    uint32_t cluster_log = judge->world->options.groups_count - 1;
     bool is_in = !decided.is_placed || (decided.members & tn__truth_bit(survivor->id)) != 0;
-    bool knows = judge->truth->processes[judge->survivor].stored[cluster_log] + 1 >=
-                     judge->truth->logs->groups[cluster_log].slots_count ||
-                 judge->world->options.moves_groups == 0;
-    judge->groups[index].may_stay = is_in || !knows;
-    judge->groups[index].may_dissolve = !is_in || !knows || has_given_up_log(judge, index);
+    judge->groups[index].may_stay = is_in || may_lack_placement(judge);
+    judge->groups[index].may_dissolve =
+        !is_in || may_lack_placement(judge) || has_given_up_log(judge, index);
 }
 
 void tn__recovery_judge_begin(struct tn__recovery_judge *judge, uint32_t survivor)

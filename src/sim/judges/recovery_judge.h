@@ -6,8 +6,8 @@
  *               survivor's disk stays in its slot
  *   G4.equal    the members of the new cluster commit the same values, and have the same states
  *   G4.tokens   "Fencing tokens go on rising": each new one is above all of the lost cluster
- *   G4.groups   "the survivor is the only member of the groups that it was in. Each other group is
- *               dissolved" */
+ *   G4.groups   "the survivor is the only member of the groups that it was in", and "Each other
+ *               group is dissolved" */
 #ifndef TN_SIM_RECOVERY_JUDGE_H
 #define TN_SIM_RECOVERY_JUDGE_H
 

@@ -140,7 +140,8 @@ static void see_asked(struct tn__service_judge *judge, const struct tn__sight *s
 /* ---- What clients get ------------------------------------------------------------------------ */
 
 /* Whether any member is applying a large command in several steps. The simulator injects no fault
- * during that time. */
+ * during that time. etcd_compatibility.md: a request waits "after a long command until its own
+ * deadline". */
 static bool has_long_command(const struct tn__service_judge *judge)
 {
     bool has = false;
@@ -198,7 +199,9 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     }
 }
 
-/* Whether the member may answer from its local store, without a linearizable read. */
+/* Whether the member may answer without a linearizable read. etcd_compatibility.md: "A
+ * `serializable` read returns the member's local state, also without a quorum. So do `lease/leases`
+ * and `maintenance/hashkv` while there is no leader." */
 static bool may_be_stale(const struct tn__judged_call *call)
 {
     const struct tn__etcd_route *route = call->stream->route;

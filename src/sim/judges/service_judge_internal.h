@@ -109,7 +109,7 @@ struct tn__judged_call {
 };
 
 /* A member with a permanent fault must end its calls in time, but need not serve them. recovery.md
- * says about a full disk: "Until then it stores no writes, and its watchers get no events and no
+ * says about a full disk: "Other requests time out, and its watchers get no events and no
  * error." */
 static inline bool tn__judged_is_at_faulty_member(const struct tn__judged_call *call)
 {

@@ -91,6 +91,13 @@ static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t i
 
 /* ---- No lease expires early ------------------------------------------------------------------ */
 
+/* renewals.md: at feature level 1 "a restart prolongs leases, an outage counts, clock drift can
+ * shorten a lease slightly". */
+static bool is_renewed_by_log(const struct tn__service_judge *judge, uint32_t state)
+{
+    return judge->states[state].level < TN_FEATURE_HELD_RENEWALS;
+}
+
 /* The minimum time for which the lease must last, on the simulator's global clock. It allows for
  * the granularity and drift of the members' clocks. */
 static tn_time lifetime_min(const struct tn__service_judge *judge,
@@ -99,7 +106,7 @@ static tn_time lifetime_min(const struct tn__service_judge *judge,
     const struct tn__world_clock *clock = &judge->world->processes[0].clock;
     uint32_t drift = judge->world->options.lease.drift_ppm;
     tn_time ttl = (tn_time)lease->ttl * TN_SECOND - 2 * clock->granularity;
-    if (judge->states[lease->granted].level >= TN_FEATURE_HELD_RENEWALS) {
+    if (!is_renewed_by_log(judge, lease->granted)) {
         return ttl - TN_MICROSECOND;
     }
     return ttl + TN_KV_GRACE_NS * MILLION / (MILLION + drift) -
@@ -127,8 +134,7 @@ static void judge_early(struct tn__service_judge *judge, const struct tn__judged
         time_of(judge, lease->ended) < lease->promised_at + lifetime_min(judge, lease)) {
         LEASE_BREAKS("lease.P1", "has ended at %" PRIu64 " ns, and was promised at %" PRIu64,
                      time_of(judge, lease->ended), lease->promised_at);
-    } else if (lease->has_expired &&
-               judge->states[lease->granted].level >= TN_FEATURE_HELD_RENEWALS &&
+    } else if (lease->has_expired && !is_renewed_by_log(judge, lease->granted) &&
                time_of(judge, lease->ended) < end_beside_outages(judge, lease)) {
         LEASE_BREAKS("lease.P4", "has ended at %" PRIu64 " ns, but outages leave it until %" PRIu64,
                      time_of(judge, lease->ended), end_beside_outages(judge, lease));
@@ -193,7 +199,7 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
      * know when each lease was renewed. renewals.md: "If a new leader reaches no majority of sure
      * voters, all leases begin their time anew." It need not reach a faulty one. */
     tn_member_set sure = voters & ~world->lasting;
-    if (judge->states[judge->last].level < TN_FEATURE_HELD_RENEWALS) {
+    if (is_renewed_by_log(judge, judge->last)) {
         const struct tn__judged_member *leader = &judge->members[judge->leader];
         return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
     }

@@ -119,6 +119,13 @@ static enum tn__etcd_error error_of(struct tn__span reason)
     return TN_ETCD_ERROR_NONE;
 }
 
+/* etcd_compatibility.md: "a call holds one part of its response, and all calls of a client its
+ * share of 128 MiB". Some simulated clients have a far smaller share. */
+static bool may_lack_room(const struct tn__judged_call *call)
+{
+    return call->stream->options.share_bytes < TN_ETCD_ARENA_BYTES_MAX;
+}
+
 static void judge_created(struct tn__service_judge *judge, struct tn__judged_call *call,
                           const struct tn__world_parcel *parcel)
 {
@@ -131,8 +138,7 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
         request->start_revision < 0 ||
         (request->range_end.count > 0 && tn__span_compare(request->range_end, request->key) <= 0) ||
         (request->watch_id != 0 && find_watcher(call, request->watch_id) != NULL);
-    bool lacks_room = error == TN_ETCD_ERROR_TOO_MANY_REQUESTS &&
-                      call->stream->options.share_bytes < TN_ETCD_ARENA_BYTES_MAX;
+    bool lacks_room = error == TN_ETCD_ERROR_TOO_MANY_REQUESTS && may_lack_room(call);
     if (tn__judged_is_denial(error)) {
         tn__judge_denied(judge, call, error);
     } else if (response->canceled
@@ -157,20 +163,26 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
     }
 }
 
-/* A compaction may cancel a watcher only if the member cannot rule out a missed event. That is so
- * if history was compacted before the watcher read it, or if the member has loaded a checkpoint,
- * which lacks the compacted history too. */
+/* etcd_compatibility.md: "A compaction cancels a watcher only if it is reading the history, is
+ * still behind after eight responses, its client stops reading for over a second, or its member has
+ * received a snapshot." */
+static bool may_have_missed_events(struct tn__service_judge *judge,
+                                   const struct tn__judged_call *call,
+                                   struct tn__judged_watcher *watcher, int64_t compacted)
+{
+    const struct tn__etcd_event *due = catch_up(judge, watcher);
+    return (due != NULL && due->kv->mod_revision < compacted) ||
+           (watcher->reads_history && watcher->request->start_revision < compacted) ||
+           judge->members[call->stream->options.process].replaced_at >= watcher->created_at;
+}
+
 static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_call *call,
                             struct tn__judged_watcher *watcher,
                             const struct tn__etcd_watch_response *response)
 {
-    const struct tn__etcd_event *due = catch_up(judge, watcher);
     enum tn__etcd_error error = error_of(response->cancel_reason);
     int64_t compacted = response->compact_revision;
-    bool may_have_missed =
-        (due != NULL && due->kv->mod_revision < compacted) ||
-        (watcher->reads_history && watcher->request->start_revision < compacted) ||
-        judge->members[call->stream->options.process].replaced_at >= watcher->created_at;
+    bool may_have_missed = may_have_missed_events(judge, call, watcher, compacted);
     watcher->is_over = true;
     judge->world->counts.served[TN_SERVED_COMPACTED] += compacted > 0;
     if (tn__judged_is_denial(error)) {

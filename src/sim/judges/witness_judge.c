@@ -102,6 +102,13 @@ static bool has_full_majorities(const struct tn__witness_judge *judge, uint32_t 
     return __builtin_popcount(voters & judge->witnesses) < __builtin_popcount(voters) / 2 + 1;
 }
 
+/* log.md, X8: "A learner gets its vote when it has on disk, as committed, all slots before the
+ * present configuration, or is leaving." */
+static uint32_t find_leaving_learners(const struct tn__witness_judge *judge)
+{
+    return judge->leaving;
+}
+
 /* Check the new configurations. X8 applies only to those that follow a configuration with
  * witnesses, or that belong to a placement (G9). */
 static void see_configurations(struct tn__witness_judge *judge, const struct tn__sight *sight)
@@ -121,7 +128,8 @@ static void see_configurations(struct tn__witness_judge *judge, const struct tn_
             tn__world_decides_members(&judge->world->options, sight->group)) {
             continue;
         }
-        uint32_t promoted = one->voters & ~one[-1].voters & ~judge->witnesses & ~judge->leaving;
+        uint32_t promoted =
+            one->voters & ~one[-1].voters & ~judge->witnesses & ~find_leaving_learners(judge);
         if ((promoted & ~tn__witness_judge_holders(judge, sight->group, one[-1].from - 1)) != 0) {
             BROKEN("X8", "member %d votes in group %u, and has not stored what came before",
                    __builtin_ctz(promoted) + 1, sight->group);
