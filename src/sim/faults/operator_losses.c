@@ -105,8 +105,8 @@ bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
     return keeps_majority(faults, gone) && keeps_copies(faults, gone);
 }
 
-/* Z5 promises what holds "if any one member that may stop does so at once". It can't cover a second
- * failure of which the node has not learned yet, or an order that is given at the same time. */
+/* members.md, Z5: an answer "stays true if any one member that may stop does so". That can't cover
+ * a second failure of which the node has not learned yet, or an order given at the same time. */
 bool tn__operator_is_informed(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;

@@ -235,7 +235,8 @@ static void sample_connections(struct tn__members_truth *truth, uint32_t index)
 
 /* Does the member still count as isolated, although links have been repaired? It takes a round of
  * probes to find that out, or reports that expire. A witness and a free group measure both in
- * election timeouts (give_way.h), which `notice_ns` does not allow for. */
+ * election timeouts (give_way.h), which `notice_ns` does not allow for. troubleshooting.md: "A
+ * repair takes seconds to show". */
 static bool awaits_probes(const struct tn__members_truth *truth, const struct tn__replica *replica)
 {
     tn_time span = 2 * truth->world->options.log.election_ns;
