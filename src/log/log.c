@@ -356,6 +356,9 @@ static void settle_work(struct tn__log_turn *turn, enum steadiness steadiness)
     if (steadiness != STEADY_LEADER) {
         tn__log_catch_up_due(turn);
     }
+    if (tn__log_must_load_first(turn->log)) {
+        tn__log_step_down(turn); /* a member that has the slots can lead at once (E14) */
+    }
     tn__log_poll_due(turn);
     if (steadiness == UNSTEADY) {
         tn__log_reads_due(turn);

@@ -14,10 +14,15 @@
  * learns: what it has proposed it commits by votes or not at all (log_learner.h). A stopped member
  * serves no one (C3).
  *
+ * A member that needs a checkpoint leaves the lead to those that have the slots (E14). But their
+ * checkpoint may never arrive. So it goes on polling the others, and may lead while a majority
+ * lacks the same slot: Phase 1 finds the chosen value there (V1).
+ *
  * Slot 1 of an unfounded group is learned likewise. Another log has decided it (G5). */
 #include "base/assert.h"
 #include "base/random.h"
 #include "log/log_machine.h"
+#include "log/log_progress.h"
 
 /* A leader is missed after so many times election_ns; news are asked for at most so much apart. */
 #define SILENCE 2U
@@ -142,6 +147,7 @@ void tn__log_on_connected(struct tn__log_turn *turn)
     }
     tn_assert(log->options.nodes_count <= TN_LOG_NODES_MAX);
     tn__log_peer_reset(turn, member);
+    log->peers[member].lacks = 0;
     tn__log_forwards_lost(turn, member); /* what was under way on the old one may be lost */
     if (log->prepare_at != TN_TIME_NEVER) {
         log->prepare_at = turn->now;
@@ -310,6 +316,22 @@ static uint64_t committed_by_others(const struct tn_log *log)
     return most;
 }
 
+tn_member_set tn__log_lacking(const struct tn_log *log)
+{
+    tn_member_set lacking = tn__log_bit(tn__log_self(log));
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        uint64_t lacks = log->peers[i].lacks;
+        lacking |= lacks != 0 && lacks <= known_upto(log) + 1 ? tn__log_bit(i) : 0;
+    }
+    return lacking;
+}
+
+bool tn__log_must_load_first(const struct tn_log *log)
+{
+    return log->checkpoint_asked != 0 &&
+           !tn__log_configuration_quorum(tn__log_now(log), tn__log_lacking(log));
+}
+
 /* The disk is behind: its next completion asks on. */
 static bool is_backlogged(const struct tn_log *log)
 {
@@ -349,6 +371,7 @@ static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
     }
     if (member == TN__LOG_NOBODY && is_dropped && log->checkpoint_asked != 0) {
         member = below; /* is its checkpoint still there? If it has gone, others may lead. */
+        log->fetch_polls = 0;
     }
     if (member == TN__LOG_NOBODY && !is_dropped && silent != TN__LOG_NOBODY) {
         member = draw_member(log, silent);
@@ -362,7 +385,6 @@ static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
     if (is_dropped && tn__log_is_witness(log)) {
         log->checkpoint_asked = 1; /* X5: it skips to the next position that it is sent */
     } else if (is_dropped && log->checkpoint_asked == 0 && tn__log_notices_room(turn)) {
-        tn__log_step_down(turn); /* a member that has the slots can lead at once (E14) */
         log->checkpoint_asked = 1;
         tn__log_notify(turn, TN_LOG_NOTICE_CHECKPOINT_NEEDED, TN_LOG_REASON_NONE)->slot =
             known_upto(log) + 1;
@@ -413,6 +435,7 @@ void tn__log_catch_up_due(struct tn__log_turn *turn)
         }
         if (log->fetch_from != TN__LOG_NOBODY) { /* ignore that member until it answers */
             log->peers[log->fetch_from].committed = 0;
+            log->peers[log->fetch_from].lacks = 0;
         }
         log->fetch_from = TN__LOG_NOBODY;
         log->fetch_at = TN_TIME_NEVER;

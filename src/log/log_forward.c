@@ -290,7 +290,7 @@ uint32_t tn__log_forward_target(const struct tn_log *log, tn_time now)
             log->leader != tn__log_self(log) && peer->restart_word != 0 && peer->silent_at == 0;
         return other ? log->leader : TN__LOG_NOBODY;
     }
-    bool may_lead = tn__log_is_voter(log) && tn__log_votes(log) && log->checkpoint_asked == 0;
+    bool may_lead = tn__log_is_voter(log) && tn__log_votes(log) && !tn__log_must_load_first(log);
     if (!free_group || may_lead) {
         return TN__LOG_NOBODY;
     }

@@ -353,7 +353,7 @@ static bool has_tenure(const struct tn_log *log, tn_time now)
 bool tn__log_takes_guests(const struct tn_log *log, tn_time now)
 {
     tn_assert(log->retired <= 1);
-    if (!tn__log_votes(log) || log->retired != 0 || log->checkpoint_asked != 0) {
+    if (!tn__log_votes(log) || log->retired != 0 || tn__log_must_load_first(log)) {
         return false;
     }
     if (log->proposer.phase != TN__LOG_IDLE) {
@@ -386,7 +386,7 @@ static tn_time begin_time(const struct tn_log *log, tn_time now)
     bool leased = tn__log_is_leased(log);
     bool wanted = log->proposer.phase == TN__LOG_IDLE &&
                   (leased ? has_tenure(log, now) : needs_leader(log)); /* N1 */
-    if (!wanted || !tn__log_votes(log) || log->full != 0 || log->checkpoint_asked != 0 ||
+    if (!wanted || !tn__log_votes(log) || log->full != 0 || tn__log_must_load_first(log) ||
         !tn__log_is_voter(log) || tn_log_ballot_is_none(next_ballot(log))) {
         return TN_TIME_NEVER;
     }

@@ -102,6 +102,7 @@ struct tn__log_queue {
 struct tn__log_peer {
     uint64_t restart_word; /* the latest seen, also before the group was closed; 0: none yet */
     uint64_t committed;    /* as it said last */
+    uint64_t lacks;        /* the slot after that one; 0: not known, or its answer is overdue */
     uint64_t retained;
     uint64_t accepted;
     uint64_t next;          /* leader: the next slot to send it */
@@ -504,6 +505,8 @@ void tn__log_on_connected(struct tn__log_turn *turn);
 /* G5: the event has slot 1, which another log has decided. */
 void tn__log_on_found(struct tn__log_turn *turn);
 void tn__log_catch_up_due(struct tn__log_turn *turn);
+/* It needs a checkpoint, and no majority is known to lack the same slot. So it can't lead. */
+bool tn__log_must_load_first(const struct tn_log *log);
 /* If the member has just left, its answer is overdue when all that it has sent is here. */
 void tn__log_catch_up_left(struct tn__log_turn *turn, uint32_t member);
 /* Another member may have more, though none has reported it: ask the next one in turn. */

@@ -183,6 +183,7 @@ static void note_peer(struct tn_log *log, const struct tn_log_message *message)
     struct tn__log_peer *peer = &log->peers[message->from];
     tn_assert(message->from < log->options.nodes_count);
     peer->committed = tn__larger(peer->committed, message->committed);
+    peer->lacks = peer->committed + 1;
     peer->accepted = tn__larger(peer->accepted, message->accepted);
     if (message->retained != 0) {
         peer->retained = message->retained;

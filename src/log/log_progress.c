@@ -9,6 +9,16 @@ bool tn__log_is_proposer(const struct tn_log *log)
            (log->tenure_end != 0 && tn__log_is_leased(log));
 }
 
+bool tn__log_needs_checkpoint(const struct tn_log *log)
+{
+    return log->checkpoint_asked != 0;
+}
+
+bool tn__log_is_able(const struct tn_log *log)
+{
+    return tn__log_votes(log) && !tn__log_must_load_first(log);
+}
+
 tn_time tn__log_election_ns(const struct tn_log *log)
 {
     return log->options.election_ns;

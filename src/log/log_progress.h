@@ -25,6 +25,15 @@ struct tn__log_progress tn__log_progress(const struct tn_log *log);
 /* Does this member lead, or is it about to? */
 bool tn__log_is_proposer(const struct tn_log *log);
 
+bool tn__log_needs_checkpoint(const struct tn_log *log);
+
+/* This member, and those that lacked its next slot too when it last heard from them. */
+tn_member_set tn__log_lacking(const struct tn_log *log);
+
+/* Could this log take part in a decision? It must be neither stopped nor damaged. If it needs a
+ * checkpoint, a majority must lack the same slot (C2). */
+bool tn__log_is_able(const struct tn_log *log);
+
 tn_time tn__log_election_ns(const struct tn_log *log);
 uint32_t tn__log_drift_ppm(const struct tn_log *log);
 

@@ -138,26 +138,29 @@ bool tn__replica_is_fit(const struct tn__replica_group *group)
     uint32_t self = replica->frames.options.self;
     bool votes = (status.voters >> self & 1U) != 0 &&
                  tn__members_means(&replica->members.roster, self, status.configuration);
-    return votes && group->peers != 0 && !group->lag.lags && status.state != TN_LOG_STATE_STOPPED &&
-           status.state != TN_LOG_STATE_DAMAGED && status.state != TN_LOG_STATE_BEHIND &&
+    return votes && group->peers != 0 && !group->lag.lags && tn__log_is_able(group->log) &&
            (group->executor == NULL || tn__executor_halted(group->executor) == TN_HALT_NONE) &&
            (replica->disk != TN_LOG_DISK_FULL ||
             tn__replica_is_alone(replica)); /* W4: they may not be */
 }
 
 /* E14: a new leader first fetches what it lacks, and nothing is committed meanwhile. If it lacks
- * more than a window, a connected member that has it leads better. Returns that member; 0: none. */
+ * more than a window, a connected member that has it leads better. But a majority that lacks the
+ * same slot decides it again, and needs no fetch. Returns that member; 0: none. */
 static tn_node_id find_ahead(const struct tn__replica *replica,
                              const struct tn__replica_group *group)
 {
     const struct tn__frames *frames = &replica->frames;
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
+    tn_member_set present = frames->connected[TN_CHANNEL_CONTROL] | 1U << frames->options.self;
+    if (tn__quorum_reached(tn__log_lacking(group->log) & present & status.voters, status.voters)) {
+        return 0;
+    }
     for (uint32_t i = 0; i < frames->options.members_count; i++) {
         if (frames->options.members[i] == status.ahead_member &&
             !tn__roster_is_witness(&replica->members.roster, i) && /* X10: it fetches from that */
-            status.ahead > status.committed + status.window_slots &&
-            (frames->connected[TN_CHANNEL_CONTROL] >> i & 1U) != 0) {
+            status.ahead > status.committed + status.window_slots && (present >> i & 1U) != 0) {
             return status.ahead_member;
         }
     }
@@ -311,7 +314,8 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     }
     group->look_at = TN_TIME_NEVER;
     if ((view.wanted != 0) == fit && request.successor == 0) {
-        if (tn__replica_leaves_lead(group)) { /* no event of this group ends that */
+        /* No event of this group ends the first, or says that a majority lacks the same slot. */
+        if (tn__replica_leaves_lead(group) || tn__log_needs_checkpoint(group->log)) {
             group->look_at = replica->now + one_lease(replica, group);
         }
         return;

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "log/log_progress.h"
 #include "support/log_cluster.h"
 
 #define FAR (3600 * TN_SECOND)
@@ -225,6 +226,104 @@ static void C2_what_the_peers_have_deleted_needs_a_checkpoint(void **state)
     cluster_run(cluster, cluster->now + 20 * TN_SECOND);
     /* Nobody has a checkpoint now. With others that lack the slots, too, this member may lead. */
     assert_int_equal(log_cluster_status(cluster, 2).state, TN_LOG_STATE_FOLLOWER);
+    cluster_free(cluster);
+}
+
+/* Only node 1 knows that slot `before + 1` is committed, and it has deleted that slot. The nodes in
+ * `cut` have not accepted it. */
+static struct log_cluster *with_deleted_slot(uint32_t mode, uint32_t witnesses, uint32_t cut,
+                                             uint32_t before)
+{
+    const struct tn_log_options base = {.mode = mode, .window_slots = 16};
+    struct log_cluster *cluster = cluster_new_with_witnesses(3, &base, witnesses);
+    if (mode == TN_LOG_MODE_LEASED) {
+        cluster_tenure(cluster, 0, 1, FAR);
+    }
+    if (before != 0) {
+        cluster_propose(cluster, 0, before);
+    }
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster->cut = cut;
+    cluster_propose(cluster, 0, 1);
+    while (cluster->committed == before) {
+        if (cluster->mail_count != 0) {
+            cluster_deliver(cluster, 0);
+        } else {
+            cluster->now = tn_log_deadline(cluster->nodes[0].log);
+            cluster_fire(cluster, 0);
+        }
+    }
+    cluster_drop_all(cluster);
+    cluster_crash(cluster, 0);
+    cluster->cut = 1;
+    log_cluster_start(cluster, 0);
+    cluster->nodes[0].applied = 0;
+    cluster_load(cluster, 0, before + 1);
+    cluster_run(cluster, cluster->now + MS);
+    cluster->cut = 4; /* the first polls of node 3 are lost */
+    log_cluster_connect(cluster, 0, 1);
+    cluster_run(cluster, cluster->now + 10 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, 1).state, TN_LOG_STATE_BEHIND);
+    assert_false(tn__log_is_able(cluster->nodes[1].log));
+    cluster->cut = 0;
+    cluster_run(cluster, cluster->now + 5 * TN_SECOND);
+    assert_int_equal(cluster->nodes[1].committed, before);
+    return cluster;
+}
+
+static void lead_second(struct log_cluster *cluster, uint32_t mode)
+{
+    if (mode == TN_LOG_MODE_LEASED) {
+        cluster_tenure(cluster, 1, 2, FAR);
+    }
+    cluster_propose(cluster, 1, 1);
+}
+
+/* The checkpoint arrives after any number of messages, or never. The cluster judges each step. */
+static void decide_again(uint32_t mode, uint32_t witnesses, uint32_t cut, uint32_t before)
+{
+    for (uint32_t arrival = 0, mails = 0; arrival <= mails; arrival++) {
+        struct log_cluster *cluster = with_deleted_slot(mode, witnesses, cut, before);
+        lead_second(cluster, mode);
+        for (mails = 0; cluster->mail_count != 0; mails++) {
+            if (mails == arrival && cluster->nodes[1].committed == before) {
+                cluster_load(cluster, 1, before + 1);
+            }
+            cluster_deliver(cluster, 0);
+        }
+        cluster_run(cluster, cluster->now + 2 * TN_SECOND);
+        assert_true(cluster->nodes[1].committed > before);
+        cluster_propose(cluster, 1, 1);
+        cluster_run(cluster, cluster->now + TN_SECOND);
+        assert_true(cluster->nodes[0].committed > before + 1);
+        cluster_free(cluster);
+    }
+}
+
+static void C2_a_majority_that_lacks_a_deleted_slot_decides_it_again(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t mode = i == 0 ? TN_LOG_MODE_LEASED : TN_LOG_MODE_FREE;
+        decide_again(mode, 0, 0, 10);
+        decide_again(mode, 0, 2, 10);
+        decide_again(mode, 0, 4, 0);
+        decide_again(mode, 4, 0, 10);
+    }
+}
+
+static void C2_a_candidate_that_needs_a_checkpoint_gives_up_without_that_majority(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = with_deleted_slot(TN_LOG_MODE_FREE, 0, 0, 10);
+    cluster->cut = 4;
+    lead_second(cluster, TN_LOG_MODE_FREE);
+    assert_true(tn__log_is_proposer(cluster->nodes[1].log));
+    cluster_run(cluster, cluster->now + 5 * TN_SECOND);
+    assert_false(tn__log_is_proposer(cluster->nodes[1].log));
+    cluster_propose(cluster, 0, 1);
+    cluster_run(cluster, cluster->now + 5 * TN_SECOND);
+    assert_true(cluster->committed > 11);
     cluster_free(cluster);
 }
 
@@ -558,6 +657,8 @@ int main(void)
         cmocka_unit_test(C2_the_leader_serves_the_stream_if_nobody_else_has_it),
         cmocka_unit_test(C2_a_member_that_falls_silent_is_not_asked_for_ever),
         cmocka_unit_test(C2_what_the_peers_have_deleted_needs_a_checkpoint),
+        cmocka_unit_test(C2_a_majority_that_lacks_a_deleted_slot_decides_it_again),
+        cmocka_unit_test(C2_a_candidate_that_needs_a_checkpoint_gives_up_without_that_majority),
         cmocka_unit_test(C2_an_answer_that_does_not_come_is_asked_for_elsewhere),
         cmocka_unit_test(C2_a_poll_without_news_does_not_delay_a_new_leader),
         cmocka_unit_test(C2_a_process_that_has_ended_does_not_delay_a_new_leader),
