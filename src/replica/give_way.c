@@ -50,7 +50,18 @@ static tn_member_set find_partners(const struct tn__way *way, const struct tn__w
     return partners;
 }
 
-/* The best of the members that would be better leaders than this one, which serves `served`. */
+static uint64_t most_committed(const struct tn__way *way, const struct tn__way_view *view,
+                               tn_member_set members)
+{
+    uint64_t most = 0;
+    for (; members != 0; members &= members - 1) {
+        most = tn__larger(most, report_of(way, view, (uint32_t)__builtin_ctz(members)).committed);
+    }
+    return most;
+}
+
+/* The best of the members that would be better leaders than this one, which serves `served`. E14
+ * does not count the slots that only this one has committed: the others decide them again. */
 static uint32_t find_better_leader(const struct tn__way *way, const struct tn__way_view *view,
                                    tn_member_set served, tn_member_set waiting)
 {
@@ -58,14 +69,14 @@ static uint32_t find_better_leader(const struct tn__way *way, const struct tn__w
     uint32_t most = tn__members_in(served);
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         const struct tn__way_report report = report_of(way, view, i);
-        if (i == view->self || !report.can_lead || !report.is_quick ||
-            report.committed + view->window_slots < view->own.committed) { /* E14 */
+        if (i == view->self || !report.can_lead || !report.is_quick) {
             continue;
         }
         tn_member_set serves = report.hears | tn__member_bit(i);
         tn_member_set partners = find_partners(way, view, i) & ~tn__member_bit(view->self);
+        uint64_t needed = tn__smaller(view->own.committed, most_committed(way, view, partners));
         if (is_majority_of(partners, view->voters) && (serves & waiting & ~served) != 0 &&
-            tn__members_in(serves) > most) {
+            tn__members_in(serves) > most && report.committed + view->window_slots >= needed) {
             best = i;
             most = tn__members_in(serves);
         }
@@ -104,10 +115,19 @@ static bool is_transferring(const struct tn__way *way, const struct tn__way_view
 
 /* ---- The own wait ---------------------------------------------------------------------------- */
 
+/* A leader's slot needs votes and its disk. A member that is behind may begin and end Phase 1 again
+ * and again, while it lacks the same slot. */
+static enum tn__log_wait kind_of_wait(enum tn__log_wait wait)
+{
+    return wait == TN_WAIT_OWN_DISK   ? TN_WAIT_VOTES
+           : wait == TN_WAIT_PROMISES ? TN_WAIT_CATCH_UP
+                                      : wait;
+}
+
 static bool is_same_wait(struct tn__log_progress before, struct tn__log_progress progress)
 {
-    bool are_of_leader = before.wait >= TN_WAIT_VOTES && progress.wait >= TN_WAIT_VOTES;
-    return before.position == progress.position && (before.wait == progress.wait || are_of_leader);
+    return before.position == progress.position &&
+           kind_of_wait(before.wait) == kind_of_wait(progress.wait);
 }
 
 /* A forward that is lost ends without an answer, and its client tries again. So the wait goes on
@@ -191,10 +211,7 @@ static void check_recovery(struct tn__way *way, const struct tn__way_view *view,
     tn_member_set served = view->own.hears | tn__member_bit(view->self);
     bool keeps_up = view->own.is_quick && !is_isolated &&
                     find_better_leader(way, view, served, UINT32_MAX) == TN_WAY_NOBODY;
-    uint64_t committed = 0;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        committed = tn__larger(committed, report_of(way, view, i).committed);
-    }
+    uint64_t committed = most_committed(way, view, tn__members_all(TN_MEMBERS_MAX));
     /* The mark falls when the member that had it is gone. */
     way->mark = way->kept_up_since != 0 ? tn__smaller(way->mark, committed) : committed;
     way->kept_up_since = held_since(way->kept_up_since, keeps_up, view->now);

@@ -17,8 +17,9 @@
  *
  * A member *serves* those whose long frames reach it, if it can commit. A *better leader* can lead,
  * exchanges long frames with a majority of quick voters that does not include the present leader,
- * and serves more members than the present one, among them one that waits. A leader that has
- * *stalled* serves no member. Each change raises the number of served members, so changes end.
+ * and serves more members than the present one, among them one that waits. It lacks at most a
+ * window of what that majority has committed (E14). A leader that has *stalled* serves no member.
+ * Each change raises the number of served members, so changes end.
  *
  *   the leader's disk hangs      Its oldest slot stays open, also if the others commit it. It has
  *                                stalled, and gives way. Witnesses count for the majority.

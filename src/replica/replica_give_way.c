@@ -69,7 +69,7 @@ static struct tn__way_report make_own_report(const struct tn__replica_group *gro
     const struct tn__replica *replica = group->replica;
     tn_time now = replica->now;
     bool is_writing = group->line.appended > group->line.durable;
-    bool votes = status->state <= TN_LOG_STATE_UPDATING && replica->disk == TN_LOG_DISK_SOUND;
+    bool votes = tn__log_is_able(group->log) && replica->disk == TN_LOG_DISK_SOUND;
     return (struct tn__way_report){
         .at = now,
         .waits_ns = tn__way_forward_wait(&group->way, tn__log_progress(group->log), now, lease_ns),
@@ -258,9 +258,11 @@ bool tn__replica_leaves_lead(const struct tn__replica_group *group)
     return 2 * tn__members_in(others & status.voters) > tn__members_in(status.voters);
 }
 
+/* An isolated member does not campaign. If it leads, the rule decides whether it gives way. */
 static bool must_stand_aside(const struct tn__replica_group *group)
 {
-    return group->way.cause != 0 || tn__replica_leaves_lead(group);
+    return group->way.cause != 0 || tn__replica_leaves_lead(group) ||
+           (group->way.is_isolated && !tn__log_is_proposer(group->log));
 }
 
 void tn__replica_follow_isolation(struct tn__replica *replica)
@@ -294,7 +296,6 @@ static void follow_way(struct tn__replica_group *group)
         replica->world.gives_way(replica->world.context, group->id, way->cause,
                                  replica->frames.options.members[way->successor]);
     }
-    (void)tn__log_stand_aside(group->log, must_stand_aside(group));
     tn__replica_look(replica, group, 0);
 }
 
@@ -338,6 +339,7 @@ void tn__replica_check_way(struct tn__replica_group *group)
     if (tn__way_check(&group->way, &view) && has_queries) {
         send_way_report(group, find_way_peers(group), WAY_IS_QUERY, view.lease_ns);
     }
+    (void)tn__log_stand_aside(group->log, must_stand_aside(group));
     if (group->way.cause != cause) {
         follow_way(group);
     } else if (group->way.is_isolated != was_isolated) {

@@ -127,7 +127,7 @@ static bool is_isolated(uint32_t process)
 }
 
 /* Process 0 leads, and has the best priority. */
-static void begin(const struct shape *shape, uint32_t level)
+static void begin_with_checkpoints(const struct shape *shape, uint32_t level, uint64_t bytes)
 {
     struct tn__world_options options = {.seed = 7,
                                         .nodes_count = shape->count,
@@ -135,6 +135,9 @@ static void begin(const struct shape *shape, uint32_t level)
                                         .modes = {shape->mode, TN_LOG_MODE_FREE},
                                         .once_max = 30,
                                         .segment_bytes = 1U << 20,
+                                        .checkpoint_bytes = bytes,
+                                        .keep_slots = 1,
+                                        .log.retain_slots = bytes != 0 ? 16 : 0,
                                         .changes = 1,
                                         .level = level,
                                         .has_witnesses = 1,
@@ -160,6 +163,11 @@ static void begin(const struct shape *shape, uint32_t level)
     }
     assert_true(write_for(0, 2 * LEASE));
     assert_int_equal(judged_leader(), 0);
+}
+
+static void begin(const struct shape *shape, uint32_t level)
+{
+    begin_with_checkpoints(shape, level, 0);
 }
 
 static void heal(uint32_t process)
@@ -222,6 +230,21 @@ static void S4_the_bad_links_of_the_only_writer_depose_no_leader(void **state)
     }
 }
 
+static void S4_an_isolated_member_does_not_campaign_in_a_free_group(void **state)
+{
+    begin(&(struct shape){5, 0, TN_LOG_MODE_FREE, ""}, TN_FEATURE_LEVEL);
+    faults.is[1] = SENDS_NO_LONG;
+    (void)write_for(1, 4 * LEASE);
+    assert_true(is_isolated(1));
+    tn__world_crash(world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    (void)write_for(1, 3 * LEASE);
+    struct tn_log_counters counters;
+    tn_log_counters(world->processes[1].groups[0].log, &counters);
+    assert_int_equal(counters.prepares, 0);
+    assert_true(write_for(2, 2 * LEASE));
+    judged_end(state);
+}
+
 /* One value needs four lease times on any link, while the probes of the followers pass. */
 static void S4_slow_links_depose_no_leader(void **state)
 {
@@ -272,6 +295,44 @@ static void rest_for(tn_time span)
     for (tn_time end = world->now + span; world->now < end; step()) {
         tn__world_keep_connections(world);
     }
+}
+
+/* The followers restart, and forget that a long value is committed. They can't fetch it, but accept
+ * the short values after it. With `is_deleted` they need the leader's checkpoint. */
+static void try_laggards(const struct shape *shape, bool is_deleted)
+{
+    begin_with_checkpoints(shape, TN_FEATURE_LEVEL, is_deleted ? 1 : 0);
+    uint64_t name = put(0, 2 * SHORT_BYTES);
+    while (tn__log_judge_operation(judge, name)->slot == 0) {
+        assert_true(tn__world_step(world, world->now + LEASE));
+    }
+    tn__world_crash(world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_crash(world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    judged_run(3 * LEASE);
+    faults.is[0] = SENDS_NO_LONG;
+    assert_int_equal(tn__world_start(world, 1), TN_OK);
+    assert_int_equal(tn__world_start(world, 2), TN_OK);
+    rest_for(2 * LEASE);
+    for (uint32_t i = 0; i < 24; i++) {
+        (void)put(0, SHORT_BYTES / 2);
+        judged_run(STEP_NS / 10);
+    }
+    rest_for(5 * LEASE / 4);
+    const struct tn_log_status behind = tn__world_log_status(world, 1, 0);
+    assert_true(behind.ahead > behind.committed + behind.window_slots);
+    assert_int_equal(behind.needs_checkpoint, is_deleted);
+    uint64_t elections = count_elections();
+    (void)write_for(1, 3 * LEASE);
+    assert_true(write_for(1, STEP_NS));
+    assert_int_equal(count_elections(), elections + 1);
+    judged_end(NULL);
+}
+
+static void E14_a_majority_that_cannot_catch_up_leads_without_the_sick_leader(void **state)
+{
+    (void)state;
+    try_laggards(&shapes[0], false);
+    try_laggards(&shapes[0], true);
 }
 
 static uint32_t troubles_at(uint32_t process, uint32_t member)
@@ -380,6 +441,8 @@ int main(void)
         cmocka_unit_test(S4_a_sick_leader_gives_way_until_it_keeps_up),
         cmocka_unit_test(S4_a_hanging_disk_is_found_without_queries),
         cmocka_unit_test(S4_the_bad_links_of_the_only_writer_depose_no_leader),
+        cmocka_unit_test(S4_an_isolated_member_does_not_campaign_in_a_free_group),
+        cmocka_unit_test(E14_a_majority_that_cannot_catch_up_leads_without_the_sick_leader),
         cmocka_unit_test(S4_slow_links_depose_no_leader),
         cmocka_unit_test(S4_overload_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),

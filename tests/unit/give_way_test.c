@@ -280,6 +280,57 @@ static void S4_probes_arrive_within_each_lease_time_on_any_clock(void **state)
     assert_true(tn__way_probe_gap(LEASE, 500) > LEASE / 4);
 }
 
+static void S4_a_member_that_is_behind_waits_on_through_its_tries_at_phase_1(void **state)
+{
+    (void)state;
+    struct cluster cluster = {.count = 3};
+    struct tn__way way = {0};
+    struct tn__way_view view = {.lease_ns = LEASE, .progress.wait = TN_WAIT_PROMISES, .voters = 7};
+    (void)assign(&cluster, NO_LONG);
+    tn__way_watch(&way, view.progress, 1, LEASE);
+    for (view.now = way.check_at; view.now < 2 * LEASE; view.now = way.check_at) {
+        view.progress.wait =
+            view.progress.wait == TN_WAIT_PROMISES ? TN_WAIT_CATCH_UP : TN_WAIT_PROMISES;
+        view.own = report_of(&cluster, 0, view.now);
+        way.reports[1] = report_of(&cluster, 1, view.now);
+        way.reports[2] = report_of(&cluster, 2, view.now);
+        (void)tn__way_check(&way, &view);
+    }
+    assert_true(way.is_isolated);
+}
+
+/* The leader has stalled, and has committed more than a window beyond member 1. */
+static uint32_t successor_among_laggards(uint64_t committed_by_2, tn_member_set witnesses)
+{
+    struct cluster cluster = {.count = 3, .witnesses = witnesses};
+    struct tn__way way = {0};
+    struct tn__way_view view = {.lease_ns = LEASE,
+                                .progress.wait = TN_WAIT_VOTES,
+                                .window_slots = 8,
+                                .voters = 0x7,
+                                .leads = true};
+    (void)assign(&cluster, SENDS_NO_LONG);
+    tn__way_watch(&way, view.progress, 1, LEASE);
+    for (view.now = way.check_at; view.now < 3 * LEASE; view.now = way.check_at) {
+        view.own = report_of(&cluster, 0, view.now);
+        view.own.committed = 9;
+        way.reports[1] = report_of(&cluster, 1, view.now);
+        way.reports[2] = report_of(&cluster, 2, view.now);
+        way.reports[2].committed = committed_by_2;
+        (void)tn__way_check(&way, &view);
+    }
+    return way.cause != 0 ? way.successor : TN_WAY_NOBODY;
+}
+
+static void E14_a_better_leader_may_lack_what_only_the_present_one_has_committed(void **state)
+{
+    (void)state;
+    assert_int_equal(successor_among_laggards(0, 0), 1);
+    assert_int_equal(successor_among_laggards(0, 0x4), 1);
+    assert_int_equal(successor_among_laggards(9, 0), 2);
+    assert_int_equal(successor_among_laggards(9, 0x4), TN_WAY_NOBODY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +341,8 @@ int main(void)
         cmocka_unit_test(S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead),
         cmocka_unit_test(S4_a_member_stays_isolated_until_its_links_work),
         cmocka_unit_test(S4_probes_arrive_within_each_lease_time_on_any_clock),
+        cmocka_unit_test(S4_a_member_that_is_behind_waits_on_through_its_tries_at_phase_1),
+        cmocka_unit_test(E14_a_better_leader_may_lack_what_only_the_present_one_has_committed),
     };
     return cmocka_run_group_tests_name("give_way", tests, NULL, NULL);
 }
