@@ -557,6 +557,27 @@ static void Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_cop
     story_end(&story);
 }
 
+static void Z4_the_only_voter_of_a_group_is_its_quorum_whatever_its_links(void **state)
+{
+    (void)state;
+    begin(3, "a");
+    cut_off = 1;
+    struct tn__members_order move = {
+        .kind = TN_ORDER_MOVE, .member = story.world->processes[2].id, .address = "elsewhere"};
+    assert_int_equal(tn__world_obey(story.world, 2, &move), TN_ERROR_BUSY);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_true(tn__replica_is_isolated(story.world->processes[0].replica));
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_NONE);
+    order_change("b", NULL);
+    assert_true(commits_at(0));
+    assert_int_equal(missing_at(2), -1);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_ISOLATED);
+    cut_off = 0;
+    story_pass(&story, 20 * TN_SECOND);
+    assert_int_equal(voters_at(0), 3);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -577,6 +598,7 @@ int main(void)
         cmocka_unit_test(Z4_an_isolated_member_keeps_the_group_that_it_has_alone),
         cmocka_unit_test(Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle),
         cmocka_unit_test(Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy),
+        cmocka_unit_test(Z4_the_only_voter_of_a_group_is_its_quorum_whatever_its_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,6 +39,8 @@ struct tn__soundness {
     tn_member_set behind;   /* it waits for a checkpoint */
     tn_member_set deleted;  /* it has deleted the group, and so is `faulty` there for good */
     tn_member_set isolated; /* it is `faulty` because of its links, not its disk (give_way.h) */
+    /* The `isolated` members that are `faulty` for no other reason. */
+    tn_member_set only_isolated;
 };
 
 /* This node's copy of a log. */

@@ -54,7 +54,10 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
     for (uint32_t i = 0; i < seen->roster->count && !is_cluster(group); i++) {
         away &= ~seen->reached[i]; /* another member reaches it, so only this node's link is down */
     }
-    tn_member_set missing = away | soundness->faulty | soundness->damaged;
+    /* The only voter needs no links to commit. Its learners do, so it is still not sound. */
+    bool is_alone = tn__members_in(voters | group->placement.voters) == 1;
+    tn_member_set faulty = soundness->faulty & ~(is_alone ? soundness->only_isolated : 0);
+    tn_member_set missing = away | faulty | soundness->damaged;
     bool has_quorum = is_majority(~missing, voters);
     if (is_cluster(group)) {
         voters |= group->placement.voters;

@@ -131,6 +131,7 @@ static void note_state(struct tn__soundness *soundness, tn_member_set member,
     soundness->behind |= state == TN_GROUP_BEHIND ? member : 0;
     soundness->damaged |= state == TN_GROUP_DAMAGED ? member : 0;
     soundness->faulty |= state >= TN_GROUP_FAULTY ? member : 0;
+    soundness->only_isolated &= state >= TN_GROUP_FAULTY ? ~member : TN_ALL_MEMBERS;
     soundness->deleted |= state == TN_GROUP_ERASED ? member : 0;
     soundness->isolated |= state == TN_GROUP_ISOLATED ? member : 0;
 }
@@ -147,6 +148,7 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
         .voters = placement->voters, .able = TN_ALL_MEMBERS, .caught_up = placement->voters};
     /* The only member of a group needs no links to commit. */
     group->soundness.isolated &= tn__members_in(placement->members) > 1 ? TN_ALL_MEMBERS : 0;
+    group->soundness.only_isolated = group->soundness.isolated & ~group->soundness.faulty;
     group->soundness.faulty |= group->soundness.isolated;
     uint32_t newest = 0; /* a member that lags reports former voters */
     tn_member_set left = placement->members & replica->health.have_group_reports;
@@ -420,6 +422,7 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
         return why;
     }
     group.soundness.faulty |= silent;
+    group.soundness.only_isolated &= ~silent;
     return tn__plan_quorum(seen, &group).kind != TN_OBSTACLE_NONE
                ? blame(seen, TN_OBSTACLE_UNCONFIRMED, placement->key, silent)
                : why;
