@@ -8,6 +8,7 @@
  *   < has not caught up      = has the only copy   & a restart would find damage
  *   _ not in the log's configuration               @ this node, which has not read the cluster log
  *   | isolated   $ has lost its promise in a further group, which is on all members
+ *   ; has lost its promise in the cluster log alone
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
  * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
@@ -135,6 +136,7 @@ static struct tn__seen *see(const struct row *row)
         further->placement.key = GROUP + 1;
         further->soundness.faulty |= marked(text, "$");
     }
+    scene.seen.cluster.soundness.faulty |= marked(text, ";");
     return &scene.seen;
 }
 
@@ -254,6 +256,8 @@ static void Z2_a_replacement_keeps_the_copies(void **state)
         {"a bl- cr", ": a b- cl", "group", "wait third_member c"},
         {"a bl- cwr", ": a b- cl", "group", "take b"},
         {"a bl- cr", ": a bl cl", "group", "release b"},
+        {"a& b c", ": a b- c", "group", "wait repairing a"},
+        {"a&; b c", ": a b- c", "group", "wait disk a"},
         {"a b c", ": a- b<", "group", "wait catching_up 7 b"},
         {"a b c dl-", ": a- d", "group", "take d"},
         {"a bl- c d!", ": a- b- dl", "group", "wait not_connected 7 d"},

@@ -86,12 +86,13 @@ bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_membe
 }
 
 /* W3: find the obstacle that delays the repair of these members. A WAL is marked as repaired only
- * when all of its groups are. A group without a quorum is never repaired, nor is one in which the
- * member has lost its promise (V4). */
+ * when all of its logs are, also the cluster log. A log without a quorum is never repaired, nor is
+ * one in which the member has lost its promise (V4). */
 static struct tn__step await_repair(const struct tn__seen *seen, tn_member_set members)
 {
-    for (uint32_t i = 0; i < seen->groups_count; i++) {
-        const struct tn__seen_group *group = &seen->groups[i];
+    for (uint32_t i = 0; i <= seen->groups_count; i++) {
+        const struct tn__seen_group *group =
+            i < seen->groups_count ? &seen->groups[i] : &seen->cluster;
         if ((group->soundness.damaged & members) != 0 && tn__plan_is_lost(seen, group)) {
             return (struct tn__step){.kind = TN_STEP_WAIT, .why = tn__plan_quorum(seen, group)};
         }
