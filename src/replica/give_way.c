@@ -13,7 +13,7 @@
 /* A fetch without an answer counts as a wait for so many lease times: enough to test the links. */
 #define LOST_FETCH_LEASES 4U
 
-/* A witness tests its links once in so many lease times. */
+/* A member tests its links once in so many lease times. */
 #define TEST_LEASES 20U
 
 /* ---- The reports ----------------------------------------------------------------------------- */
@@ -35,19 +35,38 @@ static struct tn__way_report report_of(const struct tn__way *way, const struct t
     return is_fresh ? *report : (struct tn__way_report){0};
 }
 
+static bool are_linked(const struct tn__way *way, const struct tn__way_view *view, uint32_t member,
+                       uint32_t other)
+{
+    return (report_of(way, view, member).hears >> other & 1U) != 0 &&
+           (report_of(way, view, other).hears >> member & 1U) != 0;
+}
+
 /* The quick members that exchange long frames with this one in both directions, and itself. */
 static tn_member_set find_partners(const struct tn__way *way, const struct tn__way_view *view,
                                    uint32_t member)
 {
-    tn_member_set hears = report_of(way, view, member).hears;
     tn_member_set partners = tn__member_bit(member);
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        const struct tn__way_report other = report_of(way, view, i);
-        if (other.is_quick && (other.hears >> member & 1U) != 0) {
-            partners |= hears & tn__member_bit(i);
+        if (report_of(way, view, i).is_quick && are_linked(way, view, member, i)) {
+            partners |= tn__member_bit(i);
         }
     }
     return partners;
+}
+
+/* The members that exchange long frames with a majority, but not with this one. */
+static tn_member_set find_suspects(const struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_member_set suspects = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        if (i != view->self && report_of(way, view, i).at != 0 &&
+            !are_linked(way, view, view->self, i) &&
+            is_majority_of(find_partners(way, view, i), view->voters)) {
+            suspects |= tn__member_bit(i);
+        }
+    }
+    return suspects;
 }
 
 static uint64_t most_committed(const struct tn__way *way, const struct tn__way_view *view,
@@ -177,6 +196,15 @@ static tn_time held_since(tn_time since, bool holds, tn_time now)
     return !holds ? 0 : since != 0 ? since : now;
 }
 
+static void follow_suspects(struct tn__way *way, const struct tn__way_view *view,
+                            tn_member_set suspects)
+{
+    way->suspects_since = suspects == way->suspects ? way->suspects_since : view->now;
+    way->suspects = suspects;
+    way->bad_links =
+        view->now - way->suspects_since >= view->lease_ns ? suspects : way->bad_links & suspects;
+}
+
 /* Returns true if the values of another member wait. */
 static bool check_own_lead(struct tn__way *way, const struct tn__way_view *view)
 {
@@ -256,7 +284,8 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
     }
     bool has_majority = is_majority_of(find_partners(way, view, view->self), view->voters);
     way->is_testing = way->is_testing && !has_majority;
-    bool queries = way->cause != 0 || way->is_isolated || way->is_testing ||
+    follow_suspects(way, view, has_majority && view->is_cluster_log ? find_suspects(way, view) : 0);
+    bool queries = way->cause != 0 || way->is_isolated || way->is_testing || way->suspects != 0 ||
                    view->now - way->waits_since >= view->lease_ns / 2;
     bool is_isolated =
         (queries || way->better_since != 0) && !has_majority && has_worse_links(way, view);

@@ -39,7 +39,10 @@
  * another member has; or with no member, while two others have. It then reports that as a trouble
  * (health.h), does not campaign, and goes on querying until that has ended.
  *
- * A resting witness gets no values, so nothing waits there. It *tests its links* instead: at its
+ * Two members have a *bad link* if for L they have exchanged no long frames, while each of them has
+ * a majority. Both report that, so that MAY STOP does not count on the link, and go on querying.
+ *
+ * Nothing waits in an idle group, or at a resting witness. So each member *tests its links*: at its
  * start and then every 20 L it queries, until it exchanges long frames with a majority. It does so
  * in the cluster log only. With sound links, a test costs one probe each way between two members.
  * Any member tests its links if another one keeps querying, and they exchange no long frames.
@@ -81,6 +84,7 @@ struct tn__way_view {
     tn_member_set voters;
     tn_member_set guests; /* members whose values wait in this leader's queue */
     bool leads;           /* or is about to */
+    bool is_cluster_log;  /* only that log looks for bad links */
 };
 
 /* Why a leader gives way. */
@@ -97,12 +101,15 @@ struct tn__way {
     tn_time waits_since;              /* when that position was first seen */
     tn_time waited_at;                /* when it was last seen */
     tn_time better_since;             /* a better leader has been in sight since; 0: none is */
-    tn_time isolated_since; /* the condition of `is_isolated` has held since; 0: it does not */
-    tn_time kept_up_since;  /* GAVE WAY; 0: it does not keep up */
-    uint64_t mark;          /* the others' commit index at `kept_up_since` */
-    tn_time test_at;        /* a witness: its next test of the links */
-    uint32_t successor;     /* GAVE WAY: the place of the better leader */
-    uint32_t cause;         /* enum tn__way_cause; not 0: GAVE WAY */
+    tn_time isolated_since;  /* the condition of `is_isolated` has held since; 0: it does not */
+    tn_time suspects_since;  /* when `suspects` last changed */
+    tn_time kept_up_since;   /* GAVE WAY; 0: it does not keep up */
+    uint64_t mark;           /* the others' commit index at `kept_up_since` */
+    tn_time test_at;         /* the next test of the links */
+    uint32_t successor;      /* GAVE WAY: the place of the better leader */
+    uint32_t cause;          /* enum tn__way_cause; not 0: GAVE WAY */
+    tn_member_set suspects;  /* the links to these members were bad at the last check */
+    tn_member_set bad_links; /* the same, once that has lasted L */
     bool is_isolated;
     bool is_testing; /* its last test of the links has found no majority yet */
     struct tn__way_report reports[TN_MEMBERS_MAX];
@@ -114,7 +121,7 @@ void tn__way_watch(struct tn__way *way, struct tn__log_progress progress, tn_tim
 
 void tn__way_begin_test(struct tn__way *way, tn_time now, tn_time lease_ns);
 
-/* A witness calls this regularly. Returns true if a test of its links begins. */
+/* Call this regularly. Returns true if a test of the links begins. */
 bool tn__way_test_links(struct tn__way *way, tn_time now, tn_time lease_ns);
 
 /* Call this at `check_at`. Returns true if the caller must query the other members. */

@@ -280,7 +280,7 @@ void tn__replica_follow_isolation(struct tn__replica *replica)
         }
     }
     struct tn__replica_group *group = tn__replica_here(replica, replica->members.group);
-    if (group != NULL && takes_part_in_way(group) && tn__replica_is_witness(replica) &&
+    if (group != NULL && takes_part_in_way(group) &&
         tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY &&
         tn__way_test_links(&group->way, replica->now, lease_time_of(group))) {
         tn__replica_follow(replica, group);
@@ -329,7 +329,8 @@ void tn__replica_check_way(struct tn__replica_group *group)
                                 .window_slots = status.window_slots,
                                 .voters = find_way_voters(group, &status),
                                 .guests = tn__log_guest_members(group->log),
-                                .leads = tn__log_is_proposer(group->log)};
+                                .leads = tn__log_is_proposer(group->log),
+                                .is_cluster_log = group->id == replica->members.group};
     bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;
     if (!has_queries) {
         infer_reports(group, &view);
@@ -356,4 +357,10 @@ bool tn__replica_is_isolated(const struct tn__replica *replica)
              group->way.is_isolated;
     }
     return is;
+}
+
+tn_member_set tn__replica_bad_links(const struct tn__replica *replica)
+{
+    const struct tn__replica_group *cluster = tn__replica_here(replica, replica->members.group);
+    return cluster != NULL ? cluster->way.bad_links & find_way_peers(cluster) : 0;
 }

@@ -46,6 +46,9 @@ void tn__replica_check_way(struct tn__replica_group *group);
  * its only voter may be the cause. So that counts for that group alone. */
 bool tn__replica_is_isolated(const struct tn__replica *replica);
 
+/* The connected members to which this one has a bad link (give_way.h). */
+tn_member_set tn__replica_bad_links(const struct tn__replica *replica);
+
 /* Must this member leave the lead to another, although no value may wait? A leader takes the steps
  * of a change (planner.h). In the cluster log it needs all groups on all members for that, and in a
  * group it needs the cluster log. A member that is isolated there, or whose disk hangs there, still
@@ -53,8 +56,8 @@ bool tn__replica_is_isolated(const struct tn__replica *replica);
  * That placement may have removed it, and the group then ignores it (G8). */
 bool tn__replica_leaves_lead(const struct tn__replica_group *group);
 
-/* Call this before each periodic report. The groups follow tn__replica_leaves_lead(), and a
- * witness tests its links if that is due. */
+/* Call this before each periodic report. The groups follow tn__replica_leaves_lead(), and the
+ * member tests its links if that is due. */
 void tn__replica_follow_isolation(struct tn__replica *replica);
 
 #endif

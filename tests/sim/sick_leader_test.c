@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/numbers.h"
+#include "replica/members/replica_seen.h"
 #include "replica/replica_give_way.h"
 #include "support/judged_world.h"
 
@@ -35,8 +36,9 @@ static const struct shape shapes[] = {
 
 static struct {
     enum sickness is[NODES_MAX];
-    uint32_t short_bytes; /* the longest frame that passes a bad link */
-    tn_time byte_ns;      /* how long a bulk connection needs for a byte */
+    bool is_bad[NODES_MAX][NODES_MAX]; /* the link from one member to another */
+    uint32_t short_bytes;              /* the longest frame that passes a bad link */
+    tn_time byte_ns;                   /* how long a bulk connection needs for a byte */
     tn_time free_at[NODES_MAX][NODES_MAX];
     tn_time write_ns;
     uint32_t probes;
@@ -48,7 +50,8 @@ static void on_frame(void *context, struct tn__world_frame *frame)
     tn_time at = world->now + 100 * TN_MICROSECOND;
     faults.probes += frame->bytes_count == TN_WAY_PROBE_BYTES;
     if (frame->bytes_count > faults.short_bytes &&
-        (faults.is[frame->to] == GETS_NO_LONG || faults.is[frame->from] == SENDS_NO_LONG)) {
+        (faults.is[frame->to] == GETS_NO_LONG || faults.is[frame->from] == SENDS_NO_LONG ||
+         faults.is_bad[frame->from][frame->to])) {
         tn__world_drop_frame(world, frame);
         return;
     }
@@ -312,6 +315,10 @@ static void try_laggards(const struct shape *shape, bool is_deleted)
     faults.is[0] = SENDS_NO_LONG;
     assert_int_equal(tn__world_start(world, 1), TN_OK);
     assert_int_equal(tn__world_start(world, 2), TN_OK);
+    for (uint32_t i = 0; i < 3; i++) { /* a test of the links would depose the leader first */
+        const struct tn__replica *replica = world->processes[i].replica;
+        tn__replica_here(replica, replica->members.group)->way.test_at = TN_TIME_NEVER;
+    }
     rest_for(2 * LEASE);
     for (uint32_t i = 0; i < 24; i++) {
         (void)put(0, SHORT_BYTES / 2);
@@ -355,6 +362,29 @@ static void S4_the_bad_links_of_a_resting_witness_are_found(void **state)
         rest_for(3 * LEASE);
         assert_int_equal(troubles_at(0, 2), 0);
         assert_int_equal(count_elections(), elections);
+        judged_end(state);
+    }
+}
+
+/* Each end still has a majority, but only with the third member. Nothing is written. */
+static void Z5_the_member_that_bridges_a_bad_link_may_not_stop(void **state)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        uint32_t from = i % 2;
+        begin(&shapes[i / 2], TN_FEATURE_LEVEL);
+        faults.is_bad[from][1 - from] = true;
+        rest_for(24 * LEASE);
+        for (uint32_t at = 0; at < 3; at++) {
+            assert_int_equal(tn__replica_may_stop(world->processes[at].replica), 3);
+            assert_int_equal(troubles_at(at, 0) & troubles_at(at, 1), TN_TROUBLE_BAD_LINK);
+            assert_int_equal(troubles_at(at, 2), 0);
+        }
+        faults.is_bad[from][1 - from] = false;
+        rest_for(3 * LEASE);
+        for (uint32_t at = 0; at < 3; at++) {
+            assert_int_equal(tn__replica_may_stop(world->processes[at].replica), 7);
+            assert_int_equal(troubles_at(at, 0) | troubles_at(at, 1), 0);
+        }
         judged_end(state);
     }
 }
@@ -422,10 +452,12 @@ static void S4_bad_links_that_take_the_quorum_are_found(void **state)
 }
 
 /* One test sends one probe in each direction of each link. */
-static void S4_only_a_witness_tests_its_links_and_rarely(void **state)
+/* Members that have started together share their tests, of one probe each way on each link. */
+static void S4_the_links_are_tested_rarely(void **state)
 {
-    const uint32_t cases[][3] = {
-        {1, TN_FEATURE_LEVEL, 2 * 6}, {1, TN_FEATURE_GIVING_WAY - 1, 0}, {0, TN_FEATURE_LEVEL, 0}};
+    const uint32_t cases[][3] = {{1, TN_FEATURE_LEVEL, 2 * 6},
+                                 {1, TN_FEATURE_GIVING_WAY - 1, 0},
+                                 {0, TN_FEATURE_LEVEL, 2 * 6}};
     for (uint32_t i = 0; i < 3; i++) {
         begin(&shapes[cases[i][0]], cases[i][1]);
         faults.probes = 0;
@@ -447,10 +479,11 @@ int main(void)
         cmocka_unit_test(S4_overload_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
         cmocka_unit_test(S4_the_bad_links_of_a_resting_witness_are_found),
+        cmocka_unit_test(Z5_the_member_that_bridges_a_bad_link_may_not_stop),
         cmocka_unit_test(S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change),
         cmocka_unit_test(S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change),
         cmocka_unit_test(S4_bad_links_that_take_the_quorum_are_found),
-        cmocka_unit_test(S4_only_a_witness_tests_its_links_and_rarely),
+        cmocka_unit_test(S4_the_links_are_tested_rarely),
     };
     return cmocka_run_group_tests_name("sick_leader", tests, NULL, NULL);
 }

@@ -189,7 +189,7 @@ static void a_member_with_a_trouble_counts_as_absent(void **state)
     assert_false(may_stop(replica, 1)); /* c has not reported yet */
     assert_int_equal(report(replica, 1, 0, 0), TN_FRAME_FAULT_NONE);
     const uint32_t warnings = TN_TROUBLE_BACKUP | TN_TROUBLE_CERTIFICATE | TN_TROUBLE_DISK_SMALL |
-                              TN_TROUBLE_DROPS_WRITES;
+                              TN_TROUBLE_DROPS_WRITES | TN_TROUBLE_BAD_LINK;
     for (uint32_t trouble = 1; trouble < TN_TROUBLES_END; trouble <<= 1) {
         if (trouble != TN_TROUBLE_UNKNOWN) {
             assert_int_equal(report(replica, 2, trouble, 0), TN_FRAME_FAULT_NONE);

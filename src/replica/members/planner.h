@@ -96,7 +96,7 @@ struct tn__seen {
     tn_member_set restarting;  /* in their restart wait */
     tn_member_set unfit;       /* they have reported a serious trouble (health.h) */
     tn_member_set gone;        /* absent so long that others complete their removal */
-    /* By member index: the members that it reports as connected, or 0. */
+    /* By member index: the members that it reports as connected by a sound link, or 0. */
     tn_member_set reached[TN_MEMBERS_MAX];
 
     tn_member_set moved;  /* J5: the voters that vote on leases in the newest version */

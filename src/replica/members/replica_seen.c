@@ -10,6 +10,7 @@
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_health.h"
+#include "replica/replica_give_way.h"
 
 /* How long the roster must stay unchanged before the next voter also acts as a coordinator. */
 #define TURN_NS (5 * TN_SECOND)
@@ -271,6 +272,7 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
         seen->reached[place] = tn__roster_members(seen->roster) & ~health->unreached[place];
     }
     if (member == seen->own) {
+        seen->reached[place] = seen->view.connected & ~tn__replica_bad_links(replica);
         see_disk(seen, member, tn__replica_disk_flags(replica), tn__replica_confirmed(replica));
     } else if ((health->have_group_reports & member) != 0) {
         const struct tn__span report = tn__replica_group_report(replica, place);

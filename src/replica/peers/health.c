@@ -22,6 +22,7 @@ static const struct trouble_words trouble_words[] = {
     {TN_TROUBLE_BEHIND, "behind", "has not caught up"},
     {TN_TROUBLE_RESTART_WAIT, "restart_wait", "started a moment ago, and does not vote yet"},
     {TN_TROUBLE_UNKNOWN, "unknown", "has not reported its health yet"},
+    {TN_TROUBLE_BAD_LINK, "bad_link", "has a link that loses long packets (check the MTU)"},
     {TN_TROUBLE_DROPS_WRITES, "drops_writes", "drops writes that a server lacks"},
     {TN_TROUBLE_DISK_SMALL, "disk_small", "has too little space for a long outage of a server"},
     {TN_TROUBLE_BACKUP, "backup", "fails to write its backups"},

@@ -5,7 +5,7 @@
  *   offset  bytes  field
  *        0      8  TN_HEALTH_NOTE_KIND
  *        8      8  a set of enum tn__trouble. Unknown bits are ignored
- *       16  8 * n  the ids of the members to which the sender has no connection
+ *       16  8 * n  the ids of the members to which the sender has no connection, or a bad link
  *
  * Reports may be lost, so the runtime repeats them. A report is valid until its connection ends. No
  * safety rule depends on reports. They decide what operators are shown (etcd/probes.h), and when
@@ -50,7 +50,8 @@ enum tn__trouble {
     TN_TROUBLE_DISK_SMALL = 1 << 11,   /* TN_SPACE_SMALL */
     TN_TROUBLE_DROPS_WRITES = 1 << 12, /* X5: this witness has reached its bound */
     TN_TROUBLE_ISOLATED = 1 << 13,     /* its long frames reach no majority (give_way.h) */
-    TN_TROUBLES_END = 1 << 14,
+    TN_TROUBLE_BAD_LINK = 1 << 14,     /* it has a majority, but one link loses long frames */
+    TN_TROUBLES_END = 1 << 15,
 
     /* Mask of the serious problems. A member that has one does not count toward a healthy
      * quorum. */
@@ -68,7 +69,7 @@ struct tn__health {
     uint32_t own;                      /* all troubles in the last report of this member */
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
-    /* The peers that each member reports as disconnected. */
+    /* The peers that each member reports as disconnected, or as behind a bad link. */
     tn_member_set unreached[TN_MEMBERS_MAX];
     /* Members that fail to store the feature level in use, and so drop this node's frames (U5). */
     tn_member_set below_level;

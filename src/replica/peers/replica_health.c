@@ -87,6 +87,7 @@ static uint32_t find_own_troubles(const struct tn__replica *replica)
            of_space[replica->health.space.level] |
            (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
            (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : 0) |
+           (tn__replica_bad_links(replica) != 0 ? TN_TROUBLE_BAD_LINK : 0) |
            (tn__replica_drops_writes(replica) ? TN_TROUBLE_DROPS_WRITES : 0) |
            (lease.ceiling_failed != 0 ? TN_TROUBLE_DISK_FAULT : 0) |
            (lease.restart_wait_end > replica->now ? TN_TROUBLE_RESTART_WAIT : 0);
@@ -196,6 +197,7 @@ static void send_reports(struct tn__replica *replica, bool repeats)
     tn_member_set unreached = tn__members_all(options->members_count) &
                               ~tn__member_bit(options->self) &
                               ~replica->frames.connected[TN_CHANNEL_CONTROL];
+    unreached |= tn__replica_bad_links(replica);
     bool checks_all = repeats || tn__replica_are_all_due(replica);
     replica->health.own = checks_all ? find_own_troubles(replica) : replica->health.own;
     size_t length = tn__health_note_write(note, replica->health.own, options->members, unreached);
