@@ -140,6 +140,18 @@ static bool is_partner(const struct tn__replica_group *group, uint32_t member, t
            (group->way.reports[member].hears >> tn__replica_self(replica) & 1U) != 0;
 }
 
+/* N4: no release of a lease says that the leader of a free group has left. Its report does. */
+static void note_leaving(struct tn__replica_group *group, uint32_t member)
+{
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    if (status.mode == TN_LOG_MODE_FREE &&
+        status.leader == group->replica->frames.options.members[member]) {
+        struct tn_log_event event = {.kind = TN_LOG_EVENT_LEFT, .from = member};
+        tn__replica_event(group->replica, group, &event);
+    }
+}
+
 bool tn__is_way_note(struct tn__span note)
 {
     return note.count >= 8 && (tn__get_u64(note.at) == TN_WAY_REPORT_KIND ||
@@ -173,6 +185,9 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
                                       .voters = tn__get_u32(at + 48),
                                       .is_quick = (flags & WAY_IS_QUICK) != 0,
                                       .can_lead = (flags & WAY_CAN_LEAD) != 0};
+    if (!report->can_lead) {
+        note_leaving(group, member);
+    }
     if ((flags & WAY_IS_QUERY) != 0) {
         send_way_report(group, tn__member_bit(member), 0, lease_ns);
     }

@@ -248,6 +248,19 @@ static void S4_an_isolated_member_does_not_campaign_in_a_free_group(void **state
     judged_end(state);
 }
 
+/* Otherwise they forward to it for an election timeout, and the lost forwards fill their queues. */
+static void S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way(void **state)
+{
+    begin(&shapes[3], TN_FEATURE_LEVEL);
+    faults.is[0] = GETS_NO_LONG;
+    for (uint32_t i = 0; tn__world_here(world, 0, 0)->way.cause == 0; i++) {
+        assert_true(i < 3 * LEASE / STEP_NS);
+        (void)write_for(1, STEP_NS);
+    }
+    assert_true(write_for(1, LEASE / 2));
+    judged_end(state);
+}
+
 /* One value needs four lease times on any link, while the probes of the followers pass. */
 static void S4_slow_links_depose_no_leader(void **state)
 {
@@ -475,6 +488,7 @@ int main(void)
         cmocka_unit_test(S4_the_bad_links_of_the_only_writer_depose_no_leader),
         cmocka_unit_test(S4_an_isolated_member_does_not_campaign_in_a_free_group),
         cmocka_unit_test(E14_a_majority_that_cannot_catch_up_leads_without_the_sick_leader),
+        cmocka_unit_test(S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way),
         cmocka_unit_test(S4_slow_links_depose_no_leader),
         cmocka_unit_test(S4_overload_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
