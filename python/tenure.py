@@ -957,7 +957,7 @@ class _ServerClaim(_Claim):
             failure = self._ask_all()
             if failure is None:
                 return
-            if now() >= self._wait_until:
+            if now() >= self._wait_until or failure.code == "witness":  # no endpoint is a server
                 raise failure
             _log.warning('waiting for the lock "%s": %s', self.name, failure)
             self._connection.close()  # the server may be short of connections
@@ -979,7 +979,8 @@ class _ServerClaim(_Claim):
                 if failure is None or error.code != "witness":  # a server's reason says more
                     failure = Error(error.code, str(error))
             except (OSError, http.client.HTTPException) as error:
-                failure = failure or Error("unreachable", f"{server.endpoint}: {error!r}")
+                if failure is None or failure.code == "witness":
+                    failure = Error("unreachable", f"{server.endpoint}: {error!r}")
         self._stop_if_released()
         return failure
 

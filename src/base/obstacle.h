@@ -52,7 +52,14 @@ struct tn__obstacle {
     enum tn__obstacle_kind kind;
     uint32_t group;    /* the group's key; TN_NO_GROUP: the cluster itself */
     tn_node_id member; /* 0: no single member is the cause */
+    /* Only for the words of NO_QUORUM. DISK: a repair of disks restores the quorum, and the
+     * member's is one of them. DELETED: nothing restores it. Else NONE. */
+    enum tn__obstacle_kind cause;
 };
+
+/* The remedy of NO_QUORUM with the cause DISK begins so. A node that is refused gets only the
+ * words, and recognizes the cause by these. */
+#define TN_OBSTACLE_FREE_SPACE "Free space on that disk, or repair it"
 
 static inline bool tn__obstacle_needs_operator(enum tn__obstacle_kind kind)
 {

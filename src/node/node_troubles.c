@@ -27,8 +27,18 @@ static bool describe_stuck(const struct tn__replica *replica, struct tn__text *t
     return group != NULL;
 }
 
-static void describe_space(const struct tn__free_space *space, struct tn__text *text)
+/* The size of the data is not known before it arrives, so the wanted space does not include it. */
+static bool may_fetch_data(const struct tn_node *node)
 {
+    const struct tn__node_config *config = &node->config;
+    bool is_voter = (tn__roster_voters(&config->roster) >> config->self & 1U) != 0;
+    return !config->is_witness &&
+           (!is_voter || (node->replica->health.own & TN_TROUBLE_BEHIND) != 0);
+}
+
+static void describe_space(const struct tn_node *node, struct tn__text *text)
+{
+    const struct tn__free_space *space = &node->replica->health.space;
     const unsigned long long missing = (space->wanted_bytes - space->free_bytes + MIB - 1) / MIB;
     if (space->level == TN_SPACE_SMALL) {
         tn__text_add(text,
@@ -38,9 +48,11 @@ static void describe_space(const struct tn__free_space *space, struct tn__text *
     } else {
         tn__text_add(text,
                      "the disk of the data directory is %s, with %llu MiB left: free at least %llu "
-                     "MiB more. Stop no other member until then",
+                     "MiB more%s. Stop no other member until then",
                      space->level == TN_SPACE_FULL ? "full" : "nearly full",
-                     (unsigned long long)(space->free_bytes / MIB), missing);
+                     (unsigned long long)(space->free_bytes / MIB), missing,
+                     may_fetch_data(node) ? ", plus room for the data that it has yet to fetch"
+                                          : "");
     }
 }
 
@@ -54,7 +66,7 @@ bool tn__node_describe_trouble(const struct tn_node *node, enum tn__polled_troub
     }
     if ((trouble == TN_POLLED_LOW_SPACE && space->level >= TN_SPACE_LOW) ||
         (trouble == TN_POLLED_SMALL_DISK && space->level == TN_SPACE_SMALL)) {
-        describe_space(space, text);
+        describe_space(node, text);
     } else if (trouble == TN_POLLED_DROPS_WRITES && tn__replica_drops_writes(node->replica)) {
         tn__text_add(text, "this witness has reached --witness-log-bytes, and drops writes that a "
                            "server lacks. Start or repair that server, and stop no other one until "

@@ -27,6 +27,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/obstacle.h"
 #include "start/start.h"
 
 static bool has_list(const struct tn__start *start)
@@ -555,18 +556,31 @@ static void explain_restored(const struct tn__start *start, struct tn__text *why
     add_reasons(start, why);
 }
 
+/* Does a member say that a repair of a disk restores the quorum? */
+static bool is_disk_named(const struct tn__start *start)
+{
+    bool is_named = false;
+    for (uint32_t i = 0; i < start->settings.targets_count; i++) {
+        is_named = is_named || strstr(start->replies[i].why, TN_OBSTACLE_FREE_SPACE) != NULL;
+    }
+    return is_named;
+}
+
 /* The replies do not show which of these members has the newest data, or any, so none is
  * recommended. A witness identifies itself in its reason, which follows. */
 static void add_lost_quorum(const struct tn__start *start, struct tn__text *why)
 {
     const char *before =
-        ". The cluster has no quorum. Do not wipe the members that have answered: ";
+        ". The cluster has no quorum to admit it. Do not wipe the members that have answered: ";
     for (uint32_t i = 0; i < start->settings.targets_count; i++) {
         if (comes_from_member(&start->replies[i])) {
             tn__text_add(why, "%s%.*s", before, first_address_bytes(start, i),
                          start->settings.targets[i].addresses);
             before = ", ";
         }
+    }
+    if (is_disk_named(start)) {
+        return;
     }
     tn__text_add(why, ". Start the missing members. If they are lost for good, run tenure recover "
                       "DIR on the survivor with the newest data (recovery.md, Lost quorum). If "

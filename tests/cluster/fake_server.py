@@ -13,9 +13,10 @@ class FakeServer:
     """`session(number, body)` yields the lines of the number-th session, from 1 on; a number among
     them is a pause in seconds. For a request without a session it may return a status and an
     answer. `renew(number)` returns a status and an answer. Both run in the server's threads.
-    `other` is the status and the answer of each other POST."""
+    `other` is the status and the answer of each other POST, and `page` the answer of each GET."""
 
-    def __init__(self, session, renew=None, health=(200, "ok"), tls=None, other=None):
+    def __init__(self, session, renew=None, health=(200, "ok"), tls=None, other=None, page=None):
+        self.page = page or {"name": "x", "table": "names", "state": "free"}
         self.other = other or (200, {"released": True})
         self.session = session
         self.renew = renew or (lambda number: (200, {"valid_ms": 60000}))
@@ -71,7 +72,7 @@ class FakeServer:
                 if self.path.startswith("/readyz"):
                     self.answer(*fake.health)
                 else:
-                    self.answer(200, {"name": "x", "table": "names", "state": "free"})
+                    self.answer(200, fake.page)
 
             def do_POST(self):
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))

@@ -91,6 +91,27 @@ def the_servers_are_cut_from_each_other():
     three.network.heal()
 
 
+def a_replacement_waits_for_space():
+    three.lead("a")
+    three.fill("c")
+    wait_for(lambda: troubles("c") == ["disk_full"])
+    three.kill("b")
+    three.must("b", f"rm -r {DISK}/data")
+    three.fill("b", leave_mib=20)
+    three.start("b")
+
+    def names_the_disk():
+        said = "".join(three.tool("b", "status")[1:])
+        return "disk of c is full" in said and "Free space" in said and "tenure recover" not in said
+    check("Z6_a_replacement_names_the_full_disk_of_another_member", names_the_disk)
+    three.free("c")
+    check("Z6_a_new_member_asks_for_room_for_the_data", lambda: (
+        "room for the data" in three.log("b")))
+    three.free("b")
+    wait_for(lambda: three.listed("a")["b"]["role"] == "voter")
+    three.hosts["b"].path("tenured.log").write_text("")  # the next step looks for a full disk
+
+
 def other_data_fills_a_server():
     three.lead("a")
     three.fill("b")
@@ -114,7 +135,8 @@ def main():
     three.start("b")
     three.start("c", "--witness")
     for step in (other_data_fills_the_witness, the_log_fills_the_witness,
-                 the_servers_are_cut_from_each_other, other_data_fills_a_server):
+                 the_servers_are_cut_from_each_other, a_replacement_waits_for_space,
+                 other_data_fills_a_server):
         if not three.await_health():
             raise RuntimeError(f"no health before {step.__name__}\n{three.logs()}")
         step()

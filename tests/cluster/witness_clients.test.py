@@ -105,8 +105,6 @@ def tool(command, endpoints):
     words = command.split()
     at = words.index("--") if "--" in words else len(words)
     words[at:at] = [endpoints] if words[0] == "migrate" else ["--endpoints", endpoints]
-    if words[0] in ("lock", "hold") and endpoints == three.endpoint(WITNESS):
-        words[1:1] = ["--wait", "0"]  # else it waits, as for a member that is down
     return run([TENURE, *words], typed="put /t v\n")
 
 
@@ -249,6 +247,11 @@ def grpc_clients_are_turned_away():
                 seen and refused_stream in seen and 7 in dict(seen), seen)
 
 
+def a_wait_goes_on_beside_a_server_that_is_down():
+    seen = tool("lock --wait 500ms free -- true", f"127.0.0.1:{SECURE},{three.endpoint(WITNESS)}")
+    suite.check("a_wait_goes_on_beside_a_server_that_is_down", seen[0] == 124, seen)
+
+
 def the_python_client_passes_over_it():
     def outcome(endpoints, kind, wait):
         try:
@@ -257,12 +260,16 @@ def the_python_client_passes_over_it():
         except tenure.Error as error:
             return error.code
     kinds = ("lock", "lead", "durable_lock")
-    seen = [outcome(three.endpoint(WITNESS), kind, 0) for kind in kinds]
-    suite.check("python_at_the_witness", seen == ["witness"] * 3, seen)
+    began = cluster.now()
+    seen = [outcome(three.endpoint(WITNESS), kind, cluster.PATIENCE) for kind in kinds]
+    suite.check("python_at_the_witness_does_not_wait",
+                seen == ["witness"] * 3 and cluster.now() - began < cluster.PATIENCE, seen)
     seen = [outcome(three.endpoints, kind, cluster.PATIENCE) for kind in kinds]
     suite.check("python_with_the_witness_first", seen == ["locked"] * 3, seen)
     seen = outcome(f"127.0.0.1:{SECURE},{three.endpoint(WITNESS)}", "lock", 0)  # not open yet
     suite.check("its_refusal_hides_no_fault_of_a_server", seen == "unreachable", seen)
+    seen = outcome(f"{three.endpoint(WITNESS)},127.0.0.1:{SECURE}", "lock", 0)
+    suite.check("nor_does_it_if_it_comes_first", seen == "unreachable", seen)
 
 
 def start_witness(*flags):
@@ -328,6 +335,7 @@ def main():
     it_never_shows_an_empty_store()
     grpc_clients_are_turned_away()
     the_python_client_passes_over_it()
+    a_wait_goes_on_beside_a_server_that_is_down()
     try_commands("commands_for_monitors", SERVED, True)
     it_shows_no_figure_that_it_does_not_know()
     it_says_that_it_knows_no_durable_lock()

@@ -376,13 +376,14 @@ static void G5_a_member_that_deletes_a_group_founds_none_over_it(void **state)
     group_cluster_end(&cluster);
 }
 
-static void await_obstacle(uint32_t index, const char *name)
+static struct tn_obstacle await_obstacle(uint32_t index, const char *name)
 {
     struct tn_obstacle obstacle = {0};
     for (tn_time since = 0; strcmp(obstacle.name, name) != 0 && cluster_patience(&since);) {
         (void)tn_node_group_obstacle(node(index), cluster.options.id, &obstacle);
     }
     assert_string_equal(obstacle.name, name);
+    return obstacle;
 }
 
 static void G5_one_deletion_does_not_end_a_group_on_all_members(void **state)
@@ -477,7 +478,7 @@ static void G5_a_group_without_a_quorum_stays_until_it_is_dissolved(void **state
     assert_int_equal(tn_node_group_members(node(A), 3, &members), TN_OK);
     assert_int_equal(members.count, 2);
     await_obstacle(A, "no_quorum");
-    await_obstacle(B, "no_quorum");
+    assert_non_null(strstr(await_obstacle(B, "no_quorum").reason, "a, which has deleted it"));
     assert_int_equal(tn_node_group_dissolve(node(B), 3, CLUSTER_PATIENCE_NS, NULL, 0), TN_OK);
     close_group(C);
     assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
@@ -525,6 +526,36 @@ static void start_three(void)
     nodes[D].options.join = &cluster.cluster.founder;
     nodes[D].options.join_count = 1;
     nodes[D].options.admission_wait_ns = CLUSTER_PATIENCE_NS;
+}
+
+static void a_program_cancels_the_changes_of_a_group_and_of_a_member(void **state)
+{
+    (void)state;
+    const tn_time patience = CLUSTER_PATIENCE_NS;
+    struct tn_group_members in_group = {0};
+    struct tn_members members;
+    begin(4, "a,b");
+    start_three();
+    group_cluster_open(&cluster, A);
+    group_cluster_open(&cluster, B);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+    assert_int_equal(tn_node_member_add(node(A), "d", cluster.cluster.nodes[D].address, patience),
+                     TN_OK);
+    for (tn_time since = 0; in_group.count < 3; assert_true(cluster_patience(&since))) {
+        assert_int_equal(tn_node_group_change(node(A), 3, "d", "b", TN_SECOND / 10, NULL, 0),
+                         TN_ERROR_TIMEOUT);
+        assert_int_equal(tn_node_group_members(node(A), 3, &in_group), TN_OK);
+    }
+    assert_int_equal(tn_node_group_cancel(node(A), 3, patience, why, sizeof(why)), TN_OK);
+    await_members(A, "ab");
+    expect_refusal(tn_node_group_cancel(node(A), 3, patience, why, sizeof(why)), TN_ERROR_CONFLICT,
+                   "no change is pending");
+    expect_refusal(tn_node_member_cancel(node(A), "x", patience, why, sizeof(why)),
+                   TN_ERROR_NOT_FOUND, "no such member");
+    assert_int_equal(tn_node_member_cancel(node(A), "d", patience, why, sizeof(why)), TN_OK);
+    assert_int_equal(tn_node_members(node(A), &members), TN_OK);
+    assert_true(members.count == 3 || members.list[3].leaving);
+    group_cluster_end(&cluster);
 }
 
 static void a_program_adds_a_member_before_it_starts(void **state)
@@ -644,6 +675,7 @@ int main(void)
         cmocka_unit_test(a_group_that_its_only_member_deletes_begins_anew),
         cmocka_unit_test(G5_a_group_without_a_quorum_stays_until_it_is_dissolved),
         cmocka_unit_test(a_member_that_still_has_the_former_group_is_an_obstacle),
+        cmocka_unit_test(a_program_cancels_the_changes_of_a_group_and_of_a_member),
         cmocka_unit_test(a_program_adds_a_member_before_it_starts),
         cmocka_unit_test(X9_a_witness_votes_in_the_groups_that_have_it),
         cmocka_unit_test(a_founding_visits_no_other_group),

@@ -477,7 +477,7 @@ static void a_node_refuses_more_groups_than_fit_until_one_is_closed(void **state
         char why[TN_WHY_BYTES_MAX + 1];
         assert_int_equal(tn_group_open(node->node, &options, &more[count], why, sizeof(why)),
                          TN_ERROR_FULL);
-        assert_non_null(strstr(why, "1024 groups open, which is the limit (TN_GROUPS_MAX)"));
+        assert_non_null(strstr(why, "1024 groups open, which is the limit. "));
     }
     assert_int_equal(tn_group_close(more[0]), 0);
     assert_int_equal(tn_group_open(node->node, &options, &more[0], NULL, 0), 0);

@@ -552,7 +552,7 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     (void)see(&(struct row){.cluster = "a"});
     memcpy(scene.roster.names[0], "db-eu-1", sizeof("db-eu-1"));
     for (uint32_t i = 0; i < (TN_OBSTACLES_END - 1) * COUNT(keys); i++) {
-        const struct tn__obstacle why = {1 + i / COUNT(keys), keys[i % COUNT(keys)], 1};
+        const struct tn__obstacle why = {1 + i / COUNT(keys), keys[i % COUNT(keys)], 1, 0};
         tn__text_init(&text, bytes, sizeof(bytes));
         tn__text_add(&text, "group 65533: the change is not complete yet: ");
         tn__obstacle_add(&text, why, &scene.roster);
@@ -560,11 +560,45 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
         assert_null(strpbrk(bytes, "@&#"));
     }
     tn__text_init(&text, bytes, sizeof(bytes));
-    tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1},
+    tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1, 0},
                      &scene.roster);
     assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1. Bring that member back "
                                "with its data. It may only be slow: see tenure status. If it is "
                                "lost for good: tenure groups dissolve 65533");
+}
+
+static void Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help(void **state)
+{
+    (void)state;
+    static const struct {
+        struct row row;     /* its order: the members that have deleted the group */
+        const char *remedy; /* a part of it */
+    } rows[] = {
+        {{"a b! cw#", NULL, "", "disk of c is full"}, "see recovery.md"},
+        {{"a b# c!", NULL, "", "disk of b is full"}, "see recovery.md"},
+        {{"a# b! c!", NULL, "", "no quorum without b. Bring"}, "tenure recover"},
+        {{"a b! c|", NULL, "", "no quorum without b. Bring"}, "tenure recover"},
+        {{"a b! c#", ": a b c", "", "disk of c is full"}, "dissolve 7"},
+        {{"aw# b# c! d e", ": a b c", "", "disk of a is full"}, "dissolve 7"},
+        {{"a b! c", ": a b c#", "", "no quorum without b. Bring"}, "dissolve 7"},
+        {{"a b c", ": a b#", "b", "without b, which has deleted it. That"}, "dissolve 7"},
+        {{"a b c!", ": a b# c", "b", "no quorum without c. Bring"}, "dissolve 7"},
+        {{"a b# c!", ": a b# c", "b", "no quorum without c. Bring"}, "dissolve 7"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        char bytes[TN_WHY_BYTES_MAX + 1];
+        struct tn__text text;
+        struct tn__seen *seen = see(&rows[i].row);
+        struct tn__seen_group *group = rows[i].row.group != NULL ? seen->groups : &seen->cluster;
+        seen->common.faulty = marked(rows[i].row.cluster, "#");
+        group->soundness.deleted = marked(rows[i].row.order, "");
+        tn__text_init(&text, bytes, sizeof(bytes));
+        tn__text_add(&text, "group 65533: the change is not complete yet: ");
+        tn__obstacle_add(&text, tn__plan_quorum(seen, group), &scene.roster);
+        if (strstr(bytes, rows[i].row.expected) == NULL || strstr(bytes, rows[i].remedy) == NULL) {
+            fail_msg("{%s}: %s", rows[i].row.cluster, bytes);
+        }
+    }
 }
 
 static void texts_tell_two_members_of_one_name_apart(void **state)
@@ -574,13 +608,13 @@ static void texts_tell_two_members_of_one_name_apart(void **state)
         struct tn__obstacle why;
         const char *expected;
     } rows[] = {
-        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 3},
+        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 3, 0},
          "the new b is not connected. Start it, or remove it: tenure groups remove 7 b."},
-        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 2}, "the former b is not connected. It is leaving"},
-        {{TN_OBSTACLE_NO_QUORUM, GROUP, 2},
+        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 2, 0}, "the former b is not connected. It is leaving"},
+        {{TN_OBSTACLE_NO_QUORUM, GROUP, 2, 0},
          "group 7 has no quorum without the former b. Bring that"},
-        {{TN_OBSTACLE_REPLACED, TN_NO_GROUP, 2}, "a new member has taken the name b,"},
-        {{TN_OBSTACLE_CATCHING_UP, GROUP, 1}, "a is catching up"},
+        {{TN_OBSTACLE_REPLACED, TN_NO_GROUP, 2, 0}, "a new member has taken the name b,"},
+        {{TN_OBSTACLE_CATCHING_UP, GROUP, 1, 0}, "a is catching up"},
     };
     (void)see(&(struct row){.cluster = "a b-! Bl"});
     for (size_t i = 0; i < COUNT(rows); i++) {
@@ -608,6 +642,7 @@ int main(void)
         cmocka_unit_test(an_address_of_an_operator_is_pinned),
         cmocka_unit_test(Z5_a_member_may_stop_if_the_others_go_on_at_once),
         cmocka_unit_test(each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message),
+        cmocka_unit_test(Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help),
         cmocka_unit_test(texts_tell_two_members_of_one_name_apart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

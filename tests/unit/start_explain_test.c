@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/obstacle.h"
 #include "start/start.h"
 
 /* The first survivor in --join may be the one with the older data. */
@@ -30,10 +31,30 @@ static void without_a_quorum_all_survivors_are_named_and_none_is_preferred(void 
     assert_non_null(strstr(said, "If only witnesses survive, empty them and restore a backup"));
 }
 
+static void recovery_is_not_advised_where_a_disk_is_full(void **state)
+{
+    (void)state;
+    static struct tn__start start = {
+        .options.path = "data",
+        .settings = {.targets_count = 2, .targets = {{.addresses = "a:1"}, {.addresses = "c:1"}}},
+        .replies = {{.kind = TN_REPLY_REFUSED, .error = TN_ERROR_NO_QUORUM},
+                    {.kind = TN_REPLY_REFUSED,
+                     .error = TN_ERROR_NO_QUORUM,
+                     .why = "the disk of c is full. " TN_OBSTACLE_FREE_SPACE}},
+    };
+    char said[1000];
+    struct tn__text why;
+    tn__text_init(&why, said, sizeof(said));
+    tn__start_explain(&start, &why);
+    assert_null(strstr(said, "tenure recover"));
+    assert_non_null(strstr(said, "c:1: the disk of c is full. Free space"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_a_quorum_all_survivors_are_named_and_none_is_preferred),
+        cmocka_unit_test(recovery_is_not_advised_where_a_disk_is_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -424,6 +424,7 @@ struct removal {
     int64_t id;      /* 0: no member has the name */
     int64_t version; /* of the newest roster that was seen; -1: none was */
     bool can_wait;   /* the server takes `node` and `wait`, which release afc5a8d9 does not */
+    bool was_absent; /* the member was not connected before its removal */
     enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_CANCELLED, REMOVAL_OVER } state;
     json_t *last; /* the last member or error that had the field `obstacle`; NULL: none */
     json_t *members; /* the last list that had the member; NULL: none */
@@ -481,6 +482,9 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
                 removal->state = tn__tool_flag(member, "leaving") ? REMOVAL_DECIDED
                                  : was_decided                    ? REMOVAL_CANCELLED
                                                                   : REMOVAL_WISHED;
+                if (removal->members == NULL) {
+                    removal->was_absent = !tn__tool_flag(member, "connected");
+                }
                 note_obstacle(removal, member);
                 json_decref(removal->members);
                 removal->members = json_incref(members);
@@ -576,6 +580,23 @@ static int await_removal(struct tn__tool *tool, struct removal *removal)
     return status;
 }
 
+/* A voter has had the data. A learner or a follower may never have got it. */
+static bool has_copy(const json_t *server)
+{
+    static const char *const faults[] = {"behind", "damaged",  "disk_fault", "disk_full",
+                                         "halted", "isolated", "stuck"};
+    const json_t *trouble;
+    size_t i;
+    bool is_sound = tn__tool_flag(server, "connected");
+    json_array_foreach(json_object_get(server, "troubles"), i, trouble)
+    {
+        for (size_t k = 0; k < sizeof(faults) / sizeof(faults[0]) && json_is_string(trouble); k++) {
+            is_sound = is_sound && strcmp(json_string_value(trouble), faults[k]) != 0;
+        }
+    }
+    return is_sound || strcmp(tn__tool_text(server, "role", ""), "voter") == 0;
+}
+
 /* Without a witness, the status has no warning about copies. So report here what is left. */
 static void warn_of_what_is_left(const struct removal *removal)
 {
@@ -591,7 +612,7 @@ static void warn_of_what_is_left(const struct removal *removal)
             was_witness = tn__tool_flag(member, "witness");
         } else if (!tn__tool_flag(member, "leaving") && tn__tool_flag(member, "witness")) {
             witnesses++;
-        } else if (!tn__tool_flag(member, "leaving")) {
+        } else if (!tn__tool_flag(member, "leaving") && has_copy(member)) {
             servers++;
             server = tn__tool_text(member, "name", "?");
         }
@@ -613,9 +634,9 @@ static int leave(struct tn__tool *tool, const char *name)
         tn__tool_print(json_pack("{s:s, s:I, s:b, s:b}", "name", name, "node",
                                  (json_int_t)removal.id, "leaving", true, "gone", true));
     } else if (status == TN_CMD_DONE) {
-        tn__cmd_print(stdout,
-                      "%s leaves the cluster. It is not needed any more, and stops by itself\n",
-                      name);
+        tn__cmd_print(stdout, "%s leaves the cluster. It is not needed any more, %s\n", name,
+                      removal.was_absent ? "and was not connected: if it still runs, stop it"
+                                         : "and stops by itself");
         warn_of_what_is_left(&removal);
     }
     json_decref(removal.members);

@@ -479,6 +479,13 @@ static enum tn__keeper_outcome ask_in_turn(struct tn__keeper *keeper, tn_time un
     return outcome;
 }
 
+/* Has the endpoint that was just asked refused as a witness? */
+static bool met_witness(const struct tn__keeper *keeper)
+{
+    const struct tn__tool *tool = keeper->tool;
+    return keeper->is_durable ? tool->nodes[tool->current].is_witness : keeper->session.is_witness;
+}
+
 /* A new id for each lock: a request that is repeated with the same id gets the same lock. */
 static bool draw_request_id(struct tn__keeper *keeper)
 {
@@ -499,6 +506,7 @@ bool tn__keeper_wait(struct tn__keeper *keeper, tn_time until)
     bool once = until == TN_KEEPER_ONCE;
     tn_time round_end = 0; /* of --timeout, which the endpoints share */
     uint32_t failures = 0; /* in a row */
+    uint32_t witnesses = 0; /* in a row. If all endpoints are, waiting can't help */
     bool repeated = false;
     if (!draw_request_id(keeper)) {
         tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_CMD_FAILED, "random",
@@ -518,8 +526,9 @@ bool tn__keeper_wait(struct tn__keeper *keeper, tn_time until)
             tn__signals_noted() != 0
                 ? interrupted(keeper)
                 : ask_in_turn(keeper, until, tn__http_share(round_end, tool->nodes_count - tried));
+        witnesses = met_witness(keeper) ? witnesses + 1 : 0;
         if (outcome == TN_WAIT_GRANTED || outcome == TN_WAIT_REFUSED ||
-            (once && outcome != TN_WAIT_ELSEWHERE)) {
+            witnesses == tool->nodes_count || (once && outcome != TN_WAIT_ELSEWHERE)) {
             return outcome == TN_WAIT_GRANTED;
         }
         /* The lock may have been granted by an answer that was lost: ask the same server again. */

@@ -262,8 +262,8 @@ static int open_group(struct tn_node *node, const struct tn_group_options *optio
     }
     if (node->groups->count == TN_GROUPS_MAX) {
         tn__node_why(why, why_size,
-                     "this node has 1024 groups open, which is the limit (TN_GROUPS_MAX). Its log "
-                     "of members and its key-value store count, too. Close a group first");
+                     "this node has 1024 groups open, which is the limit. Its log of members and "
+                     "its key-value store count, too. Close a group first");
         return TN_ERROR_FULL;
     }
     bool was_deleted;

@@ -156,9 +156,27 @@ static bool is_of_program(uint32_t key)
     return key != TN_NO_GROUP && (key & TN_GROUP_ID_MAX) < TN_STORE_GROUP;
 }
 
+/* A quorum that lacks a member which runs. A faulty disk may still take some writes. */
+static struct wording of_cause(struct tn__obstacle obstacle)
+{
+    if (obstacle.cause == TN_OBSTACLE_DELETED) {
+        return (struct wording){"& has no quorum without @, which has deleted it",
+                                "That can't be undone. Give the group up: tenure groups "
+                                "dissolve #"};
+    }
+    return (struct wording){"& has no quorum to rely on, as the disk of @ is full, hangs or fails",
+                            is_of_program(obstacle.group) ? TN_OBSTACLE_FREE_SPACE
+                                ". If its data is lost for good: tenure groups dissolve #"
+                                                          : TN_OBSTACLE_FREE_SPACE
+                                ". If its data is lost for good, see recovery.md"};
+}
+
 static struct wording wording_of(struct tn__obstacle obstacle)
 {
     tn_assert(obstacle.kind != TN_OBSTACLE_NONE && obstacle.kind < TN_OBSTACLES_END);
+    if (obstacle.cause != TN_OBSTACLE_NONE) {
+        return of_cause(obstacle);
+    }
     const struct wording wording = in_group(obstacle.kind);
     return wording.reason != NULL && is_of_program(obstacle.group) ? wording
                                                                    : in_cluster(obstacle.kind);

@@ -79,6 +79,7 @@ static void begin_run(struct dry_run *run, const struct tn__seen *seen,
     run->roster = has_order ? plan->roster : *seen->roster;
     *copy = tn__plan_ideal_view(&run->roster, seen->view);
     copy->cluster.stuck = stuck;
+    copy->common.faulty = seen->common.faulty; /* only for the cause of an obstacle */
     copy->groups = seen->scratch;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         copy->reached[i] = seen->reached[i];
@@ -185,7 +186,7 @@ struct tn__obstacle tn__plan_dead_end(const struct tn__seen *seen,
     tn_member_set surplus =
         added & run.roster.witnesses & run.roster.voters & ~run.seen.groups[0].placement.voters;
     return surplus != 0 ? (struct tn__obstacle){TN_OBSTACLE_WITNESS_MAJORITY, group->placement.key,
-                                                run.roster.ids[__builtin_ctz(surplus)]}
+                                                run.roster.ids[__builtin_ctz(surplus)], 0}
                         : why;
 }
 

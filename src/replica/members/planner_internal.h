@@ -47,13 +47,14 @@ static inline struct tn__step waiting(const struct tn__seen *seen, enum tn__obst
                                       uint32_t key, tn_member_set members)
 {
     tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
-    return (struct tn__step){.kind = TN_STEP_WAIT, .why = {kind, key, id}};
+    return (struct tn__step){.kind = TN_STEP_WAIT,
+                             .why = {.kind = kind, .group = key, .member = id}};
 }
 
 static inline struct tn__step step_if(bool is_actor, enum tn__step_kind kind,
                                       const struct tn__seen_group *group, tn_member_set member)
 {
-    const struct tn__obstacle why = {TN_OBSTACLE_UNDER_WAY, group->placement.key, 0};
+    const struct tn__obstacle why = {.kind = TN_OBSTACLE_UNDER_WAY, .group = group->placement.key};
     return is_actor ? (struct tn__step){.kind = kind, .member = member}
                     : (struct tn__step){.kind = TN_STEP_WAIT, .why = why};
 }

@@ -20,7 +20,7 @@ static int answer_with(const struct tn__seen *seen, struct tn__order_plan *plan,
                        enum tn__obstacle_kind kind, uint32_t key, tn_member_set members)
 {
     tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
-    plan->why = (struct tn__obstacle){kind, key, id};
+    plan->why = (struct tn__obstacle){.kind = kind, .group = key, .member = id};
     return error;
 }
 

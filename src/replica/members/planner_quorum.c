@@ -46,6 +46,56 @@ struct tn__step tn__plan_check_proven(const struct tn__seen *seen,
                : waiting(seen, TN_OBSTACLE_UNCONFIRMED, key, members);
 }
 
+static bool can_commit(const struct tn__seen *seen, const struct tn__seen_group *group,
+                       tn_member_set missing)
+{
+    tn_member_set voters = group->log.voters;
+    return is_majority(~missing, voters) &&
+           (is_cluster(group) ? is_majority(~missing, group->placement.voters)
+                              : (voters & ~missing & possible_leaders(seen->roster)) != 0);
+}
+
+/* The members that run, and whose disks must be repaired to restore the quorum. 0: that is not
+ * enough. */
+static tn_member_set find_needed_disks(const struct tn__seen *seen,
+                                       const struct tn__seen_group *group, tn_member_set missing)
+{
+    const struct tn__soundness *soundness = &group->soundness;
+    tn_member_set disks = missing & seen->common.faulty &
+                          ~(soundness->deleted | soundness->damaged | soundness->isolated);
+    for (tn_member_set left = disks; left != 0; left &= left - 1) {
+        tn_member_set others = disks & ~tn__first_member(left);
+        disks = can_commit(seen, group, missing & ~others) ? others : disks;
+    }
+    return can_commit(seen, group, missing & ~disks) ? disks : 0;
+}
+
+/* Z6: name the missing voter that has the easiest remedy. */
+static struct tn__obstacle explain_loss(const struct tn__seen *seen,
+                                        const struct tn__seen_group *group, tn_member_set missing,
+                                        tn_member_set away)
+{
+    tn_member_set voters = (group->log.voters | (is_cluster(group) ? group->placement.voters : 0)) &
+                           tn__roster_members(seen->roster);
+    tn_member_set deleters = voters & missing & group->soundness.deleted;
+    tn_member_set named = voters & find_needed_disks(seen, group, missing);
+    enum tn__obstacle_kind cause = TN_OBSTACLE_NONE;
+    if (named != 0) {
+        cause = TN_OBSTACLE_DISK;
+    } else if (deleters != 0 && !can_commit(seen, group, deleters)) {
+        cause = TN_OBSTACLE_DELETED;
+        named = deleters;
+    } else if ((voters & missing) != 0) {
+        tn_member_set others = voters & missing & ~deleters;
+        named = (others & away) != 0 ? others & away : others != 0 ? others : deleters;
+    } else { /* the full voters have lost their votes in the cluster, and can't lead */
+        named = voters & ~seen->roster->witnesses;
+    }
+    struct tn__obstacle why = waiting(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, named).why;
+    why.cause = cause;
+    return why;
+}
+
 struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     const struct tn__soundness *soundness = &group->soundness;
@@ -58,20 +108,9 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
     bool is_alone = tn__members_in(voters | group->placement.voters) == 1;
     tn_member_set faulty = soundness->faulty & ~(is_alone ? soundness->only_isolated : 0);
     tn_member_set missing = away | faulty | soundness->damaged;
-    bool has_quorum = is_majority(~missing, voters);
-    if (is_cluster(group)) {
-        voters |= group->placement.voters;
-        has_quorum = has_quorum && is_majority(~missing, group->placement.voters);
-    } else {
-        has_quorum = has_quorum && (voters & ~missing & possible_leaders(seen->roster)) != 0;
-    }
-    voters &= tn__roster_members(seen->roster);
-    /* If no voter is missing, the cause is that the full voters have lost their votes in the
-     * cluster, and can't lead. */
-    missing = voters & ((missing & voters) != 0 ? missing : ~seen->roster->witnesses);
-    return has_quorum || group->placement.members == 0
+    return can_commit(seen, group, missing) || group->placement.members == 0
                ? done.why
-               : waiting(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, missing).why;
+               : explain_loss(seen, group, missing, away);
 }
 
 bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *group)

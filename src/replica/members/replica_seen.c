@@ -375,7 +375,7 @@ void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *s
 static struct tn__obstacle blame(const struct tn__seen *seen, enum tn__obstacle_kind kind,
                                  uint32_t key, tn_member_set members)
 {
-    return (struct tn__obstacle){kind, key, seen->roster->ids[__builtin_ctz(members)]};
+    return (struct tn__obstacle){kind, key, seen->roster->ids[__builtin_ctz(members)], 0};
 }
 
 struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place)

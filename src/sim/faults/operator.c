@@ -92,7 +92,8 @@ static void ask_for_admission(struct tn__faults *faults, uint32_t process)
         start_newcomer(faults, place);
     } else if (error == TN_ERROR_CONFLICT && world->admission.kind == TN_OBSTACLE_NONE) {
         /* The runtime reports this error without an obstacle, but with the remedy of this one. */
-        faults->op.refusal = (struct tn__obstacle){TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, 0};
+        faults->op.refusal =
+            (struct tn__obstacle){.kind = TN_OBSTACLE_OLD_LIST, .group = TN_NO_GROUP};
     } else if (!asks_again) {
         faults->op.refusal = world->admission;
     }
