@@ -507,7 +507,8 @@ static void Z4_an_isolated_member_keeps_the_group_that_it_has_alone(void **state
     story_end(&story);
 }
 
-/* c has the whole cluster log, so only its report on the group shows the bad links. */
+/* c has the whole cluster log. Until the next test of the links, only its report on the group shows
+ * that they are bad. */
 static void Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle(void **state)
 {
     (void)state;
@@ -522,6 +523,10 @@ static void Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle(void **state)
     assert_true(tn__sim_disk_flip(story.world->processes[2].data.disk, name, bit));
     cut_in_group = 4;
     assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct tn__replica *replica = story.world->processes[i].replica;
+        tn__replica_here(replica, replica->members.group)->way.test_at = TN_TIME_NEVER;
+    }
     story_pass(&story, 10 * TN_SECOND);
     assert_int_equal(tn__world_log_status(story.world, 2, 0).state, TN_LOG_STATE_DAMAGED);
     assert_false(tn__replica_is_isolated(story.world->processes[2].replica));
