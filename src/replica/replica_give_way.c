@@ -6,6 +6,7 @@
 #include "base/feature_level.h"
 #include "lease/quorum.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/members/planner.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_health.h"
 #include "replica/peers/replica_status.h"
@@ -250,27 +251,45 @@ static bool can_take_steps(const struct tn__replica *replica, uint32_t member)
            (tn__replica_troubles(replica, member) & TN_TROUBLE_ISOLATED) == 0;
 }
 
-bool tn__replica_leaves_lead(const struct tn__replica_group *group)
+static bool can_others_take_steps(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
-    const struct tn__replica_group *cluster = tn__replica_here(replica, replica->members.group);
-    if (group == cluster) {
-        return tn__replica_is_isolated(replica);
-    }
-    if (cluster == NULL || !(cluster->way.is_isolated || hangs_in(cluster))) {
-        return false;
-    }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
-    if (cluster->way.is_isolated && !tn__replica_knows_placements(replica)) {
-        return status.voters != tn__member_bit(tn__replica_self(replica));
-    }
     tn_member_set others = 0;
     for (tn_member_set left = find_way_peers(group); left != 0; left &= left - 1) {
         others |=
             can_take_steps(replica, (uint32_t)__builtin_ctz(left)) ? tn__first_member(left) : 0;
     }
     return 2 * tn__members_in(others & status.voters) > tn__members_in(status.voters);
+}
+
+/* With a faulty disk, this member's groups stay at their old members. So it would never see that
+ * the next step of a change is due, although the cluster log may still have room for it. */
+static bool holds_up_change(const struct tn__replica *replica)
+{
+    return tn__replica_level(replica) >= TN_FEATURE_GROUP_REPORTS &&
+           tn__plan_changing(&replica->members.roster) != 0 &&
+           (tn__replica_disk_flags(replica) & TN_DISK_FAULTY) != 0;
+}
+
+bool tn__replica_leaves_lead(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn__replica_group *cluster = tn__replica_here(replica, replica->members.group);
+    if (group == cluster) {
+        return tn__replica_is_isolated(replica) ||
+               (holds_up_change(replica) && can_others_take_steps(group));
+    }
+    if (cluster == NULL || !(cluster->way.is_isolated || hangs_in(cluster))) {
+        return false;
+    }
+    if (cluster->way.is_isolated && !tn__replica_knows_placements(replica)) {
+        struct tn_log_status status;
+        tn_log_status(group->log, replica->now, &status);
+        return status.voters != tn__member_bit(tn__replica_self(replica));
+    }
+    return can_others_take_steps(group);
 }
 
 /* An isolated member does not campaign. If it leads, the rule decides whether it gives way. */

@@ -53,7 +53,8 @@ tn_member_set tn__replica_bad_links(const struct tn__replica *replica);
  * of a change (planner.h). In the cluster log it needs all groups on all members for that, and in a
  * group it needs the cluster log. A member that is isolated there, or whose disk hangs there, still
  * leads a group that has no majority without it. An isolated one does not if it lacks a placement.
- * That placement may have removed it, and the group then ignores it (G8). */
+ * That placement may have removed it, and the group then ignores it (G8). A member with any faulty
+ * disk leaves the cluster log's lead during a change, if the others are a majority. */
 bool tn__replica_leaves_lead(const struct tn__replica_group *group);
 
 /* Call this before each periodic report. The groups follow tn__replica_leaves_lead(), and the

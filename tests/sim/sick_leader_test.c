@@ -42,6 +42,7 @@ static struct {
     tn_time free_at[NODES_MAX][NODES_MAX];
     tn_time write_ns;
     uint32_t probes;
+    tn_member_set full; /* these disks report no free space */
 } faults;
 
 static void on_frame(void *context, struct tn__world_frame *frame)
@@ -443,6 +444,37 @@ static void S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change(void **st
     }
 }
 
+static bool is_disk_full(void *context, uint32_t process)
+{
+    (void)context;
+    return (faults.full >> process & 1U) != 0;
+}
+
+static bool leads_cluster_log(uint32_t process)
+{
+    return tn__log_is_proposer(tn__world_here(world, process, 1)->log);
+}
+
+/* The second removal waits for the leases from before the first. */
+static void S4_a_full_disk_leaves_the_lead_of_the_cluster_log_during_a_change(void **state)
+{
+    begin(&(struct shape){5, 0, TN_LOG_MODE_LEASED, ""}, TN_FEATURE_LEVEL);
+    assert_int_equal(tn__world_remove(world, 1, "e"), TN_ERROR_BUSY);
+    for (uint32_t i = 0; i < 100 && tn__world_roster(world, 1)->voters != 15; i++) {
+        rest_for(STEP_NS);
+    }
+    assert_int_equal(tn__world_remove(world, 1, "d"), TN_ERROR_BUSY);
+    rest_for(3 * STEP_NS);
+    uint32_t leader = leads_cluster_log(0) ? 0 : leads_cluster_log(1) ? 1 : 2;
+    assert_true(leads_cluster_log(leader));
+    faults.full = 1U << leader;
+    world->hooks.is_disk_full = is_disk_full;
+    rest_for(20 * LEASE);
+    assert_false(leads_cluster_log(leader));
+    assert_int_equal(tn__roster_members(tn__world_roster(world, 0)), 7);
+    judged_end(state);
+}
+
 /* Two of four voters get no long frames, so no member has a majority. Only the leader waits. */
 static void S4_bad_links_that_take_the_quorum_are_found(void **state)
 {
@@ -496,6 +528,7 @@ int main(void)
         cmocka_unit_test(Z5_the_member_that_bridges_a_bad_link_may_not_stop),
         cmocka_unit_test(S4_a_member_that_is_isolated_in_the_cluster_log_holds_up_no_change),
         cmocka_unit_test(S4_a_disk_that_hangs_in_the_cluster_log_holds_up_no_change),
+        cmocka_unit_test(S4_a_full_disk_leaves_the_lead_of_the_cluster_log_during_a_change),
         cmocka_unit_test(S4_bad_links_that_take_the_quorum_are_found),
         cmocka_unit_test(S4_the_links_are_tested_rarely),
     };
