@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A script replaces each of three members 20 times, under load and without a pause (Z5). It switches
-the next machine off as soon as the new member is ready, and MAY STOP says yes for the next one.
+"""A script replaces each of three members 20 times, under load and without a pause (Z5). As soon as
+the new member is ready, and MAY STOP says yes for the next one, it switches that one off.
 
 The cluster has three servers, and then two and a witness. ROUNDS=n changes the number of times."""
 # needs: bin/tenured bin/tenure

@@ -521,13 +521,12 @@ static void Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle(void **state)
     tn__wal_name(name, story.world->processes[2].data.latest.segment, false);
     const uint64_t bit = 4800; /* in an early batch, so the newest promise stays whole */
     assert_true(tn__sim_disk_flip(story.world->processes[2].data.disk, name, bit));
-    cut_in_group = 4;
+    deaf = 4; /* until it has caught up in the cluster log, and has tested its links */
     assert_int_equal(tn__world_start(story.world, 2), TN_OK);
-    for (uint32_t i = 0; i < 3; i++) {
-        const struct tn__replica *replica = story.world->processes[i].replica;
-        tn__replica_here(replica, replica->members.group)->way.test_at = TN_TIME_NEVER;
-    }
-    story_pass(&story, 10 * TN_SECOND);
+    story_pass(&story, 3 * TN_SECOND);
+    deaf = 0;
+    cut_in_group = 4;
+    story_pass(&story, 7 * TN_SECOND);
     assert_int_equal(tn__world_log_status(story.world, 2, 0).state, TN_LOG_STATE_DAMAGED);
     assert_false(tn__replica_is_isolated(story.world->processes[2].replica));
     struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "b"};
