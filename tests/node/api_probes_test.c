@@ -346,7 +346,8 @@ static int has_disk_fault(struct tn_node *node, void *argument)
     return tn__node_disk_fault(node) != NULL;
 }
 
-/* The record of a deletion belongs to no open group, so no lease measures its write. */
+/* The record of a deletion belongs to no open group, so no lease measures its write. Where io_uring
+ * writes that record, it is the seal after it that hangs. */
 static void a_disk_that_hangs_in_a_deletion_is_reported(void **state)
 {
     (void)state;
@@ -370,6 +371,7 @@ static void a_disk_that_hangs_in_a_deletion_is_reported(void **state)
     disks[0] = WORKS;
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_int_equal(result, TN_OK);
+    cluster_await_log(cluster, 0, "the disk has answered after");
     assert_false(tn__node_call(cluster->nodes[0].node, has_disk_fault, NULL, true));
 }
 

@@ -193,8 +193,10 @@ void tn__node_check_unleased_write(struct tn_node *node, tn_time now)
         return;
     }
     const struct tn__store *store = &node->groups->store;
-    bool waits = store->writer.job == TN_LOG_JOB_WRITE ||
-                 (store->writer.job != TN_LOG_JOB_NONE && store->writer.gathered);
+    /* The other jobs may take long on a sound disk, so they count only if a batch waits. */
+    enum tn__log_job job = store->writer.job;
+    bool waits = job == TN_LOG_JOB_WRITE || job == TN_LOG_JOB_SEAL ||
+                 (job != TN_LOG_JOB_NONE && store->writer.gathered);
     if (waits && now >= store->begun_at + UNLEASED_HANG_NS && !has_leased_write(node->replica)) {
         tn__store_stalled(node, TN_NO_GROUP, TN_STALL_STANDS_ASIDE, now - store->begun_at);
     }
