@@ -34,6 +34,7 @@ bool tn__operator_introduce(struct tn__faults *faults, const struct tn__roster *
         return false;
     }
     *newcomer = (struct tn__operator_newcomer){.state = TN_NEWCOMER_ASKS,
+                                               .next_id = op->truth->roster->last_id + 1,
                                                .given_up_at = faults->world->now + ADMISSION_NS};
     for (uint32_t i = 0; i < sizeof(newcomer->disk_id); i++) {
         newcomer->disk_id[i] = (uint8_t)(1 + tn__faults_below(faults, 255));
@@ -58,8 +59,13 @@ static void start_newcomer(struct tn__faults *faults, uint32_t place)
     struct tn__world_process *process = &faults->world->processes[place];
     const struct tn__roster *roster = &process->roster;
     tn_member_set others = tn__roster_members(roster) & ~(1U << place);
-    process->calling =
-        process->level >= TN_FEATURE_MEMBER_ORDERS ? op->newcomer.calling : TN_CALLING_OWN;
+    /* A newcomer that was removed while it waited for its answer is admitted again, with another
+     * id. The store's announcement has ended with that removal. */
+    bool has_lapsed =
+        faults->shape->service.has_operator != 0 && op->newcomer.next_id != process->id;
+    process->calling = process->level >= TN_FEATURE_MEMBER_ORDERS && !has_lapsed
+                           ? op->newcomer.calling
+                           : TN_CALLING_OWN;
     if (__builtin_popcount(others) == 1 && process->calling != TN_CALLING_OWN &&
         tn__faults_below(faults, 4) != 0) {
         op->moves_from = roster->ids[__builtin_ctz(others)];

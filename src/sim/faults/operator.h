@@ -56,6 +56,7 @@ struct tn__operator_newcomer {
     char name[2];
     char address[4];
     uint8_t disk_id[16];
+    tn_node_id next_id; /* the id that its first admission gives it */
     tn_time given_up_at;
 };
 
