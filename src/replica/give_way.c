@@ -55,18 +55,17 @@ static tn_member_set find_partners(const struct tn__way *way, const struct tn__w
     return partners;
 }
 
-/* The members that exchange long frames with a majority, but not with this one. */
-static tn_member_set find_suspects(const struct tn__way *way, const struct tn__way_view *view)
+/* The members that report, but exchange no long frames with this one. */
+static tn_member_set find_unlinked(const struct tn__way *way, const struct tn__way_view *view)
 {
-    tn_member_set suspects = 0;
+    tn_member_set unlinked = 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         if (i != view->self && report_of(way, view, i).at != 0 &&
-            !are_linked(way, view, view->self, i) &&
-            is_majority_of(find_partners(way, view, i), view->voters)) {
-            suspects |= tn__member_bit(i);
+            !are_linked(way, view, view->self, i)) {
+            unlinked |= tn__member_bit(i);
         }
     }
-    return suspects;
+    return unlinked;
 }
 
 static uint64_t most_committed(const struct tn__way *way, const struct tn__way_view *view,
@@ -196,9 +195,15 @@ static tn_time held_since(tn_time since, bool holds, tn_time now)
     return !holds ? 0 : since != 0 ? since : now;
 }
 
+/* The link to one of `unlinked` is suspect if that member has a majority. Else it is isolated. */
 static void follow_suspects(struct tn__way *way, const struct tn__way_view *view,
-                            tn_member_set suspects)
+                            tn_member_set unlinked)
 {
+    tn_member_set suspects = 0;
+    for (; unlinked != 0; unlinked &= unlinked - 1) {
+        tn_member_set partners = find_partners(way, view, (uint32_t)__builtin_ctz(unlinked));
+        suspects |= is_majority_of(partners, view->voters) ? tn__first_member(unlinked) : 0;
+    }
     way->suspects_since = suspects == way->suspects ? way->suspects_since : view->now;
     way->suspects = suspects;
     way->bad_links =
@@ -283,8 +288,9 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
         follow_progress(way, view->progress, view->now, view->lease_ns);
     }
     bool has_majority = is_majority_of(find_partners(way, view, view->self), view->voters);
-    way->is_testing = way->is_testing && !has_majority;
-    follow_suspects(way, view, has_majority && view->is_cluster_log ? find_suspects(way, view) : 0);
+    tn_member_set unlinked = view->is_cluster_log ? find_unlinked(way, view) : 0;
+    way->is_testing = way->is_testing && (!has_majority || unlinked != 0);
+    follow_suspects(way, view, has_majority ? unlinked : 0);
     bool queries = way->cause != 0 || way->is_isolated || way->is_testing || way->suspects != 0 ||
                    view->now - way->waits_since >= view->lease_ns / 2;
     bool is_isolated =

@@ -43,8 +43,9 @@
  * a majority. Both report that, so that MAY STOP does not count on the link, and go on querying.
  *
  * Nothing waits in an idle group, or at a resting witness. So each member *tests its links*: at its
- * start and then every 20 L it queries, until it exchanges long frames with a majority. It does so
- * in the cluster log only. With sound links, a test costs one probe each way between two members.
+ * start and then every 20 L it queries, until it exchanges long frames with a majority, and with
+ * each member that replies. It does so in the cluster log only. With sound links, a test costs one
+ * probe each way between two members.
  * Any member tests its links if another one keeps querying, and they exchange no long frames.
  *
  * Below TN_FEATURE_GIVING_WAY there are no queries. The leader then writes the reports itself, for
@@ -111,7 +112,7 @@ struct tn__way {
     tn_member_set suspects;  /* the links to these members were bad at the last check */
     tn_member_set bad_links; /* the same, once that has lasted L */
     bool is_isolated;
-    bool is_testing; /* its last test of the links has found no majority yet */
+    bool is_testing; /* its last test of the links has not ended */
     struct tn__way_report reports[TN_MEMBERS_MAX];
 };
 

@@ -264,6 +264,29 @@ static void S4_a_member_stays_isolated_until_its_links_work(void **state)
 
 /* The sender of the probes has the slowest clock, and their receiver the fastest. The member that
  * queries may have any. */
+/* Member 1 gets no long frames from member 0. At the first check, the report of member 2 is older
+ * than the probe of member 1, so that one seems to have no majority. */
+static void Z5_a_test_goes_on_until_it_has_judged_each_link(void **state)
+{
+    (void)state;
+    struct cluster cluster = {.count = 3, .hears = {6, 4, 1}};
+    struct tn__way way = {0};
+    assert_true(tn__way_test_links(&way, 1, LEASE));
+    for (uint32_t check = 0; check < 6; check++) {
+        tn_time now = way.check_at;
+        way.reports[1] = report_of(&cluster, 1, now);
+        way.reports[2] = report_of(&cluster, 2, now);
+        const struct tn__way_view view = {.now = now,
+                                          .lease_ns = LEASE,
+                                          .own = report_of(&cluster, 0, now),
+                                          .voters = 7,
+                                          .is_cluster_log = true};
+        assert_true(tn__way_check(&way, &view));
+        cluster.hears[2] = 3;
+    }
+    assert_int_equal(way.bad_links, 2);
+}
+
 static void S4_probes_arrive_within_each_lease_time_on_any_clock(void **state)
 {
     (void)state;
@@ -340,6 +363,7 @@ int main(void)
         cmocka_unit_test(S4_a_member_whose_values_are_in_the_queue_deposes_no_leader),
         cmocka_unit_test(S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead),
         cmocka_unit_test(S4_a_member_stays_isolated_until_its_links_work),
+        cmocka_unit_test(Z5_a_test_goes_on_until_it_has_judged_each_link),
         cmocka_unit_test(S4_probes_arrive_within_each_lease_time_on_any_clock),
         cmocka_unit_test(S4_a_member_that_is_behind_waits_on_through_its_tries_at_phase_1),
         cmocka_unit_test(E14_a_better_leader_may_lack_what_only_the_present_one_has_committed),
