@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/numbers.h"
+#include "lease/quorum.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)
@@ -233,18 +234,30 @@ static void sample_connections(struct tn__members_truth *truth, uint32_t index)
     }
 }
 
-/* Does the member still count as isolated, although links have been repaired? It takes a round of
- * probes to find that out, or reports that expire. A witness and a free group measure both in
- * election timeouts (give_way.h), which `notice_ns` does not allow for. troubleshooting.md: "A
- * repair takes seconds to show". */
-static bool awaits_probes(const struct tn__members_truth *truth, const struct tn__replica *replica)
+static bool calls_itself_isolated(const struct tn__replica *replica)
 {
-    tn_time span = 2 * truth->world->options.log.election_ns;
     bool is_isolated = false;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         is_isolated = is_isolated || replica->groups[replica->order[i]].way.is_isolated;
     }
-    return is_isolated && truth->mended_at != 0 && !has_lasted(truth, truth->mended_at, span);
+    return is_isolated;
+}
+
+/* Between two members there is one link. It is bad for both, whichever has got the fault. */
+static bool has_only_a_bad_link(const struct tn__members_truth *truth, uint32_t index)
+{
+    tn_member_set others = tn__roster_members(truth->roster) & ~tn__member_bit(index);
+    return tn__members_in(others) == 1 && (others & truth->world->bad_links) != 0;
+}
+
+/* May the member still count as isolated, although links have been repaired? It takes a round of
+ * probes to find that out, or reports that expire. A witness and a free group measure both in
+ * election timeouts (give_way.h), which `notice_ns` does not allow for. troubleshooting.md: "A
+ * repair takes seconds to show". */
+static bool awaits_probes(const struct tn__members_truth *truth)
+{
+    tn_time span = 2 * truth->world->options.log.election_ns;
+    return truth->mended_at != 0 && !has_lasted(truth, truth->mended_at, span);
 }
 
 static void sample_process(struct tn__members_truth *truth, uint32_t index)
@@ -267,8 +280,9 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
                       has_lasted(truth, own->level_since, SLOW_WRITE_NS) ||
                       writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
                       own->full_since != 0;
-    bool has_bad_links =
-        (world->bad_links >> index & 1U) != 0 || awaits_probes(truth, process->replica);
+    bool has_bad_links = (world->bad_links >> index & 1U) != 0 ||
+                         (calls_itself_isolated(process->replica) &&
+                          (has_only_a_bad_link(truth, index) || awaits_probes(truth)));
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) | (has_bad_links ? TN_TRUTH_LINKS : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
