@@ -131,10 +131,10 @@ static void judge_settled(struct tn__answer_judge *judge, const struct tn__sight
 {
     const struct tn__members_truth *truth = judge->truth;
     const struct tn__true_group group = tn__truth_group(truth, sight->group);
-    uint32_t unsound = tn__truth_unsound(truth, sight->process, sight->group);
+    uint32_t missed = tn__truth_missed(truth, sight->process, sight->group);
     bool sees_all =
         tn__truth_is_quiet(truth, truth->notice_ns) && !may_stay_uninformed(judge, sight);
-    if (sees_all && !tn__truth_is_majority(~unsound, group.voters)) {
+    if (sees_all && !tn__truth_is_majority(~missed, group.voters)) {
         BROKEN("Z5.settled", "group %u is settled, and has no quorum", sight->group);
     } else if (group.is_placed &&
                (group.leaving != 0 || !tn__truth_survives(truth, sight->group, ~group.voters))) {

@@ -163,6 +163,21 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     return unsound;
 }
 
+uint32_t tn__truth_missed(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
+{
+    uint32_t reached = find_reached(truth->world, observer);
+    uint32_t missed = tn__truth_unsound(truth, observer, group);
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        const struct tn__world_process *other = &truth->world->processes[i];
+        if (i != observer && other->replica != NULL && (reached & tn__truth_bit(other->id)) != 0) {
+            tn_member_set links = other->replica->frames.connected[TN_CHANNEL_CONTROL];
+            missed &= reached | ~tn__truth_ids(truth->roster, links);
+            missed &= other->is_paused ? ~tn__truth_bit(other->id) : UINT32_MAX;
+        }
+    }
+    return missed;
+}
+
 uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32_t observer,
                                    uint32_t group, uint32_t troubles)
 {

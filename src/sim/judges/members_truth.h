@@ -114,6 +114,11 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
 uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group);
 
+/* The unsound members that the observer must miss in the quorum of `group`. A group does not need
+ * the observer's links, so a member is there while another one reports that it reaches it. The last
+ * report of a paused member stands, because a pause ends no connection in this world. */
+uint32_t tn__truth_missed(const struct tn__members_truth *truth, uint32_t observer, uint32_t group);
+
 /* As tn__truth_doubtful(), for a set of enum tn__truth_trouble. */
 uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group, uint32_t troubles);

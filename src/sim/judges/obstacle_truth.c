@@ -130,7 +130,7 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return is_only_copy(claim);
     case TN_OBSTACLE_HAS_LEADER:
         return !tn__truth_is_quiet(truth, truth->notice_ns) ||
-               tn__truth_is_majority(~tn__truth_unsound(truth, claim->observer, claim->log),
+               tn__truth_is_majority(~tn__truth_missed(truth, claim->observer, claim->log),
                                      group->log_voters);
     case TN_OBSTACLE_TOO_LATE:
     case TN_OBSTACLE_REPLACED:
