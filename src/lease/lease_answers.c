@@ -366,11 +366,10 @@ void tn__lease_on_learn(struct tn__lease_turn *turn, const struct tn_message *me
         turn->lease->counters.full++;
         return;
     }
-    tn__lease_table_touch(table, slot, turn->now);
     tn__lease_waits_on_message(turn, message, slot);
-    /* L1: a hint is never believed for longer than a lease can last. */
-    bool are_longer = table->wait.named > table->options.restart_wait_ns; /* those of others (Q2) */
-    tn_time longest = are_longer ? table->wait.named : table->options.proposer_ns;
+    /* L1: a hint is never believed for longer than a lease can last. Q1: the owner decides that. */
+    tn_time longest =
+        turn->lease->names_times != 0 ? TN_DURATION_NS_MAX : table->options.proposer_ns;
     tn_time remaining = message->remaining < longest ? message->remaining : longest;
     struct tn__lease_learner *learner = tn__lease_table_learner(table, slot);
     tn_assert(learner != NULL);
@@ -381,4 +380,5 @@ void tn__lease_on_learn(struct tn__lease_turn *turn, const struct tn_message *me
         notice->token = message->token;
         notice->remaining = remaining;
     }
+    tn__lease_table_touch(table, slot, turn->now);
 }

@@ -64,6 +64,15 @@ struct tn__lease_learner *tn__lease_table_learner(const struct tn__lease_table *
     return (struct tn__lease_learner *)array_at(table, table->learners_at) + slot;
 }
 
+tn_time tn__lease_table_hint_end(const struct tn__lease_table *table, uint32_t slot)
+{
+    const struct tn__lease_learner *learner = tn__lease_table_learner(table, slot);
+    if (learner == NULL || learner->until == 0) {
+        return 0;
+    }
+    return tn__time_after(learner->until, table->options.acceptor_ns - table->options.proposer_ns);
+}
+
 static struct tn__lease_contender *contender_at(const struct tn__lease_table *table, uint32_t index)
 {
     tn_assert(index < table->contenders_used);
@@ -262,6 +271,7 @@ void tn__lease_table_touch(struct tn__lease_table *table, uint32_t slot, tn_time
     struct tn__lease_name *name = tn__lease_table_name(table, slot);
     tn_time keep = table->options.acceptor_ns;
     tn_time until = keep < TN_TIME_NEVER - now ? now + keep : TN_TIME_NEVER;
+    until = tn__larger(until, tn__lease_table_hint_end(table, slot));
     /* Leases may have different times (Q1), and the list stays in order. */
     table->kept_until = tn__larger(table->kept_until, tn__larger(until, name->acceptor.deadline));
     name->kept_until = table->kept_until;

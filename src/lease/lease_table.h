@@ -189,7 +189,7 @@ uint32_t tn__lease_table_find(const struct tn__lease_table *table, struct tn__le
 uint32_t tn__lease_table_add(struct tn__lease_table *table, struct tn__lease_key key,
                              struct tn_ballot floor, tn_time now);
 
-/* A promise, accept or hint was given: keep the name D_A longer. */
+/* A promise, accept or hint was given: keep the name D_A longer, or to the end of its hint. */
 void tn__lease_table_touch(struct tn__lease_table *table, uint32_t slot, tn_time now);
 
 /* The oldest name if it is due to be dropped at `now` (or kept on, if it is still in use), else
@@ -219,6 +219,9 @@ uint16_t *tn__lease_table_active(const struct tn__lease_table *table, uint32_t s
 /* NULL where the table does not observe. */
 struct tn__lease_learner *tn__lease_table_learner(const struct tn__lease_table *table,
                                                   uint32_t slot);
+/* L1: when the lease in the hint must have run out; 0: there is no hint. Its owner's clock may be
+ * slower than this node's, so the learner's `until` gets the margin of a vote (T2). */
+tn_time tn__lease_table_hint_end(const struct tn__lease_table *table, uint32_t slot);
 /* NULL where the name has none. */
 struct tn__lease_contender *tn__lease_table_contender(const struct tn__lease_table *table,
                                                       const struct tn__lease_name *name);

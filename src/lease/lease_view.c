@@ -58,6 +58,11 @@ static void view_of(const struct tn_lease *lease, uint32_t table_index, uint32_t
         view->node = tn_ballot_node(name->acceptor.accepted); /* a hint: accepted, maybe not won */
         view->ballot = name->acceptor.accepted;
         view->remaining = name->acceptor.deadline - now;
+    } else if (learner != NULL && now < tn__lease_table_hint_end(table, slot)) {
+        /* The tenure may be over, so there is no token. But a slow owner may be about to renew. */
+        view->node = tn_ballot_node(learner->lease);
+        view->ballot = learner->lease;
+        view->remaining = tn__lease_table_hint_end(table, slot) - now;
     }
 }
 

@@ -11,6 +11,8 @@
 
 #include <tenure/lease.h>
 
+#include "lease/lease_times.h"
+
 #define D_P (10 * TN_SECOND)
 #define SELF_WORD (5ULL << 32 | 50)
 
@@ -435,6 +437,52 @@ static void L1_hints_come_and_go_as_their_owner_says(void **state)
     end(bench);
 }
 
+/* The owner of "x" that the machine names at `now`, after its timer has dropped unused names. */
+static tn_node_id owner_at(struct bench *bench, tn_time now)
+{
+    struct tn_lease_view view;
+    bench->now = now;
+    step(bench, (struct tn_event){.kind = TN_EVENT_TIMER});
+    (void)tn_lease_who(bench->lease, 0, "x", 1, now, &view);
+    assert_int_equal(view.node != 0, view.remaining != 0);
+    return view.node;
+}
+
+static void L1_a_hint_outlasts_the_lease_of_an_owner_with_a_slower_clock(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    struct tn_message learn = about(bench, TN_MESSAGE_LEARN, ballot(5, 2), "x");
+    learn.remaining = D_P;
+    deliver(bench, learn, 2);
+    tn_time over = bench->now + tn_lease_exclusion_ns(D_P, bench->options.drift_ppm);
+    assert_int_equal(owner_at(bench, over - 1), 2);
+    assert_int_equal(owner_at(bench, over), 0);
+
+    deliver(bench, learn, 2);
+    assert_int_equal(owner_at(bench, bench->now + D_P), 2);
+    say(bench, TN_MESSAGE_RELEASE, ballot(5, 2), "x");
+    assert_int_equal(owner_at(bench, bench->now), 0);
+    end(bench);
+}
+
+/* No Accept has told this node of the longer time: a member without a vote gets none. */
+static void L1_a_hint_outlasts_the_lease_of_an_owner_with_a_longer_lease_time(void **state)
+{
+    (void)state;
+    struct bench *bench = malloc(sizeof(*bench));
+    start(bench, 8, TN_OBSERVE_ONLINE);
+    tn__lease_name_times(bench->lease);
+    settle(bench);
+    struct tn_message learn = about(bench, TN_MESSAGE_LEARN, ballot(5, 2), "x");
+    learn.remaining = 4 * D_P;
+    deliver(bench, learn, 2);
+    tn_time heard_at = bench->now;
+    assert_int_equal(owner_at(bench, heard_at + 4 * D_P), 2);
+    assert_int_equal(owner_at(bench, heard_at + 5 * D_P), 0);
+    end(bench);
+}
+
 static void L1_a_table_that_does_not_observe_keeps_no_hints(void **state)
 {
     (void)state;
@@ -720,6 +768,8 @@ int main(void)
         cmocka_unit_test(a_full_table_is_told_to_the_asker),
         cmocka_unit_test(what_cannot_be_is_refused_and_counted),
         cmocka_unit_test(L1_hints_come_and_go_as_their_owner_says),
+        cmocka_unit_test(L1_a_hint_outlasts_the_lease_of_an_owner_with_a_slower_clock),
+        cmocka_unit_test(L1_a_hint_outlasts_the_lease_of_an_owner_with_a_longer_lease_time),
         cmocka_unit_test(L1_a_table_that_does_not_observe_keeps_no_hints),
         cmocka_unit_test(H3_an_owner_yields_to_a_preferred_asker_once_an_interval),
         cmocka_unit_test(H1_a_release_that_crosses_an_attempt_is_heard),
