@@ -176,6 +176,12 @@ static void await_first_owners(struct tn__simulation *simulation, const char *ru
           "a name has no owner long after all faults have ended");
 }
 
+/* H3. simulation.md: "no owner may change, except towards a preferred node". */
+static bool may_move_to_preferred(const struct tn__simulation *simulation)
+{
+    return simulation->swarm.faults.priorities != 0;
+}
+
 /* The same when all that time is over, so that the owners have come to rest. */
 static void await_owners(struct tn__simulation *simulation, const char *rule)
 {
@@ -183,10 +189,9 @@ static void await_owners(struct tn__simulation *simulation, const char *rule)
         return;
     }
     run_for(simulation, patience_of(simulation));
-    /* With priorities a name may be on its way to the preferred node (H3) just now. */
-    tn_time more = simulation->swarm.faults.priorities == 0
-                       ? 0
-                       : stretched(simulation, 2 * table_of(simulation)->acceptor_ns);
+    tn_time more = may_move_to_preferred(simulation)
+                       ? stretched(simulation, 2 * table_of(simulation)->acceptor_ns)
+                       : 0;
     await(simulation, more, are_owned, rule,
           "a name has no owner long after all faults have ended");
 }
@@ -202,7 +207,7 @@ static void await_steadiness(struct tn__simulation *simulation)
     uint64_t before = all_tenures(simulation);
     begin_phase(simulation, TN_SIMULATION_STEADY);
     run_for(simulation, STEADY_LEASES * stretched(simulation, table_of(simulation)->proposer_ns));
-    uint64_t allowed = simulation->swarm.faults.priorities != 0 ? 3ULL * names : 0;
+    uint64_t allowed = may_move_to_preferred(simulation) ? 3ULL * names : 0;
     if (all_tenures(simulation) - before > allowed) {
         tn__world_object(simulation->world, TN_WORLD_NONE, "steady",
                          "owners change although nothing is wrong");
@@ -256,16 +261,24 @@ static void await_members(struct tn__simulation *simulation)
 
 /* ---- Logs ------------------------------------------------------------------------------------ */
 
-/* One more call of each client, on average. A client may keep to one group. */
-static bool have_gone_on(const struct tn__simulation *simulation)
+/* A client may keep to one group. group_members.h, of a dissolved one: "it has no members any more,
+ * and commits nothing". The judge of progress has tried the other groups. */
+static bool may_call_dissolved_group(const struct tn__simulation *simulation)
 {
     for (uint32_t g = 0; g < simulation->world->options.groups_count; g++) {
         if (tn__log_judge_is_dissolved(simulation->logs, g)) {
-            return true; /* the judge of progress has tried the other groups */
+            return true;
         }
     }
-    return simulation->world->counts.answers >=
-           simulation->answers + 4ULL * simulation->swarm.clients.count;
+    return false;
+}
+
+/* One more call of each client, on average. */
+static bool have_gone_on(const struct tn__simulation *simulation)
+{
+    return may_call_dissolved_group(simulation) ||
+           simulation->world->counts.answers >=
+               simulation->answers + 4ULL * simulation->swarm.clients.count;
 }
 
 static bool no_call_waits(const struct tn__simulation *simulation)
@@ -298,8 +311,9 @@ static bool is_memory_free(const struct tn__simulation *simulation)
 }
 
 /* In a free group no member leads without need. So a read at each member resolves the open slots
- * (Reads 3). */
-static void await_equality(struct tn__simulation *simulation, is_so *is_equal, const char *rule)
+ * (Reads 3). log.md: "if slots in between have no leader that completes them, the member completes
+ * them first". */
+static void resolve_open_slots(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
     for (uint32_t i = 0; i < world->nodes_count && !has_failed(simulation); i++) {
@@ -309,6 +323,12 @@ static void await_equality(struct tn__simulation *simulation, is_so *is_equal, c
             }
         }
     }
+}
+
+static void await_equality(struct tn__simulation *simulation, is_so *is_equal, const char *rule)
+{
+    struct tn__world *world = simulation->world;
+    resolve_open_slots(simulation);
     if (!comes_true(simulation, PATIENCE_NS, is_equal)) {
         char bytes[WHY_BYTES];
         struct tn__text why;
@@ -481,7 +501,8 @@ static void compare_stores(struct tn__simulation *simulation, const char *rule)
 }
 
 /* A full member without a lasting fault, drawn. TN_WORLD_NONE: changes have left only a full member
- * whose fault does not show yet. */
+ * whose fault does not show yet, so there is no trial. members.md: "A group whose members have
+ * failed unnoticed looks sound until its next write." */
 static uint32_t draw_sound_server(struct tn__world *world)
 {
     uint32_t first = tn__world_someone(world, &world->random);
@@ -494,16 +515,21 @@ static uint32_t draw_sound_server(struct tn__world *world)
     return TN_WORLD_NONE;
 }
 
-static void run_trial(struct tn__simulation *simulation)
+/* A frame is lost only with its connection. Without a new one, a proposal that was forwarded in it
+ * would keep its place. log.md, N4: "Any other forward without an answer is lost after 4 s." */
+static void end_lost_forwards(struct tn__world *world)
 {
-    struct tn__world *world = simulation->world;
-    /* A frame is lost only with its connection. Without a new one, a proposal that was forwarded
-     * in it would keep its place for many seconds. */
     for (uint32_t i = 0; i < world->nodes_count * world->nodes_count; i++) {
         if (i / world->nodes_count != i % world->nodes_count) {
             tn__world_connect(world, i / world->nodes_count, i % world->nodes_count);
         }
     }
+}
+
+static void run_trial(struct tn__simulation *simulation)
+{
+    struct tn__world *world = simulation->world;
+    end_lost_forwards(world);
     await_equality(simulation, is_whole, "converged");
     tn__service_judge_calm(simulation->service, true);
     await_callers(simulation, "liveness");
@@ -570,6 +596,13 @@ static bool is_recovery_at_rest(const struct tn__simulation *simulation)
     return tn__recovery_judge_is_at_rest(simulation->recovery);
 }
 
+/* The survivor has just learned of its removal, so `tenure recover` refuses it. operations.md: "A
+ * removed member can rejoin only with an empty data directory". */
+static bool has_survivor_left(const struct tn__simulation *simulation, uint32_t survivor)
+{
+    return !tn__world_is_member(simulation->world, survivor);
+}
+
 /* G4. False: no member can survive, and nothing has happened. */
 static bool run_recovery(struct tn__simulation *simulation)
 {
@@ -578,8 +611,8 @@ static bool run_recovery(struct tn__simulation *simulation)
         return false;
     }
     run_for(simulation, TN_SECOND); /* its disk ends what it has begun */
-    if (!tn__world_is_member(simulation->world, survivor)) {
-        return true; /* it has just learned of its removal, so `tenure recover` refuses it */
+    if (has_survivor_left(simulation, survivor)) {
+        return true;
     }
     await(simulation, PATIENCE_NS, is_told_to_recover, "G4.named",
           "a majority is lost, and no refusal names tenure recover");

@@ -179,6 +179,13 @@ static void judge_version(struct tn__lease_judge *judge, const struct tn__sight 
     judge->persons[sight->process].version = version;
 }
 
+/* disk_format.md, of V4: "Nodes without a data directory are not checked." lease.md: without one
+ * "there is no ceiling". */
+static bool is_diskless(const struct tn__lease_judge *judge)
+{
+    return judge->options->diskless != 0;
+}
+
 static void judge_started(struct tn__lease_judge *judge, const struct tn__sight *sight)
 {
     struct person *person = &judge->persons[sight->process];
@@ -197,7 +204,7 @@ static void judge_started(struct tn__lease_judge *judge, const struct tn__sight 
         judge->newest[sight->process] = 0;
     } else if (tn__world_is_mistaken(judge->world, sight->process)) {
         judge->copied |= 1U << member; /* its counters may come again, and no member accepts them */
-    } else if (judge->options->diskless == 0) {
+    } else if (!is_diskless(judge)) {
         if (sight->word >> 32 <= judge->starts[member]) {
             BROKEN("V4", "begins anew in a directory that is not the one it had",
                    (struct tn_ballot){.restart_word = sight->word});
@@ -215,6 +222,14 @@ static void judge_started(struct tn__lease_judge *judge, const struct tn__sight 
 
 /* ---- Activations ----------------------------------------------------------------------------- */
 
+/* inv.Q2. lease.md: "From feature level 2 on, members with data directories may use different lease
+ * times." troubleshooting.md, of a wrong directory: "the member does not vote". */
+static bool must_store_restart_wait(const struct tn__world_process *member)
+{
+    return member->data.disk != NULL && member->level_known >= TN_FEATURE_LEASE_TIMES &&
+           (member->mistakes & TN_MISTAKE_DIRECTORY) == 0;
+}
+
 /* inv.L4: until when, in real time, does this member exclude others from the name? */
 static tn_time exclusion_end(const struct tn__lease_judge *judge, uint32_t process, uint32_t name,
                              struct tn_ballot ballot)
@@ -230,13 +245,18 @@ static tn_time exclusion_end(const struct tn__lease_judge *judge, uint32_t proce
     if (tn_ballot_same_owner(grant->ballot, ballot) && grant->until > until) {
         until = grant->until;
     }
-    /* inv.Q2. A process with a wrong directory never votes. */
-    if (member->data.disk != NULL && member->level_known >= TN_FEATURE_LEASE_TIMES &&
-        (member->mistakes & TN_MISTAKE_DIRECTORY) == 0) {
+    if (must_store_restart_wait(member)) {
         until = tn__smaller(until, tn__world_local(judge->world, process) +
                                        member->node_file.record.restart_wait_ns[table]);
     }
     return tn__world_real(judge->world, process, until);
+}
+
+/* lease.md, J3: "A lease that is held stays held until its deadline, and is renewed in a newer
+ * version." */
+static bool may_overlap(struct tn_ballot earlier, struct tn_ballot later)
+{
+    return tn_ballot_same_owner(earlier, later);
 }
 
 /* inv.L12: the leases of one name, each and the next, share a member; where the voters have
@@ -252,7 +272,7 @@ static void judge_succession(struct tn__lease_judge *judge, const struct tn__sig
             BROKEN("inv.L12", "two certificates share no member", notice->ballot);
         }
     } else if (!first && judged->ends > sight->real &&
-               !tn_ballot_same_owner(judged->ballot, notice->ballot)) {
+               !may_overlap(judged->ballot, notice->ballot)) {
         BROKEN("inv.L12", "a lease of earlier voters is not over", notice->ballot);
     }
     judged->certificate = set;
@@ -295,6 +315,15 @@ static uint32_t owner_beside(const struct tn__lease_judge *judge, uint32_t proce
     return TN_WORLD_NONE;
 }
 
+/* The only voter of a version asks itself alone, which is on no network. It may do so even if it
+ * knows a newer version. lease.md, J3: "An attempt names one version, whose record its node has
+ * executed." */
+static bool may_have_asked_only_itself(const struct person *person, const struct attempt *seen,
+                                       struct tn_ballot won)
+{
+    return person->alone != 0 && !tn_ballot_equal(won, seen->ballot);
+}
+
 static void judge_activation(struct tn__lease_judge *judge, const struct tn__sight *sight,
                              uint32_t name)
 {
@@ -305,8 +334,7 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
     tn_member_set set = mine->attempt.accepted & ~self;
     struct tn_lease_counters counters;
     tn_lease_counters(judge->world->processes[sight->process].lease, &counters);
-    /* The only voter of a version asks itself alone, which is on no network. */
-    bool alone = person->alone != 0 && !tn_ballot_equal(notice->ballot, mine->attempt.ballot);
+    bool alone = may_have_asked_only_itself(person, &mine->attempt, notice->ballot);
     tn_time begun = alone ? sight->local : mine->attempt.prepared;
     if (notice->deadline > begun + table_of(judge, name)->proposer_ns ||
         sight->local >= notice->deadline) {
@@ -328,7 +356,7 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
     bool rises = notice->kind == TN_NOTICE_RENEWED
                      ? notice->token == mine->held.token
                      : notice->token > judged->token && notice->token == notice->ballot.counter;
-    if (judge->options->diskless != 0 ? notice->token != 0 : !rises) {
+    if (is_diskless(judge) ? notice->token != 0 : !rises) {
         BROKEN("inv.L11", "a token that does not rise, or that no disk vouches for",
                notice->ballot);
     }
@@ -384,10 +412,16 @@ static void judge_view(struct tn__lease_judge *judge, const struct tn__sight *si
     }
 }
 
-/* H4: may the heir of `heir_of` take over what is granted? */
+/* lease.md, H4, of the heir of a ballot c: "To such an attempt a live lease of c's process up to c
+ * is open". */
+static bool may_be_inherited(const struct grant *grant, struct tn_ballot heir_of)
+{
+    return tn_ballot_same_owner(grant->ballot, heir_of) && grant->ballot.counter <= heir_of.counter;
+}
+
 static void note_heir(struct grant *grant, struct tn_ballot heir_of)
 {
-    if (tn_ballot_same_owner(grant->ballot, heir_of) && grant->ballot.counter <= heir_of.counter) {
+    if (may_be_inherited(grant, heir_of)) {
         grant->ballot = no_ballot;
     }
 }
@@ -438,6 +472,13 @@ static void on_turn_ended(struct tn__lease_judge *judge, const struct tn__sight 
 
 /* ---- Messages sent --------------------------------------------------------------------------- */
 
+/* The ballots still differ, by their restart words. lease.md: "a restarted node, or a copy of its
+ * data directory, is a different owner". */
+static bool may_repeat_counters(const struct tn__lease_judge *judge, uint32_t member)
+{
+    return (judge->copied >> member & 1U) != 0 || is_diskless(judge);
+}
+
 /* inv.L6: the counters of a node rise, from one attempt for a name to the next and from one
  * incarnation to the next, and no two names have one ballot. */
 static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight *sight,
@@ -460,8 +501,7 @@ static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight 
     }
     if (is_used) {
         BROKEN("inv.L6", "a ballot is used for a second time", ballot);
-    } else if (ballot.counter <= person->floor && (judge->copied >> process->member & 1U) == 0 &&
-               judge->options->diskless == 0) {
+    } else if (ballot.counter <= person->floor && !may_repeat_counters(judge, process->member)) {
         BROKEN("inv.L6", "a counter is used by a second incarnation", ballot);
     }
     *highest = ballot.counter > *highest ? ballot.counter : *highest;
@@ -473,6 +513,13 @@ static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight 
         .grants = counters.accepted,
         .version = message->configuration,
     };
+}
+
+/* The node may have made the message earlier: in a former version, or before t_d. event.h: "Send
+ * the message only when that write is durable." */
+static bool may_have_awaited_write(const struct person *person)
+{
+    return person->written;
 }
 
 static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight)
@@ -499,18 +546,16 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
     bool asks = kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_ACCEPT;
     bool is_answer = grants || kind == TN_MESSAGE_CLOSED || kind == TN_MESSAGE_REJECTED ||
                      kind == TN_MESSAGE_REFUSED;
-    /* What waited for a write was said before it was held. */
-    if (!person->written && is_answer && message->configuration != person->version) {
+    if (!may_have_awaited_write(person) && is_answer && message->configuration != person->version) {
         BROKEN("J2", "answers for another version than it votes in", message->ballot);
     }
-    if (!person->written && asks &&
-        (message->configuration == 0 || message->configuration > person->executed)) {
+    if (asks && (message->configuration == 0 || message->configuration > person->executed)) {
         BROKEN("J3", "asks a version whose record it has not executed", message->ballot);
     }
     if (is_answer && sight->local < person->waits_until[judge->names[name].table]) {
         BROKEN("inv.L5", "an acceptor in restart wait answers", message->ballot);
     }
-    if (judge->options->diskless == 0 && (grants || asks) &&
+    if (!is_diskless(judge) && (grants || asks) &&
         message->ballot.counter >=
             judge->world->processes[sight->process].node_file.record.ceiling) {
         BROKEN("F1", "said before the ceiling was durable", message->ballot);
@@ -518,7 +563,8 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
     if (kind == TN_MESSAGE_PREPARE) {
         judge_prepare(judge, sight, &mine->attempt);
     } else if (kind == TN_MESSAGE_ACCEPT) {
-        if (!person->written && tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
+        if (!may_have_awaited_write(person) &&
+            tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
             sight->local >= mine->attempt.prepared + table->proposer_ns) {
             BROKEN("inv.L2", "Accept after t_d", message->ballot);
         }

@@ -497,6 +497,13 @@ static void see_status(struct tn__log_judge *judge, const struct tn__sight *sigh
     }
 }
 
+/* A witness loads its position again after a start. log.md: "It takes the place of a checkpoint",
+ * and "A start loads the checkpoint". */
+static bool may_load_again(const struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    return tn__world_is_witness(judge->world, sight->process);
+}
+
 static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     struct tn__judged_node *node = &tn__judged_group_of(judge, sight->key)->nodes[sight->process];
@@ -527,8 +534,7 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
     }
     if (sight->word == TN_LOG_EVENT_CHECKPOINT) { /* K2 */
         uint64_t slot = sight->event->recovered->committed;
-        bool is_again = tn__world_is_witness(judge->world, sight->process); /* after a start */
-        if (slot < node->executed + (is_again ? 0 : 1)) {
+        if (slot < node->executed + (may_load_again(judge, sight) ? 0 : 1)) {
             BROKEN("K2", SLOT " is loaded after slot %" PRIu64, slot, node->executed);
         }
         node->executed = slot;

@@ -165,6 +165,13 @@ bool tn__recovery_judge_is_at_rest(const struct tn__recovery_judge *judge)
     return is;
 }
 
+/* The survivor may have accepted the founding of a dissolved group's successor. group_members.h: "A
+ * dissolved group begins anew, with slot 1." */
+static bool is_founded_anew(const struct recovered_group *group, uint32_t key)
+{
+    return group->was_dissolved && key > group->key;
+}
+
 static void judge_group(struct tn__recovery_judge *judge, uint32_t index)
 {
     const struct tn__world *world = judge->world;
@@ -183,9 +190,7 @@ static void judge_group(struct tn__recovery_judge *judge, uint32_t index)
         judge->world->counts.changes[TN_CHANGE_NOT_RECOVERED]++;
         return;
     }
-    /* The survivor may have accepted the founding of a dissolved group's successor. */
-    bool is_successor = group->was_dissolved && placement.key > group->key;
-    if (!is_successor &&
+    if (!is_founded_anew(group, placement.key) &&
         tn__world_log_status(world, judge->survivor, index).committed < group->kept) {
         OBJECT("G4.kept", SLOT " of group %u is lost", group->kept, index);
     }

@@ -189,6 +189,14 @@ void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has
 
 /* ---- No lease expires late ------------------------------------------------------------------- */
 
+/* renewals.md, of a witness: "When its answer is needed, a lease can begin its time anew." */
+static bool may_renew_all_leases(const struct tn__world *world, tn_member_set voters,
+                                 uint32_t process)
+{
+    return (voters >> process & 1U) != 0 && tn__world_runs(world, process) &&
+           tn__world_is_witness(world, process);
+}
+
 /* The latest time at which the leader may have restarted the TTL of all leases. 0: it had no reason
  * to. */
 static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
@@ -208,7 +216,7 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
     tn_time held_at = 0; /* X7: for a witness, each lease is as young as its last HOLD */
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         sure &= judge->members[i].replaced_at >= judge->calm_at ? ~(1U << i) : UINT32_MAX;
-        if ((voters >> i & 1U) != 0 && tn__world_runs(world, i) && tn__world_is_witness(world, i)) {
+        if (may_renew_all_leases(world, voters, i)) {
             tn_time age = tn__world_local(world, i) - world->processes[i].witness.held_at;
             age = age / (MILLION + world->options.lease.drift_ppm) * MILLION;
             age = is_leader_sure ? age : 0; /* it can't date the outage to take from that (Y13) */

@@ -57,6 +57,14 @@ struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judg
     return (struct tn__judged_login){0};
 }
 
+/* Whether a login may fail although its password is right: a password was set, or authentication
+ * was off, while the member compared the hashes. The manual does not state this. */
+static bool may_fail_beside_change(const struct tn__service_judge *judge,
+                                   const struct tn__judged_call *call, bool was_off)
+{
+    return was_off || judge->states[call->from].passwords != judge->states[call->to].passwords;
+}
+
 void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *call,
                      const struct tn__world_parcel *parcel)
 {
@@ -65,7 +73,7 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     enum tn__etcd_error error = tn__world_parcel_error(parcel);
     bool is_root = !is_user(request->name);
     bool was_off = false;
-    bool was_wrong = judge->states[call->from].passwords != judge->states[call->to].passwords;
+    bool was_wrong = false;
     /* The loop visits the model states that existed during the call. A state accepts the login if
      * authentication is enabled and the password is right. This is the password version
      * (state->passwords) of the last accepting state; 0: no state accepts the login. */
@@ -80,7 +88,8 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     }
     if ((response != NULL && passwords == 0) ||
         (error == TN_ETCD_ERROR_AUTH_NOT_ENABLED && !was_off) ||
-        (error == TN_ETCD_ERROR_AUTH_FAILED && !was_off && !was_wrong)) {
+        (error == TN_ETCD_ERROR_AUTH_FAILED && !was_wrong &&
+         !may_fail_beside_change(judge, call, was_off))) {
         CALL_BREAKS("rights", "no state gives the answer \"%s\"", parcel->text);
     }
     if (response != NULL) {
@@ -145,28 +154,45 @@ bool tn__judged_is_denial(enum tn__etcd_error error)
            error == TN_ETCD_ERROR_PERMISSION_DENIED;
 }
 
-/* Check that this authentication or permission error is justified. Two cases are not obvious:
- *   - A call with a token may get USER_EMPTY if it started while authentication was disabled,
- *     because such a call is anonymous.
- *   - While the user's permission for some keys is revoked, any request may get PERMISSION_DENIED.
- *     The request may use a lease to which one of those keys is attached. */
+/* A call that starts while authentication is off has no user, even with a token. It is refused if
+ * authentication is on later. etcd_compatibility.md: "A write is authorized when it is applied, and
+ * a watch ends when its permission does." */
+static bool may_be_anonymous(const struct tn__judged_call *call, bool was_off)
+{
+    return call->login.token.count == 0 || was_off;
+}
+
+/* A new password ends a token. simulation.md: "a revoked permission or an old password counts at
+ * once". So does enabling authentication anew, which the manual does not state. */
+static bool may_have_old_token(const struct tn__service_judge *judge,
+                               const struct tn__judged_call *call)
+{
+    return call->login.token.count > 0 && judge->states[call->to].logins > call->login.logins;
+}
+
+/* While the user's permission for some keys is revoked, any request may be denied, because it may
+ * use a lease with one of those keys. etcd_compatibility.md: "Transactions within a transaction are
+ * checked, too, and so are `prev_kv` and the lease of a put in all of them". */
+static bool may_lack_permission(const struct tn__judged_call *call, bool was_revoked)
+{
+    return call->login.token.count > 0 && !call->login.is_root &&
+           (call->need == TN_NEED_ROOT || was_revoked);
+}
+
 void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
                       enum tn__etcd_error error)
 {
-    const struct tn__judged_login *login = &call->login;
     bool was_on = false;
     bool was_off = false;
-    bool was_revoked = call->need == TN_NEED_ROOT;
+    bool was_revoked = false;
     for (uint32_t i = call->from; i <= call->to; i++) {
         was_on = was_on || judge->states[i].has_auth;
         was_off = was_off || !judge->states[i].has_auth;
         was_revoked = was_revoked || !judge->states[i].is_granted;
     }
-    bool has_token = login->token.count > 0;
-    bool is_due = error == TN_ETCD_ERROR_USER_EMPTY ? !has_token || was_off
-                  : error == TN_ETCD_ERROR_INVALID_TOKEN
-                      ? has_token && judge->states[call->to].logins > login->logins
-                      : has_token && !login->is_root && was_revoked;
+    bool is_due = error == TN_ETCD_ERROR_USER_EMPTY      ? may_be_anonymous(call, was_off)
+                  : error == TN_ETCD_ERROR_INVALID_TOKEN ? may_have_old_token(judge, call)
+                                                         : may_lack_permission(call, was_revoked);
     if (!was_on || !is_due) {
         CALL_BREAKS("rights", "no state gives the answer \"%s\"", tn__etcd_error_text(error));
     }

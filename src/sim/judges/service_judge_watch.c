@@ -194,8 +194,15 @@ static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_c
     }
 }
 
-/* Compare the events with the expected ones. prev_kv may be missing if a compaction has removed
- * it. */
+/* etcd_compatibility.md, of `kv/compaction`: "as in etcd". That reads prev_kv at the revision
+ * before the event, and omits it if the revision is compacted. */
+static bool may_lack_prev_kv(const struct tn__service_judge *judge,
+                             const struct tn__judged_call *call, const struct tn__etcd_event *event)
+{
+    return event->kv->mod_revision <= judge->states[call->to].compacted;
+}
+
+/* Compare the events with the expected ones. */
 static void judge_events(struct tn__service_judge *judge, struct tn__judged_call *call,
                          struct tn__judged_watcher *watcher,
                          const struct tn__etcd_watch_response *response)
@@ -205,7 +212,7 @@ static void judge_events(struct tn__service_judge *judge, struct tn__judged_call
         const struct tn__etcd_event *event = &response->events.at[i];
         size_t place = watcher->judge.count + i;
         if (place < watcher->judge.wanted_count && event->prev_kv == NULL &&
-            event->kv->mod_revision <= judge->states[call->to].compacted) {
+            may_lack_prev_kv(judge, call, event)) {
             watcher->wanted[place].prev_kv = NULL;
         }
     }

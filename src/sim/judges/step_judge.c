@@ -74,6 +74,13 @@ static uint32_t find_awaited(const struct tn__roster *roster, const struct tn__p
                                      ~roster->witnesses & ~roster->followers & ~roster->held);
 }
 
+/* These members lose their logs in any case. members.md, G11: "A member that leaves the cluster
+ * leaves its groups". */
+static uint32_t find_cluster_leavers(const struct tn__roster *roster)
+{
+    return tn__truth_ids(roster, roster->leaving);
+}
+
 static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *sight,
                          const struct tn__roster *roster, const struct tn__placement *next)
 {
@@ -84,9 +91,8 @@ static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *s
     uint32_t demoted = leavers & group.voters & group.log_voters &
                        ~tn__truth_ids(roster, next->voters) &
                        ~tn__truth_doubtful(judge->truth, sight->process, index);
-    /* A member that leaves the cluster loses its log in any case, so it is not counted. */
     uint32_t released = leavers & judge->have_voted[index] & ~tn__truth_lost(judge->truth) &
-                        ~tn__truth_ids(roster, next->members | roster->leaving);
+                        ~tn__truth_ids(roster, next->members) & ~find_cluster_leavers(roster);
     if (awaited != 0 && demoted != 0) {
         BROKEN("Z2.vote", "the sound member %d is to lose its vote in group %u before %d has one",
                first_id(demoted), index, first_id(awaited));
@@ -96,14 +102,20 @@ static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *s
     }
 }
 
+/* A step back to the voters of the group's log changes no vote. members.md, G9: "If a step can't be
+ * followed because a member has failed, the leader takes it back." */
+static bool is_step_back(const struct tn__true_group *group, uint32_t after)
+{
+    return after == group->log_voters;
+}
+
 static void judge_group_step(struct tn__step_judge *judge, const struct tn__sight *sight,
                              const struct tn__roster *roster, const struct tn__placement *next)
 {
     uint32_t index = tn__world_index_of(next->key);
     const struct tn__true_group group = tn__truth_group(judge->truth, index);
     uint32_t after = tn__truth_ids(roster, next->voters);
-    /* A step back to the voters of the group's log changes no vote. */
-    if (after != group.voters && after != group.log_voters) {
+    if (after != group.voters && !is_step_back(&group, after)) {
         judge_quorum(judge, sight, index, group.voters, after);
     }
     judge_copies(judge, sight, roster, next);

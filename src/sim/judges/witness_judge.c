@@ -58,6 +58,14 @@ static uint32_t lasting_voters(const struct tn__judged_group *group, uint64_t sl
     return voters;
 }
 
+/* The witness drops the slots that it had when it left the group. members.md, G10: "The member then
+ * deletes its part". */
+static bool is_deleting_its_part(const struct tn__witness_judge *judge,
+                                 const struct tn__sight *sight, uint64_t slot)
+{
+    return slot <= judge->left_at[sight->group][sight->process];
+}
+
 static void see_position(struct tn__witness_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__executor *executor =
@@ -66,8 +74,8 @@ static void see_position(struct tn__witness_judge *judge, const struct tn__sight
     uint32_t holders = tn__witness_judge_holders(judge, sight->group, slot);
     uint32_t voters = lasting_voters(&judge->logs->groups[sight->group], slot + 1);
     bool is_safe = executor->positions.holders == 0;
-    if (slot <= judge->left_at[sight->group][sight->process]) {
-        return; /* G10: the witness deletes the slots that it had when it left the group */
+    if (is_deleting_its_part(judge, sight, slot)) {
+        return;
     }
     if (holders == 0) {
         BROKEN("X5", "no full member has stored " SLOT " of a position", slot);
