@@ -276,7 +276,10 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
         see_disk(seen, member, tn__replica_disk_flags(replica), tn__replica_confirmed(replica));
     } else if ((health->have_group_reports & member) != 0) {
         const struct tn__span report = tn__replica_group_report(replica, place);
-        see_disk(seen, member, tn__group_report_flags(report), tn__group_report_version(report));
+        uint32_t version = tn__group_report_version(report);
+        see_disk(seen, member, tn__group_report_flags(report), version);
+        /* It lists the members that it misses, but only those of its own roster. */
+        seen->reached[place] &= tn__members_meant(seen->roster, TN_ALL_MEMBERS, version) | member;
     } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
         seen->common.faulty |= health->below_level & member;
         seen->unconfirmed |= member;
