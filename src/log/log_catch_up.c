@@ -463,9 +463,45 @@ static tn_time poll_time(const struct tn_log *log)
     return tn__larger(log->poll_at, missed);
 }
 
+/* `leader_until` is election_ns after the leader's last message. */
+bool tn__log_misses_leader(const struct tn_log *log, tn_time now)
+{
+    tn_time gap = log->options.idle_heartbeat_ns + log->options.heartbeat_ns;
+    return log->proposer.phase != TN__LOG_LEADING &&
+           tn__log_later(now, log->options.election_ns) >= tn__log_later(log->leader_until, gap);
+}
+
+void tn__log_poll(struct tn_log *log, tn_member_set members)
+{
+    tn_assert((members & tn__log_bit(tn__log_self(log))) == 0);
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        log->to_poll |= log->options.nodes[i] != 0 ? members & tn__log_bit(i) : 0;
+    }
+    log->deadline = 0;
+}
+
+/* No answer is awaited. Each one tells how far its sender is, and the stream begins from that. */
+static void poll_at_once(struct tn__log_turn *turn)
+{
+    struct tn_log *log = turn->log;
+    if (!tn__log_messages_room(turn, 1)) {
+        turn->left = true;
+        return;
+    }
+    if (log->proposer.phase != TN__LOG_LEADING && log->full == 0) {
+        struct tn_log_message *message = tn__log_send(turn, TN_LOG_FETCH, log->to_poll);
+        message->slot = known_upto(log) + 1;
+        message->slot_end = message->slot + 1;
+    }
+    log->to_poll = 0;
+}
+
 void tn__log_poll_due(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
+    if (log->to_poll != 0) {
+        poll_at_once(turn);
+    }
     if (log->leader_until > turn->now) {
         log->polls = 0;
     }

@@ -212,6 +212,7 @@ struct tn_log {
     uint32_t fetch_polls;        /* C2: polls in a row that found no member with the next slot */
     uint64_t forwards_answered;  /* S4: how often the oldest forward has got an answer */
     uint32_t stands_aside;       /* S4: it has given way in a free group */
+    tn_member_set to_poll;       /* C2: the next step asks all of these for news */
     struct tn__log_queue own;    /* proposals of this node */
     struct tn__log_queue guests; /* N4: proposals of others, while this node leads */
     uint64_t first_number;       /* S1: the own proposal that precedes both queues; 0: none */

@@ -47,4 +47,10 @@ tn_member_set tn__log_synced_more(const struct tn_log *log);
  * Returns true if that is a change. It takes effect with the next step. */
 bool tn__log_stand_aside(struct tn_log *log, bool stands_aside);
 
+/* Is a heartbeat overdue, even for an idle group? False at the leader. */
+bool tn__log_misses_leader(const struct tn_log *log, tn_time now);
+
+/* C2: with the next step, ask these other members how far they have committed. */
+void tn__log_poll(struct tn_log *log, tn_member_set members);
+
 #endif

@@ -55,6 +55,10 @@ bool tn__replica_is_changing(const struct tn__replica *replica);
 /* replica_changes.c: propose the pending changes again, or end them. */
 void tn__replica_step_changes(struct tn__replica *replica, const struct tn__seen *seen);
 
+/* replica_steps.c: call this regularly. A log without a leader asks all members for news while it
+ * may lack a configuration. */
+void tn__replica_seek_configurations(struct tn__replica *replica);
+
 /* The coordinator is the full voter with the lowest member index that this node sees connected. The
  * next one helps it when the roster has not changed for a while. */
 bool tn__replica_coordinates(const struct tn__replica *replica, tn_member_set connected,

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "lease/quorum.h"
+#include "log/log_progress.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
@@ -184,6 +185,41 @@ static void take_steps(struct tn__replica *replica, const struct tn__seen *seen)
                                                            : step.why.kind == TN_OBSTACLE_NO_QUORUM;
         if (step.kind != TN_STEP_DONE) {
             tn__replica_look_at_group(here, TN_TIME_NEVER);
+        }
+    }
+}
+
+/* ---- A change that has lost its leader ------------------------------------------------------- */
+
+/* Is a configuration due that is not in force here? In the cluster log, this member may even lack
+ * the roster that demands it. */
+static bool awaits_configuration(const struct tn__replica_group *group)
+{
+    const struct tn__replica_members *members = &group->replica->members;
+    const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    return status.voters != 0 &&
+           (!tn__replica_is_followed(group, &newest) || newest.first_slot > status.committed + 1 ||
+            (group->id == members->group && tn__plan_changing(&members->roster) != 0));
+}
+
+/* A member that has missed its promotion does not campaign. If only a witness has the slots, nobody
+ * else does, and the log's own polls are too rare to find that one soon. */
+void tn__replica_seek_configurations(struct tn__replica *replica)
+{
+    tn_member_set others = replica->frames.connected[TN_CHANNEL_BULK] &
+                           tn__roster_members(&replica->members.roster) &
+                           ~tn__member_bit(tn__replica_self(replica));
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE || group->is_witnessed ||
+            (others & group->peers) == 0 || tn__replica_is_outside(group)) {
+            continue;
+        }
+        if (tn__log_misses_leader(group->log, replica->now) && awaits_configuration(group)) {
+            tn__log_poll(group->log, others & group->peers);
+            tn__replica_follow(replica, group);
         }
     }
 }

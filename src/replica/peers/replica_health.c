@@ -229,6 +229,7 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
         tn__stall_begin(&replica->health.stall, replica->now);
     }
     tn__replica_follow_isolation(replica);
+    tn__replica_seek_configurations(replica);
     send_reports(replica, true);
 }
 
