@@ -24,6 +24,7 @@
     X(NOT_CONNECTED, "not_connected")                                                              \
     X(DISK, "disk")           /* full, failed or hanging; or a promise is lost (V4) */             \
     X(ISOLATED, "isolated")   /* its long frames reach no majority (S4) */                         \
+    X(LINK, "link")           /* no voter would reach a majority after the step */                 \
     X(CLOSED, "closed")       /* the member does not have the group open */                        \
     X(DELETED, "deleted")     /* the member has deleted the group, with its promise */             \
     X(SETTINGS, "settings")   /* G7 */                                                             \

@@ -541,6 +541,14 @@ static bool parts_the_servers(void *context, uint32_t member, uint32_t other)
     return member + other == 1;
 }
 
+static void part_a_from_b(void)
+{
+    story.world->hooks.are_parted = parts_the_servers;
+    assert_true(tn__world_end_connection(story.world, 0, 1));
+    assert_true(tn__world_end_connection(story.world, 1, 0));
+    story_pass(&story, 5 * TN_SECOND);
+}
+
 /* The witness reaches both servers. Nothing is written meanwhile, so each of them has all. */
 static void Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy(void **state)
 {
@@ -550,14 +558,34 @@ static void Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_cop
     story_await_voters(&story, 3);
     story_pass(&story, 10 * TN_SECOND);
     uint32_t follower = 1U - heartbeat.from;
-    story.world->hooks.are_parted = parts_the_servers;
-    assert_true(tn__world_end_connection(story.world, 0, 1));
-    assert_true(tn__world_end_connection(story.world, 1, 0));
-    story_pass(&story, 5 * TN_SECOND);
+    part_a_from_b();
     const struct tn__replica *replica = story.world->processes[follower].replica;
     tn_member_set unheard;
     assert_int_equal(tn__replica_fewest_copies(replica).holders, 1U << (1 - follower));
     assert_int_equal(tn__replica_only_copies(tn__replica_here(replica, 0), &unheard), 0);
+    story_end(&story);
+}
+
+/* c reaches a and b, so it sees three sound members. */
+static void Z1_the_member_that_bridges_a_cut_is_not_removed(void **state)
+{
+    (void)state;
+    begin(3, "a,b,c");
+    part_a_from_b();
+    struct tn__members_order of_group = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "c"};
+    assert_int_equal(tn__world_obey(story.world, 2, &of_group), TN_ERROR_NO_QUORUM);
+    assert_int_equal(of_group.obstacle.kind, TN_OBSTACLE_LINK);
+    struct tn__members_order order = {.kind = TN_ORDER_REMOVE,
+                                      .member = story.world->processes[2].id};
+    assert_int_equal(tn__world_obey(story.world, 2, &order), TN_ERROR_NO_QUORUM);
+    assert_int_equal(order.obstacle.kind, TN_OBSTACLE_LINK);
+    assert_int_equal(order.obstacle.member, story.world->processes[0].id);
+
+    struct tn__members_order remedy = {.kind = TN_ORDER_REMOVE, .member = order.obstacle.member};
+    assert_int_equal(tn__world_obey(story.world, 2, &remedy), TN_ERROR_BUSY);
+    story_pass(&story, 30 * TN_SECOND);
+    assert_int_equal(tn__roster_members(tn__world_roster(story.world, 2)), 6);
+    assert_true(commits_at(2));
     story_end(&story);
 }
 
@@ -602,6 +630,7 @@ int main(void)
         cmocka_unit_test(Z4_an_isolated_member_keeps_the_group_that_it_has_alone),
         cmocka_unit_test(Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle),
         cmocka_unit_test(Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy),
+        cmocka_unit_test(Z1_the_member_that_bridges_a_cut_is_not_removed),
         cmocka_unit_test(Z4_the_only_voter_of_a_group_is_its_quorum_whatever_its_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

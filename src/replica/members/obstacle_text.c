@@ -53,6 +53,10 @@ static struct wording in_group(enum tn__obstacle_kind kind)
         return (struct wording){"@ can't exchange long packets with a majority",
                                 "Check its MTU, or remove it: tenure groups remove # @. To keep "
                                 "members that are leaving, first: tenure groups cancel #"};
+    case TN_OBSTACLE_LINK:
+        return (struct wording){"& would depend on a link of @ that is down or loses long packets",
+                                "Check the firewalls and the MTU, or keep the members that are "
+                                "leaving: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){"& has no quorum without @",
                                 "Bring that member back with its data. It may only be slow: see "
@@ -97,6 +101,10 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"@ can't exchange long packets with a majority",
                                 "Check the MTU and the firewalls, or remove the member: tenure "
                                 "members remove @"};
+    case TN_OBSTACLE_LINK:
+        return (struct wording){"& would depend on a link of @ that is down or loses long packets",
+                                "Check the firewalls and the MTU. tenure status at @ shows which "
+                                "link it is"};
     case TN_OBSTACLE_CLOSED:
         return (struct wording){"& is not open at @", "Have its program open the group (anew, if "
                                                       "it has left it before), or delete it"};

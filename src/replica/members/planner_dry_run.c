@@ -81,7 +81,7 @@ static void begin_run(struct dry_run *run, const struct tn__seen *seen,
     copy->cluster.stuck = stuck;
     copy->common.faulty = seen->common.faulty; /* only for the cause of an obstacle */
     copy->groups = seen->scratch;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX && !is_all_sound; i++) {
         copy->reached[i] = seen->reached[i];
     }
     copy_group(run, seen, is_all_sound, seen->cluster, &copy->cluster);

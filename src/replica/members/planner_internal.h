@@ -93,6 +93,11 @@ struct tn__step tn__plan_check_proven(const struct tn__seen *seen,
 /* Does the log lack a quorum? */
 bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *group);
 
+/* The voters in `counted` that have sound links to a majority of `voters`, within `counted`. A
+ * member that has not reported its links is taken to reach all. */
+tn_member_set tn__plan_reaching_majority(const struct tn__seen *seen, tn_member_set voters,
+                                         tn_member_set counted);
+
 /* Z1: is `counted` a majority of both `voters` and `after`? A new voter counts only if all current
  * voters are in `counted`. */
 bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after);

@@ -118,6 +118,19 @@ bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *
     return tn__plan_quorum(seen, group).kind != TN_OBSTACLE_NONE;
 }
 
+tn_member_set tn__plan_reaching_majority(const struct tn__seen *seen, tn_member_set voters,
+                                         tn_member_set counted)
+{
+    tn_member_set reaching = 0;
+    for (tn_member_set left = voters & counted; left != 0; left &= left - 1) {
+        tn_member_set reached = seen->reached[__builtin_ctz(left)];
+        if (is_majority(reached != 0 ? reached & counted : counted, voters)) {
+            reaching |= tn__first_member(left);
+        }
+    }
+    return reaching;
+}
+
 bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after)
 {
     return is_majority(counted, voters) &&
@@ -152,19 +165,22 @@ struct tn__step tn__plan_check_majorities(const struct tn__seen *seen,
     if (!is_done(step)) {
         return step;
     }
+    uint32_t key = is_placed(group) ? group->placement.key : TN_NO_GROUP;
     if (!tn__plan_keeps_quorum(~unsound, voters, after)) {
         tn_member_set leavers = unsound & after & group->placement.leaving;
         bool is_next = (unsound & voters & ~after) == 0 && leavers != 0;
-        return is_next ? waiting(seen, TN_OBSTACLE_TURN,
-                                 is_placed(group) ? group->placement.key : TN_NO_GROUP, leavers)
+        return is_next ? waiting(seen, TN_OBSTACLE_TURN, key, leavers)
                        : tn__plan_check_sound(seen, group, (after & unsound) != 0 ? after : voters);
     }
     if (!is_majority(~(unsound | seen->fragile), after)) {
         return await_repair(seen, after & seen->fragile);
     }
     tn_member_set proven = ~(unsound | unproven(seen, group));
-    return tn__plan_keeps_quorum(proven, voters, after) &&
-                   is_majority(proven & ~seen->fragile, after)
+    if (!tn__plan_keeps_quorum(proven, voters, after) ||
+        !is_majority(proven & ~seen->fragile, after)) {
+        return tn__plan_check_proven(seen, group, voters & ~unsound);
+    }
+    return tn__plan_reaching_majority(seen, after, ~unsound) != 0
                ? done
-               : tn__plan_check_proven(seen, group, voters & ~unsound);
+               : waiting(seen, TN_OBSTACLE_LINK, key, after & ~unsound);
 }

@@ -1,7 +1,5 @@
 /* Which members may stop (Z5): see planner.h. */
-#include "replica/members/planner.h"
-
-#include "lease/quorum.h"
+#include "replica/members/planner_internal.h"
 
 /* The members whose votes may change at any moment. The step may be proposed already. */
 static tn_member_set find_upcoming(const struct tn__seen *seen, const struct tn__seen_group *group)
@@ -21,15 +19,7 @@ static tn_member_set find_upcoming(const struct tn__seen *seen, const struct tn_
 /* Is one of the members `fit` able to lead, and connected to a majority of such voters? */
 static bool has_leader(const struct tn__seen *seen, tn_member_set voters, tn_member_set fit)
 {
-    tn_member_set leaders = voters & fit & tn__roster_voters(seen->roster);
-    for (leaders &= ~seen->roster->witnesses; leaders != 0; leaders &= leaders - 1) {
-        tn_member_set reached = seen->reached[__builtin_ctz(leaders)];
-        reached = reached != 0 ? reached : TN_ALL_MEMBERS;
-        if (tn__quorum_reached(voters & fit & reached, voters)) {
-            return true;
-        }
-    }
-    return false;
+    return (tn__plan_reaching_majority(seen, voters, fit) & possible_leaders(seen->roster)) != 0;
 }
 
 /* Those of `voters` without which the others can't go on. */

@@ -74,7 +74,8 @@ static bool has_sound_copy(const struct tn__faults *faults, uint32_t group, uint
 }
 
 /* log.md, S4: "A bad link may go unnoticed without a sound majority that has the data. A change of
- * the members does not test links, so it may come to rely on a bad one. Then repair the link." */
+ * the members does not wait for the next test, so it may come to rely on a bad link. Then repair
+ * the link." */
 tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
 {
     const struct tn__world *world = faults->world;

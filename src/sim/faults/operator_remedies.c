@@ -182,6 +182,15 @@ static void keep_a_voter_in_cluster(const struct notice *notice)
     }
 }
 
+/* "Check the firewalls and the MTU". Cuts end with the other faults. */
+static void repair_a_link(struct tn__faults *faults)
+{
+    tn_member_set lasting = faults->world->bad_links & faults->world->lasting;
+    if (faults->is_calm && lasting != 0) {
+        tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(lasting));
+    }
+}
+
 static void apply(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
@@ -192,6 +201,9 @@ static void apply(const struct notice *notice)
         if (flip(faults) || !start_if_stopped(notice)) {
             remove_one(notice, notice->member);
         }
+        break;
+    case TN_OBSTACLE_LINK:
+        repair_a_link(faults);
         break;
     case TN_OBSTACLE_CLOSED:
         if (notice->machine != TN_WORLD_NONE && tn__world_runs(faults->world, notice->machine)) {

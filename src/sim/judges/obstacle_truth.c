@@ -37,6 +37,16 @@ static bool has_had(const struct claim *claim, uint32_t troubles)
     return (find_troubled(claim, troubles) & claim->member) != 0;
 }
 
+/* A link has two ends, and the fault may be at either one. */
+static bool has_had_a_bad_link(const struct claim *claim, tn_node_id member)
+{
+    const struct tn__members_truth *truth = claim->truth;
+    uint32_t process = tn__truth_process_of(truth, member);
+    return has_had(claim, TN_TRUTH_APART) || process == TN_WORLD_NONE ||
+           (tn__truth_troubled(truth, process, claim->log, TN_TRUTH_APART | TN_TRUTH_LINKS) &
+            claim->group.members) != 0;
+}
+
 static bool lacks_quorum(const struct claim *claim)
 {
     const struct tn__true_group *group = &claim->group;
@@ -112,6 +122,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
     case TN_OBSTACLE_ISOLATED:
         return has_had(claim, TN_TRUTH_LINKS) ||
                !tn__truth_survives(truth, claim->log, find_troubled(claim, TN_TRUTH_LINKS));
+    case TN_OBSTACLE_LINK:
+        return has_had_a_bad_link(claim, obstacle.member);
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
     case TN_OBSTACLE_SETTINGS: /* they never differ here, but a comparison takes a moment */
