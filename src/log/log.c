@@ -12,6 +12,7 @@
 #include "base/sizes.h"
 #include "log/log_enlarge.h"
 #include "log/log_machine.h"
+#include "log/log_stored.h"
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
 
@@ -507,7 +508,8 @@ static void on_retain(struct tn__log_turn *turn)
         log->passed = tn__log_committed(log);
         log->retained = log->passed + 1;
         tn__log_record_committed(turn);
-    } else if (turn->event->number > log->retained || log->named < tn__log_committed(log)) {
+    } else if (turn->event->number > log->retained || turn->event->number == TN__LOG_RETAIN_ALL ||
+               log->named < tn__log_committed(log)) {
         log->retained = tn__larger(log->retained, turn->event->number);
         tn__log_record_committed(turn);
     }

@@ -5,6 +5,10 @@
 
 #include <tenure/log.h>
 
+/* The `number` of a TN_LOG_EVENT_RETAIN that drops no slot. It always writes a record of how far
+ * the log is committed, unless the disk is full or has failed. */
+#define TN__LOG_RETAIN_ALL 1U
+
 /* The members that are known to have committed this slot, this one included. */
 tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot);
 

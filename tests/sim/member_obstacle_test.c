@@ -14,6 +14,7 @@
 #include "replica/members/replica_copies.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "replica/peers/replica_health.h"
 #include "replica/replica_give_way.h"
 #include "store/wal_codec.h"
 #include "support/cluster_story.h"
@@ -610,6 +611,90 @@ static void Z4_the_only_voter_of_a_group_is_its_quorum_whatever_its_links(void *
     story_end(&story);
 }
 
+static bool parts_the_first(void *context, uint32_t member, uint32_t other)
+{
+    (void)context;
+    return member == 0 || other == 0;
+}
+
+/* Have the address of c changed, and return the version that the roster gets by that. */
+static uint32_t order_move(void)
+{
+    struct tn__members_order move = {
+        .kind = TN_ORDER_MOVE, .member = story.world->processes[2].id, .address = "elsewhere"};
+    uint32_t version = tn__world_roster(story.world, 2)->version + 1;
+    assert_int_equal(tn__world_obey(story.world, 2, &move), TN_ERROR_BUSY);
+    return version;
+}
+
+/* The disk of a hangs from now on. a learns this roster, and confirms it when its disk goes on. */
+static void expect_late_confirmation(uint32_t version)
+{
+    const struct tn__replica *replica = story.world->processes[0].replica;
+    assert_int_equal(tn__replica_confirmed(replica), version - 1);
+    story.world->hooks.when = hang_first_disk;
+    story_pass(&story, TN_SECOND);
+    assert_int_equal(tn__world_roster(story.world, 0)->version, version);
+    assert_int_equal(tn__replica_confirmed(replica), version - 1);
+    story.world->hooks.when = NULL;
+    tn__world_do(story.world, 0, TN_JOB_WRITE, &(struct tn__sim_disk_plan){0});
+    story_pass(&story, TN_SECOND);
+    assert_int_equal(tn__replica_confirmed(replica), version);
+}
+
+static void Z1_a_hanging_disk_confirms_no_roster_from_a_greeting(void **state)
+{
+    (void)state;
+    begin(3, "b,c");
+    story.world->hooks.are_parted = parts_the_first;
+    for (uint32_t i = 1; i < 3; i++) {
+        assert_true(tn__world_end_connection(story.world, 0, i));
+        assert_true(tn__world_end_connection(story.world, i, 0));
+    }
+    cut_off = 1; /* its cluster log gets nothing to write */
+    story_pass(&story, 5 * TN_SECOND);
+    uint32_t version = order_move();
+    story_pass(&story, 5 * TN_SECOND);
+    story.world->hooks.are_parted = NULL;
+    expect_late_confirmation(version);
+    story_end(&story);
+}
+
+static void Z1_a_disk_that_hangs_after_a_start_confirms_no_roster(void **state)
+{
+    (void)state;
+    begin(3, "b,c");
+    uint32_t version = order_move();
+    story_pass(&story, 5 * TN_SECOND);
+    story.world->hooks.when = hang_first_disk;
+    cut_off = 1;
+    restart(0);
+    story_pass(&story, TN_SECOND);
+    assert_int_equal(tn__world_roster(story.world, 0)->version, version);
+    assert_true(tn__replica_confirmed(story.world->processes[0].replica) < version);
+    story_end(&story);
+}
+
+static tn_time slow_other_disks(void *context, uint32_t process, enum tn__world_job job,
+                                tn_time due, struct tn__sim_disk_plan *faults)
+{
+    return process != 0 ? slow_disks(context, process, job, due, faults) : due;
+}
+
+/* a stores the value before the others do, so it has nothing to write when that is decided. */
+static void Z1_a_hanging_disk_confirms_no_roster_that_it_has_only_accepted(void **state)
+{
+    (void)state;
+    begin(3, "b,c");
+    story.world->hooks.when = slow_other_disks;
+    uint32_t version = order_move();
+    story_pass(&story, 2 * STORY_STEP_NS);
+    const struct tn_log_status status = tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP);
+    assert_true(status.proposed > status.committed);
+    expect_late_confirmation(version);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -632,6 +717,9 @@ int main(void)
         cmocka_unit_test(Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy),
         cmocka_unit_test(Z1_the_member_that_bridges_a_cut_is_not_removed),
         cmocka_unit_test(Z4_the_only_voter_of_a_group_is_its_quorum_whatever_its_links),
+        cmocka_unit_test(Z1_a_hanging_disk_confirms_no_roster_from_a_greeting),
+        cmocka_unit_test(Z1_a_disk_that_hangs_after_a_start_confirms_no_roster),
+        cmocka_unit_test(Z1_a_hanging_disk_confirms_no_roster_that_it_has_only_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -253,6 +253,7 @@ void tn__replica_begin_members(struct tn__replica *replica, const struct tn__ros
     tn__replica_enter(replica, now, random);
     members->roster = *roster;
     members->learned_at = now;
+    replica->health.tested = roster->founded; /* no log has decided that version */
     members->look_at = TN_TIME_NEVER;
     memcpy(members->address, address, strlen(address) + 1);
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {

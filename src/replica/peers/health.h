@@ -76,6 +76,7 @@ struct tn__health {
 
     tn_member_set have_group_reports; /* members that sent a group report (group_report.h) */
     struct tn__buffer group_reports[TN_MEMBERS_MAX];
+    uint32_t tested;    /* the roster version for which it has last begun a test of its disk */
     uint32_t confirmed; /* the roster version in this member's last group report */
     uint32_t sent;      /* checksum of the last health and group reports sent */
 };

@@ -157,10 +157,28 @@ uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
            (tn__replica_is_fragile(replica) ? TN_DISK_FRAGILE : 0);
 }
 
+/* Write a record to the cluster log, once for each roster and after each start. A roster need not
+ * cause a write by itself: a greeting may bring it, or it was accepted long before it was decided.
+ * A log that has committed nothing has nothing to record yet. */
+static void test_disk(struct tn__replica *replica)
+{
+    struct tn__replica_group *log = tn__replica_cluster_group(replica);
+    struct tn_log_event event = {.kind = TN_LOG_EVENT_RETAIN, .number = TN__LOG_RETAIN_ALL};
+    struct tn_log_status status;
+    if (log == NULL || replica->health.tested == replica->members.roster.version) {
+        return;
+    }
+    tn_log_status(log->log, replica->now, &status);
+    if (status.committed != 0) {
+        replica->health.tested = replica->members.roster.version;
+        tn__replica_event(replica, log, &event);
+    }
+}
+
 uint32_t tn__replica_confirmed(const struct tn__replica *replica)
 {
     const struct tn__replica_group *log = tn__replica_cluster_group(replica);
-    return log == NULL || log->line.durable == log->line.appended ? replica->members.roster.version
+    return log == NULL || log->line.durable == log->line.appended ? replica->health.tested
                                                                   : replica->health.confirmed;
 }
 
@@ -235,6 +253,7 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
 
 void tn__replica_report_news(struct tn__replica *replica)
 {
+    test_disk(replica);
     send_reports(replica, false);
 }
 

@@ -18,11 +18,11 @@ bool tn__replica_drops_writes(const struct tn__replica *replica);
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica);
 
 /* The newest roster version that this member's disk has confirmed: no write of the cluster log was
- * pending after the member learned that version. Each roster is such a write, so a hanging disk
+ * pending after the one that the member began when it had learned that version. So a hanging disk
  * shows here before a step relies on that disk. */
 uint32_t tn__replica_confirmed(const struct tn__replica *replica);
 
-/* Send the reports now, if they differ from the last ones. */
+/* Begin that write for a new roster. Send the reports now, if they differ from the last ones. */
 void tn__replica_report_news(struct tn__replica *replica);
 
 /* A health report or a group report has come from this member. False: it is malformed. */
