@@ -590,6 +590,31 @@ static void Z1_the_member_that_bridges_a_cut_is_not_removed(void **state)
     story_end(&story);
 }
 
+static bool parts_d_and_e(void *context, uint32_t member, uint32_t other)
+{
+    (void)context;
+    return member + other == 7;
+}
+
+/* d gets the roster with e neither from the cluster log nor in a greeting. So its report does not
+ * list e among the members that it misses. */
+static void Z5_a_member_that_lags_does_not_vouch_for_a_newcomer_that_it_does_not_know(void **state)
+{
+    (void)state;
+    begin(4, "");
+    story.world->hooks.are_parted = parts_d_and_e;
+    cut_off = 8;
+    uint32_t e = story_join(&story, "e");
+    story_pass(&story, 30 * TN_SECOND);
+    assert_int_equal(voters_at(0), 31);
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_crash(story.world, e, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(tn__roster_members(tn__world_roster(story.world, 3)), 15);
+    assert_int_equal(obstacle_at(0), TN_OBSTACLE_NO_QUORUM);
+    story_end(&story);
+}
+
 static void Z4_the_only_voter_of_a_group_is_its_quorum_whatever_its_links(void **state)
 {
     (void)state;
@@ -716,6 +741,7 @@ int main(void)
         cmocka_unit_test(Z4_a_repair_that_bad_links_hold_up_is_not_the_obstacle),
         cmocka_unit_test(Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy),
         cmocka_unit_test(Z1_the_member_that_bridges_a_cut_is_not_removed),
+        cmocka_unit_test(Z5_a_member_that_lags_does_not_vouch_for_a_newcomer_that_it_does_not_know),
         cmocka_unit_test(Z4_the_only_voter_of_a_group_is_its_quorum_whatever_its_links),
         cmocka_unit_test(Z1_a_hanging_disk_confirms_no_roster_from_a_greeting),
         cmocka_unit_test(Z1_a_disk_that_hangs_after_a_start_confirms_no_roster),

@@ -3,6 +3,7 @@
 
 #include "lease/quorum.h"
 #include "replica/members/replica_placements.h"
+#include "replica/peers/replica_health.h"
 
 static bool has_state(const struct tn__replica_group *group, const struct tn_log_status *status,
                       uint32_t member)
@@ -25,7 +26,7 @@ static tn_member_set find_cut_off(const struct tn__replica *replica, tn_member_s
     const struct tn__health *health = &replica->health;
     tn_member_set reached = 0;
     for (tn_member_set left = health->have_reported & connected; left != 0; left &= left - 1) {
-        reached |= ~health->unreached[__builtin_ctz(left)];
+        reached |= tn__replica_reached_by(replica, (uint32_t)__builtin_ctz(left));
     }
     return reached & ~connected;
 }

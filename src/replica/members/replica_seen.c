@@ -269,17 +269,14 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
         seen->unfit |= member;
     }
     if ((health->have_reported & member) != 0) {
-        seen->reached[place] = tn__roster_members(seen->roster) & ~health->unreached[place];
+        seen->reached[place] = tn__replica_reached_by(replica, place);
     }
     if (member == seen->own) {
         seen->reached[place] = seen->view.connected & ~tn__replica_bad_links(replica);
         see_disk(seen, member, tn__replica_disk_flags(replica), tn__replica_confirmed(replica));
     } else if ((health->have_group_reports & member) != 0) {
         const struct tn__span report = tn__replica_group_report(replica, place);
-        uint32_t version = tn__group_report_version(report);
-        see_disk(seen, member, tn__group_report_flags(report), version);
-        /* It lists the members that it misses, but only those of its own roster. */
-        seen->reached[place] &= tn__members_meant(seen->roster, TN_ALL_MEMBERS, version) | member;
+        see_disk(seen, member, tn__group_report_flags(report), tn__group_report_version(report));
     } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
         seen->common.faulty |= health->below_level & member;
         seen->unconfirmed |= member;

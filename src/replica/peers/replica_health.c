@@ -287,6 +287,17 @@ bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struc
     return true;
 }
 
+/* A report lists the members that its sender misses, but only those of the sender's roster. */
+tn_member_set tn__replica_reached_by(const struct tn__replica *replica, uint32_t member)
+{
+    const struct tn__health *health = &replica->health;
+    uint32_t version = (health->have_group_reports >> member & 1U) != 0
+                           ? tn__group_report_version(tn__replica_group_report(replica, member))
+                           : UINT32_MAX;
+    return tn__members_meant(&replica->members.roster, ~health->unreached[member], version) |
+           tn__member_bit(member);
+}
+
 uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member)
 {
     tn_assert(member < TN_MEMBERS_MAX);

@@ -28,6 +28,9 @@ void tn__replica_report_news(struct tn__replica *replica);
 /* A health report or a group report has come from this member. False: it is malformed. */
 bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struct tn__span note);
 
+/* The members that `member` reaches by its last report. It must be in health.have_reported. */
+tn_member_set tn__replica_reached_by(const struct tn__replica *replica, uint32_t member);
+
 /* The last group report of `member`, which must be in health.have_group_reports. */
 static inline struct tn__span tn__replica_group_report(const struct tn__replica *replica,
                                                        uint32_t member)
