@@ -21,6 +21,7 @@
 
 static struct story story;
 static uint32_t deaf;                   /* these members get no frame of group 0 */
+static uint32_t deaf_in_cluster;        /* these get none of the cluster log */
 static uint32_t starved;                /* these get only its heartbeats */
 static uint32_t cut_off;                /* these get no probe, and no value of any log */
 static uint32_t cut_in_group;           /* these get no probe, and no value of group 0 */
@@ -40,6 +41,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
         heartbeat.from = (uint8_t)frame->from;
     }
     uint32_t missed = is_of_group ? deaf | (first.kind != TN_LOG_HEARTBEAT ? starved : 0) : 0;
+    missed |= is_of_log && first.group != 0 ? deaf_in_cluster : 0;
     missed |= frame->bytes_count == TN_WAY_PROBE_BYTES ? cut_off | cut_in_group : 0;
     missed |= is_of_group && first.entries_count != 0 ? cut_in_group : 0;
     missed |= is_of_log && first.entries_count != 0 ? cut_off : 0;
@@ -53,7 +55,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 /* `founders`: of group 0; "": all members. */
 static void begin(uint32_t count, const char *founders)
 {
-    deaf = starved = cut_off = cut_in_group = 0;
+    deaf = deaf_in_cluster = starved = cut_off = cut_in_group = 0;
     story_begin_unjudged(&story, count, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
@@ -720,6 +722,39 @@ static void Z1_a_hanging_disk_confirms_no_roster_that_it_has_only_accepted(void 
     story_end(&story);
 }
 
+/* c misses its promotion, in group 0 or in the cluster log, and its first polls are lost. */
+static void Z4_a_member_learns_from_the_witness_that_it_has_become_a_voter(void **state)
+{
+    (void)state;
+    for (uint32_t is_of_cluster = 0; is_of_cluster < 2; is_of_cluster++) {
+        begin(2, "");
+        uint32_t log = is_of_cluster ? STORY_CLUSTER_GROUP : 0;
+        uint32_t w = story_join_witness(&story, "w");
+        story_await_voters(&story, 3);
+        story_leave(&story, "b");
+        story_await_voters(&story, 2);
+        uint32_t c = story_join(&story, "c");
+        tn_member_set all = 1U | 1U << w | 1U << c;
+        tn_time end = story.world->now + STORY_PATIENCE_NS;
+        while (tn__world_roster(story.world, 0)->voters != all) {
+            tn__world_keep_connections(story.world);
+            assert_true(tn__world_step(story.world, end));
+        }
+        *(is_of_cluster ? &deaf_in_cluster : &deaf) = 1U << c;
+        story_pass(&story, 5 * TN_SECOND);
+        tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+        story_pass(&story, 40 * TN_SECOND);
+        assert_int_equal(tn__world_log_status(story.world, w, log).voters, all);
+        assert_int_not_equal(tn__world_log_status(story.world, c, log).voters, all);
+        deaf = deaf_in_cluster = 0;
+        story_pass(&story, 2 * TN_SECOND);
+        assert_int_equal(tn__world_log_status(story.world, c, log).voters, all);
+        assert_int_equal(obstacle_at(c), TN_OBSTACLE_NONE);
+        assert_true(commits_at(c));
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -746,6 +781,7 @@ int main(void)
         cmocka_unit_test(Z1_a_hanging_disk_confirms_no_roster_from_a_greeting),
         cmocka_unit_test(Z1_a_disk_that_hangs_after_a_start_confirms_no_roster),
         cmocka_unit_test(Z1_a_hanging_disk_confirms_no_roster_that_it_has_only_accepted),
+        cmocka_unit_test(Z4_a_member_learns_from_the_witness_that_it_has_become_a_voter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
