@@ -6,6 +6,7 @@
 
 #include "base/numbers.h"
 #include "lease/quorum.h"
+#include "replica/replica_give_way.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)
@@ -265,10 +266,10 @@ static bool has_only_a_bad_link(const struct tn__members_truth *truth, uint32_t 
     return tn__members_in(others) == 1 && (others & truth->world->bad_links) != 0;
 }
 
-/* May the member still count as isolated, although links have been repaired? It takes a round of
- * probes to find that out, or reports that expire. A witness and a free group measure both in
- * election timeouts (give_way.h), which `notice_ns` does not allow for. troubleshooting.md: "A
- * repair takes seconds to show". */
+/* May the member still report isolation or a bad link, although links have been repaired? It takes
+ * a round of probes to find that out, or reports that expire. A witness and a free group measure
+ * both in election timeouts (give_way.h), which `notice_ns` does not allow for. troubleshooting.md:
+ * "A repair takes seconds to show". */
 static bool awaits_probes(const struct tn__members_truth *truth)
 {
     tn_time span = 2 * truth->world->options.log.election_ns;
@@ -297,7 +298,8 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
                       own->full_since != 0;
     bool has_bad_links = (world->bad_links >> index & 1U) != 0 ||
                          (calls_itself_isolated(process->replica) &&
-                          (has_only_a_bad_link(truth, index) || awaits_probes(truth)));
+                          (has_only_a_bad_link(truth, index) || awaits_probes(truth))) ||
+                         (tn__replica_bad_links(process->replica) != 0 && awaits_probes(truth));
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) | (has_bad_links ? TN_TRUTH_LINKS : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
