@@ -62,9 +62,16 @@ static tn_member_set find_staying(const struct notice *notice)
                : tn__roster_members(notice->roster) & ~notice->roster->leaving;
 }
 
+/* simulation.md: "Machines are limited". A user would get a new one. The operator starts one that
+ * it has stopped instead, because the other remedies may need more sound voters. operations.md, of
+ * a member that is down: "Start it again". */
+static bool may_start_instead(const struct tn__faults *faults)
+{
+    return faults->is_calm && faults->op.stopped != 0;
+}
+
 /* Add a full member. If the group has all full voters already, add one to the cluster. False: the
- * simulator has no machine left for it. A user would get one. The operator starts one that it has
- * stopped instead, because the other remedies may need more sound voters. */
+ * simulator has no machine left for it. */
 static bool add_full_member(const struct notice *notice)
 {
     const struct tn__roster *roster = notice->roster;
@@ -79,7 +86,7 @@ static bool add_full_member(const struct notice *notice)
     if (tn__operator_has_room(notice->faults, roster)) {
         return tn__operator_introduce(notice->faults, roster, -1);
     }
-    if (notice->faults->is_calm && notice->faults->op.stopped != 0) {
+    if (may_start_instead(notice->faults)) {
         tn__operator_start(notice->faults, (uint32_t)__builtin_ctz(notice->faults->op.stopped));
     }
     return false;
@@ -165,7 +172,12 @@ static void keep_a_voter_in_group(const struct notice *notice)
 
 /* A user would add a machine, but the simulator may have none left. Below TN_FEATURE_CANCELLING the
  * removal can't be cancelled either. The operator then applies the remedy from before the removal:
- * "Repair it", or "Start it". */
+ * "Repair it". simulation.md allows it to end "a fault below feature level 4". */
+static bool may_repair_instead(const struct tn__faults *faults, bool may_cancel)
+{
+    return faults->is_calm && !may_cancel;
+}
+
 static void keep_a_voter_in_cluster(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
@@ -177,7 +189,7 @@ static void keep_a_voter_in_cluster(const struct notice *notice)
     if (cancels && (flip(faults) || !tn__operator_has_room(faults, roster))) {
         tn_maybe(tn__operator_order(faults, notice->process, TN_ORDER_CANCEL, roster->ids[leaver],
                                     false));
-    } else if (!add_full_member(notice) && faults->is_calm && leaver >= 0) {
+    } else if (!add_full_member(notice) && leaver >= 0 && may_repair_instead(faults, may_cancel)) {
         repair_one(faults, tn__faults_lasting(faults) & roster->voters);
     }
 }

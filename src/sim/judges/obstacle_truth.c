@@ -106,6 +106,19 @@ static bool is_true_of_cancelling(const struct claim *claim, struct tn__obstacle
     }
 }
 
+/* The settings never differ here. But a node also names this obstacle until the other members have
+ * sent theirs (settings.h). The manual does not state this. */
+static bool may_await_comparison(const struct tn__members_truth *truth)
+{
+    return !tn__truth_is_quiet(truth, truth->notice_ns);
+}
+
+/* members.md: "A group whose members have failed unnoticed looks sound until its next write." */
+static bool may_look_sound(const struct tn__members_truth *truth)
+{
+    return !tn__truth_is_quiet(truth, truth->notice_ns);
+}
+
 static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
 {
     const struct tn__members_truth *truth = claim->truth;
@@ -126,8 +139,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return has_had_a_bad_link(claim, obstacle.member);
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
-    case TN_OBSTACLE_SETTINGS: /* they never differ here, but a comparison takes a moment */
-        return !tn__truth_is_quiet(truth, truth->notice_ns);
+    case TN_OBSTACLE_SETTINGS:
+        return may_await_comparison(truth);
     case TN_OBSTACLE_NO_QUORUM:
         return lacks_quorum(claim);
     case TN_OBSTACLE_THIRD_MEMBER:
@@ -141,7 +154,7 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
     case TN_OBSTACLE_ONLY_COPY:
         return is_only_copy(claim);
     case TN_OBSTACLE_HAS_LEADER:
-        return !tn__truth_is_quiet(truth, truth->notice_ns) ||
+        return may_look_sound(truth) ||
                tn__truth_is_majority(~tn__truth_missed(truth, claim->observer, claim->log),
                                      group->log_voters);
     case TN_OBSTACLE_TOO_LATE:
