@@ -55,7 +55,8 @@ struct tn__seen_log {
     tn_member_set unnamed;
     tn_member_set able;
     tn_member_set caught_up;
-    bool is_disputed; /* G7: the settings of its members differ, or are not compared yet */
+    /* G7: SETTINGS if those of its members differ, UNDER_WAY until they are compared, or NONE. */
+    enum tn__obstacle_kind settings;
     /* The log is open at this node. If not, the fields below are false. A placed group counts as
      * open only at its leader. */
     bool is_open;

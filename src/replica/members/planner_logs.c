@@ -72,9 +72,10 @@ struct tn__step tn__plan_log(const struct tn__seen *seen, const struct tn__seen_
     if (!is_done(step)) {
         return step;
     }
-    return log->is_disputed ? waiting(seen, TN_OBSTACLE_SETTINGS, placement->key, 0)
-                            : step_if(log->leads && !(must_learn && log->is_changing),
-                                      TN_STEP_CONFIGURE, group, 0);
+    if (log->settings != TN_OBSTACLE_NONE) {
+        return waiting(seen, log->settings, placement->key, 0);
+    }
+    return step_if(log->leads && !(must_learn && log->is_changing), TN_STEP_CONFIGURE, group, 0);
 }
 
 struct tn__step tn__plan_check_log(const struct tn__seen *seen, const struct tn__seen_group *group)

@@ -60,8 +60,8 @@ static struct tn__step check_follower(const struct tn__seen *seen,
                          (!has_quorum && (leaver & tn__unsound(group)) != 0);
         return is_passed && !needs_as_leader(seen, group, leaver) ? done : step;
     }
-    if (group->log.is_disputed) {
-        return waiting(seen, TN_OBSTACLE_SETTINGS, group->placement.key, 0);
+    if (group->log.settings != TN_OBSTACLE_NONE) {
+        return waiting(seen, group->log.settings, group->placement.key, 0);
     }
     /* A program may open its groups only once its member votes. So ignore that the group is closed
      * at a new voter. The group's own change waits until it is open. */

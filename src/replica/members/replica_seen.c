@@ -89,7 +89,10 @@ static void see_log(const struct tn__replica_group *here, uint32_t reported,
     struct tn_log_status status;
     bool is_placed = group->placement.version != 0;
     tn_log_status(here->log, here->replica->now, &status);
-    log->is_disputed = here->is_disputed;
+    if (here->is_disputed) {
+        bool differ = tn__comparison_other_settings(&here->comparison) != 0;
+        log->settings = differ ? TN_OBSTACLE_SETTINGS : TN_OBSTACLE_UNDER_WAY;
+    }
     tn_member_set ahead = tn__log_committed_by(here->log, status.committed + 1);
     bool is_recent = status.configuration >= reported && (ahead & ~tn__unsound(group)) == 0 &&
                      !is_frozen_at(group, tn__replica_self(here->replica));

@@ -106,13 +106,6 @@ static bool is_true_of_cancelling(const struct claim *claim, struct tn__obstacle
     }
 }
 
-/* The settings never differ here. But a node also names this obstacle until the other members have
- * sent theirs (settings.h). The manual does not state this. */
-static bool may_await_comparison(const struct tn__members_truth *truth)
-{
-    return !tn__truth_is_quiet(truth, truth->notice_ns);
-}
-
 /* members.md: "A group whose members have failed unnoticed looks sound until its next write." */
 static bool may_look_sound(const struct tn__members_truth *truth)
 {
@@ -139,8 +132,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return has_had_a_bad_link(claim, obstacle.member);
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
-    case TN_OBSTACLE_SETTINGS:
-        return may_await_comparison(truth);
+    case TN_OBSTACLE_SETTINGS: /* they never differ here */
+        return false;
     case TN_OBSTACLE_NO_QUORUM:
         return lacks_quorum(claim);
     case TN_OBSTACLE_THIRD_MEMBER:
