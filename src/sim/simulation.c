@@ -659,6 +659,10 @@ static void run_calm(struct tn__simulation *simulation)
     await_progress(simulation);
     tn__log_clients_rest(simulation->clients, false);
     come_to_rest(simulation, "liveness", "converged");
+    if (simulation->swarm.world.changes != 0 && !are_settled(simulation)) {
+        /* An order with an unknown outcome lay in an open slot, which is decided only now. */
+        await_members(simulation);
+    }
     if (simulation->swarm.spares_lease_trials) {
         await_first_owners(simulation, "liveness");
         return;
