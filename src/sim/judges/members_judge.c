@@ -113,9 +113,10 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
     if (kind != TN_ORDER_REMOVE && kind != TN_ORDER_CANCEL && kind != TN_ORDER_PROMOTE) {
         return;
     }
-    /* "Not found" may mean that the order has removed its member already. */
-    bool is_unknown = error == TN_ERROR_TIMEOUT || error == TN_ERROR_NOT_FOUND ||
-                      error == TN_ERROR_REMOVED || error == TN_ERROR_CLOSED;
+    /* A promotion that was committed ends with "not found" when a removal overtakes it. */
+    bool is_overtaken = kind == TN_ORDER_PROMOTE && error == TN_ERROR_NOT_FOUND;
+    bool is_unknown = error == TN_ERROR_TIMEOUT || error == TN_ERROR_REMOVED ||
+                      error == TN_ERROR_CLOSED || is_overtaken;
     if (error == TN_ERROR_BUSY) {
         requests->counts[sight->order->member]++;
     } else if (error == TN_OK) {

@@ -58,7 +58,8 @@ struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judg
 }
 
 /* Whether a login may fail although its password is right: a password was set, or authentication
- * was off, while the member compared the hashes. The manual does not state this. */
+ * was off, while the member compared the hashes. etcd_compatibility.md: "a login that runs
+ * meanwhile may fail". */
 static bool may_fail_beside_change(const struct tn__service_judge *judge,
                                    const struct tn__judged_call *call, bool was_off)
 {
@@ -162,8 +163,7 @@ static bool may_be_anonymous(const struct tn__judged_call *call, bool was_off)
     return call->login.token.count == 0 || was_off;
 }
 
-/* A new password ends a token. simulation.md: "a revoked permission or an old password counts at
- * once". So does enabling authentication anew, which the manual does not state. */
+/* etcd_compatibility.md: "A new password, or enabling authentication anew, ends tokens". */
 static bool may_have_old_token(const struct tn__service_judge *judge,
                                const struct tn__judged_call *call)
 {
