@@ -435,6 +435,22 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
     check_rows(rows, COUNT(rows), tell_order);
 }
 
+/* X8: the logs wait for a new voter that has failed, until it leaves. That may need the removal of
+ * a witness first. */
+static void Z6_a_failed_new_voter_blocks_no_order_that_its_removal_needs(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a-! b cw dw A!", "*: A^", "remove A", "LAST_VOTER witness_majority A"},
+        {"a-! b cw dw A!", "*: A^", "remove c", "leaving: a c"},
+        {"a-! b cw dw A#", "*: A^", "remove c", "leaving: a c"},
+        {"a-! b cw- dw A!", "*: A^", "remove A", "leaving: a c A"},
+        {"a-! b cw- dw A!", "*: A^", "remove d", "NO_QUORUM not_connected A"},
+        {"a b cw d!", "*: d^", "strict c", "HELD not_connected d"},
+    };
+    check_rows(rows, COUNT(rows), tell_order);
+}
+
 /* One group would wait for a third member, which is accepted. The other would wait for d. */
 static void Z1_a_removal_is_checked_in_each_group(void **state)
 {
@@ -636,6 +652,7 @@ int main(void)
         cmocka_unit_test(Z4_a_lost_group_holds_up_nothing_outside_itself),
         cmocka_unit_test(G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added),
         cmocka_unit_test(Z3_an_order_is_accepted_only_if_it_would_end),
+        cmocka_unit_test(Z6_a_failed_new_voter_blocks_no_order_that_its_removal_needs),
         cmocka_unit_test(Z1_a_removal_is_checked_in_each_group),
         cmocka_unit_test(G6_a_strict_order_is_accepted_only_if_it_is_the_next_change),
         cmocka_unit_test(Z4_a_change_can_be_cancelled_until_the_vote_is_lost),

@@ -2,7 +2,7 @@
 #include "replica/members/planner_dry_run.h"
 
 #include "base/feature_level.h"
-#include "lease/quorum.h"
+#include "replica/members/planner_internal.h"
 
 /* In one round each group and the cluster make all steps that they can. */
 #define ROUNDS_MAX (4U * TN_MEMBERS_MAX)
@@ -51,6 +51,18 @@ struct tn__seen tn__plan_ideal_view(const struct tn__roster *roster, struct tn__
     return seen;
 }
 
+/* X8: a log on all members waits for a new voter that has failed, until that one leaves. Assume
+ * that it has its vote there. Else the wait would block the orders that its removal needs first. */
+static void skip_learning(const struct tn__seen *seen, struct tn__seen_group *group)
+{
+    tn_member_set sound = ~tn__unsound(group);
+    if (!is_placed(group) && !tn__plan_is_lost(seen, group) &&
+        is_majority(sound, group->log.voters) && is_majority(sound, group->placement.voters)) {
+        group->log.voters = group->placement.voters;
+        refresh_log(seen, group);
+    }
+}
+
 /* A closed group only delays a change: its program may be about to open it. */
 static void copy_group(const struct dry_run *run, const struct tn__seen *seen, bool is_all_sound,
                        struct tn__seen_group from, struct tn__seen_group *to)
@@ -65,6 +77,7 @@ static void copy_group(const struct dry_run *run, const struct tn__seen *seen, b
     from.stuck = to->stuck;
     *to = from;
     refresh_log(&run->seen, to);
+    skip_learning(&run->seen, to);
 }
 
 /* Copy the node's view for a dry run. Groups other than the order's are copied only if one of their
