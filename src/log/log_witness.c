@@ -102,13 +102,13 @@ const struct tn__log_position *tn__log_position(const struct tn_log *log)
 
 /* ---- The leader ------------------------------------------------------------------------------ */
 
-/* May the member need a checkpoint (K2)? It does not if the next slot that it needs is in this log,
- * or still reaches it by ACCEPT: this leader has proposed it, and has it in the ring. */
+/* Must the member fetch its next slot (C2), or load a checkpoint (K2)? This leader would not notice
+ * if that fails. A slot that it has proposed, and has in the ring, it sends by ACCEPT. */
 static bool is_left_behind(const struct tn_log *log, const struct tn__log_peer *peer)
 {
     uint64_t slot = peer->committed + 1;
     struct tn__log_slot *slots = tn__log_slots(log);
-    return slot < log->retained &&
+    return slot <= tn__log_committed(log) &&
            !(tn__log_acceptor_holds(&log->acceptor, slots, slot) &&
              tn_log_ballot_equal(tn__log_slot_at(&log->acceptor, slots, slot)->ballot,
                                  log->proposer.ballot));

@@ -427,6 +427,40 @@ static void X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lag
     cluster_free(cluster);
 }
 
+static bool drop_fetched_to_b(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                              const struct tn_log_message *message)
+{
+    (void)cluster;
+    (void)from;
+    return to != B || message->kind != TN_LOG_FETCHED;
+}
+
+/* B accepts each new slot, but cannot get those that were committed before the leader began. */
+static void X6_a_member_that_cannot_fetch_a_slot_is_no_copy_however_little_it_lags(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    cluster->filter = drop_fetched_to_b;
+    cluster->cut = BIT(B);
+    propose(cluster, A, 2);
+    pass(cluster, 5 * TN_SECOND);
+    cluster_tenure(cluster, A, 0, 0);
+    lead(cluster, A, 2);
+    cluster->cut = 0;
+    pass(cluster, 20 * TN_SECOND);
+    propose(cluster, A, 1);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(cluster->committed, 3);
+    assert_int_equal(log_cluster_status(cluster, B).committed, 0);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A));
+    assert_int_equal(log_cluster_status(cluster, W).committed, 3);
+    cluster->filter = NULL;
+    pass(cluster, 20 * TN_SECOND);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A) | BIT(B));
+    assert_int_equal(tn__log_resting(cluster->nodes[A].log), BIT(W));
+    cluster_free(cluster);
+}
+
 static bool drop_heartbeats(struct log_cluster *cluster, uint32_t from, uint32_t to,
                             const struct tn_log_message *message)
 {
@@ -474,6 +508,7 @@ int main(void)
         cmocka_unit_test(W3_a_damaged_learner_beside_one_full_member_is_repaired),
         cmocka_unit_test(X6_the_members_learn_at_once_that_a_copy_counts_again),
         cmocka_unit_test(X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lags),
+        cmocka_unit_test(X6_a_member_that_cannot_fetch_a_slot_is_no_copy_however_little_it_lags),
         cmocka_unit_test(X6_a_member_that_learns_of_a_commit_late_stays_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
