@@ -71,21 +71,42 @@ struct tn__true_group tn__truth_group(const struct tn__members_truth *truth, uin
     return found;
 }
 
-bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, uint32_t gone)
+static bool has_lasted(const struct tn__members_truth *truth, tn_time since, tn_time span)
+{
+    return since != 0 && since != TN_TIME_NEVER && truth->world->now >= since + span;
+}
+
+/* The commit index on the disk of the process, without the configurations that it has reached
+ * within `span`. */
+static uint64_t find_stored(const struct tn__members_truth *truth, uint32_t index, uint32_t group,
+                            tn_time span)
+{
+    const struct tn__truth_process *own = &truth->processes[index];
+    return own->switched_at[group] == 0 || has_lasted(truth, own->switched_at[group], span)
+               ? own->stored[group]
+               : tn__smaller(own->stored[group], own->stored_before[group]);
+}
+
+/* Do the members other than `gone` have a majority, and one of `leaders`, in each configuration
+ * that may have been in force within `span`? */
+static bool has_survived(const struct tn__members_truth *truth, uint32_t group, uint32_t gone,
+                         uint32_t leaders, tn_time span)
 {
     const struct tn__judged_group *judged = &truth->logs->groups[group];
     const struct tn__true_group decided = tn__truth_group(truth, group);
     uint64_t stored = 0;
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
         if ((decided.log_voters & ~gone & tn__truth_bit(truth->world->processes[i].id)) != 0) {
-            stored = tn__larger(stored, truth->processes[i].stored[group]);
+            stored = tn__larger(stored, find_stored(truth, i, group, span));
         }
     }
     bool survives =
         decided.is_placed ? decided.members != 0 : tn__truth_is_majority(~gone, decided.voters);
     for (uint32_t i = judged->configurations_count; i-- > 0;) {
         const struct tn__judged_configuration *one = &judged->configurations[i];
-        survives = survives && (one->version == 0 || tn__truth_is_majority(~gone, one->voters));
+        bool commits =
+            tn__truth_is_majority(~gone, one->voters) && (one->voters & ~gone & leaders) != 0;
+        survives = survives && (one->version == 0 || commits);
         if (one->from <= stored + 1) {
             break;
         }
@@ -93,12 +114,18 @@ bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, u
     return survives;
 }
 
-/* ---- Soundness ------------------------------------------------------------------------------- */
-
-static bool has_lasted(const struct tn__members_truth *truth, tn_time since, tn_time span)
+bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, uint32_t gone)
 {
-    return since != 0 && since != TN_TIME_NEVER && truth->world->now >= since + span;
+    return has_survived(truth, group, gone, UINT32_MAX, 0);
 }
+
+bool tn__truth_may_seem_lost(const struct tn__members_truth *truth, uint32_t group, uint32_t gone,
+                             uint32_t leaders)
+{
+    return !has_survived(truth, group, gone, leaders, truth->notice_ns);
+}
+
+/* ---- Soundness ------------------------------------------------------------------------------- */
 
 /* The members to which the process is connected. A cut ends a connection some seconds later, and
  * not at both sides at once. */
@@ -357,7 +384,17 @@ static void see_failed_write(struct tn__members_truth *truth, uint32_t index)
 static void see_stored(struct tn__members_truth *truth, const struct tn__sight *sight,
                        uint64_t slot)
 {
-    uint64_t *stored = &truth->processes[sight->process].stored[sight->group];
+    const struct tn__judged_group *judged = &truth->logs->groups[sight->group];
+    struct tn__truth_process *own = &truth->processes[sight->process];
+    uint64_t *stored = &own->stored[sight->group];
+    for (uint32_t i = 0; i < judged->configurations_count; i++) {
+        uint64_t from = judged->configurations[i].from;
+        if (*stored + 1 < from && from <= slot + 1) {
+            own->stored_before[sight->group] =
+                find_stored(truth, sight->process, sight->group, truth->notice_ns);
+            own->switched_at[sight->group] = truth->world->now;
+        }
+    }
     *stored = tn__larger(*stored, slot);
     truth->have_stored[sight->group] |=
         slot != 0 ? tn__truth_bit(truth->world->processes[sight->process].id) : 0;

@@ -50,6 +50,9 @@ struct tn__truth_process {
     tn_time runs_since;                   /* its start, or the end of its pause */
     uint64_t batch;                       /* the last batch that it has written */
     uint64_t stored[TN_WORLD_GROUPS_MAX]; /* the commit index on its disk */
+    /* When `stored` last reached a new configuration, and what it was before the recent ones. */
+    tn_time switched_at[TN_WORLD_GROUPS_MAX];
+    uint64_t stored_before[TN_WORLD_GROUPS_MAX];
 };
 
 struct tn__members_truth {
@@ -134,5 +137,11 @@ bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span);
 /* Can the group commit without the members `gone`, also after a restart of all others? The others
  * need a majority of each configuration that, according to their disks, may still be in force. */
 bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, uint32_t gone);
+
+/* May an observer think that the group can't commit without the members `gone`? A report of new
+ * voters takes time, like that of a trouble, so the configurations of the last `notice_ns` count,
+ * too. Each one needs a majority, and one of `leaders`. */
+bool tn__truth_may_seem_lost(const struct tn__members_truth *truth, uint32_t group, uint32_t gone,
+                             uint32_t leaders);
 
 #endif

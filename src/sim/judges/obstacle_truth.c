@@ -52,7 +52,7 @@ static bool lacks_quorum(const struct claim *claim)
     const struct tn__true_group *group = &claim->group;
     uint32_t missing =
         tn__truth_troubled(claim->truth, claim->observer, claim->log, TN_TRUTH_MISSING);
-    bool is_lost = !tn__truth_survives(claim->truth, claim->log, missing) ||
+    bool is_lost = tn__truth_may_seem_lost(claim->truth, claim->log, missing, claim->leaders) ||
                    !tn__truth_is_majority(~missing, group->voters) ||
                    (group->log_voters & ~missing & claim->leaders) == 0;
     return is_lost && (claim->member & missing) != 0;
@@ -127,7 +127,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return has_had(claim, TN_TRUTH_DISK | TN_TRUTH_DAMAGED);
     case TN_OBSTACLE_ISOLATED:
         return has_had(claim, TN_TRUTH_LINKS) ||
-               !tn__truth_survives(truth, claim->log, find_troubled(claim, TN_TRUTH_LINKS));
+               tn__truth_may_seem_lost(truth, claim->log, find_troubled(claim, TN_TRUTH_LINKS),
+                                       UINT32_MAX);
     case TN_OBSTACLE_LINK:
         return has_had_a_bad_link(claim, obstacle.member);
     case TN_OBSTACLE_CLOSED:
