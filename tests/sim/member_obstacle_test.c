@@ -755,6 +755,28 @@ static void Z4_a_member_learns_from_the_witness_that_it_has_become_a_voter(void 
     }
 }
 
+/* Nobody leaves, and the log of a has the decided voters. That of c still has a and b. */
+static void
+Z4_a_member_that_has_missed_its_promotion_counts_the_voters_that_are_reported(void **state)
+{
+    (void)state;
+    begin(2, "");
+    uint32_t c = story_join(&story, "c");
+    tn_time end = story.world->now + STORY_PATIENCE_NS;
+    while (tn__world_roster(story.world, 0)->voters != 7) {
+        tn__world_keep_connections(story.world);
+        assert_true(tn__world_step(story.world, end));
+    }
+    deaf = 1U << c;
+    story_pass(&story, 5 * TN_SECOND);
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(voters_at(0), 7);
+    assert_int_equal(voters_at(c), 3);
+    assert_int_equal(missing_at(c), -1);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -782,6 +804,8 @@ int main(void)
         cmocka_unit_test(Z1_a_disk_that_hangs_after_a_start_confirms_no_roster),
         cmocka_unit_test(Z1_a_hanging_disk_confirms_no_roster_that_it_has_only_accepted),
         cmocka_unit_test(Z4_a_member_learns_from_the_witness_that_it_has_become_a_voter),
+        cmocka_unit_test(
+            Z4_a_member_that_has_missed_its_promotion_counts_the_voters_that_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -160,8 +160,10 @@ static void see_members(const struct tn__replica *replica, uint32_t key,
         const struct tn__reported_group reported = tn__group_report_find(
             tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
         note_state(&group->soundness, tn__first_member(left), reported.state);
+        tn_member_set listed =
+            tn__members_meant(&replica->members.roster, placement->members, reported.version);
         if (reported.voters != 0 && placement->is_followed == 0 && reported.version >= newest &&
-            (reported.voters & ~placement->members) == 0 &&
+            (reported.voters & ~listed) == 0 &&
             !is_frozen_at(group, (uint32_t)__builtin_ctz(left))) {
             group->log.voters = reported.voters;
             newest = reported.version;

@@ -10,9 +10,9 @@
  *                    the first key 4, the number of keys 2, enum tn__group_state 2, voters 2,
  *                    the version of their configuration 4
  *
- * A group that is in no range is closed at the sender. `voters` are those of the group's log, if
- * they differ from the decided ones or a member is leaving. Else they and their version are 0.
- * Pure. */
+ * A group that is in no range is closed at the sender. `voters` are those of the group's log. They
+ * and their version are 0 if the sender is a witness, if its log is known to be outdated, or if the
+ * placement says that the log has followed it. Pure. */
 #ifndef TN_REPLICA_GROUP_REPORT_H
 #define TN_REPLICA_GROUP_REPORT_H
 

@@ -120,7 +120,6 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
         own.state = TN_GROUP_BEHIND;
     }
     if (group->placement.is_followed == 0 && !group->is_witnessed &&
-        (status.voters != group->placement.voters || group->placement.leaving != 0) &&
         tn__replica_has_recent_voters(group, &status)) {
         own.voters = status.voters;
         own.version = status.configuration;
