@@ -31,6 +31,9 @@
 /* After so many times resend_ns without an answer, another member is asked. */
 #define FETCH_PATIENCE 5U
 
+/* No member has this slot, so the answer to a FETCH of it tells only how far its sender is. */
+#define NEWS_SLOT (TN__LOG_SLOT_MAX - 1)
+
 /* ---- Serving --------------------------------------------------------------------------------- */
 
 /* A run out of the ring, from `slot` to before `end`. */
@@ -216,7 +219,7 @@ void tn__log_on_fetched(struct tn__log_turn *turn, const struct tn_log_message *
 {
     struct tn_log *log = turn->log;
     struct tn__log_peer *peer = &log->peers[message->from];
-    bool awaited = message->from == log->fetch_from;
+    bool awaited = message->from == log->fetch_from && message->slot != NEWS_SLOT;
     uint64_t before = known_upto(log);
     if (awaited) {
         log->fetch_from = TN__LOG_NOBODY;
@@ -480,7 +483,8 @@ void tn__log_poll(struct tn_log *log, tn_member_set members)
     log->deadline = 0;
 }
 
-/* No answer is awaited. Each one tells how far its sender is, and the stream begins from that. */
+/* No answer is awaited. Each one tells how far its sender is, and the stream begins from that.
+ * It brings no slot, or a member whose stream is lost would seem to catch up (S4). */
 static void poll_at_once(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
@@ -490,8 +494,8 @@ static void poll_at_once(struct tn__log_turn *turn)
     }
     if (log->proposer.phase != TN__LOG_LEADING && log->full == 0) {
         struct tn_log_message *message = tn__log_send(turn, TN_LOG_FETCH, log->to_poll);
-        message->slot = known_upto(log) + 1;
-        message->slot_end = message->slot + 1;
+        message->slot = NEWS_SLOT;
+        message->slot_end = NEWS_SLOT + 1;
     }
     log->to_poll = 0;
 }

@@ -81,6 +81,39 @@ static void C2_the_leader_is_asked_if_a_member_answers_without_the_slots(void **
     cluster_free(cluster);
 }
 
+/* Node 2 gets no frame with more than one value. */
+static bool lose_runs(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                      const struct tn_log_message *message)
+{
+    (void)cluster;
+    (void)from;
+    return to != 2 || message->entries_count <= 1;
+}
+
+/* Else its wait would begin anew with each poll, and it would never find that it is isolated. */
+static void S4_polls_do_not_hide_that_the_stream_is_lost(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(NULL);
+    cluster->cut = 4;
+    propose_many(cluster, 10);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster_crash(cluster, 0);
+    cluster->filter = lose_runs;
+    cluster->cut = 0;
+    for (uint32_t i = 0; i < 10; i++) {
+        tn__log_poll(cluster->nodes[2].log, 3);
+        cluster_run(cluster, cluster->now + 500 * MS);
+    }
+    const struct tn__log_progress progress = tn__log_progress(cluster->nodes[2].log);
+    assert_int_equal(progress.wait, TN_WAIT_CATCH_UP);
+    assert_int_equal(progress.position, 0);
+    cluster->filter = NULL;
+    cluster_run(cluster, cluster->now + 5 * TN_SECOND);
+    assert_int_equal(cluster->nodes[2].committed, 100);
+    cluster_free(cluster);
+}
+
 static void C2_what_memory_lacks_comes_from_the_store(void **state)
 {
     (void)state;
@@ -651,6 +684,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(C2_asks_at_once_when_a_connection_is_made),
         cmocka_unit_test(C2_the_leader_is_asked_if_a_member_answers_without_the_slots),
+        cmocka_unit_test(S4_polls_do_not_hide_that_the_stream_is_lost),
         cmocka_unit_test(C2_what_memory_lacks_comes_from_the_store),
         cmocka_unit_test(ceph_flaw_11_a_catch_up_run_is_bounded_in_bytes),
         cmocka_unit_test(C2_one_member_serves_the_stream_and_not_the_leader_if_another_has_it),
