@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/feature_level.h"
+#include "base/numbers.h"
 
 /* Read at once: large enough for any disk, small enough for the processor's cache to matter little.
  */
@@ -152,6 +153,16 @@ static int gap_of_segment(struct tn__wal_scan *scan, uint64_t number, const char
     return tn__wal_scan_gap(scan, &gap);
 }
 
+/* A gap before all batches that were read. It ends at the first of them, if there is one. */
+static int gap_at_front(struct tn__wal_scan *scan, uint64_t number, const char *what)
+{
+    int error = gap_of_segment(scan, number, what);
+    if (error == TN_OK && scan->sequence_first > 0) {
+        scan->gaps[scan->gaps_count - 1].last = tn__larger(scan->sequence_first - 1, 1);
+    }
+    return error;
+}
+
 /* A whole batch follows: what is missing before it ends there. */
 static void gaps_end(struct tn__wal_scan *scan, uint64_t sequence)
 {
@@ -271,6 +282,7 @@ static int batch_take(struct tn__wal_scan *scan, const struct tn__wal_batch_head
         scan->gaps[scan->gaps_count - 1].offset = head->place.offset;
     }
     gaps_end(scan, head->sequence);
+    scan->sequence_first = scan->batches_count == 0 ? head->sequence : scan->sequence_first;
     scan->batches_count++;
     scan->sequence = head->sequence;
     scan->next = head->sequence + 1;
@@ -356,10 +368,13 @@ static int segment_walk(struct tn__wal_scan *scan, uint64_t index)
     int error = TN_OK;
     if (segment->number != before + 1 && !goes_on) {
         error = gap_of_segment(scan, before + 1, "the file is missing");
+        if (error != TN_OK) {
+            return error;
+        }
         scan->gaps[scan->gaps_count - 1].segment_last = segment->number - 1;
         scan->next = 0;
     }
-    if (error == TN_OK && !segment->head_whole) {
+    if (!segment->head_whole) {
         error = gap_of_segment(scan, segment->number, "its header is damaged");
     }
     if (error == TN_OK) {
@@ -391,7 +406,7 @@ static int row_judge(struct tn__wal_scan *scan)
     }
     /* Where the first segment begins no other one tells: something must stand there. */
     if (last > 0 && scan->segments[0].end <= scan->segments[0].block_bytes) {
-        error = gap_of_segment(scan, first, "it holds no batch at all");
+        error = gap_at_front(scan, first, "it holds no batch at all");
     }
     /* Old segments are cut to what is in them, the last one never is. */
     if (error == TN_OK && last > 0 &&
@@ -405,9 +420,7 @@ static int row_judge(struct tn__wal_scan *scan)
                            "the file is missing");
     }
     if (error == TN_OK && first > scan->segment_first) {
-        error = gap_of_segment(scan, scan->segment_first, "the file is missing");
-        uint64_t begins = scan->segments[0].begins;
-        scan->gaps[scan->gaps_count - 1].last = begins > 1 ? begins - 1 : begins;
+        error = gap_at_front(scan, scan->segment_first, "the file is missing");
     }
     return error;
 }

@@ -107,7 +107,8 @@ struct tn__wal_scan {
 
     /* Its own: */
     uint32_t seed;
-    uint64_t next; /* the sequence expected; 0: any */
+    uint64_t next;           /* the sequence expected; 0: any */
+    uint64_t sequence_first; /* of the first whole batch; 0: none */
     int list_error;
 };
 

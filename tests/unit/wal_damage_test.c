@@ -468,6 +468,39 @@ static void W3_damage_ends_when_it_was_healed_and_not_before(void **state)
     }
 }
 
+/* Of one segment there is no file, an empty one, or only the header. Later ones restate each
+ * promise. It may be the first one, or become that when the ones before it are given up. */
+static void W3_a_lost_segment_is_healed_wherever_it_stands(void **state)
+{
+    (void)state;
+    static uint8_t bytes[RIG_FILE_BYTES_MAX];
+    for (uint32_t i = 0; i < 9; i++) {
+        struct rig rig;
+        struct tn_log_recovered found;
+        char name[TN_WAL_NAME_BYTES];
+        rig_make_log(&rig, BATCHES, true);
+        tn__wal_name(name, 1 + i / 3, false);
+        assert_true(rig_take_file(&rig, name, bytes) > 512);
+        assert_true(tn__sim_disk_remove(rig.disk, name));
+        if (i % 3 != 0) {
+            tn__sim_disk_put(rig.disk, name, bytes, i % 3 == 1 ? 0 : 512);
+        }
+        for (uint32_t start = 2; start < 5; start++) {
+            rig.options.starts = start;
+            assert_int_equal(rig_open(&rig), TN_OK);
+            assert_int_equal(rig.report.damaged, start == 2);
+            for (uint32_t group = 0; group < RIG_GROUPS; group++) {
+                assert_true(tn__wal_found(rig.wal, group, &found));
+                assert_int_equal(found.damaged, start == 2);
+                tn__wal_retain(rig.wal, group, UINT64_MAX);
+            }
+            assert_int_equal(tn__wal_heal(rig.wal), TN_OK);
+            rig_close(&rig);
+        }
+        rig_free(&rig);
+    }
+}
+
 /* W3: a healing speaks of the damage that its start found, not of what comes later to what was
  * written since that start, were it before the healing. */
 static void W3_later_damage_of_what_was_written_before_a_healing_counts(void **state)
@@ -676,6 +709,7 @@ int main(void)
         cmocka_unit_test(W3_starts_of_a_damaged_log_that_end_early_take_little_space),
         cmocka_unit_test(W3_two_torn_places_are_not_both_the_end),
         cmocka_unit_test(W3_damage_ends_when_it_was_healed_and_not_before),
+        cmocka_unit_test(W3_a_lost_segment_is_healed_wherever_it_stands),
         cmocka_unit_test(W3_later_damage_of_what_was_written_before_a_healing_counts),
         cmocka_unit_test(every_operation_that_fails_is_reported_and_survived),
         cmocka_unit_test(every_allocation_that_fails_is_reported_and_survived),
