@@ -64,6 +64,42 @@ static void test_settle_and_run_end_after_so_many_steps(void **state)
     expect_last(ASKED "run steps=10001\n", "?? steps=10001 is out of range\n");
 }
 
+#define THIRD_IS_BEHIND                                                                            \
+    "cluster log=leased\nlead node=1 token=7\nsplit 1,2 3\npropose node=1 value=a\nsettle\nheal\n"
+
+static void test_an_empty_promise_names_the_node_that_is_behind(void **state)
+{
+    (void)state;
+    expect_json(THIRD_IS_BEHIND "tenure node=3 token=8\ndeliver kind=prepare to=2\n",
+                "Node 2 promises ballot 8.1.3, but node 3 must first fetch committed slot 1.");
+    expect_json(THIRD_IS_BEHIND "tenure node=2 token=8\ndeliver kind=prepare to=3\n",
+                "Node 3 promises ballot 8.1.2, but must still catch up on slot 1.");
+    expect_json("cluster log=leased\ntenure node=1 token=7\ndeliver to=2\n",
+                "Node 2 promises ballot 7.1.1, and reports no uncommitted value.");
+}
+
+static void expect_step(const char *story, const char *step)
+{
+    struct tn__scenario_result result;
+    tn__scenario_play(story, &result);
+    assert_int_equal(result.errors_count, 0);
+    expect_in(result.explained.bytes, step);
+    tn__scenario_result_free(&result);
+}
+
+static void test_a_refusal_names_the_rule_that_refuses(void **state)
+{
+    (void)state;
+    expect_step("cluster log=leased\ntenure node=1 token=7\ntenure node=3 token=8\n"
+                "deliver from=3 to=2\ndeliver from=1 to=2\n",
+                "8.1.3 is promised, which is higher. (V1)");
+    expect_step("cluster log=leased\nlead node=1 token=7\ntenure node=3 token=8\n"
+                "deliver from=3 to=2\npropose node=1 value=a\ndeliver from=1 to=2\n",
+                "8.1.3 is promised, which is higher. (V2)");
+    expect_step("cluster\ncrash node=2\nrestart node=2\nadvance 3s\nacquire node=1\ndeliver to=2\n",
+                "because it may be below a promise from before the restart. (F2)");
+}
+
 static void test_time_stops_at_the_last_step(void **state)
 {
     (void)state;
@@ -165,6 +201,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_settle_and_run_end_after_so_many_steps),
+        cmocka_unit_test(test_an_empty_promise_names_the_node_that_is_behind),
+        cmocka_unit_test(test_a_refusal_names_the_rule_that_refuses),
         cmocka_unit_test(test_time_stops_at_the_last_step),
         cmocka_unit_test(test_a_cut_has_a_direction),
         cmocka_unit_test(test_nth_selects_one_of_equal_messages),

@@ -155,6 +155,19 @@ bool tn__story_next_instant(struct tn__story *story, tn_time until)
     return stop < until;
 }
 
+static void explain_rejection(struct tn__story *story, const struct tn_message *message)
+{
+    const char *ballot = BALLOT(message->ballot);
+    if (tn_ballot_node(message->promised) == UINT16_MAX) { /* the floor belongs to no node */
+        EXPLAIN(REFUSAL, "F2",
+                "refuse~ ballot %s, because it may be below a promise from before the restart",
+                ballot);
+    } else {
+        EXPLAIN(REFUSAL, "A1", "refuse~ ballot %s, because %s is promised, which is higher", ballot,
+                BALLOT(message->promised));
+    }
+}
+
 static void explain_lease_message(struct tn__story *story, const struct tn__world_frame *frame)
 {
     struct tn_message items[TN_FRAME_ITEMS_MAX];
@@ -178,8 +191,7 @@ static void explain_lease_message(struct tn__story *story, const struct tn__worl
                 tn_ballot_node(items[0].lease));
         break;
     case TN_MESSAGE_REJECTED:
-        EXPLAIN(REFUSAL, "A1", "refuse~ ballot %s, because %s is promised, which is higher", ballot,
-                BALLOT(items[0].promised));
+        explain_rejection(story, &items[0]);
         break;
     case TN_MESSAGE_ACCEPT:
         EXPLAIN(REQUEST, "P3", "count~ enough promises, and ask~ the others to grant %s", lock);
@@ -264,6 +276,25 @@ static const char *values_of(struct tn__story *story, const struct tn_log_entry 
     return list;
 }
 
+/* A promise without entries is explained by which of the two nodes is behind. */
+static void explain_empty_promise(struct tn__story *story, const struct tn_log_message *log,
+                                  uint32_t leader)
+{
+    const char *ballot = BALLOT(log->ballot);
+    uint64_t at_leader = tn__world_runs(story->world, leader)
+                             ? tn__world_log_status(story->world, leader, 0).committed
+                             : log->committed;
+    if (log->committed > at_leader) {
+        EXPLAIN(ANSWER, "V1", "promise~ ballot %s, but node %u must first fetch committed %s",
+                ballot, leader + 1, slots_of(story, at_leader + 1, log->committed));
+    } else if (log->committed < at_leader) {
+        EXPLAIN(ANSWER, "V1", "promise~ ballot %s, but must still catch up on %s", ballot,
+                slots_of(story, log->committed + 1, at_leader));
+    } else {
+        EXPLAIN(ANSWER, "V1", "promise~ ballot %s, and report~ no uncommitted value", ballot);
+    }
+}
+
 static void explain_log_message(struct tn__story *story, const struct tn__world_frame *frame)
 {
     struct tn_log_message log;
@@ -279,13 +310,14 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
         break;
     case TN_LOG_PROMISE:
         if (log.entries_count == 0) {
-            EXPLAIN(ANSWER, "V1", "promise~ ballot %s, with no value to report", ballot);
+            explain_empty_promise(story, &log, frame->to);
         } else {
             EXPLAIN(REQUEST, "V1", "promise~ ballot %s, and report~ %s", ballot, values);
         }
         break;
     case TN_LOG_ABORT:
-        EXPLAIN(REFUSAL, "V1", "refuse~ ballot %s, because %s is promised, which is higher", ballot,
+        EXPLAIN(REFUSAL, HERE->got_prepare ? "V1" : "V2",
+                "refuse~ ballot %s, because %s is promised, which is higher", ballot,
                 BALLOT(log.promised));
         break;
     case TN_LOG_SUGGEST:
@@ -357,6 +389,9 @@ static void explain_end(struct tn__story *story, const struct tn__world_frame *f
 static void explain_frame(struct tn__story *story, const struct tn__world_frame *frame,
                           uint32_t sight)
 {
+    if (sight == TN_SIGHT_DELIVERED && !frame->of_lease) {
+        story->nodes[frame->to].got_prepare = frame->kind == TN_LOG_PREPARE;
+    }
     if (frame->arrow == 0) { /* the message is not shown in the sequence diagram */
         return;
     }

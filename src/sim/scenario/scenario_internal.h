@@ -36,6 +36,7 @@ struct tn__story_node {
     bool disk_waits;     /* writes end by a command of the story */
     bool disk_lies;      /* they are called durable, and are not */
     bool executor_waits; /* executions begin by a command of the story */
+    bool got_prepare;    /* the last message of the log that it has received is a Prepare */
 
     uint32_t bars[TN_SEQUENCE_BARS_END]; /* of the drawing, by kind: its number + 1; 0: none */
     char role[80];                       /* in the log, as it was printed last */
