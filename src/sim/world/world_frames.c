@@ -424,7 +424,7 @@ void tn__sim_greetings_start(struct tn__world_process *process)
     const struct tn__node_record *record = &process->node_file.record;
     bool has_disk = process->data.disk != NULL;
     process->mistakes = process->next_mistakes;
-    process->were_asked |= 1U << process->halvings;
+    process->world->processes[process->member].were_asked |= 1U << process->halvings;
     struct tn__hello hello = process->world->hello;
     hello.restart_word = process->restart_word;
     hello.node = process->id;
