@@ -295,6 +295,15 @@ static bool is_free(const struct trial *trial, uint32_t process)
     return tn__world_log_status(trial->world, process, trial->group).mode == TN_LOG_MODE_FREE;
 }
 
+/* log.md, S4: "If a member's values wait". A successor with a lasting fault need not give way while
+ * it commits them. On a full disk it can do so until its WAL segment ends. */
+static bool serves_despite_fault(const struct trial *trial, uint32_t leader,
+                                 const struct writer *writer)
+{
+    return leader != TN_WORLD_NONE && tn__world_stays_faulty(trial->world, leader) &&
+           tn__log_judge_operation(trial->judge, writer->name)->slot != 0;
+}
+
 static void try_sick_leader(const struct trial *trial, uint32_t sick, struct writer *writer)
 {
     struct tn__world *world = trial->world;
@@ -303,15 +312,21 @@ static void try_sick_leader(const struct trial *trial, uint32_t sick, struct wri
     tn_time until = world->now + bound;
     struct splits splits = {.refusals = count_refusals(world)};
     uint32_t leader = sick;
+    tn_time successor_until = 0; /* if that one stops serving, it has `bound` to give way */
     while (leader == sick || leader == TN_WORLD_NONE || tn__world_stays_faulty(world, leader)) {
         note_splits(trial, &splits);
         if (world->now > until + time_for_splits(trial, &splits, bound)) {
-            tn__world_object(world, sick, "S4", "it holds up group %u, and no other member leads",
-                             trial->group);
+            if (leader == sick || world->now > successor_until) {
+                tn__world_object(world, sick, "S4",
+                                 "it holds up group %u, and no other member leads", trial->group);
+            }
             return;
         }
         write_and_poll(trial, writer);
         leader = find_proposer(trial);
+        if (serves_despite_fault(trial, leader, writer)) {
+            successor_until = world->now + bound;
+        }
     }
     bool has_written = false;
     writer->next_at = 0;
