@@ -411,6 +411,16 @@ void tn__log_catch_up_poll(struct tn__log_turn *turn)
     ask_member(turn, next);
 }
 
+/* Was the member asked only for news, while another one is known to have the slot? A candidate does
+ * not wait for that answer, because all writes wait for the candidate. */
+static bool has_better_source(const struct tn_log *log)
+{
+    uint32_t below;
+    return log->proposer.phase == TN__LOG_PREPARING && log->fetch_from != TN__LOG_NOBODY &&
+           log->peers[log->fetch_from].committed <= known_upto(log) &&
+           choose_member(log, false, &below) != TN__LOG_NOBODY;
+}
+
 void tn__log_catch_up_due(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
@@ -430,6 +440,10 @@ void tn__log_catch_up_due(struct tn__log_turn *turn)
     }
     if (log->behind_since == TN_TIME_NEVER) {
         log->behind_since = turn->now;
+    }
+    if (has_better_source(log)) {
+        log->fetch_from = TN__LOG_NOBODY;
+        log->fetch_at = TN_TIME_NEVER;
     }
     uint32_t silent = log->fetch_from;
     if (log->fetch_at != TN_TIME_NEVER) {

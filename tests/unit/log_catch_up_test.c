@@ -114,6 +114,35 @@ static void S4_polls_do_not_hide_that_the_stream_is_lost(void **state)
     cluster_free(cluster);
 }
 
+static bool mute_node_1(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                        const struct tn_log_message *message)
+{
+    (void)cluster;
+    (void)to;
+    (void)message;
+    return from != 1;
+}
+
+/* Each new connection is asked for news. A member whose link is jammed never answers. */
+static void S4_a_candidate_does_not_wait_for_news_from_a_silent_member(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(NULL);
+    cluster->filter = mute_node_1;
+    log_cluster_connect(cluster, 1, 2);
+    cluster_run(cluster, cluster->now + MS);
+    cluster->filter = NULL;
+    cluster->cut = 4;
+    propose_many(cluster, 1);
+    cluster->filter = mute_node_1;
+    cluster->cut = 0;
+    cluster_tenure(cluster, 0, 0, 0);
+    cluster_tenure(cluster, 2, 2, FAR);
+    cluster_run(cluster, cluster->now + 10 * MS);
+    assert_true(cluster->nodes[2].committed >= 10);
+    cluster_free(cluster);
+}
+
 static void C2_what_memory_lacks_comes_from_the_store(void **state)
 {
     (void)state;
@@ -685,6 +714,7 @@ int main(void)
         cmocka_unit_test(C2_asks_at_once_when_a_connection_is_made),
         cmocka_unit_test(C2_the_leader_is_asked_if_a_member_answers_without_the_slots),
         cmocka_unit_test(S4_polls_do_not_hide_that_the_stream_is_lost),
+        cmocka_unit_test(S4_a_candidate_does_not_wait_for_news_from_a_silent_member),
         cmocka_unit_test(C2_what_memory_lacks_comes_from_the_store),
         cmocka_unit_test(ceph_flaw_11_a_catch_up_run_is_bounded_in_bytes),
         cmocka_unit_test(C2_one_member_serves_the_stream_and_not_the_leader_if_another_has_it),
