@@ -314,6 +314,24 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
     check_rows(rows, COUNT(rows), tell_step);
 }
 
+/* The group's log still has c as a voter. When c is back, b must be able to lead the two. */
+static void G11_a_lost_group_on_all_members_keeps_a_leader(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b- cl-!", "*: a% c^", "b", "wait no_quorum 7 c"},
+        {"a b- cl-!", "*: a# c^", "b", "wait no_quorum 7 c"},
+        {"a b- cl-!", "*: a% b/ c^", "b", "wait no_quorum 7 c"},
+        {"a! b- cl-! d e", "*: c^ d^ e^", "b", "wait no_quorum 7 a"},
+        {"a b-! cl-! d", "*: a% c^ d^", "b", "wait no_quorum 7 b"},
+        {"a b-! cl-! d", "*: c^ d^", "b", "take b"},
+        {"a b- cl-!", "*: b% c^", "b", "take b"},
+        {"a b c-!", "*: a%", "c", "take c"},
+        {"a b c-!", "*: a% b%", "c", "take c"},
+    };
+    check_rows(rows, COUNT(rows), tell_step);
+}
+
 static void G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added(void **state)
 {
     (void)state;
@@ -405,6 +423,7 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b c", ": a", "remove a", "ONLY_COPY last_voter 7 a"},
         {"a b c!", ": a- cl", "remove c", "ONLY_COPY last_voter 7 a"},
         {"a b c!", ": b c", "remove c", "NO_QUORUM no_quorum 7 c"},
+        {"a b cl-!", "*: a% c^", "remove b", "NO_QUORUM no_quorum 7 c"},
         {"a b c!", ": b c", "join c", "leaving: c"},
         {"a b c!", ": c", "join c", "ONLY_COPY only_copy 7 c"},
         {"a b c-!", ": c al", "join c", "ONLY_COPY only_copy 7 c"},
@@ -650,6 +669,7 @@ int main(void)
         cmocka_unit_test(Z2_a_replacement_keeps_the_copies),
         cmocka_unit_test(a_change_ends_when_the_voters_have_stored_it),
         cmocka_unit_test(Z4_a_lost_group_holds_up_nothing_outside_itself),
+        cmocka_unit_test(G11_a_lost_group_on_all_members_keeps_a_leader),
         cmocka_unit_test(G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added),
         cmocka_unit_test(Z3_an_order_is_accepted_only_if_it_would_end),
         cmocka_unit_test(Z6_a_failed_new_voter_blocks_no_order_that_its_removal_needs),

@@ -22,6 +22,21 @@ static bool is_sound_in_cluster(const struct tn__seen *seen, tn_member_set membe
     return is_sound;
 }
 
+/* G11 for a log on all members. While it lacks a quorum, it keeps voters that have lost their votes
+ * in the cluster. A majority of them may come back without one of the `others` that can lead. A
+ * damaged member can't: its repair needs a leader (W3). */
+static bool is_best_leader(const struct tn__seen_group *group, tn_member_set leaver,
+                           tn_member_set others)
+{
+    tn_member_set voters = group->log.voters;
+    tn_member_set broken = group->soundness.damaged | group->soundness.faulty;
+    if ((leaver & broken) != 0) {
+        return (voters & others) == 0;
+    }
+    return is_majority(~others, voters) &&
+           ((leaver & tn__unsound(group)) == 0 || (voters & others & ~broken) == 0);
+}
+
 /* G11: may the group need this leaving member as its leader? Only a voter of the cluster can get a
  * group's lease. A sound member keeps that vote while some majority of the group has no other
  * possible leader. Until a placement is followed, the group's log may have one voter less. */
@@ -35,7 +50,7 @@ static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_g
         return false;
     }
     if (!is_placed(group)) {
-        return (group->log.voters & others) == 0 && (group->log.voters & leaver) != 0;
+        return (group->log.voters & leaver) != 0 && is_best_leader(group, leaver, others);
     }
     if (placement->is_followed != 0 && (placement->voters & leaver) == 0) {
         return false;
