@@ -227,9 +227,18 @@ static bool is_whole(const struct tn__judged_call *call)
            call->answers_count > 0;
 }
 
+/* The leader may have changed since the last periodic check. */
+static void note_lost_leader(struct tn__service_judge *judge)
+{
+    if (tn__world_leads(judge->world, judge->leader, 0) != judge->leader_version) {
+        tn__service_judge_unsettle(judge);
+    }
+}
+
 static void see_answered(struct tn__service_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__world_parcel *parcel = sight->parcel;
+    note_lost_leader(judge);
     struct tn__judged_call *call = &judge->calls[sight->word];
     if (parcel->kind == TN_PARCEL_GONE) {
         return;
