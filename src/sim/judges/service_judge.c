@@ -230,7 +230,8 @@ static bool is_whole(const struct tn__judged_call *call)
 /* The leader may have changed since the last periodic check. */
 static void note_lost_leader(struct tn__service_judge *judge)
 {
-    if (tn__world_leads(judge->world, judge->leader, 0) != judge->leader_version) {
+    if (!tn__world_runs(judge->world, judge->leader) ||
+        tn__world_leads(judge->world, judge->leader, 0) != judge->leader_version) {
         tn__service_judge_unsettle(judge);
     }
 }
