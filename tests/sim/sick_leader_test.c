@@ -314,9 +314,18 @@ static void rest_for(tn_time span)
     }
 }
 
+/* A test of the links in the cluster log would depose the sick member first. */
+static void skip_link_tests(void)
+{
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        const struct tn__replica *replica = world->processes[i].replica;
+        tn__replica_here(replica, replica->members.group)->way.test_at = TN_TIME_NEVER;
+    }
+}
+
 /* The followers restart, and forget that a long value is committed. They can't fetch it, but accept
  * the short values after it. With `is_deleted` they need the leader's checkpoint. */
-static void try_laggards(const struct shape *shape, bool is_deleted)
+static void leave_followers_behind(const struct shape *shape, bool is_deleted)
 {
     begin_with_checkpoints(shape, TN_FEATURE_LEVEL, is_deleted ? 1 : 0);
     uint64_t name = put(0, 2 * SHORT_BYTES);
@@ -329,10 +338,7 @@ static void try_laggards(const struct shape *shape, bool is_deleted)
     faults.is[0] = SENDS_NO_LONG;
     assert_int_equal(tn__world_start(world, 1), TN_OK);
     assert_int_equal(tn__world_start(world, 2), TN_OK);
-    for (uint32_t i = 0; i < 3; i++) { /* a test of the links would depose the leader first */
-        const struct tn__replica *replica = world->processes[i].replica;
-        tn__replica_here(replica, replica->members.group)->way.test_at = TN_TIME_NEVER;
-    }
+    skip_link_tests();
     rest_for(2 * LEASE);
     for (uint32_t i = 0; i < 24; i++) {
         (void)put(0, SHORT_BYTES / 2);
@@ -342,6 +348,11 @@ static void try_laggards(const struct shape *shape, bool is_deleted)
     const struct tn_log_status behind = tn__world_log_status(world, 1, 0);
     assert_true(behind.ahead > behind.committed + behind.window_slots);
     assert_int_equal(behind.needs_checkpoint, is_deleted);
+}
+
+static void try_laggards(const struct shape *shape, bool is_deleted)
+{
+    leave_followers_behind(shape, is_deleted);
     uint64_t elections = count_elections();
     (void)write_for(1, 3 * LEASE);
     assert_true(write_for(1, STEP_NS));
@@ -354,6 +365,45 @@ static void E14_a_majority_that_cannot_catch_up_leads_without_the_sick_leader(vo
     (void)state;
     try_laggards(&shapes[0], false);
     try_laggards(&shapes[0], true);
+}
+
+/* All restart. The followers' checks of lag.h run, as they may after a replay, and find the sick
+ * member ahead before one of them wins the lease. That member wins it with `wins`, else none. */
+static void try_laggards_that_stand_back(bool wins)
+{
+    leave_followers_behind(&shapes[0], true);
+    for (uint32_t i = 0; i < 3; i++) {
+        tn__world_crash(world, i, TN_SIM_DISK_LOSE_ALL, 0);
+        assert_int_equal(tn__world_start(world, i), TN_OK);
+        tn__replica_here(world->processes[i].replica, 0)->stand_back_until =
+            i == 0 && wins ? 0 : tn__world_local(world, i) + 3 * LEASE;
+    }
+    skip_link_tests();
+    rest_for(LEASE / 4);
+    for (uint32_t i = 1; i < 3; i++) {
+        struct tn__lag *lag = &tn__replica_here(world->processes[i].replica, 0)->lag;
+        if (lag->check_at == 0) {
+            tn__lag_watch(lag, tn__world_log_status(world, i, 0).committed,
+                          tn__world_local(world, i), LEASE);
+        }
+    }
+    rest_for(3 * LEASE / 2);
+    assert_true(tn__world_here(world, 1, 0)->lag.lags && tn__world_here(world, 2, 0)->lag.lags);
+    (void)write_for(1, 6 * LEASE);
+    assert_true(write_for(1, STEP_NS));
+    judged_end(NULL);
+}
+
+static void S4_no_member_lags_behind_an_isolated_one(void **state)
+{
+    (void)state;
+    try_laggards_that_stand_back(false);
+}
+
+static void S4_no_member_lags_behind_an_isolated_leader(void **state)
+{
+    (void)state;
+    try_laggards_that_stand_back(true);
 }
 
 static uint32_t troubles_at(uint32_t process, uint32_t member)
@@ -520,6 +570,8 @@ int main(void)
         cmocka_unit_test(S4_the_bad_links_of_the_only_writer_depose_no_leader),
         cmocka_unit_test(S4_an_isolated_member_does_not_campaign_in_a_free_group),
         cmocka_unit_test(E14_a_majority_that_cannot_catch_up_leads_without_the_sick_leader),
+        cmocka_unit_test(S4_no_member_lags_behind_an_isolated_one),
+        cmocka_unit_test(S4_no_member_lags_behind_an_isolated_leader),
         cmocka_unit_test(S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way),
         cmocka_unit_test(S4_slow_links_depose_no_leader),
         cmocka_unit_test(S4_overload_deposes_no_leader),

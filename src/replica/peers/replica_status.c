@@ -29,8 +29,9 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
                         tn_member_set to)
 {
     struct tn__replica *replica = group->replica;
-    bool can_lead =
-        tn__replica_is_fit(group) && group->stall.verdict == TN_STALL_NONE && group->way.cause == 0;
+    /* The others stand back for a member that is ahead (lag.h), so it must be a candidate. */
+    bool can_lead = tn__replica_is_fit(group) && group->stall.verdict == TN_STALL_NONE &&
+                    group->way.cause == 0 && !group->way.is_isolated;
     const struct tn_log_message message = {
         .kind = (uint8_t)kind,
         .group = group->id,
