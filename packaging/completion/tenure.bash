@@ -3,7 +3,7 @@
 _tenure() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command= i
     local commands="lock unlock who locks hand-over leader members groups init recover backup restore status top"
-    commands+=" log get put del watch txn lease du compact alarm bench auth user role migrate"
+    commands+=" log get put del watch history rollback txn lease du compact alarm bench auth user role migrate"
     local options="--endpoints --user --timeout --json --ca --cacert --cert --key --help --version"
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
@@ -15,7 +15,7 @@ _tenure() {
             ;;
         lock | unlock | who | locks | hand-over | leader | members | init | recover | backup | restore | \
             status | top | log | get | put | del | watch | txn | lease | compact | alarm | bench | \
-            groups | du | auth | user | role | migrate)
+            groups | du | history | rollback | auth | user | role | migrate)
             command=${command:-${COMP_WORDS[i]}}
             ;;
         esac
@@ -35,6 +35,8 @@ _tenure() {
     put) options+=" --lease" ;;
     del | role) options+=" --prefix" ;;
     watch) options+=" --prefix --rev --duration" ;;
+    history) options+=" --prefix --rev" ;;
+    rollback) options+=" --prefix --rev --until --leased --yes" ;;
     bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;
     backup) options+=" --data-dir --verify --yes" ;;
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
@@ -61,7 +63,7 @@ _tenure() {
         ;;
     esac
     # The words after the command that are no options and no values of options.
-    local arguments=() switches=" --json --yes --prefix " subcommands=
+    local arguments=() switches=" --json --yes --prefix --leased " subcommands=
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
         =) ((i++)) ;;

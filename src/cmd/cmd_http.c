@@ -43,6 +43,7 @@ int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__
     static const char secure[] = "https://";
     memset(http, 0, sizeof(*http));
     http->socket = http->wake = -1;
+    http->body_bytes_max = TN_HTTP_BODY_BYTES_MAX;
     http->secure = tls != NULL && (tls->ca_file != NULL || tls->certificate_file != NULL);
     if (tls != NULL) {
         http->tls = *tls;
@@ -510,7 +511,7 @@ int tn__http_rest(struct tn__http *http, tn_time deadline, struct tn__http_answe
     size_t length = http->line_bytes;
     while (bytes != NULL && status == TN_OK && http->response.state != TN_RESPONSE_DONE) {
         if (length == size) {
-            char *larger = size >= TN_HTTP_BODY_BYTES_MAX ? NULL : realloc(bytes, size * 2 + 1);
+            char *larger = size >= http->body_bytes_max ? NULL : realloc(bytes, size * 2 + 1);
             if (larger == NULL) {
                 status =
                     fail(http, TN_ERROR_TOO_LARGE, "the answer of %s is too long", http->endpoint);

@@ -63,6 +63,7 @@ struct tn__http {
     bool used;          /* a request has gone over this connection */
     bool is_witness;    /* a witness has refused the last request */
     void *session;      /* TLS of this connection */
+    size_t body_bytes_max; /* of an answer: a power of two; at first TN_HTTP_BODY_BYTES_MAX */
     struct tn__response response;
     size_t input_start; /* received, not yet decoded: input[start..end) */
     size_t input_end;

@@ -42,7 +42,8 @@ void tn__progress_show(void *progress, uint64_t done, uint64_t all)
     memset(bar, '#', percent * WIDTH / 100);
     bar[WIDTH] = '\0';
     tn__progress_bytes(bytes, sizeof(bytes), done);
-    fprintf(stderr, "\r%s [%s] %2u %%  %-12s", own->what, bar, (unsigned)percent, bytes);
+    fprintf(stderr, "\r%s [%s] %2u %%  %-12s", own->what, bar, (unsigned)percent,
+            own->hides_bytes ? "" : bytes);
     fflush(stderr);
 }
 

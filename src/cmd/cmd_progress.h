@@ -11,6 +11,7 @@
 struct tn__progress {
     const char *what; /* "saving", "checking" */
     bool is_shown;    /* the caller sets it by tn__progress_wanted() */
+    bool hides_bytes; /* the numbers count something else, so only the percentage is shown */
     tn_time next;     /* when it may be drawn again */
 };
 

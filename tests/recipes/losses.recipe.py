@@ -36,6 +36,24 @@ def replace(world, host):
     expect(list(host.path("/var/lib").glob("tenure.*/*.wal")), "the old log is kept")
 
 
+@RECOVERY.tests("A mistaken deletion")
+def a_prefix_that_was_deleted_by_mistake_comes_back(world):
+    host = world.members[0]
+    world.sh(host, "for i in $(seq 20); do tenure put /app/$i value-$i; done")
+    before = world.sh(host, "tenure get /app/ --prefix")
+    world.sh(host, "tenure del /app/ --prefix")
+    revision, _, summary = world.sh(host, RECOVERY.block("tenure history")).splitlines()[-1].split(
+        "\t")
+    expect("20 deleted" in summary, "the history ends with the deletion", summary)
+    rollback = replaced(RECOVERY.block("tenure rollback"), "1041", str(int(revision) - 1))
+    expect(world.at_terminal(host, rollback, "yes"), "the command asks first")
+    expect(world.sh(host, "tenure get /app/ --prefix") == before, "the keys are back")
+    until = replaced(RECOVERY.inline("--until M"), "M", revision)
+    out = world.sh(host, f"{rollback.strip()} {until} {RECOVERY.inline('--leased')}")
+    expect("0 restored, 0 deleted, 20 were equal" in out, "a repetition changes nothing", out)
+    world.sh(host, "tenure del /app/ --prefix")
+
+
 @OPERATIONS.tests("A member's log is damaged")
 def a_member_with_a_damaged_log_fetches_what_it_has_lost(world):
     host = world.members[2]
@@ -173,6 +191,7 @@ def a_dead_member_is_removed_and_another_machine_joins(world):
 
 play(ManualWorld,
      three_machines_become_a_cluster,
+     a_prefix_that_was_deleted_by_mistake_comes_back,
      a_member_with_a_damaged_log_fetches_what_it_has_lost,
      a_member_that_was_down_for_long_copies_a_checkpoint,
      the_founder_loses_its_disk_and_is_replaced,

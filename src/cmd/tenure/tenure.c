@@ -87,6 +87,8 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
         [TN_TOOL_PUT] = tn__tool_put,
         [TN_TOOL_DEL] = tn__tool_del,
         [TN_TOOL_WATCH] = tn__tool_watch,
+        [TN_TOOL_HISTORY] = tn__tool_history,
+        [TN_TOOL_ROLLBACK] = tn__tool_rollback,
         [TN_TOOL_TXN] = tn__tool_txn,
         [TN_TOOL_LEASE] = tn__tool_lease,
         [TN_TOOL_DU] = tn__tool_du,

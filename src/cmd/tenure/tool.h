@@ -51,6 +51,8 @@ enum tn__tool_command {
     TN_TOOL_PUT,
     TN_TOOL_DEL,
     TN_TOOL_WATCH,
+    TN_TOOL_HISTORY,
+    TN_TOOL_ROLLBACK,
     TN_TOOL_TXN,
     TN_TOOL_LEASE,
     TN_TOOL_DU,
@@ -206,6 +208,8 @@ int tn__tool_get(struct tn__tool *tool);
 int tn__tool_put(struct tn__tool *tool);
 int tn__tool_del(struct tn__tool *tool);
 int tn__tool_watch(struct tn__tool *tool);
+int tn__tool_history(struct tn__tool *tool);
+int tn__tool_rollback(struct tn__tool *tool);
 int tn__tool_txn(struct tn__tool *tool);
 int tn__tool_lease(struct tn__tool *tool);
 int tn__tool_du(struct tn__tool *tool);

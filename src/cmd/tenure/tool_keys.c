@@ -137,7 +137,13 @@ int tn__tool_del(struct tn__tool *tool)
         tn__tool_print(answer.json);
         return TN_CMD_DONE;
     }
-    printf("%lld\n", (long long)tn__tool_integer(answer.json, "deleted"));
+    long long deleted = tn__tool_integer(answer.json, "deleted");
+    long long revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+    printf("%lld\n", deleted);
+    if (deleted > 0 && isatty(STDOUT_FILENO) != 0) {
+        printf("This is revision %lld. To undo it, use tenure rollback with --rev %lld\n", revision,
+               revision - 1);
+    }
     json_decref(answer.json);
     return TN_CMD_DONE;
 }

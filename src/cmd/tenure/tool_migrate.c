@@ -20,17 +20,12 @@
 
 #include "cmd/tenure/tool_import.h"
 #include "cmd/tenure/tool_store.h"
+#include "cmd/tenure/tool_walk.h"
 #include "kv/kv_import.h"
 #include "os/clock.h"
 
 /* The marker. Its value names the source. */
 #define MARKER TN_KV_IMPORT_MARKER
-
-/* Pairs of one answer. For each answer the server counts all keys that follow, so few long answers
- * are much faster than many short ones. Their length grows until they have so many bytes. */
-#define PAGE_PAIRS_MIN 100
-#define PAGE_PAIRS_MAX 10000
-#define PAGE_BYTES (4U << 20)
 
 /* What goes into one transaction. */
 #define BATCH_OPERATIONS 100U
@@ -39,22 +34,10 @@
 #define BAR_COLUMNS 30
 #define BAR_NS (100 * TN_MILLISECOND)
 
-/* One store, walked in the order of keys. */
-struct side {
-    struct tn__tool *tool;
-    int64_t revision; /* that is read; 0: the present one */
-    int64_t count;    /* keys, by the first answer */
-    json_int_t limit; /* of pairs in the next answer */
-    json_t *answer;   /* the last one */
-    size_t at;        /* the next pair of it */
-    const json_t *pair;
-    struct tn__tool_bytes key; /* of `pair`; .at NULL: the walk has not begun */
-};
-
 struct migration {
     struct tn__tool *tool; /* of the command */
-    struct side from;
-    struct side to;
+    struct tn__walk from;
+    struct tn__walk to;
     json_t *operations; /* of the next transaction */
     size_t operations_bytes;
     json_t *leased;  /* pairs that wait for their leases */
@@ -73,95 +56,14 @@ struct migration {
 
 /* ---- Walking ------------------------------------------------------------------------------- */
 
-static void end_walk(struct side *side)
-{
-    json_decref(side->answer);
-    free(side->key.at);
-    side->answer = NULL;
-    side->pair = NULL;
-    side->at = 0;
-    side->key = (struct tn__tool_bytes){0};
-}
-
-/* How many pairs to ask for after this answer. */
-static json_int_t next_limit(const struct side *side)
-{
-    const json_t *pair;
-    size_t i;
-    size_t bytes = 0;
-    json_array_foreach(json_object_get(side->answer, "kvs"), i, pair)
-    {
-        bytes += strlen(tn__tool_text(pair, "value", ""));
-    }
-    json_int_t limit = bytes > PAGE_BYTES ? side->limit / 4 : side->limit * 4;
-    return limit < PAGE_PAIRS_MIN   ? PAGE_PAIRS_MIN
-           : limit > PAGE_PAIRS_MAX ? PAGE_PAIRS_MAX
-                                    : limit;
-}
-
-/* The next pairs, from behind the last key on. */
-static int fetch(struct side *side)
-{
-    struct tn__tool_answer answer;
-    size_t length = side->key.at != NULL ? side->key.count + 1 : 1; /* the key and a zero */
-    const char *key = side->key.at != NULL ? side->key.at : "";
-    json_t *request = json_pack("{s:o, s:o, s:i, s:I}", "key", tn__tool_encode(key, length),
-                                "range_end", tn__tool_encode("", 1), "limit", side->limit,
-                                "revision", (json_int_t)side->revision);
-    int status = tn__tool_ask(side->tool, "/v3/kv/range", request, &answer);
-    if (status != TN_CMD_DONE) {
-        return status;
-    }
-    if (side->key.at == NULL) {
-        const json_t *header = json_object_get(answer.json, "header");
-        side->count = tn__tool_integer(answer.json, "count");
-        side->revision =
-            side->revision != 0 ? side->revision : tn__tool_integer(header, "revision");
-    }
-    json_decref(side->answer);
-    side->answer = answer.json;
-    side->at = 0;
-    side->limit = next_limit(side);
-    return TN_CMD_DONE;
-}
-
 /* Go to the next pair; `pair` is NULL behind the last one. The marker is passed over. */
-static int next(struct side *side)
+static int next(struct tn__walk *side)
 {
-    do {
-        const json_t *pairs = json_object_get(side->answer, "kvs");
-        bool more = side->answer == NULL || tn__tool_flag(side->answer, "more");
-        if (side->at == json_array_size(pairs) && more) {
-            int status = fetch(side);
-            if (status != TN_CMD_DONE) {
-                return status;
-            }
-            pairs = json_object_get(side->answer, "kvs");
-        }
-        side->pair = json_array_get(pairs, side->at);
-        if (side->pair == NULL) {
-            return TN_CMD_DONE;
-        }
-        side->at++;
-        free(side->key.at);
-        side->key = tn__tool_decode(side->pair, "key");
-        if (side->key.at == NULL) {
-            return tn__tool_fail(side->tool, TN_CMD_FAILED, "memory", "out of memory");
-        }
-    } while (side->key.count == strlen(MARKER) &&
-             memcmp(side->key.at, MARKER, side->key.count) == 0);
-    return TN_CMD_DONE;
-}
-
-/* Below 0: the first side has a key that the second one lacks. Above 0: the reverse. */
-static int compare_keys(const struct side *a, const struct side *b)
-{
-    if (a->pair == NULL || b->pair == NULL) {
-        return (a->pair == NULL) - (b->pair == NULL);
-    }
-    size_t common = a->key.count < b->key.count ? a->key.count : b->key.count;
-    int order = memcmp(a->key.at, b->key.at, common);
-    return order != 0 ? order : (a->key.count > b->key.count) - (a->key.count < b->key.count);
+    int status = tn__walk_next(side);
+    bool is_marker = status == TN_CMD_DONE && side->pair != NULL &&
+                     side->key.count == strlen(MARKER) &&
+                     memcmp(side->key.at, MARKER, side->key.count) == 0;
+    return is_marker ? tn__walk_next(side) : status;
 }
 
 static bool are_equal(const json_t *a, const json_t *b)
@@ -259,19 +161,19 @@ static int delete_key(struct migration *migration, const json_t *pair)
 /* What the copy does where the sides differ. Keys with a lease wait for it. */
 static int repair(struct migration *migration, int order)
 {
-    const struct side *from = &migration->from;
+    const struct tn__walk *from = &migration->from;
     if (order > 0) {
         return delete_key(migration, migration->to.pair);
     }
     if (tn__tool_integer(from->pair, "lease") != 0) {
-        json_array_append(migration->leased, (json_t *)(uintptr_t)from->pair);
+        json_array_append(migration->leased, from->pair);
         return TN_CMD_DONE;
     }
     return put(migration, from->pair);
 }
 
 /* Does a store have the lease? `*left` and `*granted` get its times in seconds. */
-static int find_lease(struct side *side, json_int_t id, json_int_t *left, json_int_t *granted)
+static int find_lease(struct tn__walk *side, json_int_t id, json_int_t *left, json_int_t *granted)
 {
     struct tn__tool_answer answer;
     int status =
@@ -301,15 +203,15 @@ static int count(struct migration *migration, int order)
 static int walk(struct migration *migration, const char *what,
                 int (*differ)(struct migration *migration, int order))
 {
-    struct side *from = &migration->from;
-    struct side *to = &migration->to;
+    struct tn__walk *from = &migration->from;
+    struct tn__walk *to = &migration->to;
     migration->keys = 0;
     migration->bytes = 0;
     to->revision = 0;
     int status = next(from);
     status = status == TN_CMD_DONE ? next(to) : status;
     while (status == TN_CMD_DONE && (from->pair != NULL || to->pair != NULL)) {
-        int order = compare_keys(from, to);
+        int order = tn__walk_compare(from, to);
         if (order != 0 || !are_equal(from->pair, to->pair)) {
             status = differ(migration, order);
         }
@@ -324,8 +226,8 @@ static int walk(struct migration *migration, const char *what,
         }
         draw(migration, what);
     }
-    end_walk(from);
-    end_walk(to);
+    tn__walk_end(from);
+    tn__walk_end(to);
     return status;
 }
 
@@ -410,7 +312,7 @@ static int ask_target(struct migration *migration, json_t *compare, json_t *oper
 }
 
 /* The number of a side's cluster, and its present revision. */
-static int look_at(const struct side *side, char cluster[32], int64_t *revision)
+static int look_at(const struct tn__walk *side, char cluster[32], int64_t *revision)
 {
     struct tn__tool_answer answer;
     json_t *request = tn__tool_range(MARKER, strlen(MARKER), false);
@@ -582,7 +484,7 @@ static int run(struct migration *migration)
 }
 
 /* The endpoints of one side. False after a complaint. */
-static bool open_side(const struct tn__tool *tool, struct side *side, const char *option,
+static bool open_side(const struct tn__tool *tool, struct tn__walk *side, const char *option,
                       const char *ca, const char *certificate, const char *key)
 {
     side->tool = calloc(1, sizeof(*side->tool));
@@ -590,7 +492,6 @@ static bool open_side(const struct tn__tool *tool, struct side *side, const char
         tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
         return false;
     }
-    side->limit = PAGE_PAIRS_MIN;
     side->tool->options = tool->options;
     side->tool->json = tool->json;
     side->tool->side = option;
@@ -601,7 +502,7 @@ static bool open_side(const struct tn__tool *tool, struct side *side, const char
     return is_open;
 }
 
-static void close_side(struct side *side)
+static void close_side(struct tn__walk *side)
 {
     if (side->tool != NULL) {
         tn__tool_close(side->tool);

@@ -178,6 +178,26 @@ static const struct tn__flags_command command_table[] = {
                        .arguments_max = 1,
                        .epilogue = "Changes of locks: tenure locks --watch\n" STORE_STATUSES(
                            "no such key or lease")},
+    [TN_TOOL_HISTORY] =
+        {.name = "history",
+         .arguments = "KEY",
+         .help = "list the past changes of a key, with their revisions",
+         .arguments_min = 1,
+         .arguments_max = 1,
+         .epilogue =
+             "A revision with more than 10 changes is summed up. To undo revision R, give\n"
+             "R - 1 to tenure rollback. At etcd the list may end only after the server was\n"
+             "quiet for the time of --timeout.\n"},
+    [TN_TOOL_ROLLBACK] =
+        {.name = "rollback",
+         .arguments = "KEY --rev REVISION",
+         .help = "undo changes: give keys the values of a revision",
+         .arguments_min = 1,
+         .arguments_max = 1,
+         .epilogue =
+             "Keys that were created since are deleted. It shows the changes and asks first.\n"
+             "It is not atomic. Keys that change meanwhile are skipped.\n" STORE_STATUSES(
+                 "keys were skipped")},
     [TN_TOOL_TXN] =
         {.name = "txn",
          .arguments = "",
@@ -267,6 +287,9 @@ static const struct tn__flags_command command_table[] = {
                       .epilogue = "With --prefix \"\" a permission is for all keys.\n"},
 };
 
+_Static_assert(sizeof(command_table) / sizeof(command_table[0]) <= 31,
+               "ON() needs a bit for each command, and the highest bit means all but these");
+
 static const struct tn__flag option_table[] = {
     TN_FLAG(ENDPOINT, "endpoints",
             "client ports of the members. The next one is\nasked if one does not answer",
@@ -299,7 +322,8 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "verify", "check all of FILE, and write nothing. No server\nis asked",
             .commands = ON(TN_TOOL_BACKUP)),
     TN_FLAG(SWITCH, "yes", "do not ask",
-            .commands = ON(TN_TOOL_RECOVER) | ON(TN_TOOL_GROUPS) | ON(TN_TOOL_BACKUP)),
+            .commands = ON(TN_TOOL_RECOVER) | ON(TN_TOOL_GROUPS) | ON(TN_TOOL_BACKUP) |
+                        ON(TN_TOOL_ROLLBACK)),
     TN_FLAG(DURATION, "wait",
             "how long to wait for the lock. 0: do not wait,\nstatus 3 if it is locked [for ever]",
             .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_LOCK)),
@@ -348,11 +372,20 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_LOCKS)),
     TN_FLAG(SWITCH, "prefix", "all that begin with the text",
             .commands = ON(TN_TOOL_LOCKS) | ON(TN_TOOL_GET) | ON(TN_TOOL_DEL) | ON(TN_TOOL_WATCH) |
-                        ON(TN_TOOL_ROLE)),
+                        ON(TN_TOOL_HISTORY) | ON(TN_TOOL_ROLLBACK) | ON(TN_TOOL_ROLE)),
     TN_FLAG(NUMBER, "rev",
             "get: the state at this revision. watch: begin with\nthis revision [the next change]",
             .argument = "REVISION", .most = INT64_MAX,
             .commands = ON(TN_TOOL_GET) | ON(TN_TOOL_WATCH)),
+    TN_FLAG(NUMBER, "rev", "begin with this revision [the oldest]", .argument = "REVISION",
+            .most = INT64_MAX, .commands = ON(TN_TOOL_HISTORY)),
+    TN_FLAG(NUMBER, "rev", "the revision to go back to", .argument = "REVISION", .least = 1,
+            .most = INT64_MAX, .commands = ON(TN_TOOL_ROLLBACK)),
+    TN_FLAG(NUMBER, "until", "skip keys that changed after this revision\n[the present one]",
+            .argument = "REVISION", .least = 1, .most = INT64_MAX,
+            .commands = ON(TN_TOOL_ROLLBACK)),
+    TN_FLAG(SWITCH, "leased", "also keys with a lease. This can give a lock\ntwo holders",
+            .commands = ON(TN_TOOL_ROLLBACK)),
     TN_FLAG(NUMBER, "limit", "at most so many keys [all]", .most = INT64_MAX,
             .commands = ON(TN_TOOL_GET)),
     TN_FLAG(NUMBER, "limit",

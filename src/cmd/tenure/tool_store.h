@@ -36,6 +36,11 @@ int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__tool_answ
 int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
                     struct tn__tool_answer *answer);
 
+/* Send the requests of a watch to the current endpoint, or to the first one after it that serves.
+ * Returns the endpoint, whose lines are the messages; or NULL, with the reason in `why`. */
+struct tn__http *tn__tool_begin_watch(struct tn__tool *tool, const char *body, tn_time end,
+                                      char why[TN_HTTP_WHY_BYTES]);
+
 /* Complain about an error of etcd's API, with what to do next. Takes its JSON. */
 int tn__tool_store_refused(struct tn__tool *tool, json_t *error);
 

@@ -49,14 +49,10 @@ static void explain(struct tn__http *node, struct tn__http_answer *head, tn_time
     json_decref(error);
 }
 
-/* Begin at the current endpoint, or at the first one after it that serves. False: `why`. */
-static bool begin(struct watch *watch, tn_time end, char why[TN_HTTP_WHY_BYTES])
+struct tn__http *tn__tool_begin_watch(struct tn__tool *tool, const char *body, tn_time end,
+                                      char why[TN_HTTP_WHY_BYTES])
 {
-    struct tn__tool *tool = watch->tool;
-    json_t *request = make_request(watch);
-    char *body = json_dumps(request, JSON_COMPACT);
-    json_decref(request);
-    for (uint32_t left = tool->nodes_count; left > 0 && watch->node == NULL; left--) {
+    for (uint32_t left = tool->nodes_count; left > 0; left--) {
         struct tn__http *node = &tool->nodes[tool->current];
         struct tn__http_answer head;
         tn_time share = tn__http_share(end, left);
@@ -68,11 +64,20 @@ static bool begin(struct watch *watch, tn_time end, char why[TN_HTTP_WHY_BYTES])
         } else if (head.status != 200) {
             explain(node, &head, share, why);
         } else {
-            watch->node = node;
-            break;
+            return node;
         }
         tool->current = (tool->current + 1) % tool->nodes_count;
     }
+    return NULL;
+}
+
+/* False: `why`. */
+static bool begin(struct watch *watch, tn_time end, char why[TN_HTTP_WHY_BYTES])
+{
+    json_t *request = make_request(watch);
+    char *body = json_dumps(request, JSON_COMPACT);
+    json_decref(request);
+    watch->node = tn__tool_begin_watch(watch->tool, body, end, why);
     free(body);
     return watch->node != NULL;
 }
