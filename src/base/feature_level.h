@@ -135,4 +135,8 @@
  * leaving member to leave. */
 #define TN_FEATURE_CANCELLING 4U
 
+/* From this feature level on, a member may send state machines that are ahead of the checkpoint
+ * that they come with (replica/apply/executor_files.c). */
+#define TN_FEATURE_MACHINES_AHEAD 4U
+
 #endif

@@ -321,6 +321,75 @@ static void K6_a_name_that_leaves_the_directory_is_refused(void **state)
     assert_int_equal(members[2].loads, 0);
 }
 
+/* The index of the member that leads, as member 0 knows it. */
+static uint32_t await_leader(void)
+{
+    tn_node_id leader;
+    AWAIT((leader = status_of(0).log.leader) != 0);
+    return leader - 1U;
+}
+
+/* Member 2 is behind, and the follower is gone. The leader accepts one more value. Its files get
+ * that value, as if the follower had accepted it too, and a crash had lost the record of the
+ * commit. Their slot is too high by `surplus`. Returns the leader. */
+static uint32_t leave_files_ahead(uint64_t surplus)
+{
+    const struct tn_propose_options options = {.machine = 1, .timeout_ns = CLUSTER_PATIENCE_NS};
+    leave_behind();
+    uint32_t leader = await_leader();
+    assert_in_range(leader, 0, 1);
+    struct member *member = &members[leader];
+    cluster_stop(&cluster, 1 - leader);
+    uint64_t slot = status_of(leader).log.proposed + 1;
+    assert_int_equal(tn_group_propose(member->group, "\1\1", 2, &options, on_answer, NULL, NULL),
+                     TN_OK);
+    AWAIT(status_of(leader).log.proposed == slot);
+    assert_int_equal(tn_group_close(member->group), TN_OK);
+    member->ledger.state.balances[1] += 1;
+    assert_int_equal(inner.commit(member, 0, slot + surplus), TN_OK);
+    assert_int_equal(try_open(leader, 1, false), TN_OK);
+    assert_true(status_of(leader).log.retained > MANY / 2);
+    return leader;
+}
+
+/* The sender can't commit without the other's vote, and that one can't vote without the files. But
+ * files with a slot that no member has accepted are of another log. */
+static void K6_files_that_are_ahead_of_the_log_are_sent(void **state)
+{
+    (void)state;
+    const struct tn_propose_options options = {.machine = 1, .timeout_ns = CLUSTER_PATIENCE_NS};
+    uint32_t sender = leave_files_ahead(1000);
+    struct member *member = &members[sender];
+    start(2);
+    AWAIT(status_of(2).log.needs_checkpoint);
+    assert_int_equal(tn_group_read_wait(members[2].group, TN_READ_LATEST, TN_SECOND / 2, NULL),
+                     TN_ERROR_TIMEOUT);
+    assert_int_equal(member->pins, 0);
+    assert_int_equal(tn_group_close(member->group), TN_OK);
+    assert_int_equal(inner.commit(member, 0, member->ledger.state.slot - 1000), TN_OK);
+    assert_int_equal(try_open(sender, 1, false), TN_OK);
+    assert_int_equal(balance_at(2), MANY + 2);
+    assert_int_equal(members[2].loads, 1);
+    assert_int_equal(tn_group_propose_wait(members[2].group, "\1\1", 2, &options, NULL, 0, NULL),
+                     TN_OK);
+    assert_int_equal(tn_group_checkpoint(members[2].group, CLUSTER_PATIENCE_NS), TN_OK);
+    assert_int_equal(balance_at(sender), MANY + 3);
+    assert_int_equal(balance_at(2), MANY + 3);
+}
+
+static void K6_a_start_finishes_the_load_of_files_that_are_ahead(void **state)
+{
+    (void)state;
+    (void)leave_files_ahead(0);
+    members[2].load_error = TN_ERROR_DISK_FULL;
+    start(2);
+    cluster_await_log(&cluster, 2, "state machine 1 could not load its state");
+    cluster_stop(&cluster, 2);
+    members[2].load_error = TN_OK;
+    start(2);
+    assert_int_equal(balance_at(2), MANY + 2);
+}
+
 /* ---- Options --------------------------------------------------------------------------------- */
 
 static void a_group_can_wait_for_a_machine_that_it_lacks(void **state)
@@ -371,6 +440,8 @@ int main(void)
         cmocka_unit_test_teardown(K6_a_member_that_is_behind_gets_the_files, end),
         cmocka_unit_test_teardown(K6_a_start_finishes_an_interrupted_load_without_the_sender, end),
         cmocka_unit_test_teardown(K6_a_name_that_leaves_the_directory_is_refused, end),
+        cmocka_unit_test_teardown(K6_files_that_are_ahead_of_the_log_are_sent, end),
+        cmocka_unit_test_teardown(K6_a_start_finishes_the_load_of_files_that_are_ahead, end),
         cmocka_unit_test_teardown(a_group_can_wait_for_a_machine_that_it_lacks, end),
         cmocka_unit_test_teardown(an_opening_can_wait_for_its_admission, end),
     };

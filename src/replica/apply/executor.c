@@ -118,7 +118,7 @@ static bool run_machine(struct tn__executor *executor, const struct call *call, 
     const struct tn__executor_options *options = &executor->options;
     tn_assert(place < options->machines_count && executor->machines[place].execute != NULL);
     tn_assert(call->slot == executor->state.slot + 1 && executor->reply.count == 0);
-    if (call->slot <= executor->covered[place]) {
+    if (call->slot <= executor->given[place]) {
         executor->reply.unknown = true;
         return true;
     }
@@ -435,7 +435,7 @@ void tn__executor_begin_checkpoint(struct tn__executor *executor)
         return;
     }
     tn_assert(executor->state.slot == tn__executor_executed(executor));
-    tn_assert(executor->state.slot >= executor->covered_most);
+    tn_assert(executor->state.slot >= executor->ahead_upto);
     if (tn__executor_passed_over(executor) != 0) { /* since the loop has looked */
         tn__checkpoints_refuse(&executor->checkpoints, TN_ERROR_NOT_FOUND);
     } else {

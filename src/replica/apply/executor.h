@@ -213,6 +213,7 @@ struct tn__executor_run {
 struct tn__executor_files {
     uint32_t pinned;                   /* a bit for the place of each machine with pinned files */
     uint64_t awaited[TN_MACHINES_MAX]; /* the slot that a checkpoint needs it to cover; 0: none */
+    _Atomic uint64_t log_end;          /* the loop's: an export may be ahead up to this slot */
 };
 
 /* What each commit and each execution reads stands together, at the beginning (sweep.h). */
@@ -266,7 +267,8 @@ struct tn__executor {
     struct tn_state_machine machines[TN_MACHINES_MAX];
     uint64_t covered[TN_MACHINES_MAX]; /* by each machine's own durable state, at the start */
     uint64_t covered_most;
-    uint64_t given[TN_MACHINES_MAX];    /* the last slot that each has executed, or `covered` */
+    uint64_t ahead_upto;                /* the same, or what a copied checkpoint has brought */
+    uint64_t given[TN_MACHINES_MAX];    /* the last slot that each has executed or loaded */
     struct tn__skipped_slots skipped;   /* the loop's: of the slots up to `passed` (K4) */
     struct tn__checkpoints checkpoints; /* of its owner at the time */
     struct tn__transfer transfer;       /* likewise */

@@ -8,10 +8,16 @@
  *
  * When another member needs the state, the executor makes an *export* between two runs. It pins the
  * machines' files, and writes a checkpoint that lists them. That checkpoint has no name, and never
- * becomes the group's. transfer.h sends both. */
+ * becomes the group's. transfer.h sends both.
+ *
+ * After a crash a machine may be ahead of the slots that the log knows as committed. Committing
+ * them again may need the vote of the member that waits for the export. So the machine is sent as
+ * it is, with its slot, and the receiver passes over its values as after a restart. A machine that
+ * is ahead of all that was accepted may be of another log, and is not sent. */
 #include "replica/apply/executor.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 /* How often covered() is polled while a checkpoint waits for an idle machine. */
 #define COVERED_POLL_NS (250 * TN_MILLISECOND)
@@ -78,7 +84,8 @@ enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above)
     if (executor->state.level < TN_FEATURE_MACHINE_FILES) {
         return TN_EXPORT_NOT_NEEDED;
     }
-    bool is_whole = executor->run.machines == 0 && executor->state.slot >= executor->covered_most &&
+    uint64_t log_end = tn__larger(executor->state.slot, atomic_load(&executor->files.log_end));
+    bool is_whole = executor->run.machines == 0 && executor->ahead_upto <= log_end &&
                     tn__executor_passed_over(executor) == 0 &&
                     tn__executor_halted(executor) == TN_HALT_NONE &&
                     tn__executor_saves_all(executor, false);

@@ -73,7 +73,10 @@ bool tn__executor_end_load(struct tn__executor *executor, struct tn_log_recovere
     uint64_t kept = tn__smaller(executor->passed, executor->readable);
     checkpoints->gap_first = kept >= checkpoints->gap_end ? kept + 1 : checkpoints->gap_first;
     checkpoints->gap_end = executor->skipped.complete_from = slot + 1;
-    executor->queued = executor->passed = slot;
+    executor->queued = executor->passed = executor->ahead_upto = slot;
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        executor->ahead_upto = tn__larger(executor->ahead_upto, executor->given[i]);
+    }
     if (slot > tn__executor_committed(executor)) {
         atomic_store_explicit(&executor->committed, slot, memory_order_release);
         executor->readable = executor->noted_slot = slot;

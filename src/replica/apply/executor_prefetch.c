@@ -49,8 +49,7 @@ void tn__executor_prefetch_machines(const struct tn__executor *executor)
 {
     TN__PREFETCH_MEMBERS(executor, options, state.configurations.count);
     TN__PREFETCH_MEMBERS(executor, state.once, machines[0]);
-    TN__PREFETCH_MEMBERS(executor, covered[0], covered[0]);
-    TN__PREFETCH_MEMBERS(executor, covered_most, covered_most);
+    TN__PREFETCH_MEMBERS(executor, covered_most, given[0]);
     TN__PREFETCH_MEMBERS(executor, checkpoints.state, checkpoints.state);
     TN__PREFETCH_MEMBERS(executor, transfer.receiver.job, transfer.sender.job);
 }

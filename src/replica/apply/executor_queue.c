@@ -34,6 +34,13 @@ static bool machines_are_valid(const struct tn__executor_options *options)
     return true;
 }
 
+/* At the start, the machine has this slot before any execution. */
+static void note_covered(struct tn__executor *executor, uint32_t place, uint64_t slot)
+{
+    executor->covered[place] = executor->given[place] = slot;
+    executor->covered_most = executor->ahead_upto = tn__larger(executor->covered_most, slot);
+}
+
 /* Ask each machine which slots its own durable state covers. */
 static void ask_covered(struct tn__executor *executor)
 {
@@ -42,9 +49,7 @@ static void ask_covered(struct tn__executor *executor)
         const struct tn_state_machine *machine = &executor->machines[i];
         uint64_t covered =
             machine->covered != NULL ? machine->covered(machine->data, options->group) : 0;
-        executor->covered[i] = executor->given[i] = covered;
-        executor->covered_most =
-            covered > executor->covered_most ? covered : executor->covered_most;
+        note_covered(executor, i, covered);
     }
 }
 
@@ -170,6 +175,11 @@ int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from,
     *machine = target.machine;
     executor->positions.holders = target.holders;
     tn__executor_note_foreign(executor, target.is_foreign);
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        if (executor->given[i] > executor->state.slot) { /* K6: it was sent ahead of the log */
+            note_covered(executor, i, executor->given[i]);
+        }
+    }
     return error;
 }
 
@@ -427,7 +437,7 @@ bool tn__executor_wants_checkpoint(struct tn__executor *executor, tn_time now, u
     uint64_t executed = tn__executor_executed(executor);
     return obstacle != TN_CHECKPOINT_NO_SAVE && obstacle != TN_CHECKPOINT_NO_MACHINE &&
            tn__executor_halted(executor) != TN_HALT_LEFT && !executor->loading.is_under_way &&
-           executed >= executor->covered_most &&
+           executed >= executor->ahead_upto &&
            tn__checkpoints_look(&executor->checkpoints, executed, bytes, now, random);
 }
 

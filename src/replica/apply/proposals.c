@@ -379,7 +379,8 @@ struct tn__call *tn__proposals_caller(struct tn__proposals *proposals,
                                       const struct tn_log_entry *entry)
 {
     if (proposals->lists[TN_CALL_GIVEN].count + proposals->lists[TN_CALL_CANCELLING].count == 0 ||
-        entry->value.handle == 0 || proposals->refusal != TN_OK) {
+        entry->value.handle == 0 || proposals->refusal != TN_OK ||
+        entry->slot <= proposals->loaded) { /* K6: a loaded machine has it, without its result */
         return NULL;
     }
     struct tn__block *block = tn__block_of(entry->value.handle);
@@ -429,7 +430,7 @@ void tn__proposals_executed(struct tn__proposals *proposals, uint64_t slot, tn_t
 void tn__proposals_loaded(struct tn__proposals *proposals, uint64_t slot, tn_time now)
 {
     struct tn__call *call = proposals->lists[TN_CALL_GIVEN].first;
-    tn_assert(slot > proposals->loaded);
+    tn_assert(slot >= proposals->loaded);
     proposals->loaded = slot;
     while (call != NULL) {
         struct tn__call *next = call->next;

@@ -181,7 +181,7 @@ static int load_files(struct tn__checkpoint_target *target, const struct tn__che
             return error;
         }
         uint64_t covered = machine->covered(machine->data, target->group);
-        if (covered < needed || covered > head->slot) {
+        if (covered < needed || covered > tn__larger(head->slot, needed)) {
             return TN_ERROR_CONFLICT;
         }
     }

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/numbers.h"
 
 /* ---- What the transfer asks for -------------------------------------------------------------- */
 
@@ -54,7 +55,7 @@ static void take_over(struct tn__replica_group *group, const struct tn_log_recov
 {
     struct tn__replica *replica = group->replica;
     struct tn_log_status status;
-    tn__proposals_loaded(group->proposals, found->committed, replica->now);
+    tn__proposals_loaded(group->proposals, group->executor->ahead_upto, replica->now);
     const struct tn__checkpoints *checkpoints = &group->executor->checkpoints;
     if (replica->world.keep != NULL) {
         replica->world.keep(replica->world.context, group->id,
@@ -201,6 +202,10 @@ void tn__replica_transfer_message(struct tn__replica_group *group,
             tn__transfer_heard(&group->executor->transfer, group->replica->now);
         }
         return;
+    }
+    if (tn__replica_level(group->replica) >= TN_FEATURE_MACHINES_AHEAD) {
+        atomic_store(&group->executor->files.log_end,
+                     tn__larger(status.proposed, status.recovery_end));
     }
     tn__transfer_message(&group->executor->transfer, message, bytes, count, group->replica->now);
     tn__replica_look_at_transfer(group);

@@ -131,7 +131,7 @@ static int load_files(void *data, uint32_t index, const char *directory)
         return TN_ERROR_DAMAGED;
     }
     group->registers = group->staged = first.database.registers;
-    group->committed_slot = first.database.slot;
+    group->covered = group->committed_slot = first.database.slot; /* it may be ahead of the log */
     make_durable(group);
     group->process->world->counts.file_loads += 1;
     return TN_OK;
