@@ -37,6 +37,29 @@ static struct wording of_delay(enum tn__obstacle_kind kind)
     }
 }
 
+/* Why a dissolution or a cancellation is refused. */
+static struct wording of_refusal(enum tn__obstacle_kind kind)
+{
+    switch (kind) {
+    case TN_OBSTACLE_HAS_LEADER:
+        return (struct wording){"& has a quorum, and a member leads it",
+                                "Close it at all members first"};
+    case TN_OBSTACLE_TOO_LATE:
+        return (struct wording){"it is too late, as the vote of @ has already changed",
+                                "Wait for the end. A new voter can then be removed, and a removed "
+                                "member can join again with an empty data directory"};
+    case TN_OBSTACLE_REPLACED:
+        return (struct wording){"a new member has taken the name @, and that can't be undone",
+                                "Let the replacement end, or remove the new member"};
+    case TN_OBSTACLE_LEAVES_CLUSTER:
+        return (struct wording){"@ leaves the cluster", "Take that back: tenure members cancel @"};
+    case TN_OBSTACLE_NOTHING_PENDING:
+        return (struct wording){"no change is pending", "See tenure members, and tenure groups"};
+    default:
+        return of_delay(kind);
+    }
+}
+
 /* The obstacles that have a different remedy in a program's group. */
 static struct wording in_group(enum tn__obstacle_kind kind)
 {
@@ -140,22 +163,8 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"@ has the only copy of &",
                                 "Start it with its data, and wait until another full member has "
                                 "caught up. If it is lost, see tenure recover"};
-    case TN_OBSTACLE_HAS_LEADER:
-        return (struct wording){"& has a quorum, and a member leads it",
-                                "Close it at all members first"};
-    case TN_OBSTACLE_TOO_LATE:
-        return (struct wording){"it is too late, as the vote of @ has already changed",
-                                "Wait for the end. A new voter can then be removed, and a removed "
-                                "member can join again with an empty data directory"};
-    case TN_OBSTACLE_REPLACED:
-        return (struct wording){"a new member has taken the name @, and that can't be undone",
-                                "Let the replacement end, or remove the new member"};
-    case TN_OBSTACLE_LEAVES_CLUSTER:
-        return (struct wording){"@ leaves the cluster", "Take that back: tenure members cancel @"};
-    case TN_OBSTACLE_NOTHING_PENDING:
-        return (struct wording){"no change is pending", "See tenure members, and tenure groups"};
     default:
-        return of_delay(kind);
+        return of_refusal(kind);
     }
 }
 
