@@ -44,9 +44,11 @@ class Table:
     def sized(self, count: int) -> int:
         return max(1, int(count * self.options.size))
 
-    def start(self, program: str = cluster.TENURED, count: int = 1) -> Servers:
+    def start(self, program: str = cluster.TENURED, count: int = 1,
+              options: tuple[str, ...] = ()) -> Servers:
         """Servers that end with the row."""
-        self.own.append(Servers(program, pathlib.Path(tempfile.mkdtemp(dir=self.folder)), count))
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+        self.own.append(Servers(program, folder, count, options=options))
         return self.own[-1]
 
     def remove_own(self) -> None:
@@ -116,6 +118,14 @@ def waiters(table: Table) -> None:
         crowded.rest()
         table.add_ratio(f"put beside {count:,} waiters, against none: processor time",
                         table.alternate(put_cost, crowded, plain), "µs", 1.2)
+
+
+def audit_log(table: Table) -> None:
+    file = table.folder / "audit.log"
+    audited, plain = table.start(options=("--audit-log", str(file))), table.start()
+    table.add_ratio("put with --audit-log, against without: processor time",
+                    table.alternate(put_cost, audited, plain), "µs", 1.1)
+    file.unlink()
 
 
 def scattered(servers: Servers, count: int) -> list[int]:
@@ -409,8 +419,8 @@ def kubernetes(table: Table) -> None:
 
 
 ROWS = {row.__name__.replace("_", "-"): row for row in (
-    idle, watchers, waiters, slow_follower, one_put, log, emptied, start, growth, page, stalls,
-    kubernetes)}
+    idle, watchers, waiters, audit_log, slow_follower, one_put, log, emptied, start, growth, page,
+    stalls, kubernetes)}
 
 
 def main() -> int:

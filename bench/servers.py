@@ -50,10 +50,11 @@ class Servers:
     """A cluster that runs. With certificates it has mTLS on the client port and the peer port."""
 
     def __init__(self, program: str, folder: pathlib.Path, count: int,
-                 tls: Certificates | None = None) -> None:
+                 tls: Certificates | None = None, options: tuple[str, ...] = ()) -> None:
         self.scheme = "https" if tls else "http"
         self.store = etcd_servers.Store(
-            program, folder, (*OPTIONS, *(tls.server_options if tls else ())), scheme=self.scheme)
+            program, folder, (*OPTIONS, *options, *(tls.server_options if tls else ())),
+            scheme=self.scheme)
         for each in (self.store.names, self.store.peers, self.store.hosts, self.store.processes):
             del each[count:]
         self.folder = folder

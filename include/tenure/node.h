@@ -304,6 +304,9 @@ struct tn_node_options {
     /* This member's `priority` as the leader of the store (tenure/group.h), up to 15. A leader
      * hands over to a member with a lower number that has caught up. [0: the most preferred] */
     uint64_t store_leader_priority;
+    /* A file that gets one JSON line for each change that a client requests at this member
+     * (docs/operations.md, "Audit log"). tn_node_reload() opens it again. [NULL: none] */
+    const char *audit_log_file;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,

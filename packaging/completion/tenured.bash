@@ -5,7 +5,7 @@ _tenured() {
     local options="--name --cluster --peers --bootstrap --join --follower --data-dir --diskless --listen-client
         --listen-peer --advertise-peer --advertise-client --lease --table --names-max --drift-ppm --want --peer-ca --backup-to
         --backup-every --backup-keep --client-connections-max --require-login
-        --etcd-version --witness --witness-log-bytes --leader-priority
+        --etcd-version --witness --witness-log-bytes --leader-priority --audit-log
         --peer-cert --peer-key --peer-crl --cluster-key-file --client-ca --client-cert --client-key
         --client-crl --permissions --insecure --config-file --log-format --log-level --help
         --version
@@ -60,7 +60,7 @@ _tenured() {
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         ;;
     --peer-ca | --peer-cert | --peer-key | --peer-crl | --cluster-key-file | --client-ca | \
-        --client-cert | --client-key | --client-crl | --permissions | --config-file | *-file)
+        --client-cert | --client-key | --client-crl | --permissions | --audit-log | --config-file | *-file)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         ;;
     --tls-min-version | --tls-max-version)

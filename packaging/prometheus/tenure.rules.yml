@@ -174,3 +174,10 @@ groups:
         annotations:
           summary: "the last scheduled backup of {{ $labels.instance }} has failed"
           description: "The member's log has the reason."
+
+      - alert: TenureAuditLogLosesLines
+        expr: increase(tenure_audit_lost_lines_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the audit log of {{ $labels.instance }} has lost lines"
+          description: "Its disk is full, slow or broken. The member's log has the reason."

@@ -94,6 +94,7 @@ const char *tn__fact_name(enum tn__fact fact)
         [TN_FACT_DISK_SMALL] = "disk_small",
         [TN_FACT_BACKUP] = "backup",
         [TN_FACT_CERTIFICATE] = "certificate",
+        [TN_FACT_AUDIT_LOG] = "audit_log",
     };
     tn_assert(fact < TN_FACTS_END && names[fact][0] != '\0');
     return names[fact];

@@ -75,6 +75,7 @@ enum tn__fact {
     TN_FACT_DISK_SMALL,     /* this witness has less free space than its bound needs */
     TN_FACT_BACKUP,         /* this member's last scheduled backup has failed */
     TN_FACT_CERTIFICATE,    /* one of this member's certificates expires soon */
+    TN_FACT_AUDIT_LOG,      /* this member's audit log loses lines */
     TN_FACTS_END,
 };
 

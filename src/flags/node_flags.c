@@ -386,6 +386,7 @@ enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
     if (!flags->program->shares) {
         options->client_connections_max = tn__flag_number(flags, "client-connections-max");
         options->client_login_required = tn__flag_switch(flags, "require-login");
+        options->audit_log_file = tn__flag_text(flags, "audit-log");
         options->store_leader_priority = tn__flag_number(flags, "leader-priority");
         options->store_etcd_version = tn__flag_text(flags, "etcd-version");
     }

@@ -123,6 +123,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(NUMBER, "client-connections-max",
             "connections of one client at once [as many as\nulimit -n allows]", .least = 1,
             .most = UINT32_MAX),
+    TN_FLAG(TEXT, "audit-log",
+            "append a JSON line for each change that a client\nrequests here [no audit log]",
+            .argument = "FILE"),
     TN_FLAG(
         TEXT, "backup-to",
         "directory for backups of the key-value store, which\ntenure restore reads [no backups]",

@@ -275,6 +275,10 @@ static void run_committed(struct tn__kv *kv, const struct tn_execution *executio
         (void)tn__kv_end_change(store);
         sweep_for(store, bytes_before);
     }
+    if (to != NULL && committed->code == TN_KV_LEASE_REVOKE) {
+        to->revoked_count = store->journal.end - executed.place;
+        to->is_counted = true;
+    }
     bool is_whole = store->command.bytes_left >= 0;
     tn__kv_end_command(store);
     if (error != TN_ETCD_ERROR_NONE) {

@@ -177,6 +177,10 @@ struct tn__kv_long_result {
      * reply has it or not. 0: none does. At most TN_RESULT_BYTES_MAX. */
     size_t whole_bytes_max;
     struct tn__kv_reading *reading; /* the context's owner ends it; NULL: there is none */
+    /* The keys that a lease's revocation has deleted, if `is_counted`. Only the execution of this
+     * very proposal counts them. A repeated proposal just gets the reply. */
+    uint64_t revoked_count;
+    bool is_counted;
 };
 
 /* ---- Reading: with the lock ------------------------------------------------------------------ */

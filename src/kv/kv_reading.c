@@ -304,6 +304,11 @@ void tn__kv_reading_end(struct tn__kv_reading *reading)
 
 /* ---- Commands -------------------------------------------------------------------------------- */
 
+const struct tn__kv_piece *tn__kv_reading_pieces(const struct tn__kv_reading *reading)
+{
+    return &reading->first;
+}
+
 /*
  * The state of a write transaction before one of its operations: the revision, the position in the
  * change journal, and the key ranges changed so far.

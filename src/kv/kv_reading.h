@@ -36,13 +36,13 @@ struct tn__kv_piece {
      */
     struct tn__etcd_response_op *answer;
     size_t bytes; /* free for the caller's use; initially 0 */
+    int64_t revision;       /* the store's revision after this operation; 0 at an outermost txn */
+    uint64_t changes_count; /* keys that a put or delete has changed */
 
     /* Private to kv_reading.c. */
-    int64_t revision;                     /* the store's revision after this operation */
     const struct tn__kv_changed *changed; /* key ranges that earlier operations have changed */
     /* Position of the first change that `op` made, in the store's list of all changes. */
     uint64_t place;
-    uint64_t changes_count;
 };
 
 /*
@@ -78,5 +78,8 @@ enum tn__etcd_error tn__kv_reading_next(struct tn__kv_reading *reading, uint32_t
                                         size_t bytes_max, struct tn__arena *arena,
                                         struct tn__kv_stretch *stretch);
 void tn__kv_reading_end(struct tn__kv_reading *reading);
+
+/* The first of the pieces that an executed command has run. This needs no lock. */
+const struct tn__kv_piece *tn__kv_reading_pieces(const struct tn__kv_reading *reading);
 
 #endif

@@ -273,6 +273,9 @@ int tn_node_reload(struct tn_node *node, char *why, size_t why_size)
     if (tn__node_is_served_here(node)) {
         return TN_ERROR_WRONG_THREAD;
     }
+    if (node->front.reopen != NULL) {
+        node->front.reopen(node->front.context);
+    }
     struct port ports[2];
     ports_of(node, ports);
     int first = 0;

@@ -479,6 +479,18 @@ static int take_permissions(const struct context *context)
                      sizeof(context->config->permissions_file), PERMISSIONS, file);
 }
 
+static int take_audit_log(const struct context *context)
+{
+    static const char option[] = "audit_log_file (--audit-log)";
+    const char *file = context->options->audit_log_file;
+    if (file != NULL && context->options->listen_client == NULL) {
+        return refuse(context, "%s: it logs the requests of clients, so give listen_client, too",
+                      option);
+    }
+    return take_file(context, context->config->audit_log_file,
+                     sizeof(context->config->audit_log_file), option, file);
+}
+
 /* "": does not listen. Plain connections beyond this machine are a choice, never a default. */
 static int check_address(const struct context *context, const char *text, bool plain,
                          const char *option, const char *choice)
@@ -713,6 +725,9 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
     }
     if (error == 0) {
         error = take_permissions(&context);
+    }
+    if (error == 0) {
+        error = take_audit_log(&context);
     }
     if (error == 0) {
         error = take_file(&context, config->cluster_key_file, sizeof(config->cluster_key_file),

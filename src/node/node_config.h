@@ -77,6 +77,7 @@ struct tn__node_config {
     tn_time store_history_ns;         /* key revisions older than this are compacted; 0: no limit */
     uint64_t store_history_revisions; /* how many revisions compaction keeps; 0: no limit */
     char backup_dir[1024];            /* "": none */
+    char audit_log_file[1024];        /* "": none */
     tn_time backup_every_ns;
     uint32_t backups_kept;
     tn_time store_login_ns;

@@ -74,6 +74,8 @@ struct tn__node_front {
     /* Reload the client API's permissions file. Runs on a thread of the embedding program, not on
      * the event loop. `why` gets an error message. */
     int (*reload)(struct tn_node *node, char *why, size_t why_size);
+    /* Open the audit log again, without waiting for its disk. Runs where `reload` does. */
+    void (*reopen)(void *context);
     /* May the node stop? Returns false while clients still wait for the results of their requests.
      * After false, the client API calls tn__node_wake() to make the event loop ask again. */
     bool (*may_stop)(void *context);

@@ -14,21 +14,37 @@
 
 /* ---- The user of a call ---------------------------------------------------------------------- */
 
-/* Take the user of the token. False: it is not valid, as far as this member knows. */
-static bool take_user(struct tn__etcd_call *call, const struct tn__etcd_token *token, bool *is_on)
+/* Is the token valid, as far as this member knows? `is_on`: is authentication on? */
+static bool is_valid_token(struct tn__service *service, const struct tn__etcd_token *token,
+                           bool *is_on)
 {
     struct tn__kv_login login;
-    const struct tn__span user = {token->user, token->user_bytes};
-    tn_assert(token->user_bytes <= sizeof(token->user) && call->client.user.count == 0);
-    tn__etcd_lock(call->service);
-    *is_on = tn__kv_login(call->service->kv, user, &login);
-    tn__etcd_unlock(call->service);
-    bool is_valid = *is_on && token->since == login.since &&
-                    TN__HOST_WITH(call->service, accept_token, token, login.secret);
+    tn_assert(token->user_bytes <= sizeof(token->user));
+    tn__etcd_lock(service);
+    *is_on = tn__kv_login(service->kv, (struct tn__span){token->user, token->user_bytes}, &login);
+    tn__etcd_unlock(service);
+    return *is_on && token->since == login.since &&
+           TN__HOST_WITH(service, accept_token, token, login.secret);
+}
+
+/* Take the user of the token. False: it is not valid. */
+static bool take_user(struct tn__etcd_call *call, const struct tn__etcd_token *token, bool *is_on)
+{
+    tn_assert(call->client.user.count == 0);
+    bool is_valid = is_valid_token(call->service, token, is_on);
     if (is_valid) {
-        call->client = (struct tn__kv_client){user, token->since};
+        call->client = (struct tn__kv_client){{token->user, token->user_bytes}, token->since};
     }
     return is_valid;
+}
+
+struct tn__span tn__etcd_user_of_token(struct tn__service *service, const char *text,
+                                       struct tn__etcd_token *token)
+{
+    bool is_on;
+    bool is_valid = service->is_open && TN__HOST_WITH(service, read_token, text, token) &&
+                    is_valid_token(service, token, &is_on);
+    return is_valid ? (struct tn__span){token->user, token->user_bytes} : (struct tn__span){0};
 }
 
 void tn__etcd_find_user(struct tn__etcd_call *call)

@@ -16,6 +16,7 @@
  *   etcd_maintenance.c  status, hashes, health and MoveLeader; etcd_snapshot.c sends backups
  *   etcd_browse.c   sizes of folders, and the search for keys
  *   etcd_activity.c the busiest clients and slow requests; etcd_account.c records them
+ *   etcd_audit.c    the records of the audit log (audit_record.h)
  *   access.c        the rights of routes, and which client has them
  *   etcd_auth.c     the user of a call; users, roles and logins
  *
@@ -199,6 +200,13 @@ struct tn__etcd_account {
     tn_time sending_since;    /* when output was written that the client has not taken; 0: none */
 };
 
+/* What the audit log needs to know of a call (etcd_audit.c). */
+struct tn__etcd_audit {
+    const void *request;       /* as the client has sent it; NULL: it was not read */
+    enum tn__etcd_error error; /* that the call has failed with; NONE: none of etcd's */
+    bool is_recorded;
+};
+
 /* A form's own struct begins with this one. */
 struct tn__etcd_call {
     struct tn__etcd_ask ask; /* the first member */
@@ -214,6 +222,7 @@ struct tn__etcd_call {
     uint32_t code; /* the status of gRPC that the answer has; 0: well */
     struct tn__arena arena;
     struct tn__etcd_account account;
+    struct tn__etcd_audit audit;
 
     /* The form sets these before the call is served. */
     const struct tn__etcd_form *form;
@@ -335,5 +344,15 @@ const struct tn__etcd_route *tn__etcd_method_of(const char *name, size_t length,
 /* Has the client the right of its route? If not, it is answered. The service checks this before a
  * family begins. A family checks it again if it has read a later state since. */
 bool tn__etcd_authorize(struct tn__etcd_call *call);
+
+/* The user who has got this token, as far as this member knows. The name points into `token`. None:
+ * the token is not valid, or the store is not open. */
+struct tn__span tn__etcd_user_of_token(struct tn__service *service, const char *text,
+                                       struct tn__etcd_token *token);
+
+/* ---- etcd_audit.c ---------------------------------------------------------------------------- */
+
+/* The name of a route in the audit log, such as "Put". NULL: its calls change nothing. */
+const char *tn__etcd_audit_method(const struct tn__etcd_route *route);
 
 #endif

@@ -183,6 +183,13 @@ bool tn__etcd_take_activity_note(struct tn__service *service, tn_node_id from,
 tn_time tn__etcd_activity_deadline(const struct tn__service *service);
 void tn__etcd_activity_timer(struct tn__service *service);
 
+/* ---- etcd_audit.c ---------------------------------------------------------------------------- */
+
+/* The proposal of the call's command has ended with `error`. The client may have gone. */
+void tn__etcd_audit_command(struct tn__etcd_call *call, enum tn__etcd_error error);
+/* The client has the whole response, or has gone. The form has not left the call yet. */
+void tn__etcd_audit_end(struct tn__etcd_call *call);
+
 /* ---- etcd_auth.c ----------------------------------------------------------------------------- */
 
 /* Does access to the call's method depend on who the user is? If this returns true, the call must

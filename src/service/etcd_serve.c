@@ -88,6 +88,7 @@ void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error)
     tn_assert(error != TN_ETCD_ERROR_NONE);
     bool denies_effect = error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED;
     error = denies_effect && may_have_effect(call) ? TN_ETCD_ERROR_TIMEOUT : error;
+    call->audit.error = tn__etcd_is_open(call) ? error : call->audit.error;
     tn__etcd_refuse(call, tn__etcd_error_code(error), tn__etcd_error_text(error));
 }
 
@@ -314,6 +315,9 @@ static void on_asked(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__etcd_call *call = (struct tn__etcd_call *)(void *)ask; /* its first member */
     enum tn__etcd_state state = call->state;
+    if (state == TN_ETCD_PROPOSES) {
+        tn__etcd_audit_command(call, error);
+    }
     if (!tn__etcd_resume(call)) {
         return;
     }
@@ -485,6 +489,7 @@ static void count_end(struct tn__etcd_call *call)
     count->spent += spent;
     count_request_time(call, spent);
     tn__etcd_account_end(call, spent);
+    tn__etcd_audit_end(call);
 }
 
 /* ---- Serving --------------------------------------------------------------------------------- */
@@ -504,6 +509,7 @@ static bool take_request(struct tn__etcd_call *call)
     if (tn__etcd_next_message(call, type, &call->arena, call->request) == TN_ETCD_INPUT_GONE) {
         return false;
     }
+    call->audit.request = call->request;
     tn__etcd_account_request(call);
     return true;
 }

@@ -12,6 +12,7 @@
 struct tn__service;
 struct tn__etcd_call;
 struct tn__facts;
+struct tn__audit_record;
 
 /* ---- Operations on the log: proposals and linearizable reads --------------------------------- */
 
@@ -203,6 +204,9 @@ struct tn__service_host {
                                                bool is_for_etcd);
     /* Write a line to the operator's log. */
     void (*log)(void *context, bool is_warning, const char *text);
+    /* A client's change has ended (etcd_audit.c). The record is valid until this returns. This
+     * callback may be NULL. */
+    void (*audit)(void *context, const struct tn__audit_record *record);
 };
 
 struct tn__service_options {
@@ -229,6 +233,7 @@ struct tn__service_options {
     uint32_t whole_bytes_max;
     uint64_t hash_seed; /* secret */
     uint32_t reads_max; /* read attempts in flight at a time; 0: 1024 */
+    bool audits_all;    /* host.audit gets each change; false: only large deletions */
 };
 
 #endif

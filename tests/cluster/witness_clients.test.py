@@ -94,7 +94,8 @@ SHARED_OPTIONS = {
     "log-level": "info", "want": "elected", "require-login": None, "etcd-version": "3.5.24",
     "client-connections-max": 100, "backup-to": SCRATCH / "missing", "backup-every": "1s",
     "backup-keep": 2, "auto-compaction-retention": "1h", "quota-backend-bytes": 1 << 30,
-    "max-request-bytes": 1 << 20, "max-txn-ops": 200, "auth-token-ttl": 100}
+    "max-request-bytes": 1 << 20, "max-txn-ops": 200, "auth-token-ttl": 100,
+    "audit-log": SCRATCH / "audit.log"}
 OTHER_OPTIONS = {
     *PEER_OPTIONS, *"name peers data-dir lease witness listen-peer".split(),  # given already
     *"join table advertise-peer help version".split(),  # other forms of those, or no settings

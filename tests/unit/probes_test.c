@@ -69,6 +69,7 @@ static const struct {
     [TN_FACT_DISK_SMALL] = {SPACE, ".......", ""},
     [TN_FACT_BACKUP] = {SOON, ".......", ""},
     [TN_FACT_CERTIFICATE] = {SOON, ".......", ""},
+    [TN_FACT_AUDIT_LOG] = {"warning: the audit log loses lines", ".......", ""},
 };
 
 static void each_fact_fails_the_probes_of_its_row(void **state)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/port/audit_file.h"
 #include "api/v3/etcd_form.h"
 #include "base/assert.h"
 #include "lease/lease_view.h"
@@ -278,6 +279,8 @@ void tn__api_facts(struct tn__api *api, struct tn__facts *facts)
     gather_node(api, now, facts);
     gather_vote(api, facts);
     gather_warnings(api->node, now, facts);
+    note(facts, TN_FACT_AUDIT_LOG, tn__audit_file_status(api->audit).is_losing,
+         "the audit log loses lines: check its disk");
     gather_copies(api->node, facts);
     if (api->store != NULL) {
         gather_store(api, now, facts);

@@ -147,6 +147,10 @@ static void write_clients(struct tn__text *text, const struct tn__metrics *metri
     value(text, "tenure_clients_waiting", "clients that wait for a lock", clients->waiting);
     value(text, "tenure_clients_names", "names that clients have locked or wait for",
           clients->names);
+    value(text, "tenure_audit_lines_total", "lines written to the audit log",
+          metrics->audit_written);
+    value(text, "tenure_audit_lost_lines_total", "lines that the audit log has lost",
+          metrics->audit_lost);
 #define WRITE_CLIENTS(name, sentence)                                                              \
     value(text, "tenure_clients_" #name "_total", sentence, clients->name);
     TN__LEASE_CLIENTS_COUNTER_TABLE(WRITE_CLIENTS)

@@ -52,6 +52,8 @@ struct tn__metrics {
     const struct tn__api_counters *api;
     uint32_t connections;
     uint32_t watchers;
+    uint64_t audit_written; /* lines of the audit log */
+    uint64_t audit_lost;
     const char *version;
     const struct tn__tls_context *peer_tls;   /* NULL: plain connections */
     const struct tn__tls_context *client_tls; /* the same */

@@ -8,6 +8,7 @@
  *   api_routes.c    from a request to the function that serves it; fields, errors
  *   api_access.c    what a client may do: web pages, permissions
  *   api_login.c     the user of a request that is not of etcd's API
+ *   api_audit.c     the audit log: who has changed what; audit_file.c writes it
  *   api_lock.c      acquire, renew, release, hand over; sessions                 C1-C8
  *   api_refusal.c   why a lock can't be had
  *   api_look.c      who, leases, status, metrics                                 L1
@@ -264,6 +265,7 @@ struct tn__connection {
     struct tn__etcd_port_call *calls; /* of etcd's API that are served */
     struct tn__grpc *grpc;            /* GRPC: its HTTP/2 session; else NULL */
     struct tn__exchange *exchange;    /* of an inner connection (api_exchange.h); else NULL */
+    struct tn__api_audited *audited;  /* its request, if that awaits its line (api_audit.h) */
     struct tn__connection *next_dirty;
     struct tn__connection *next_dead;
     struct tn__connection *next_watcher;
@@ -293,6 +295,7 @@ struct tn__api {
     struct tn__lease_clients *clients;     /* NULL: the node is no member yet */
     size_t clients_bytes;                  /* of its mapping */
     struct tn__etcd_store *store;          /* NULL: etcd's API is not served */
+    struct tn__audit_file *audit;          /* NULL: there is no audit log */
     struct tn__connection **connections;   /* by slot */
     uint32_t *free_slots;                  /* below `slots_count` */
     uint32_t free_slots_count;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/port/api.h"
+#include "api/port/api_audit.h"
 #include "api/port/api_exchange.h"
 #include "base/assert.h"
 #include "os/clock.h"
@@ -65,6 +66,7 @@ static void request_over(struct tn__connection *connection)
 static void answer(struct tn__connection *connection, uint16_t status, const char *type,
                    const char *headers, const char *text, size_t length)
 {
+    tn__api_audit_end(connection, status < 300 ? TN_AUDIT_OK : TN_AUDIT_UNKNOWN, NULL);
     struct tn__http_request *request = &connection->request;
     struct tn__http_response response = {
         .status = status,

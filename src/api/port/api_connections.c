@@ -1,6 +1,7 @@
 /* Connections of the client port: see api.h for their states and bounds. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
+#include "api/port/api_audit.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -122,6 +123,7 @@ static void forget(struct tn__connection *connection)
     if (connection->state == TN_API_WATCHING) {
         tn__api_watch_gone(connection);
     }
+    tn__api_audit_end(connection, TN_AUDIT_UNKNOWN, "the client has gone");
     tn__etcd_gone(connection);
     tn__grpc_gone(connection);
     connection->state = TN_API_CLOSED;

@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 
 #include "api/port/api_open.h"
+#include "api/port/audit_file.h"
 #include "api/port/permissions.h"
 #include "api/v3/etcd_host.h"
 #include "base/assert.h"
@@ -177,6 +178,14 @@ static void front_stop(void *context)
     front_turn_end(api);
 }
 
+static void front_reopen(void *context)
+{
+    const struct tn__api *api = context;
+    if (api->audit != NULL) {
+        tn__audit_file_reopen(api->audit);
+    }
+}
+
 static void close_shares(const struct tn__shares *shares)
 {
     tn__memory_unmap(shares->table, (shares->table_mask + 1) * sizeof(struct tn__share));
@@ -188,6 +197,7 @@ static void front_free(void *context)
     struct tn_node *node = api->node;
     tn__api_bury(api);
     tn__etcd_store_free(api->store);
+    tn__audit_file_close(api->audit);
     tn__memory_unmap(api->clients, api->clients_bytes);
     tn__long_names_free(&api->long_names);
     json_decref(api->permissions);
@@ -354,6 +364,10 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
     if (tn__node_config_of(node)->permissions_file[0] != '\0') {
         error = tn__api_permissions_read(node, &api->permissions, why, why_size);
     }
+    const char *audit_path = tn__node_config_of(node)->audit_log_file;
+    if (error == 0 && audit_path[0] != '\0') {
+        error = tn__audit_file_open(&api->audit, node, audit_path, why, why_size);
+    }
     if (error == 0 && tn__node_wait_of(node) == NULL) {
         error = open_clients(api);
     }
@@ -388,6 +402,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .revision = front_revision,
         .port = front_port,
         .reload = tn__api_permissions_reload,
+        .reopen = front_reopen,
         .may_stop = front_may_stop,
         .on_stop = front_stop,
         .free = front_free,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/port/api.h"
+#include "api/port/api_audit.h"
 #include "api/port/api_witness.h"
 #include "api/v3/etcd_host.h"
 #include "base/assert.h"
@@ -106,6 +107,7 @@ void tn__api_fail(struct tn__connection *connection, enum tn__api_error error, j
     vsnprintf(message, sizeof(message), format, arguments);
     va_end(arguments);
     connection->api->counters.errors[error]++;
+    tn__api_audit_fail(connection, error);
     if (tn__etcd_answer_error(connection, error, message)) {
         json_decref(more);
         return;
@@ -573,6 +575,14 @@ static void count_change(const struct tn__api_call *call)
     }
 }
 
+/* The audit log has what operators change. The ordinary log has the locks of clients. */
+static void audit_change(const struct tn__api_call *call, const struct route *route)
+{
+    if (route->right == OPERATE || route->right == CLUSTER) {
+        tn__api_audit_begin(call->connection, route->path, call->body);
+    }
+}
+
 void tn__api_serve(struct tn__connection *connection, tn_time now)
 {
     struct tn__api_call call = {.connection = connection, .api = connection->api, .now = now};
@@ -604,10 +614,12 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
         if (!is_authorized) {
             count_change(&call);
         }
+        audit_change(&call, route); /* also if its body is refused */
         call.body = parse_body(&call, route);
         if (call.body == NULL) {
             return;
         }
+        audit_change(&call, route);
     }
     enum tn__right right = right_of(&call, route);
     enum tn__api_admission admission = tn__api_admit(&call, right, route->vital);

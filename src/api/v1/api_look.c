@@ -9,6 +9,7 @@
 #include "api/monitor/metrics.h"
 #include "api/monitor/status_page.h"
 #include "api/port/api.h"
+#include "api/port/audit_file.h"
 #include "api/v1/api_obstacles.h"
 #include "base/assert.h"
 #include "base/base64.h"
@@ -542,6 +543,7 @@ void tn__api_metrics(struct tn__api_call *call)
     tn__api_facts(call->api, &facts);
     tn__api_gather_changes(call->api->node, &changes, &facts);
     memcpy(groups.obstacles, changes.pending.by_obstacle, sizeof(groups.obstacles));
+    const struct tn__audit_status audit = tn__audit_file_status(call->api->audit);
     struct tn__metrics metrics = {
         .facts = &facts,
         .status = status,
@@ -551,6 +553,8 @@ void tn__api_metrics(struct tn__api_call *call)
         .api = &call->api->counters,
         .connections = call->api->connections_count,
         .watchers = call->api->watcher_places.used,
+        .audit_written = audit.written_count,
+        .audit_lost = audit.lost_count,
         .version = tn_version(),
         .peer_tls = tn__node_peer_tls_of(call->api->node),
         .client_tls = tn__node_client_tls_of(call->api->node),

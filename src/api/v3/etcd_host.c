@@ -258,6 +258,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .notify_ns = tn__node_config_of(node)->store_notify_ns,
         .hash_seed = api->client_seed,
         .request_bytes_max = tn__node_config_of(node)->store_request_bytes_max,
+        .audits_all = api->audit != NULL,
     };
     tn__service_init(&store->service, &options);
     tn__passwords_init(&store->passwords, node, tn__node_config_of(node)->store_password_cost);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/port/api_audit.h"
 #include "api/v3/etcd_form.h"
 #include "backup/backup.h"
 #include "base/assert.h"
@@ -459,6 +460,11 @@ static void write_log(void *context, bool is_warning, const char *text)
     tn__node_log(node_of(context), is_warning ? TN_LEVEL_WARNING : TN_LEVEL_INFO, "%s", text);
 }
 
+static void audit(void *context, const struct tn__audit_record *record)
+{
+    tn__api_audit(((struct tn__etcd_store *)context)->api, record);
+}
+
 /* ---- Backups --------------------------------------------------------------------------------- */
 
 struct sent_backup {
@@ -543,4 +549,5 @@ const struct tn__service_host tn__etcd_host = {
     .yield = yield,
     .begin_backup = begin_backup,
     .log = write_log,
+    .audit = audit,
 };

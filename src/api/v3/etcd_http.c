@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/port/api_audit.h"
 #include "api/v3/etcd_json.h"
 #include "api/v3/etcd_json_numbers.h"
 #include "base/assert.h"
@@ -481,6 +482,36 @@ static const struct {
     [TN_API_ERROR_NOT_OFFERED] = {501, 12, TN_ETCD_ERROR_NONE},
 };
 
+/* The path behind the version, or NULL if it has none. */
+static const char *skip_version(const char *path, size_t length, size_t *left)
+{
+    static const char *const versions[] = {"/v3/", "/v3beta/", "/v3alpha/"};
+    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
+        size_t version_bytes = strlen(versions[i]);
+        if (length > version_bytes && memcmp(path, versions[i], version_bytes) == 0) {
+            *left = length - version_bytes;
+            return path + version_bytes;
+        }
+    }
+    return NULL;
+}
+
+/* The port refuses this request, so the service makes no record of it. */
+static void audit_refusal(struct tn__connection *connection, enum tn__api_error error)
+{
+    const char *target = connection->request.target;
+    size_t length = 0;
+    bool is_missing;
+    const char *path = skip_version(target, strcspn(target, "?"), &length);
+    const struct tn__etcd_route *route =
+        path != NULL ? tn__etcd_route_of(path, length, &is_missing) : NULL;
+    const char *method = route != NULL ? tn__etcd_audit_method(route) : NULL;
+    if (method != NULL) {
+        tn__api_audit_begin(connection, method, NULL);
+        tn__api_audit_fail(connection, error);
+    }
+}
+
 bool tn__etcd_answer_error(struct tn__connection *connection, enum tn__api_error error,
                            const char *message)
 {
@@ -490,6 +521,7 @@ bool tn__etcd_answer_error(struct tn__connection *connection, enum tn__api_error
     if (!is_etcd || port_errors[error].status == 0) {
         return false;
     }
+    audit_refusal(connection, error);
     enum tn__etcd_error known = (enum tn__etcd_error)port_errors[error].error;
     const char *text = known == TN_ETCD_ERROR_NONE ? message : tn__etcd_error_text(known);
     json_t *body = json_pack("{s:s,s:s,s:i,s:s}", "error", text, "message", text, "code",
@@ -583,20 +615,6 @@ struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
     http->rest_bytes = connection->request.body_length;
     connection->state = TN_API_ETCD;
     return &http->port.call;
-}
-
-/* The path behind the version, or NULL if it has none. */
-static const char *skip_version(const char *path, size_t length, size_t *left)
-{
-    static const char *const versions[] = {"/v3/", "/v3beta/", "/v3alpha/"};
-    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
-        size_t version_bytes = strlen(versions[i]);
-        if (length > version_bytes && memcmp(path, versions[i], version_bytes) == 0) {
-            *left = length - version_bytes;
-            return path + version_bytes;
-        }
-    }
-    return NULL;
 }
 
 bool tn__etcd_is_asked(const struct tn__api *api, const struct tn__http_target *target)
