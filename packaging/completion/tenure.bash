@@ -74,7 +74,7 @@ _tenure() {
     done
     case $((i - COMP_CWORD)):${#arguments[@]}:$command:${arguments[1]-} in
     0:1:leader:) subcommands="move drop" ;;
-    0:1:members:) subcommands="remove cancel" ;;
+    0:1:members:) subcommands="add remove cancel" ;;
     0:1:groups:) subcommands="found add remove replace cancel dissolve" ;;
     0:1:log:) subcommands="list dump verify" ;;
     0:1:lease:) subcommands="grant revoke keep-alive ttl list" ;;

@@ -84,8 +84,8 @@ spec:
             - --listen-client=0.0.0.0:2379
             - --advertise-client=https://$(POD).$(DOMAIN):2379
             - --listen-metrics-urls=http://0.0.0.0:2381
-            - --peer-ca=/etc/tenure/ca.crt
-            - --peer-cert=/etc/tenure/tls.crt
+            - --peer-ca=/etc/tenure/peer-ca.crt
+            - --peer-cert=/etc/tenure/peer.crt
             - --peer-key=/etc/tenure/tls.key
             - --client-ca=/etc/tenure/ca.crt
             - --client-cert=/etc/tenure/tls.crt

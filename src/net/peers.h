@@ -34,6 +34,10 @@
  * TN_PEERS_STRANGER_MS_MIN. The new one waits for that time, and the greetings of members are read
  * meanwhile.
  *
+ * Certificates. The owner may refuse a checked certificate (on_certificate). It is asked at both
+ * sides of each connection, before the HELLO is used or answered. A reporter needs no certificate,
+ * as only a connected member gets its codes.
+ *
  * TLS whose certificates are not checked only encrypts. Here and below it counts as no TLS.
  *
  * Both schemes. A node with TLS also takes plain connections at an address that begins with
@@ -112,6 +116,10 @@ struct tn__peers_events {
     void (*on_bulk)(void *owner, uint32_t member);
     /* More of an unfinished frame has come over it, `bytes` so far. May be NULL. */
     void (*on_part)(void *owner, uint32_t member, size_t bytes);
+    /* A HELLO has arrived with a checked certificate. Returns 0, or the error that refuses the
+     * connection, with `why`. It must change nothing. NULL: each certificate of the CA passes. */
+    int (*on_certificate)(void *owner, const struct tn__tls *tls, const struct tn__hello *theirs,
+                          struct tn__text *why);
     /* A HELLO has arrived: fill in the answer (replica/peers/greeting.h decides). */
     void (*on_hello)(void *owner, const struct tn__hello_arrival *arrival,
                      struct tn__hello_answer *answer);

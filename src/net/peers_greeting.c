@@ -359,6 +359,21 @@ static bool agree(struct link *link)
                            "level has risen");
 }
 
+/* Have the owner check the certificate. False: the link is gone. */
+static bool pass_gate(struct link *link, const struct tn__hello *theirs)
+{
+    const struct tn__peers *peers = link->peers;
+    if (!tn__link_is_certified(link) || peers->events->on_certificate == NULL) {
+        return true;
+    }
+    char bytes[TN_WHY_BYTES_MAX + 1];
+    struct tn__text why;
+    tn__text_init(&why, bytes, sizeof(bytes));
+    int error =
+        peers->events->on_certificate(peers->owner, tn__stream_tls(link->stream), theirs, &why);
+    return error == TN_OK || tn__link_refuse(link, error, bytes);
+}
+
 static bool take_hello(struct link *link, const struct tn__hello *theirs,
                        const struct tn__frame_header *header)
 {
@@ -451,5 +466,5 @@ bool tn__link_greet(struct link *link, const uint8_t *bytes, uint32_t frame_byte
         tn__link_fault(link, fault);
         return false;
     }
-    return take_hello(link, &theirs, &header);
+    return pass_gate(link, &theirs) && take_hello(link, &theirs, &header);
 }

@@ -49,6 +49,11 @@ void tn__tls_context_replace(struct tn__tls_context *context, struct tn__tls_con
 /* Does a session show who the other side is? Not without a context, or without an authority. */
 bool tn__tls_context_checks(const struct tn__tls_context *context);
 
+/* Can one CA's certificates be valid in both contexts? Yes if both trust one key, or if a CA of one
+ * descends from a CA of the other, by certificates in their files. Two intermediate CAs of one root
+ * are separate, unless a context trusts that root. Also yes if memory is short. */
+bool tn__tls_contexts_share_ca(const struct tn__tls_context *a, const struct tn__tls_context *b);
+
 /* Seconds until this side's certificate expires; negative: it has expired. */
 int64_t tn__tls_context_left_s(const struct tn__tls_context *context);
 
@@ -100,8 +105,8 @@ void tn__tls_subject(const struct tn__tls *tls, char *text, size_t text_size);
 void tn__tls_common_name(const struct tn__tls *tls, char *text, size_t text_size);
 
 /* Is the other side's certificate for `host` or for the member `name`? For `host`, see
- * tls_trust.h. For `name`, an alternative name or the common name counts. Without a certificate:
- * no. */
+ * tls_trust.h. For `name`, an alternative name or the common name counts. One of the two may be
+ * "". Without a certificate: no. */
 bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char *name);
 
 /* The names in the other side's certificate, as text: "n1 (DNS:a.example, IP:10.0.0.1)". It is cut

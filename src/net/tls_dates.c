@@ -99,6 +99,34 @@ static uint32_t add_if_expiring(struct tn__text *text, const X509 *certificate, 
     return 1;
 }
 
+/* Does the list have a copy of this CA, with its subject and key, that is valid beyond its end? */
+static bool is_renewed(const X509 *certificate, const STACK_OF(X509) * list)
+{
+    const ASN1_TIME *end = X509_get0_notAfter(certificate);
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        const X509 *copy = sk_X509_value(list, i);
+        if (X509_subject_name_cmp(copy, certificate) == 0 &&
+            ASN1_STRING_cmp(X509_get0_pubkey_bitstr(copy), X509_get0_pubkey_bitstr(certificate)) ==
+                0 &&
+            ASN1_TIME_compare(X509_get0_notBefore(copy), end) <= 0 &&
+            ASN1_TIME_compare(X509_get0_notAfter(copy), end) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint32_t add_expiring_cas(struct tn__text *text, const STACK_OF(X509) * list,
+                                 const char *file)
+{
+    uint32_t count = 0;
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        const X509 *certificate = sk_X509_value(list, i);
+        count += is_renewed(certificate, list) ? 0 : add_if_expiring(text, certificate, true, file);
+    }
+    return count;
+}
+
 uint32_t tn__tls_add_expiring(struct tn__text *text, SSL_CTX *context,
                               const struct tn__tls_files *files)
 {
@@ -107,13 +135,8 @@ uint32_t tn__tls_add_expiring(struct tn__text *text, SSL_CTX *context,
     uint32_t count =
         add_if_expiring(text, SSL_CTX_get0_certificate(context), false, files->certificate_file);
     (void)SSL_CTX_get0_chain_certs(context, &intermediates); /* it can't fail */
-    for (int i = 0; i < sk_X509_num(intermediates); i++) {
-        count +=
-            add_if_expiring(text, sk_X509_value(intermediates, i), true, files->certificate_file);
-    }
-    for (int i = 0; i < sk_X509_num(trusted); i++) {
-        count += add_if_expiring(text, sk_X509_value(trusted, i), true, files->ca_file);
-    }
+    count += add_expiring_cas(text, intermediates, files->certificate_file);
+    count += add_expiring_cas(text, trusted, files->ca_file);
     sk_X509_pop_free(trusted, X509_free);
     return count;
 }

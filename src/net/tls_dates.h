@@ -27,7 +27,8 @@ bool tn__tls_add_own_dates(struct tn__text *text, SSL_CTX *context, const char *
 
 /*
  * Count the certificates of `context` that expire within TN_TLS_EXPIRY_DAYS: its own, its
- * intermediate CAs and the trusted CAs. With a `text`, also describe each, and name its file.
+ * intermediate CAs and the trusted CAs. A CA with a renewed copy in its file does not count. With
+ * a `text`, also describe each, and name its file.
  */
 uint32_t tn__tls_add_expiring(struct tn__text *text, SSL_CTX *context,
                               const struct tn__tls_files *files);

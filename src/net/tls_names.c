@@ -82,14 +82,14 @@ void tn__tls_common_name(const struct tn__tls *tls, char *text, size_t text_size
 
 bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char *name)
 {
-    tn_assert(name[0] != '\0');
+    tn_assert(host[0] != '\0' || name[0] != '\0');
     X509 *certificate = SSL_get1_peer_certificate(tls->ssl);
     if (certificate == NULL) {
         return false;
     }
     /* The caller passes an empty `host` to check the certificate against `name` only. */
     bool fits = host[0] != '\0' && tn__tls_is_for_host(certificate, host);
-    if (!fits && name[0] != '.') {
+    if (!fits && name[0] != '\0' && name[0] != '.') {
         unsigned flags = X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT;
         fits = X509_check_host(certificate, name, 0, flags, NULL) == 1;
     }

@@ -84,7 +84,7 @@ bool tn__tls_expect_host(SSL *session, const char *host)
     return SSL_set1_host(session, host) == 1 && SSL_set_tlsext_host_name(session, server) == 1;
 }
 
-/* ---- Chains (rule 4) ------------------------------------------------------------------------- */
+/* ---- Chains (rules 4, 5) --------------------------------------------------------------------- */
 
 /* The maximum length of a certificate chain that complete_chain() builds. */
 #define CHAIN_LENGTH_MAX 10
@@ -109,17 +109,46 @@ static int is_issuer(X509_STORE_CTX *chain, X509 *certificate, X509 *issuer)
            (has_key_ids || is_signed_by(certificate, issuer));
 }
 
-/* Append the candidate that has signed the last certificate of `links`. False: there is none. */
-static bool add_signer(STACK_OF(X509) * links, const STACK_OF(X509) * candidates)
+static bool is_current(const X509 *certificate)
 {
-    X509 *last = sk_X509_value(links, sk_X509_num(links) - 1);
-    for (int i = 0; i < sk_X509_num(candidates); i++) {
+    return X509_cmp_current_time(X509_get0_notBefore(certificate)) < 0 &&
+           X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0;
+}
+
+/* The candidate that has signed `certificate`, if possible one that is valid today. NULL: none. */
+static X509 *find_signer(X509 *certificate, const STACK_OF(X509) * candidates)
+{
+    X509 *found = NULL;
+    for (int i = 0; i < sk_X509_num(candidates) && (found == NULL || !is_current(found)); i++) {
         X509 *candidate = sk_X509_value(candidates, i);
-        if (X509_cmp(candidate, last) != 0 && is_issuer(NULL, last, candidate) == 1) {
-            return X509_add_cert(links, candidate, X509_ADD_FLAG_UP_REF) == 1;
+        if (X509_cmp(candidate, certificate) != 0 && is_issuer(NULL, certificate, candidate) == 1) {
+            found = candidate;
         }
     }
-    return false;
+    return found;
+}
+
+/* Has the other side sent a valid intermediate CA in the place of this trusted, outdated one? */
+static bool is_superseded(X509_STORE_CTX *chain, X509 *certificate, const X509 *trusted)
+{
+    if (is_current(trusted)) {
+        return false;
+    }
+    X509 *sent = find_signer(certificate, X509_STORE_CTX_get0_untrusted(chain));
+    return sent != NULL && is_current(sent) && !is_signed_by(sent, sent);
+}
+
+/* OpenSSL's search among the trusted CAs. It prefers a valid one, but would take an outdated one
+ * before it looks at those that the other side has sent. */
+static int get_trusted_issuer(X509 **issuer, X509_STORE_CTX *chain, X509 *certificate)
+{
+    int found = X509_STORE_CTX_get1_issuer(issuer, chain, certificate);
+    if (found == 1 && is_superseded(chain, certificate, *issuer)) {
+        X509_free(*issuer);
+        *issuer = NULL;
+        return 0;
+    }
+    return found;
 }
 
 /*
@@ -134,10 +163,13 @@ static bool complete_chain(X509_STORE_CTX *chain)
     bool is_trusted = false;
     bool has_grown = links != NULL;
     while (has_grown && !is_trusted && sk_X509_num(links) < CHAIN_LENGTH_MAX) {
-        const X509 *last = sk_X509_value(links, sk_X509_num(links) - 1);
+        X509 *last = sk_X509_value(links, sk_X509_num(links) - 1);
         STACK_OF(X509) *trusted = X509_STORE_CTX_get1_certs(chain, X509_get_issuer_name(last));
-        is_trusted = add_signer(links, trusted);
-        has_grown = is_trusted || add_signer(links, X509_STORE_CTX_get0_untrusted(chain));
+        X509 *anchor = find_signer(last, trusted);
+        bool ends = anchor != NULL && !is_superseded(chain, last, anchor);
+        X509 *signer = ends ? anchor : find_signer(last, X509_STORE_CTX_get0_untrusted(chain));
+        has_grown = signer != NULL && X509_add_cert(links, signer, X509_ADD_FLAG_UP_REF) == 1;
+        is_trusted = ends && has_grown;
         sk_X509_pop_free(trusted, X509_free);
     }
     if (is_trusted) {
@@ -195,7 +227,61 @@ void tn__tls_trust(SSL_CTX *context)
 {
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     X509_STORE_set_check_issued(SSL_CTX_get_cert_store(context), is_issuer);
+    X509_STORE_set_get_issuer(SSL_CTX_get_cert_store(context), get_trusted_issuer);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verdict);
+}
+
+/* ---- The CAs of two ports -------------------------------------------------------------------- */
+
+static bool has_key_of(const STACK_OF(X509) * list, const X509 *certificate)
+{
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        if (EVP_PKEY_eq(X509_get0_pubkey(sk_X509_value(list, i)), X509_get0_pubkey(certificate)) ==
+            1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is one of `lower` in `upper`, or issued by one of them, directly or through `links`? */
+static bool descends_from(const STACK_OF(X509) * lower, const STACK_OF(X509) * upper,
+                          const STACK_OF(X509) * links)
+{
+    for (int i = 0; i < sk_X509_num(lower); i++) {
+        X509 *certificate = sk_X509_value(lower, i);
+        for (int depth = 0; certificate != NULL && depth < CHAIN_LENGTH_MAX; depth++) {
+            if (has_key_of(upper, certificate) || find_signer(certificate, upper) != NULL) {
+                return true;
+            }
+            certificate = find_signer(certificate, links);
+        }
+    }
+    return false;
+}
+
+/* Append the intermediate CAs that the context sends with its own certificate. */
+static bool add_own_chain(STACK_OF(X509) * links, SSL_CTX *context)
+{
+    STACK_OF(X509) *own = NULL;
+    return SSL_CTX_get0_chain_certs(context, &own) == 1 &&
+           X509_add_certs(links, own, X509_ADD_FLAG_DEFAULT) == 1;
+}
+
+bool tn__tls_contexts_share_ca(const struct tn__tls_context *a, const struct tn__tls_context *b)
+{
+    ERR_set_mark(); /* keys of different types compare with an error */
+    STACK_OF(X509) *of_a = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(a->ssl));
+    STACK_OF(X509) *of_b = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(b->ssl));
+    STACK_OF(X509) *links = sk_X509_new_null();
+    bool is_shared = of_a == NULL || of_b == NULL || links == NULL ||
+                     !add_own_chain(links, a->ssl) || !add_own_chain(links, b->ssl) ||
+                     descends_from(of_a, of_b, links) || descends_from(of_b, of_a, links);
+    sk_X509_free(links);
+    sk_X509_pop_free(of_a, X509_free);
+    sk_X509_pop_free(of_b, X509_free);
+    ERR_pop_to_mark();
+    return is_shared;
 }
 
 /* ---- Revocation ------------------------------------------------------------------------------ */

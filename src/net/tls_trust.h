@@ -8,6 +8,7 @@
  *  3. Only the extended key usage limits a certificate's purpose, and "any" allows everything.
  *  4. Where names are equal and no key identifiers tell certificates apart, signatures decide the
  *     chain. So a certificate may have the subject of its CA, and two CAs may have one subject.
+ *  5. A CA certificate that has expired or is not valid yet does not hide a valid copy of it.
  */
 #ifndef TN_NET_TLS_TRUST_H
 #define TN_NET_TLS_TRUST_H
@@ -16,7 +17,7 @@
 
 #include <openssl/ssl.h>
 
-/* Require a peer certificate, and verify it as leniently as Go does (this file's rules 1 to 4). */
+/* Require a peer certificate, and verify it as leniently as Go does (this file's rules 1 to 5). */
 void tn__tls_trust(SSL_CTX *context);
 
 /* On the connecting side: require a certificate for `host`, an IP address or a name. */

@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 #include "base/plain.h"
+#include "node/node_gate.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/fork.h"
@@ -308,6 +309,7 @@ static int open_peers(struct tn_node *node, char *why, size_t why_size)
     }
     if (error == 0) {
         remark_on_strangers(node);
+        tn__node_gate_remark(node);
     }
     return error;
 }

@@ -24,6 +24,7 @@
 #include "node/node_health.h"
 #include "node/node_start.h"
 #include "replica/peers/greeting.h"
+#include "replica/peers/peer_gate.h"
 #include "replica/replica.h"
 #include "store/node_file.h"
 #include "wire/lock_codec.h"
@@ -67,6 +68,10 @@ struct tn__node_front {
     bool (*on_note)(void *context, tn_node_id from, struct tn__span bytes);
     /* Is there an unused reservation (`etcdctl member add`) for this "HOST:PORT"? */
     bool (*is_reserved)(void *context, const char *address);
+    /* Copy the addresses of all unused reservations, and return their number. */
+    uint32_t (*reserved)(void *context, char addresses[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]);
+    /* Is authentication on in the key-value store? */
+    enum tn__rbac (*rbac)(void *context);
     /* The revision of the key-value store; 0: it is not open. */
     uint64_t (*revision)(void *context);
     /* The port that clients connect to. */

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "node/node_gate.h"
 #include "node/node_loop.h"
 #include "os/clock.h"
 #include "os/entropy.h"
@@ -89,9 +90,21 @@ static void on_stranger(void *owner, const char *client, const char *why)
     }
 }
 
+static int on_certificate(void *owner, const struct tn__tls *tls, const struct tn__hello *theirs,
+                          struct tn__text *why)
+{
+    const struct tn__lobby *lobby = owner;
+    const struct tn__lobby_wait *wait = lobby->wait;
+    (void)theirs;
+    return tn__node_gate_passes(lobby->node, tls, wait->members, wait->hello->members.count, why)
+               ? TN_OK
+               : TN_ERROR_WRONG_MEMBER;
+}
+
 static struct tn__peers_events all_events(struct tn__peers_events events)
 {
     events.on_items = on_items;
+    events.on_certificate = on_certificate;
     events.on_refused = on_refused;
     events.counter = counter;
     events.on_log = on_log;

@@ -21,6 +21,7 @@
 #include "base/assert.h"
 #include "base/lasting.h"
 #include "base/random.h"
+#include "node/node_gate.h"
 #include "os/clock.h"
 #include "os/memory.h"
 
@@ -411,6 +412,7 @@ const struct tn__peers_events tn__node_peers_events = {
     .on_part = on_part,
     .on_contact = tn__node_reporter_on_contact,
     .on_report = tn__node_reporter_on_report,
+    .on_certificate = tn__node_gate_on_certificate,
     .on_hello = tn__node_greeting_on_hello,
     .on_agreed = tn__node_greeting_on_agreed,
     .on_refused = tn__node_greeting_on_refused,

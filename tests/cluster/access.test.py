@@ -72,6 +72,7 @@ ROUTES = [
     own("POST /v1/hand-over", ROOT, OPERATE, {**STORE_LEASE, "to": "n1"}),
     own("POST /v1/force-release", ROOT, OPERATE, STORE_LEASE),
     own("POST /v1/leader", ROOT, OPERATE, {"group": 65534, "to": "n1"}),
+    own("POST /v1/members/add", ROOT, OPERATE, {"name": "n1", "address": "127.0.0.1:1"}),
     own("POST /v1/members/remove", ROOT, OPERATE, {"name": "nobody"}),
     own("POST /v1/members/cancel", ROOT, OPERATE, {"name": "nobody"}),
     own("POST /v1/groups/cancel", ROOT, OPERATE, {"group": 65534}),

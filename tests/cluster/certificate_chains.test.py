@@ -3,6 +3,7 @@
 import pathlib
 import sys
 import tempfile
+import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -39,6 +40,57 @@ def flags(prefix, name):
             f"--{prefix}key", f"{SCRATCH}/{name}.key"]
 
 
+def copy(name, original, signer, extensions, first_day, last_day):
+    """Certifies the key of `original` again, for these days from today."""
+    (SCRATCH / "index").write_text("")
+    (SCRATCH / "ca.conf").write_text("[ca]\ndefault_ca=own\n[own]\ndatabase=index\npolicy=any\n"
+                                     "serial=serial\ndefault_md=sha256\n"
+                                     "[any]\ncommonName=supplied\n")
+    (SCRATCH / "extensions").write_text(
+        f"{extensions}\nsubjectKeyIdentifier=none\nauthorityKeyIdentifier=none\n")
+    begin, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + day * 86400))
+                  for day in (first_day, last_day))
+    by = f"-cert {signer}.pem -keyfile {signer}.key" if signer else (
+        f"-selfsign -keyfile {original}.key")
+    openssl(f"ca -batch -notext -config ca.conf -rand_serial -outdir . -in {original}.csr {by} "
+            f"-startdate {begin} -enddate {end} -extfile extensions -out {name}.pem")
+
+
+def renewed_cas(members, is_served):
+    """The member's own certificate is of the CA `first`. The others are renewed."""
+    issue("named", "second", CA, "named")
+    issue("of_named", "named", LEAF, "other")
+    join("of_named", "of_named", "named")
+    for original, signer in (("second", None), ("middle", "second"), ("named", "second")):
+        for age, days in (("expired", (-9, -1)), ("future", (1, 200)), ("expiring", (-9, 5))):
+            copy(f"{age}_{original}", original, signer, CA, *days)
+
+    def trust(*names):
+        members.members[0].terminate()
+        members.members[0].wait(30)
+        since = len(members.log(0))
+        join("trusted", "first", *names)
+        members.start(0, *flags("client-", "plain"))
+        assert wait_for(lambda: is_served("plain")), members.log(0)
+        return members.log(0)[since:]
+
+    clients = ("of_the_second_ca", "of_the_second_ca_with_another_name", "of_an_intermediate_ca",
+               "of_named")
+    for age in ("expired", "future"):
+        for title, names in (("before", (f"{age}_second", "second")),
+                             ("after", ("second", f"{age}_second")),
+                             ("of_an_intermediate", (f"{age}_middle", f"{age}_named", "second"))):
+            trust(*names)
+            refused = [name for name in clients if not is_served(name)]
+            suite.check(f"the_{age}_copy_{title}_does_no_harm", not refused, refused)
+        trust(f"{age}_second")
+        served = [name for name in clients if is_served(name)]
+        suite.check(f"the_{age}_ca_alone_is_refused", not served, served)
+    suite.check("an_expiring_ca_is_reported", "expires in" in trust("expiring_second"))
+    suite.check("a_renewed_ca_is_not_reported",
+                "expires in" not in trust("expiring_second", "second"))
+
+
 def main():
     for name in ("first", "second", "stranger"):
         issue(name, None, CA)
@@ -67,6 +119,7 @@ def main():
         suite.check(f"a_certificate_{name}_is_accepted", is_served(name), members.log(0))
     for name in ("self_signed", "of_an_unknown_ca", "signed_by_a_leaf", "only_for_servers"):
         suite.check(f"a_certificate_{name}_is_refused", not is_served(name), members.log(0))
+    renewed_cas(members, is_served)
 
 
 play(main, suite, SCRATCH)

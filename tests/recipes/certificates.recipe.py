@@ -11,10 +11,12 @@ CLIENT_SETTINGS = "/etc/default/tenure"
 
 
 def certify(world, name, is_client=False):
-    """Creates NAME.key and NAME.pem in the CA's folder on the first machine."""
+    """Creates NAME.key, NAME.pem and a member's NAME.peer.pem in the CAs' folder."""
     commands = OPERATIONS.block("-subj /CN=a ")
     if is_client:
         commands = re.sub(rf"{OPERATIONS.inline('-addext')} \S+", "", commands)
+    else:
+        commands += OPERATIONS.block("-CA peer-ca.pem")
     world.sh(world.members[0], re.sub(r"(?<=[ =:])a(?=[ .])", name, commands))
     # Python 3.13 and other clients verify as strictly as this.
     world.sh(world.members[0], f"openssl verify -x509_strict -CAfile ca.pem {name}.pem")
@@ -22,6 +24,11 @@ def certify(world, name, is_client=False):
 
 def deliver(world, host, source, target):
     world.sh(world.members[0], f"scp -p {source} {host.name}:/etc/tenure/{target}")
+
+
+def deliver_certificates(world, host):
+    deliver(world, host, f"{host.short}.pem", OPERATIONS.inline("node.pem"))
+    deliver(world, host, f"{host.short}.peer.pem", OPERATIONS.inline("peer.pem"))
 
 
 def as_client(name):
@@ -48,11 +55,13 @@ def process_of(host):
 def certificates_replace_the_shared_key(world):
     first = world.members[0]
     world.sh(first, OPERATIONS.block("/CN=tenure-ca"))
+    world.sh(first, OPERATIONS.block("/CN=tenure-peers"))
     add_client(world, replaced(OPERATIONS.inline("-subj /CN=backup"), "-subj /CN=", ""))
     for host in world.members:
         certify(world, host.short)
         deliver(world, host, "ca.pem", OPERATIONS.inline("ca.pem"))
-        deliver(world, host, f"{host.short}.pem", OPERATIONS.inline("node.pem"))
+        deliver(world, host, "peer-ca.pem", OPERATIONS.inline("peer-ca.pem"))
+        deliver_certificates(world, host)
         deliver(world, host, f"{host.short}.key", OPERATIONS.inline("node.key"))
     world.everywhere(OPERATIONS.inline("systemctl stop tenured"))
     world.everywhere(OPERATIONS.block("examples/tls.conf"))
@@ -103,7 +112,7 @@ def a_new_key_is_used_after_a_restart(world):
     host = world.members[1]
     old = shown_certificate(world, host)
     certify(world, host.short)
-    deliver(world, host, f"{host.short}.pem", "node.pem")
+    deliver_certificates(world, host)
     deliver(world, host, f"{host.short}.key", "node.key")
     world.restart(host)
     expect(shown_certificate(world, host) != old, "the member shows the new certificate")
@@ -113,10 +122,11 @@ def a_new_key_is_used_after_a_restart(world):
 def members_with_expired_certificates_reconnect_after_the_renewal(world):
     first, *expired = world.members
     signing = OPERATIONS.block("-subj /CN=a ").splitlines()[-1]
+    signing += "\n" + OPERATIONS.block("-CA peer-ca.pem")
 
-    def sign(host, line):
-        world.sh(first, line.replace(" a.", f" {host.short}."))
-        deliver(world, host, f"{host.short}.pem", "node.pem")
+    def sign(host, lines):
+        world.sh(first, lines.replace(" a.", f" {host.short}."))
+        deliver_certificates(world, host)
 
     since = len(world.log(first))
     for host in expired:
@@ -137,8 +147,12 @@ def revoked_clients_and_members_are_refused(world):
     first, _, third = world.members
     once, *again = OPERATIONS.block("-revoke backup.pem").splitlines()
 
-    def revoke(name):
+    def revoke(name, is_member=False):
         world.sh(first, replaced("\n".join(again), "backup.pem", f"{name}.pem"))
+        if is_member:
+            lines = replaced("\n".join(again), "backup.pem", f"{name}.peer.pem")
+            lines = replaced(replaced(lines, " ca.", " peer-ca."), "crl.pem", "peer-crl.pem")
+            world.sh(first, f"{lines}\ncat peer-crl.pem >>crl.pem")
         for host in world.members:
             deliver(world, host, "crl.pem", OPERATIONS.inline("crl.pem"))
 
@@ -159,14 +173,14 @@ def revoked_clients_and_members_are_refused(world):
                              f"watcher.key https://localhost:2379/v3/watch -d '{request}'", "watch")
     eventually("the watch begins", lambda: "created" in first.path("watch").read_text())
     revoke("watcher")
-    revoke(third.short)
+    revoke(third.short, is_member=True)
     world.members.remove(third)
     eventually("the revoked client's connection ends", lambda: watch.poll() is not None)
     eventually("the revoked member's connection ends",
                lambda: (third.short, "voter", False) in world.roles(first))
     world.judge()
     certify(world, third.short)
-    deliver(world, third, f"{third.short}.pem", "node.pem")
+    deliver_certificates(world, third)
     deliver(world, third, f"{third.short}.key", "node.key")
     world.members.append(third)
     world.restart(third)

@@ -39,6 +39,8 @@ class EtcdWorld(World):
         own = replaced(replaced(own, "--name a", f"--name {host.short}"), "10.0.0.1", host.address)
         listed = ",".join(f"{one.short}=https://{one.address}:2380" for one in self.members)
         line = f"{own}--initial-cluster {listed} {rest.split(maxsplit=1)[1]}"
+        # Clusters that come from etcd often have one CA and one certificate for both ports.
+        line = replaced(replaced(line, "peer-ca.pem", "ca.pem"), "peer.pem", "node.pem")
         if scheme == "http":
             line = re.sub(r"--\S*file \S+", "", line).replace("https://", "http://")
         return " ".join(line.replace("\\\n", " ").split())

@@ -234,6 +234,7 @@ struct tn__api_watch {
 struct tn__api_names {
     char added[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + 1)];
     char removed[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + 1)];
+    char address[TN_ADDRESS_BYTES_MAX + 1]; /* of a member that is announced */
 };
 
 struct tn__connection {
@@ -596,6 +597,7 @@ void tn__api_groups(struct tn__api_call *call);
 void tn__api_leader(struct tn__api_call *call);
 void tn__api_members(struct tn__api_call *call);
 void tn__api_member_remove(struct tn__api_call *call);
+void tn__api_member_add(struct tn__api_call *call);
 void tn__api_member_cancel(struct tn__api_call *call);
 void tn__api_group_members(struct tn__api_call *call);
 void tn__api_group_found(struct tn__api_call *call);

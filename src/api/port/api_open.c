@@ -237,6 +237,31 @@ static bool front_is_reserved(void *context, const char *address)
     return store != NULL && tn__service_is_reserved(&store->service, address);
 }
 
+static uint32_t front_reserved(void *context,
+                               char addresses[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1])
+{
+    struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    struct tn__announced announced[TN_MEMBERS_MAX];
+    uint32_t count = store != NULL ? tn__service_announced(&store->service, announced) : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        memcpy(addresses[i], announced[i].addresses, sizeof(addresses[i]));
+    }
+    return count;
+}
+
+static enum tn__rbac front_rbac(void *context)
+{
+    struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    if (store == NULL || !store->service.is_open) {
+        return TN_RBAC_UNKNOWN;
+    }
+    struct tn__kv_login login;
+    tn__etcd_lock(&store->service);
+    bool is_on = tn__kv_login(store->kv, tn__span_of("root"), &login);
+    tn__etcd_unlock(&store->service);
+    return is_on ? TN_RBAC_ON : TN_RBAC_OFF;
+}
+
 static uint64_t front_revision(void *context)
 {
     struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
@@ -398,6 +423,8 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .on_store_missing = front_store_missing,
         .on_note = front_note,
         .is_reserved = front_is_reserved,
+        .reserved = front_reserved,
+        .rbac = front_rbac,
         .calling = front_calling,
         .revision = front_revision,
         .port = front_port,

@@ -1,7 +1,8 @@
-/* The members of the cluster over HTTP: shown, asked to leave, and their changes cancelled. */
+/* The members of the cluster over HTTP: shown, added, removed, and their changes cancelled. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include <tenure/error.h>
@@ -112,6 +113,71 @@ static void fail(struct tn__connection *connection, enum tn__api_error kind, int
                            order->member != 0 ? json_integer(order->member) : NULL, "obstacle",
                            tn__api_json_obstacle(node, order->obstacle)),
                  "%s%s", bytes, kind == TN_API_ERROR_BUSY ? ", and ask again" : "");
+}
+
+/* ---- Announcing ------------------------------------------------------------------------------ */
+
+/* Returns whether the announcement has ended. */
+static bool answer_announcement(struct tn__connection *connection)
+{
+    const struct tn__member_change *change = &connection->change;
+    if (change->state == TN_CHANGE_DONE) {
+        tn__api_answer(
+            connection, 200,
+            json_pack("{s:s, s:s}", "name", change->order.added, "address", change->order.address));
+    } else if (change->state == TN_CHANGE_FAILED) {
+        fail(connection, tn__api_error_of_change(change->error), change->error,
+             change->order.added);
+    }
+    return change->state == TN_CHANGE_DONE || change->state == TN_CHANGE_FAILED;
+}
+
+static void report_announcement(struct tn__member_change *change, tn_time now)
+{
+    (void)now;
+    struct tn__connection *connection = tn__api_connection_of_change(change);
+    if (connection->state == TN_API_WAITING) {
+        (void)answer_announcement(connection);
+    }
+}
+
+void tn__api_member_add(struct tn__api_call *call)
+{
+    struct tn__connection *connection = call->connection;
+    struct tn__api_names *names = connection->names;
+    struct tn__peers_member member;
+    uint64_t wait_ms = TN_API_CHANGE_WAIT_MS_DEFAULT;
+    size_t length;
+    names = connection->names = names != NULL ? names : malloc(sizeof(*names));
+    if (names == NULL) {
+        tn__api_fail(connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(TN_ERROR_NO_MEMORY));
+        return;
+    }
+    if (!tn__api_take_text(call, "name", names->added, TN_MEMBER_NAME_BYTES_MAX + 1, &length,
+                           true) ||
+        !tn__api_take_text(call, "address", names->address, sizeof(names->address), &length,
+                           true) ||
+        !tn__api_take_number(call, "wait_ms", 0, TN_API_CHANGE_WAIT_MS_MAX, &wait_ms)) {
+        return;
+    }
+    if (!tn__node_config_is_name(names->added) ||
+        tn__peers_member_set(&member, names->address, NULL, 0) != TN_OK) {
+        tn__api_fail(connection, TN_API_ERROR_BAD_REQUEST, NULL,
+                     "give a valid name of a member, and its peer address as HOST:PORT");
+        return;
+    }
+    connection->change = (struct tn__member_change){
+        .order = {.kind = TN_ORDER_ADD, .added = names->added, .address = names->address},
+        .deadline = call->now + wait_ms * TN_MILLISECOND,
+        .report = report_announcement};
+    tn__node_begin_change(call->api->node, &connection->change);
+    if (connection->change.order.proposed_in != 0) {
+        tn__node_log(call->api->node, TN_LEVEL_INFO, "operator \"%s\" announces member %s at %s",
+                     connection->client, names->added, names->address);
+    }
+    if (!answer_announcement(connection)) {
+        connection->state = TN_API_WAITING;
+    }
 }
 
 /* ---- Removing -------------------------------------------------------------------------------- */

@@ -19,8 +19,8 @@ struct tn__obstacle_words tn__tool_obstacle(const json_t *object)
     return words;
 }
 
-int tn__tool_cancel(struct tn__tool *tool, const char *path, json_t *body,
-                    struct tn__tool_answer *answer)
+int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
+                        struct tn__tool_answer *answer)
 {
     /* Let the server time out before the tool does, because the server's error names the
      * obstacle. */

@@ -12,10 +12,11 @@ struct tn__obstacle_words {
  * there is no obstacle, or if the server is too old to send one. */
 struct tn__obstacle_words tn__tool_obstacle(const json_t *object);
 
-/* Send a cancellation, and wait for its result. It is not repeated after a time-out, as the second
- * one would be refused if the first one has succeeded. Takes ownership of `body`. With TN_CMD_DONE
- * the caller owns answer->json. With any other status, an error was printed. */
-int tn__tool_cancel(struct tn__tool *tool, const char *path, json_t *body,
-                    struct tn__tool_answer *answer);
+/* Send an announcement or a cancellation, and wait for its result. It is not repeated after a
+ * time-out, as a second cancellation would be refused if the first one has succeeded. Takes
+ * ownership of `body`. With TN_CMD_DONE the caller owns answer->json. With any other status, an
+ * error was printed. */
+int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
+                        struct tn__tool_answer *answer);
 
 #endif

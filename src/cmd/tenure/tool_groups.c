@@ -212,8 +212,8 @@ static void print_changed(const struct tn__tool *tool, json_t *group)
 static int cancel_change(struct tn__tool *tool, uint32_t group)
 {
     struct tn__tool_answer answer;
-    int status = tn__tool_cancel(tool, "/v1/groups/cancel", json_pack("{s:i}", "group", (int)group),
-                                 &answer);
+    int status = tn__tool_ask_change(tool, "/v1/groups/cancel",
+                                     json_pack("{s:i}", "group", (int)group), &answer);
     if (status == TN_CMD_DONE) {
         print_changed(tool, answer.json);
     }

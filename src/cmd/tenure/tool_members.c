@@ -1,5 +1,5 @@
-/* members [remove|cancel NAME]: who belongs to the cluster, who votes, and who may be stopped. Of a
- * cluster of etcd's servers it shows what these tell. */
+/* members [add|remove|cancel ...]: who belongs to the cluster, who votes, and who may be stopped.
+ * Of a cluster of etcd's servers it shows what these tell. */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>
@@ -650,7 +650,7 @@ static int cancel(struct tn__tool *tool, const char *name)
     if (body == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name of a member must be UTF-8");
     }
-    int status = tn__tool_cancel(tool, "/v1/members/cancel", body, &answer);
+    int status = tn__tool_ask_change(tool, "/v1/members/cancel", body, &answer);
     if (status == TN_CMD_DONE && tool->json) {
         json_object_set_new(answer.json, "name", json_string(name));
         tn__tool_print(answer.json);
@@ -664,6 +664,23 @@ static int cancel(struct tn__tool *tool, const char *name)
     return status;
 }
 
+static int announce(struct tn__tool *tool, const char *name, const char *address)
+{
+    struct tn__tool_answer answer;
+    json_t *body = json_pack("{s:s, s:s}", "name", name, "address", address);
+    if (body == NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name and the address must be UTF-8");
+    }
+    int status = tn__tool_ask_change(tool, "/v1/members/add", body, &answer);
+    if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(answer.json);
+    } else if (status == TN_CMD_DONE) {
+        tn__cmd_print(stdout, "%s is announced. Start it at %s, with --join\n", name, address);
+        json_decref(answer.json);
+    }
+    return status;
+}
+
 int tn__tool_members(struct tn__tool *tool)
 {
     uint32_t count = tool->options.arguments_count;
@@ -671,13 +688,16 @@ int tn__tool_members(struct tn__tool *tool)
     if (count == 0) {
         return show(tool);
     }
+    if (count == 3 && strcmp(arguments[0], "add") == 0) {
+        return announce(tool, arguments[1], arguments[2]);
+    }
     if (count == 2 && strcmp(arguments[0], "cancel") == 0) {
         return cancel(tool, arguments[1]);
     }
     if (count != 2 || strcmp(arguments[0], "remove") != 0) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
-                             "write: tenure members, tenure members remove NAME, or tenure "
-                             "members cancel NAME");
+                             "write: tenure members, tenure members add NAME HOST:PORT, tenure "
+                             "members remove NAME, or tenure members cancel NAME");
     }
     return leave(tool, arguments[1]);
 }

@@ -70,9 +70,9 @@ static const struct tn__flags_command command_table[] = {
                             "move lets the member lead, drop lets any other one lead. GROUP is the "
                             "number of\nthe log; leave it out if there is one log only.\n"},
     [TN_TOOL_MEMBERS] = {.name = "members",
-                         .arguments = "[remove|cancel NAME]",
-                         .help = "show the members, or have one leave for good",
-                         .arguments_max = 2,
+                         .arguments = "[add NAME HOST:PORT | remove|cancel NAME]",
+                         .help = "show the members, announce one, or have one leave",
+                         .arguments_max = 3,
                          .epilogue = "MAY STOP is yes if the others go on without that member, "
                                      "also in each of\nits groups (tenure groups). cancel keeps a "
                                      "member that is leaving, or\nremoves one that waits for its "

@@ -433,6 +433,18 @@ void tn__greeting_answer(const struct tn__greeting *greeting,
     tn_assert((answer->error == TN_OK) == (answer->why[0] == '\0'));
 }
 
+bool tn__greeting_has_left(const struct tn__greeting *greeting, const struct tn__hello *theirs,
+                           struct tn__text *why)
+{
+    char bytes[TN_WHY_BYTES_MAX + 1];
+    struct tn__text reason;
+    tn__text_init(&reason, bytes, sizeof(bytes));
+    bool has_left = theirs->node != TN_HELLO_NEWCOMER &&
+                    compare_hellos(&greeting->hello, theirs, &reason) == TN_ERROR_REMOVED;
+    tn__text_add(why, "%s", has_left ? bytes : "");
+    return has_left;
+}
+
 /* A restored directory is a member only of the cluster that was founded with it (start/census.h).
  * Any other cluster has another store. */
 static int compare_origins(const struct tn__hello *ours, const struct tn__hello *theirs,

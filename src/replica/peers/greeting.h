@@ -69,6 +69,10 @@ void tn__greeting_raise(struct tn__greeting *greeting, uint32_t level);
 void tn__greeting_answer(const struct tn__greeting *greeting,
                          const struct tn__hello_arrival *arrival, struct tn__hello_answer *answer);
 
+/* Would the answer be TN_ERROR_REMOVED? Only then its reason is appended to `why`. */
+bool tn__greeting_has_left(const struct tn__greeting *greeting, const struct tn__hello *theirs,
+                           struct tn__text *why);
+
 enum tn__greeting_outcome {
     TN_GREETING_KNOWN = 0, /* the connection counts */
     TN_GREETING_STARTED,   /* so does this one; `starts` has changed and is to be made durable */
