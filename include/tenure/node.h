@@ -478,8 +478,8 @@ TN_EXPORT uint32_t tn_node_feature_level(const struct tn_node *node);
  * list then has a learner that is not connected. Start the new node with this name and this
  * `peer_address`, an empty data directory and `join`: it replaces that learner, under a new id, and
  * takes over its groups. A node with the cluster's key or certificate can also join without this
- * call. If a member has this name and address, nothing changes. `timeout_ns`: the longest wait; 0
- * means 10 s.
+ * call, unless one CA signs members and clients (docs/members.md, "Admission"). If a member has
+ * this name and address, nothing changes. `timeout_ns`: the longest wait; 0 means 10 s.
  *
  * Errors: TN_ERROR_HELD (another member has the name or the address); TN_ERROR_FULL
  * (TN_MEMBERS_MAX; the replacement needs one more place); TN_ERROR_VERSION (below feature level 3);
