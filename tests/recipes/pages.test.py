@@ -19,7 +19,10 @@ PAGES = {"README": pages.README, "OPERATIONS": pages.OPERATIONS,
          "RECOVERY": pages.RECOVERY, "WITNESS": pages.WITNESS}
 BLOCKS_WITHOUT_RECIPE = {
     "README": ["make run", "tenured --lease 1s"],  # one machine: readme.test.py
-    "OPERATIONS": ["make install", "make deb"],  # tests/install
+    "OPERATIONS": [
+        "make install", "make deb",  # tests/install
+        '"method":"DeleteRange"',  # a line of the audit log, and no command
+    ],
     "COMPATIBILITY": [],
     "PYTHON": [],
     "KUBERNETES": [  # make kubernetes; the commands of tenure are those of operations.md
@@ -39,6 +42,7 @@ TITLES_WITHOUT_RECIPE = {
     "OPERATIONS": [
         "Install",  # tests/install
         "Free space",  # tests/cluster/health.test.py
+        "Audit log",  # tests/cluster/audit_log.test.py
         "A rolling upgrade",  # make upgrade
         '"Written by a later version"',  # tests/cluster/later_version.test.py
     ],
