@@ -56,6 +56,7 @@ REFUSED = [
     ("unlock --force nothing", SAME), ("hand-over --to n2 nothing", SAME),
     ("lease grant 1m", "."), ("lease ttl {id}", "."), ("lease list", "."),
     ("lease revoke {id}", ""), ("lease keep-alive {id}", SAME),
+    ("history first", "put"), ("rollback first --rev 2 --yes", "0 restored"),
     ("alarm list", SAME), ("alarm disarm", SAME), (f"backup {SCRATCH}/backup", ""),
     *((f"bench {load} {BENCH}", "a second, with 4 clients")
       for load in ("put", "range", "keep-alive", "watch", "lock", "txn")),
