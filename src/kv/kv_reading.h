@@ -35,7 +35,7 @@ struct tn__kv_piece {
      * Only the first part has a response header.
      */
     struct tn__etcd_response_op *answer;
-    size_t bytes; /* free for the caller's use; initially 0 */
+    size_t bytes;           /* free for the caller's use; initially 0 */
     int64_t revision;       /* the store's revision after this operation; 0 at an outermost txn */
     uint64_t changes_count; /* keys that a put or delete has changed */
 
