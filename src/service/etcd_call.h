@@ -345,8 +345,8 @@ const struct tn__etcd_route *tn__etcd_method_of(const char *name, size_t length,
  * family begins. A family checks it again if it has read a later state since. */
 bool tn__etcd_authorize(struct tn__etcd_call *call);
 
-/* The user who has got this token, as far as this member knows. The name points into `token`. None:
- * the token is not valid, or the store is not open. */
+/* Return the name of the token's user, by this member's state. It points into `token`. The name is
+ * empty if the token is not valid, or if the store is not open. */
 struct tn__span tn__etcd_user_of_token(struct tn__service *service, const char *text,
                                        struct tn__etcd_token *token);
 

@@ -755,7 +755,7 @@ static void Z4_a_member_learns_from_the_witness_that_it_has_become_a_voter(void 
     }
 }
 
-/* Nobody leaves, and the log of a has the decided voters. That of c still has a and b. */
+/* No member is leaving. The log of a has the decided voters, and the log of c only a and b. */
 static void
 Z4_a_member_that_has_missed_its_promotion_counts_the_voters_that_are_reported(void **state)
 {

@@ -8,7 +8,7 @@
  *   api_routes.c    from a request to the function that serves it; fields, errors
  *   api_access.c    what a client may do: web pages, permissions
  *   api_login.c     the user of a request that is not of etcd's API
- *   api_audit.c     the audit log: who has changed what; audit_file.c writes it
+ *   api_audit.c     the audit log of clients' changes; audit_file.c writes it
  *   api_lock.c      acquire, renew, release, hand over; sessions                 C1-C8
  *   api_refusal.c   why a lock can't be had
  *   api_look.c      who, leases, status, metrics                                 L1

@@ -204,8 +204,8 @@ static bool awaits_configuration(const struct tn__replica_group *group)
             (group->id == members->group && tn__plan_changing(&members->roster) != 0));
 }
 
-/* A member that has missed its promotion does not campaign. If only a witness has the slots, nobody
- * else does, and the log's own polls are too rare to find that one soon. */
+/* A member that has missed its promotion does not campaign. If only a witness has the slots, the
+ * group has no other candidate, and the log's own polls are too rare to find the witness soon. */
 void tn__replica_seek_configurations(struct tn__replica *replica)
 {
     tn_member_set others = replica->frames.connected[TN_CHANNEL_BULK] &
