@@ -255,7 +255,8 @@ static int open_log(struct tn__world_process *process, char *why, size_t why_siz
             error = tn__sim_store_open_group(&process->groups[g]);
         }
     }
-    return error;
+    /* The machine may have crashed in a last operation whose result the opening does not need. */
+    return error == TN_OK && tn__sim_disk_crashed(process->data.disk) ? TN_ERROR_IO : error;
 }
 
 int tn__sim_store_open(struct tn__world_process *process, char *why, size_t why_size)
