@@ -143,7 +143,9 @@ def test_health():
     stop("c")
     shutil.copytree(folder / "c", folder / "c.old")
     backups = folder / "backups"
-    start("c", "--backup-to", str(backups), "--backup-every", "1s")
+    # It keeps its last address. A move changes the roster, and meanwhile nobody may stop.
+    start("c", "--advertise-peer", f"127.0.0.1:{PEER['c']}",
+          "--backup-to", str(backups), "--backup-every", "1s")
     waits = wait_for(lambda: (seen := members("a"))["c"].get("troubles") and seen)
     suite.check("no_other_member_may_stop_during_a_restart_wait",
                 waits and not waits["b"]["may_stop"] and waits["c"]["may_stop"], waits)
