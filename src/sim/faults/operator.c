@@ -286,7 +286,7 @@ const char *tn__operator_unfinished(const struct tn__faults *faults, uint32_t *p
     const struct tn__operator *op = &faults->op;
     *process = TN_WORLD_NONE;
     if (op->orders_left > 0 || op->newcomer.state != TN_NEWCOMER_NONE ||
-        tn__operator_is_calling(faults)) {
+        tn__operator_is_calling(faults) || tn__operator_has_advice(faults)) {
         return "the operator still gives orders";
     }
     if (tn__truth_lost(op->truth) != 0 || op->stopped != 0) {

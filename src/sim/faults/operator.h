@@ -139,6 +139,8 @@ int32_t tn__operator_pick(struct tn__faults *faults, tn_member_set places);
 void tn__operator_remedy(struct tn__faults *faults, uint32_t process);
 /* Apply a remedy at once. False: no obstacle needs an operator. */
 bool tn__operator_take_advice(struct tn__faults *faults, uint32_t process);
+/* Has a refusal named a remedy that the operator has yet to apply? */
+bool tn__operator_has_advice(const struct tn__faults *faults);
 bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t process);
 
 /* ---- operator_losses.c ----------------------------------------------------------------------- */

@@ -435,6 +435,18 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     }
 }
 
+/* A remedy needs a server to apply it at. */
+bool tn__operator_has_advice(const struct tn__faults *faults)
+{
+    const struct tn__world *world = faults->world;
+    bool has_server = false;
+    for (uint32_t i = 0; i < faults->nodes_count && !has_server; i++) {
+        has_server =
+            tn__world_runs(world, i) && tn__world_is_full(world, i) && is_worth_asking(faults, i);
+    }
+    return has_server && tn__obstacle_needs_operator(faults->op.refusal.kind);
+}
+
 bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t process)
 {
     struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
