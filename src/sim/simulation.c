@@ -256,7 +256,6 @@ static void await_members(struct tn__simulation *simulation)
         many ? PATIENCE_NS + 40 * patience_of(simulation) : 2 * patience_of(simulation);
     await(simulation, patience, are_settled, "members",
           "a change of members does not end long after all faults have");
-    tn__faults_forget_refusal(simulation->faults);
     tn__faults_want_all(simulation->faults);
 }
 

@@ -188,9 +188,6 @@ void tn__faults_slow_disks(struct tn__faults *faults, tn_time extra_ns);
 /* After healing: has every change of members come to its end, and does every node know of it? */
 bool tn__faults_settled(const struct tn__faults *faults);
 
-/* The changes have ended, so the operator no longer follows the advice of an old refusal. */
-void tn__faults_forget_refusal(struct tn__faults *faults);
-
 /* A run has not converged: add the obstacles that each member names to its violations. */
 void tn__faults_explain(const struct tn__faults *faults);
 

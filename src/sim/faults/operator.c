@@ -276,11 +276,6 @@ static const char *find_unfinished_at(const struct tn__faults *faults, uint32_t 
                : "a change is pending";
 }
 
-void tn__faults_forget_refusal(struct tn__faults *faults)
-{
-    faults->op.refusal = (struct tn__obstacle){0};
-}
-
 const char *tn__operator_unfinished(const struct tn__faults *faults, uint32_t *process)
 {
     const struct tn__operator *op = &faults->op;
