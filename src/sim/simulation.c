@@ -48,6 +48,7 @@ struct tn__simulation {
     struct tn__service_clients *callers;
     uint64_t answers; /* that clients had when the wait for more of them began */
     uint64_t hash[2]; /* of all that was seen so far */
+    tn_time healed_at;
     struct tn__swarm swarm;
     const struct tn__simulation_sabotage *sabotage;
 };
@@ -578,7 +579,8 @@ static void try_leaders(struct tn__simulation *simulation)
         .lease_ns = stretched(simulation, table->proposer_ns),
         .acceptor_ns = stretched(simulation, table->acceptor_ns),
         .election_ns = command_ns(&simulation->swarm) + stretched(simulation, waits)};
-    tn__lead_judge_try(simulation->world, simulation->logs, simulation->faults, &times);
+    tn__lead_judge_try(simulation->world, simulation->logs, simulation->faults, &times,
+                       simulation->healed_at);
 }
 
 static bool is_told_to_recover(const struct tn__simulation *simulation)
@@ -642,6 +644,7 @@ static void heal(struct tn__simulation *simulation)
     tn__lock_clients_stop(simulation->locks);
     tn__faults_heal(simulation->faults);
     tn__members_truth_heal(simulation->truth);
+    simulation->healed_at = simulation->world->now;
     begin_phase(simulation, TN_SIMULATION_HEALED);
     /* A change takes up to a minute. Without checkpoints the clients would fill the disk. */
     tn__log_clients_rest(simulation->clients, true);

@@ -8,6 +8,11 @@
 /* How often per lease duration this checker polls which member leads. */
 #define POLLS_IN_A_LEASE 32U
 
+/* A fault can affect who leads for so many L after its end. A report covers the last L, and counts
+ * for one more (give_way.h). So a leader may still give way for a link that is sound again. Then
+ * log.md, S4: "The former leader is no candidate until it has kept up for two lease times". */
+#define AFTERMATH_LEASES 4U
+
 struct trial {
     struct tn__world *world;
     struct tn__log_judge *judge;
@@ -420,8 +425,22 @@ static void await_acceptors(struct tn__world *world, tn_time lease_ns)
     tn__world_run(world, until);
 }
 
+/* The trial must not take the effects of earlier faults for those of its own. */
+static void await_aftermath(const struct trial *trial, tn_time healed_at)
+{
+    tn_time unit_ns = trial->times.lease_ns;
+    for (uint32_t i = 0; i < trial->world->nodes_count; i++) {
+        unit_ns = is_free(trial, i) ? tn__larger(unit_ns, trial->times.timeout_ns) : unit_ns;
+    }
+    tn_time until = healed_at + AFTERMATH_LEASES * unit_ns;
+    if (until > trial->world->now) {
+        tn__world_run(trial->world, until);
+    }
+}
+
 void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
-                        struct tn__faults *faults, const struct tn__lead_times *times)
+                        struct tn__faults *faults, const struct tn__lead_times *times,
+                        tn_time healed_at)
 {
     const struct trial trial = {
         .world = world,
@@ -429,6 +448,7 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
         .faults = faults,
         .group = (uint32_t)tn__random_below(&world->random, world->options.groups_count),
         .times = *times};
+    await_aftermath(&trial, healed_at);
     await_acceptors(world, times->lease_ns);
     if (tn__random_below(&world->random, 2) == 0) {
         try_stuck(&trial);

@@ -32,9 +32,11 @@ struct tn__lead_times {
 };
 
 /* Run a random trial in a random group (replicated log), if that has a leader and a second voter
- * that could lead. Before the call, all members must have executed the whole log. The function ends
- * its fault before it returns. */
+ * that could lead. Before the call, all members must have executed the whole log. The trial begins
+ * once the faults that ended at `healed_at` can no longer move the lead. The function ends its own
+ * fault before it returns. */
 void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
-                        struct tn__faults *faults, const struct tn__lead_times *times);
+                        struct tn__faults *faults, const struct tn__lead_times *times,
+                        tn_time healed_at);
 
 #endif
