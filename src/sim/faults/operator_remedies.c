@@ -178,6 +178,13 @@ static bool may_repair_instead(const struct tn__faults *faults, bool may_cancel)
     return faults->is_calm && !may_cancel;
 }
 
+/* No repair brings back a lost promise (V4), so only a new member helps. simulation.md: "Machines
+ * are limited". The operator takes the machine of a member that does not vote. */
+static void free_a_machine(const struct notice *notice)
+{
+    remove_one(notice, find_staying(notice) & ~notice->roster->voters);
+}
+
 static void keep_a_voter_in_cluster(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
@@ -190,7 +197,12 @@ static void keep_a_voter_in_cluster(const struct notice *notice)
         tn_maybe(tn__operator_order(faults, notice->process, TN_ORDER_CANCEL, roster->ids[leaver],
                                     false));
     } else if (!add_full_member(notice) && leaver >= 0 && may_repair_instead(faults, may_cancel)) {
-        repair_one(faults, tn__faults_lasting(faults) & roster->voters);
+        tn_member_set ailing = tn__faults_lasting(faults) & roster->voters;
+        if (ailing != 0) {
+            repair_one(faults, ailing);
+        } else {
+            free_a_machine(notice);
+        }
     }
 }
 
