@@ -297,7 +297,9 @@ static bool remove_if_stale(void *context, const char *name)
     return true;
 }
 
-void tn__files_remove_stale(const struct tn__checkpoint_place *place, uint32_t key)
+/* Returns the name of an inbox of the group's checkpoint. "": it has none that can be read. */
+static struct inbox_name remove_stale_inboxes(const struct tn__checkpoint_place *place,
+                                              uint32_t key)
 {
     struct stale_inboxes stale = {.parent = &place->machines, .key = key};
     struct tn_checkpoint *own;
@@ -314,6 +316,12 @@ void tn__files_remove_stale(const struct tn__checkpoint_place *place, uint32_t k
         (void)disk->operations->list(disk->context, place->machines.handle, remove_if_stale,
                                      &stale);
     }
+    return stale.kept;
+}
+
+void tn__files_remove_stale(const struct tn__checkpoint_place *place, uint32_t key)
+{
+    (void)remove_stale_inboxes(place, key);
 }
 
 /* ---- The receiver ---------------------------------------------------------------------------- */
@@ -401,7 +409,13 @@ int tn__files_begin_receiving(struct tn_files *files, const struct tn__checkpoin
     if (error != TN_OK || count_listed(files) == 0) {
         return error;
     }
-    tn__files_remove_stale(files->place, head->group);
+    const struct inbox_name kept = remove_stale_inboxes(files->place, head->group);
+    if (strcmp(kept.text, name_of_inbox(head, 0).text) == 0) {
+        /* An earlier copy got the group's name, and then its switch failed. Its inboxes are whole
+         * (inv. files 1), and a start may need them (inv. files 2). No piece is wanted. */
+        tn__files_clear(files);
+        return TN_OK;
+    }
     for (size_t i = 0; error == TN_OK && i < count_listed(files); i++) {
         error = listed_file(files, i)->name[0] == '\0' ? create_inbox(files, head, i) : TN_OK;
     }

@@ -66,7 +66,8 @@ int tn__files_read_piece(const struct tn_files *files, const struct tn__checkpoi
 
 /* ---- The receiver ---------------------------------------------------------------------------- */
 
-/* Read the list from the checkpoint file `name`, which may have none, and create its inboxes.
+/* Read the list from the checkpoint file `name`, which may have none, and create its inboxes. The
+ * list stays empty if the group's own checkpoint is the same one: its files have arrived before.
  * Errors: TN_ERROR_DAMAGED, TN_ERROR_NO_MEMORY, those of the files. */
 int tn__files_begin_receiving(struct tn_files *files, const struct tn__checkpoint_head *head,
                               const char *name);

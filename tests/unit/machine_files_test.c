@@ -51,17 +51,33 @@ static void save_list(const struct tn__checkpoint_place *place,
     tn__checkpoint_close(to);
 }
 
+/* The checkpoint's file arrives beside the group's own, if there is one. */
+static void put_checkpoint(struct tn__sim_disk *disk, const struct tn__checkpoint_head *head,
+                           const struct tn_files *sent, const char *name)
+{
+    struct tn__sim_disk *scratch = tn__sim_disk_new(3);
+    struct tn__checkpoint_place place = place_on(scratch);
+    char saved[TN_CHECKPOINT_NAME_BYTES];
+    uint64_t length = 0;
+    save_list(&place, head, sent);
+    tn__checkpoint_name(saved, head->group, "");
+    const uint8_t *bytes = tn__sim_disk_peek(scratch, saved, &length);
+    tn__sim_disk_put(disk, name, bytes, length);
+    tn__sim_disk_free(scratch);
+}
+
+/* Receive the checkpoint, and at most so many pieces of its files. */
 static void receive(struct tn__sim_disk *disk, const struct tn__checkpoint_head *head,
-                    const struct tn_files *sent)
+                    const struct tn_files *sent, uint64_t pieces)
 {
     struct tn__checkpoint_place place = place_on(disk);
     struct tn_files received;
     char name[TN_CHECKPOINT_NAME_BYTES];
-    save_list(&place, head, sent);
-    tn__checkpoint_name(name, head->group, "");
+    tn__checkpoint_name(name, head->group, TN_CHECKPOINT_RECEIVED);
+    put_checkpoint(disk, head, sent, name);
     tn__files_init(&received, &place, BLOCK_BYTES);
     assert_int_equal(tn__files_begin_receiving(&received, head, name), TN_OK);
-    for (uint64_t i = 0; i < sent->pieces_count; i++) {
+    for (uint64_t i = 0; i < received.pieces_count && i < pieces; i++) {
         uint8_t piece[TN_FILES_PIECE_HEADER_BYTES + BLOCK_BYTES];
         uint32_t count;
         assert_int_equal(tn__files_read_piece(sent, head, i, piece, &count), TN_OK);
@@ -93,9 +109,9 @@ static void assert_inbox_is_whole(struct tn__sim_disk *disk, const struct tn__ch
     }
 }
 
-static void K6_received_files_survive_a_crash_after_their_last_piece(void **state)
+/* `is_repeated`: the checkpoint gets the group's name, and then its copy begins once more. */
+static void receive_and_crash(bool is_repeated)
 {
-    (void)state;
     const struct tn__checkpoint_head head = {.group = 7, .block_bytes = BLOCK_BYTES, .slot = 9};
     struct tn__sim_disk *sender = tn__sim_disk_new(1);
     struct tn__sim_disk *receiver = tn__sim_disk_new(2);
@@ -112,7 +128,14 @@ static void K6_received_files_survive_a_crash_after_their_last_piece(void **stat
     }
     assert_int_equal(tn__files_end_machine(&sent), TN_OK);
 
-    receive(receiver, &head, &sent);
+    receive(receiver, &head, &sent, UINT64_MAX);
+    if (is_repeated) {
+        struct tn__checkpoint_place own = place_on(receiver);
+        char name[TN_CHECKPOINT_NAME_BYTES];
+        tn__checkpoint_name(name, head.group, TN_CHECKPOINT_RECEIVED);
+        assert_int_equal(tn__checkpoint_switch(&own, head.group, name, BLOCK_BYTES), TN_OK);
+        receive(receiver, &head, &sent, 1);
+    }
     tn__sim_disk_restart(receiver, TN_SIM_DISK_LOSE_ALL);
     assert_inbox_is_whole(receiver, &head);
 
@@ -121,10 +144,24 @@ static void K6_received_files_survive_a_crash_after_their_last_piece(void **stat
     tn__sim_disk_free(receiver);
 }
 
+static void K6_received_files_survive_a_crash_after_their_last_piece(void **state)
+{
+    (void)state;
+    receive_and_crash(false);
+}
+
+/* A copy is repeated if the sync of the directory fails after the rename. */
+static void K6_a_repeated_copy_keeps_the_files_of_the_groups_checkpoint(void **state)
+{
+    (void)state;
+    receive_and_crash(true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(K6_received_files_survive_a_crash_after_their_last_piece),
+        cmocka_unit_test(K6_a_repeated_copy_keeps_the_files_of_the_groups_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
