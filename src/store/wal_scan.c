@@ -328,6 +328,16 @@ int tn__wal_scan_salvage(struct tn__wal_scan *scan, const struct tn__wal_batch_h
 
 /* ---- The pass ------------------------------------------------------------------------------ */
 
+/* W3: does a later segment replace this batch? Its header says so, unless a lost write has left
+ * that of an earlier file of the same name (D3). Then its first batch does. That block may be stale
+ * too, so it counts for its own number alone. */
+static bool is_rewritten(const struct tn__wal_scan *scan, uint64_t index, uint64_t sequence)
+{
+    uint64_t limit = scan->segments[index].limit;
+    return (limit > 0 && sequence >= limit) ||
+           (index + 1 < scan->segments_count && sequence == scan->segments[index + 1].begins);
+}
+
 /* One batch, or a bad spot; `*at` moves on. */
 static int segment_step(struct tn__wal_scan *scan, uint64_t index, uint64_t *at)
 {
@@ -344,8 +354,8 @@ static int segment_step(struct tn__wal_scan *scan, uint64_t index, uint64_t *at)
     }
     bool known = tn__wal_batch_head_decode(bytes, scan->seed, place, segment->block_bytes, &head) &&
                  head.sequence >= scan->next && head.bytes <= segment->bytes - *at;
-    if (known && segment->limit > 0 && head.sequence >= segment->limit) {
-        *at = segment->bytes; /* W3: rewritten into the next segment */
+    if (known && is_rewritten(scan, index, head.sequence)) {
+        *at = segment->bytes;
         return TN_OK;
     }
     if (known) {

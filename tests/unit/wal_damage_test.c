@@ -282,6 +282,40 @@ static void D3_blocks_of_a_log_that_was_lost_tell_no_promise(void **state)
     rig_free(&rig);
 }
 
+/* A start replaces a segment that was made ahead, and cuts off the tail that it has rewritten. The
+ * cut is not synced, so a power failure may undo it at any later time. */
+static void D3_the_header_of_a_replaced_segment_brings_no_tail_back(void **state)
+{
+    (void)state;
+    static uint8_t uncut[RIG_FILE_BYTES_MAX];
+    static uint8_t unused[RIG_FILE_BYTES_MAX];
+    for (uint32_t more = 1; more <= 3; more++) {
+        struct rig rig;
+        rig_init(&rig, 1);
+        rig_must_recover(&rig);
+        while (rig_last_segment(&rig) == 1) {
+            rig_write_many(&rig, 1);
+        }
+        rig_close(&rig);
+        uint64_t bytes = rig_take_file(&rig, "00000001.wal", uncut);
+        assert_true(rig_take_file(&rig, "00000002.wal", unused) > 512);
+        rig_must_recover(&rig);
+        assert_int_equal(rig.report.segment, 2);
+        rig_write_many(&rig, more);
+        rig_close(&rig);
+        rig_must_recover(&rig);
+        rig_close(&rig);
+
+        assert_true(tn__sim_disk_patch(rig.disk, "00000002.wal", 0, unused, 512));
+        rig_must_recover(&rig);
+        rig_close(&rig);
+        tn__sim_disk_put(rig.disk, "00000001.wal", uncut, bytes);
+        rig_must_recover(&rig);
+        rig_must_read_all(&rig);
+        rig_free(&rig);
+    }
+}
+
 static void D15_a_segment_that_may_not_be_read_ends_the_start_by_name(void **state)
 {
     (void)state;
@@ -702,6 +736,7 @@ int main(void)
         cmocka_unit_test(D15_a_log_that_is_gone_altogether_is_damage),
         cmocka_unit_test(D15_what_stands_in_for_a_missing_segment_is_kept),
         cmocka_unit_test(D3_blocks_of_a_log_that_was_lost_tell_no_promise),
+        cmocka_unit_test(D3_the_header_of_a_replaced_segment_brings_no_tail_back),
         cmocka_unit_test(D15_a_segment_that_may_not_be_read_ends_the_start_by_name),
         cmocka_unit_test(D16_a_torn_end_is_told_from_damage_before_it),
         cmocka_unit_test(D18_a_damaged_promise_is_damage_of_every_group),
