@@ -239,6 +239,23 @@ static bool check_own_lead(struct tn__way *way, const struct tn__way_view *view)
     return waiting != 0;
 }
 
+/* The others can't fetch a slot that only an isolated leader has committed. They execute nothing
+ * and answer no read until another leader decides it again, even if no value waits. */
+static void check_fetches(struct tn__way *way, const struct tn__way_view *view)
+{
+    uint32_t better = way->is_isolated && view->leads && way->cause == 0
+                          ? find_better_leader(way, view, 0, UINT32_MAX)
+                          : TN_WAY_NOBODY;
+    bool lacks = better != TN_WAY_NOBODY && way->reports[better].committed < view->own.committed;
+    uint64_t lacked = lacks ? way->reports[better].committed + 1 : 0;
+    way->lacked_since = held_since(lacked == way->lacked ? way->lacked_since : 0, lacks, view->now);
+    way->lacked = lacked;
+    if (lacks && (view->now - way->lacked_since) / PATIENCE_LEASES >= view->lease_ns) {
+        way->successor = better;
+        way->cause = TN_WAY_NO_FETCH;
+    }
+}
+
 static void check_recovery(struct tn__way *way, const struct tn__way_view *view, bool is_isolated)
 {
     tn_member_set served = view->own.hears | tn__member_bit(view->self);
@@ -305,6 +322,7 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
     } else if (view->leads) {
         queries = check_own_lead(way, view) || queries;
     }
+    check_fetches(way, view);
     bool goes_on = queries || way->progress.wait != TN_WAIT_NONE;
     way->check_at = goes_on ? view->now + view->lease_ns / CHECKS_PER_LEASE : 0;
     return queries;

@@ -24,6 +24,9 @@
  *   the leader's disk hangs      Its oldest slot stays open, also if the others commit it. It has
  *                                stalled, and gives way. Witnesses count for the majority.
  *   it can't send long frames    It gets no votes, and has stalled.
+ *                                If its values are short, or it has none, the others may lack slots
+ *                                that they can't fetch. It is isolated, and gives way once the
+ *                                better leader has lacked the same slot for 2 L.
  *   it gets no long frames       It commits its own values. The forwards of another member wait,
  *                                and that member reaches a majority. The leader gives way.
  *   a follower's links are bad   Its values wait, but no other member would serve it.
@@ -93,6 +96,7 @@ enum tn__way_cause {
     TN_WAY_OWN_DISK = 1, /* its own disk has not written a slot */
     TN_WAY_NO_COMMIT,    /* it has committed nothing */
     TN_WAY_NO_FORWARDS,  /* the values of another member do not reach it */
+    TN_WAY_NO_FETCH,     /* the others can't fetch a slot that it has committed */
 };
 
 /* The state of one member in one group. Starts zeroed. */
@@ -104,6 +108,8 @@ struct tn__way {
     tn_time better_since;             /* a better leader has been in sight since; 0: none is */
     tn_time isolated_since;  /* the condition of `is_isolated` has held since; 0: it does not */
     tn_time suspects_since;  /* when `suspects` last changed */
+    tn_time lacked_since;    /* a better leader has lacked the slot `lacked` since; 0: none does */
+    uint64_t lacked;         /* 0: none */
     tn_time kept_up_since;   /* GAVE WAY; 0: it does not keep up */
     uint64_t mark;           /* the others' commit index at `kept_up_since` */
     tn_time test_at;         /* the next test of the links */

@@ -354,6 +354,38 @@ static void E14_a_better_leader_may_lack_what_only_the_present_one_has_committed
     assert_int_equal(successor_among_laggards(9, 0x4), TN_WAY_NOBODY);
 }
 
+/* Nothing waits at the leader, which has committed 100 slots. The others begin at `committed`, and
+ * get `step` more slots with each check. */
+static uint32_t cause_at_idle_leader(enum sickness sickness, uint64_t committed, uint64_t step)
+{
+    struct cluster cluster = {.count = 3};
+    struct tn__way way = {0};
+    struct tn__way_view view = {.lease_ns = LEASE, .window_slots = 8, .voters = 0x7, .leads = true};
+    (void)assign(&cluster, sickness);
+    for (view.now = LEASE; view.now < 5 * LEASE && way.cause == 0; view.now += LEASE / 4) {
+        tn__way_begin_test(&way, view.now - LEASE / 4, LEASE);
+        view.own = report_of(&cluster, 0, view.now);
+        view.own.committed = 100;
+        for (uint32_t i = 1; i < cluster.count; i++) {
+            way.reports[i] = report_of(&cluster, i, view.now);
+            way.reports[i].committed = committed;
+        }
+        (void)tn__way_check(&way, &view);
+        committed += step;
+    }
+    return way.cause;
+}
+
+static void S4_an_idle_leader_gives_way_if_the_others_cannot_fetch_its_slots(void **state)
+{
+    (void)state;
+    assert_int_equal(cause_at_idle_leader(SENDS_NO_LONG, 3, 0), TN_WAY_NO_FETCH);
+    assert_int_equal(cause_at_idle_leader(NO_LONG, 99, 0), TN_WAY_NO_FETCH);
+    assert_int_equal(cause_at_idle_leader(NO_LONG, 100, 0), 0);
+    assert_int_equal(cause_at_idle_leader(GETS_NO_LONG, 3, 1), 0);
+    assert_int_equal(cause_at_idle_leader(SOUND, 3, 0), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -367,6 +399,7 @@ int main(void)
         cmocka_unit_test(S4_probes_arrive_within_each_lease_time_on_any_clock),
         cmocka_unit_test(S4_a_member_that_is_behind_waits_on_through_its_tries_at_phase_1),
         cmocka_unit_test(E14_a_better_leader_may_lack_what_only_the_present_one_has_committed),
+        cmocka_unit_test(S4_an_idle_leader_gives_way_if_the_others_cannot_fetch_its_slots),
     };
     return cmocka_run_group_tests_name("give_way", tests, NULL, NULL);
 }

@@ -115,6 +115,8 @@ static void world_gives_way(void *context, uint32_t key, enum tn__way_cause caus
                              "Check that long packets pass to and from this member (MTU)",
         [TN_WAY_NO_FORWARDS] = "the writes of another member do not reach it. Check that long "
                                "packets pass to this member (MTU)",
+        [TN_WAY_NO_FETCH] = "the other members can't fetch what it has committed. Check that long "
+                            "packets pass to and from this member (MTU)",
     };
     struct tn_node *node = context;
     uint32_t id = key & TN_GROUP_ID_MAX;
