@@ -322,6 +322,5 @@ int main(void)
         TEST(the_deadline_holds_when_a_preferred_member_returns),
         TEST(the_deadline_holds_when_the_leader_is_removed),
     };
-    cmocka_set_test_filter(getenv("TN_TEST_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

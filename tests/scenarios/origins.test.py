@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-# needs: bin/tenure-sim
-"""docs/origins.md is true: its commands and scenarios play, and its tests, functions and public
-names exist where it says."""
+# needs: bin/tenure-sim tests/group_machines_test
+"""docs/origins.md is true. Its commands run, and each scenario prints the words that the page
+quotes. Its functions are defined in the linked files, and its test cases and public names exist."""
+import functools
 import os
 import pathlib
 import re
@@ -14,58 +15,93 @@ import tap  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("TN_BUILD_DIR", SOURCE / "build"))
 DOCUMENTS = 5
-PLANTED = """
-    tenure-sim play --explain tests/scenarios/gone.txt
-| there | `TN_GONE`, `gone_ns` | [`tn_assert()`](../src/lease/lease.c) | `gone_test` |
-| there | here | [`tn_group_open()`](../include/tenure/group.h) | `lost.txt` |
-| there | here | no link | `log_write.txt` |
+PLAY = "build/bin/tenure-sim play --explain "
+FUNCTION = r"\[`(\w+)\(\)`\]\(\.\./([^)]*)\)"
+SCENARIO = r'\[(\w+)\]\(\.\./(tests/scenarios/\w+\.txt)\)((?:,? "[^"]+")+)'
+CASE = r"\[(\w+)\]\(\.\./(tests/\w+/\w+_test\.c)\) `(\w+)`"
+GOOD_CODE = "[`tell_returned()`](../src/lease/lease.c)"
+GOOD_RUN = '[log_write](../tests/scenarios/log_write.txt) "commits"'
+PLANTED = f"""
+    {PLAY}tests/scenarios/gone.txt
+    TN_TEST_ONLY=gone build/tests/group_machines_test
+| a | `TN_GONE`, `gone_ns`, `tn_gone()` | {GOOD_CODE} | {GOOD_RUN} |
+| a call | b | [`tn_assert()`](../src/lease/lease.c) | {GOOD_RUN} |
+| a declaration | b | [`tn_group_close()`](../include/tenure/group.h) | {GOOD_RUN} |
+| only in the question | b | {GOOD_CODE} | {GOOD_RUN}, "When is a value" |
+| another name | b | {GOOD_CODE} | [log_window](../tests/scenarios/log_write.txt) "commits" |
+| no case | b | {GOOD_CODE} | [group_test](../tests/node/group_test.c) `make` |
+| no link | b | `tell_returned()` | {GOOD_RUN} |
+| no words | b | {GOOD_CODE} | [log_write](../tests/scenarios/log_write.txt) |
 """
 
 
-def plays(words):
-    done = subprocess.run([BUILD / "bin/tenure-sim", *words], cwd=SOURCE, capture_output=True,
-                          text=True, check=False)
-    return done.returncode == 0 and " 0 differ, 0 failed" in done.stdout
+@functools.cache
+def output_of(command):
+    """What a command of the page prints, or "" if it fails or selects no test case."""
+    words = command.split()
+    variables = dict([words.pop(0).split("=")]) if "=" in words[0] else {}
+    done = subprocess.run([BUILD / words[0].removeprefix("build/"), *words[1:]], cwd=SOURCE,
+                          env={**os.environ, "CMOCKA_MESSAGE_OUTPUT": "STDOUT", **variables},
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    success = "[  PASSED  ] 1 test(s)" if variables else " 0 differ, 0 failed"
+    return done.stdout if done.returncode == 0 and success in done.stdout else ""
 
 
-def defines(path, name):
-    """A function must begin a line with its type, so a call does not count."""
-    pattern = rf"(?m)^\w[^;(\n]*\b{name[:-2]}\(" if name.endswith("()") else rf"\b{name}( {{|\))"
-    return path.is_file() and re.search(pattern, path.read_text())
+def contains(path, pattern):
+    return (SOURCE / path).is_file() and re.search(pattern, (SOURCE / path).read_text())
+
+
+def faults_of_run(run):
+    for name, path, _ in re.findall(SCENARIO, run) + re.findall(CASE, run):
+        if name != pathlib.Path(path).stem:
+            yield f"{name} links to {path}"
+    for name, path, quotes in re.findall(SCENARIO, run):
+        if not contains(path, r"\n# question: .*\n# answer: "):
+            yield f"{name} has no question and answer"
+        steps = re.sub(r"(?m)^# .*$", "", output_of(PLAY + path))  # the file's own words go
+        for words in re.findall(r'"([^"]+)"', quotes):
+            if words not in steps:
+                yield f"{name} does not print: {words}"
+    for name, path, case in re.findall(CASE, run):
+        if not contains(path, rf"cmocka_unit_test\w*\(\s*{case}\b"):
+            yield f"{name} has no case {case}"
 
 
 def faults_of(page):
-    for command in re.findall(r"(?m)^    tenure-sim (.*)$", page):
-        if not plays(command.split()):
+    for command in re.findall(r"(?m)^    (\S.*)$", page):
+        if not output_of(command):
             yield f"fails: {command}"
-    for name in sorted(set(re.findall(r"`(\w+\.txt)`", page))):
-        if not plays(["play", "--explain", f"tests/scenarios/{name}"]):
-            yield f"fails: {name}"
-    for name in re.findall(r"`(\w+_test)`", page):
-        if not any(SOURCE.glob(f"tests/*/{name}.c")):
-            yield f"no test {name}"
-    for name, path in re.findall(r"\[`([\w()]+)`\]\(\.\./([^)]*)\)", page):
-        if not defines(SOURCE / path, name):
-            yield f"{path} does not define {name}"
+    for name, path in re.findall(FUNCTION, page):
+        if not contains(path, rf"(?m)^\w[^;(\n]*\b{name}\([^;{{]*\)\n{{"):
+            yield f"{path} does not define {name}()"
     public = " ".join(path.read_text() for path in SOURCE.glob("include/tenure/*.h"))
-    for here, code, run in re.findall(r"(?m)^\| .* \| (.*) \| (.*) \| (.*) \|$", page):
-        if code != "code" and not (code.startswith("[`") and re.search(r"(\.txt|_test)`$", run)):
-            yield f"no code or no run for: {here}"
-        for name in re.findall(r"`(\w+)`", here):
+    for there, here, code, run in re.findall(r"(?m)^\| (.*) \| (.*) \| (.*) \| (.*) \|$", page):
+        if there == "there":
+            continue
+        if not (re.fullmatch(rf"({FUNCTION}(, )?)+", code)
+                and re.fullmatch(rf"(({SCENARIO}|{CASE})(, )?)+", run)):
+            yield f"no code or no run for: {there}"
+        for name in re.findall(r"`(\w+)(?:\(\))?`", here):
             if not re.search(rf"\b{name}\b", public):
                 yield f"no public name {name}"
+        yield from faults_of_run(run)
 
 
 suite = tap.Suite()
 found = list(faults_of(PLANTED))
 suite.check("origins_planted_faults_are_found", found == [
-    "fails: play --explain tests/scenarios/gone.txt", "fails: lost.txt", "no test gone_test",
-    "src/lease/lease.c does not define tn_assert()", "no public name TN_GONE",
-    "no public name gone_ns", "no code or no run for: here"], "\n".join(found))
+    f"fails: {PLAY}tests/scenarios/gone.txt",
+    "fails: TN_TEST_ONLY=gone build/tests/group_machines_test",
+    "src/lease/lease.c does not define tn_assert()",
+    "include/tenure/group.h does not define tn_group_close()",
+    "no public name TN_GONE", "no public name gone_ns", "no public name tn_gone",
+    "log_write does not print: When is a value",
+    "log_window links to tests/scenarios/log_write.txt", "group_test has no case make",
+    "no code or no run for: no link", "no code or no run for: no words"], "\n".join(found))
 text = (SOURCE / "docs/origins.md").read_text()
 sections = re.split(r"(?m)^## ", text)[1:]
 suite.check("origins_has_a_command_for_each_document", len(sections) == DOCUMENTS and
-            all("\n    tenure-sim play " in section for section in sections))
+            all(f"\n    {PLAY}" in section for section in sections))
 found = list(faults_of(text))
-suite.check("origins_names_what_exists_and_its_commands_play", not found, "\n".join(found))
+suite.check("origins_names_what_exists_and_its_runs_show_it", not found, "\n".join(found))
 sys.exit(suite.finish())

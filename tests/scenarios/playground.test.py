@@ -91,6 +91,7 @@ def same_in_the_simulator(text, sentences, program=BUILD / "bin/tenure-sim"):
     (SCRATCH / "saved.txt").write_text(text)
     played = MUTANTS["run"]([program, "play", "--explain", SCRATCH / "saved.txt"])
     told = re.findall(r"^\d+\.\d+ (.*) \(\w+\)$", played.stdout, re.M)
+    sentences = [one for one in sentences if not str(one).startswith("Time passes until ")]
     return "" if played.returncode == 0 and told == sentences else f"{played.stdout}{sentences}"
 
 

@@ -106,8 +106,42 @@ static void test_time_stops_at_the_last_step(void **state)
     expect_json("cluster\nnetwork latency=10ms\nacquire node=1\nadvance 1s steps=3\n",
                 "\"now_ms\":30,");
     expect_json("cluster\nnetwork latency=10ms\nacquire node=1\nrun steps=3\n", "\"now_ms\":30,");
-    expect_steps("cluster\nadvance 1s\nrun\n",
-                 "1.000 Time passes until 1.000 s. (T1)\n21.000 Nothing happens for 20 s. (T1)\n");
+    expect_steps("cluster\nadvance 1s\nrun\n", "21.000 Nothing happens for 20 s. (T1)\n");
+    expect_json("cluster\nadvance 1s\n", "Time passes until 1.000 s.");
+}
+
+static void test_the_question_comes_first_and_the_answer_last(void **state)
+{
+    (void)state;
+    expect_step("# title: T\n# question: Q?\n# answer: A,\n# answer: B.\n# story\n\ncluster\n",
+                "# T\n# Q?\n0.000 The cluster");
+    expect_step("# answer: A,\n# answer: B.\ncluster\nwho node=2\n",
+                "(P4)\n        Node 2 knows no owner.\n# A,\n# B.\n");
+    expect_last("cluster observe=all\n", "?? observe=all is not owner, online or returning\n");
+}
+
+#define PROPOSED "lead node=1 token=7\npropose node=1 value=a\n"
+
+static void test_a_vote_without_a_commit_gets_its_reason(void **state)
+{
+    (void)state;
+    expect_step("cluster nodes=5 log=leased\n" PROPOSED "deliver to=2\ndeliver to=1\n",
+                "Node 1 gets a vote for slot 1, and still lacks a majority.");
+    expect_step("cluster log=leased\n" PROPOSED "deliver\ndeliver from=2\ndeliver from=3\n",
+                "Node 1 gets a vote for slot 1, which is committed already.");
+    expect_step("cluster log=leased\n" PROPOSED "drop\npropose node=1 value=b\ndeliver\ndeliver\n",
+                "Node 1 counts a majority for slot 2, but must commit slot 1 first.");
+}
+
+static void test_only_a_value_from_phase_1_is_proposed_again(void **state)
+{
+    (void)state;
+    expect_step("cluster log=leased\n" PROPOSED "deliver to=2\ndrop\ntenure node=2 token=8\n"
+                "deliver to=3\ndeliver to=2\n",
+                "Node 2 proposes \"a\" in slot 1 again, which an earlier ballot may have chosen.");
+    expect_step("cluster log=leased\n" PROPOSED "drop\ntenure node=2 token=8\n"
+                "propose node=2 value=b\ndeliver to=3\ndeliver to=2\n",
+                "Node 2 asks the others to accept \"b\" in slot 1, under ballot 8.1.2.");
 }
 
 static void test_a_cut_has_a_direction(void **state)
@@ -183,7 +217,7 @@ static void test_an_objection_names_its_step(void **state)
     char *json = tn__scenario_json(
         "cluster lease=4s acceptor=2s restart_wait=4s renew=3900ms unchecked\nacquire node=1\n"
         "settle\nadvance 2500ms\nacquire node=2\nsettle from=2,3 to=2,3\n");
-    expect_in(json, "Nodes 1, 2 and 3 count down to the end of the timer");
+    expect_in(json, "Nodes 1, 2 and 3 stop refusing other nodes");
     expect_in(json, "{\"step\":13,\"node\":2,\"rule\":\"inv.L1\"");
     free(json);
 }
@@ -204,6 +238,9 @@ int main(void)
         cmocka_unit_test(test_an_empty_promise_names_the_node_that_is_behind),
         cmocka_unit_test(test_a_refusal_names_the_rule_that_refuses),
         cmocka_unit_test(test_time_stops_at_the_last_step),
+        cmocka_unit_test(test_the_question_comes_first_and_the_answer_last),
+        cmocka_unit_test(test_a_vote_without_a_commit_gets_its_reason),
+        cmocka_unit_test(test_only_a_value_from_phase_1_is_proposed_again),
         cmocka_unit_test(test_a_cut_has_a_direction),
         cmocka_unit_test(test_nth_selects_one_of_equal_messages),
         cmocka_unit_test(test_a_message_to_a_paused_node_is_a_step),

@@ -409,6 +409,5 @@ int situations_run(const struct situation *situations, size_t count)
                 .name = cell->name, .test_func = test_cell, .initial_state = cell};
         }
     }
-    cmocka_set_test_filter(getenv("TN_TEST_ONLY"));
     return _cmocka_run_group_tests("promises", tests, used, NULL, stage_end);
 }

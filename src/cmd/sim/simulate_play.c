@@ -12,7 +12,7 @@
 static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "rewrite", "write the results of this run into the files"),
     TN_FLAG(TEXT, "svg", "draw the events of one file as a diagram"),
-    TN_FLAG(SWITCH, "explain", "print one sentence for each step, with its rule"),
+    TN_FLAG(SWITCH, "explain", "print the question, each step with its rule, and the answer"),
     TN_FLAG(SWITCH, "json", "end with one JSON object"),
 };
 

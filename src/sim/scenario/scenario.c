@@ -288,6 +288,7 @@ static void run_command(struct tn__story *story, const char *line, size_t length
     }
     if (story->nodes_count != 0) {
         (void)tn__story_step(story);
+        tn__story_print_notes(story);
         judge(story);
     }
     if (story->steps_made != 0) {
@@ -321,6 +322,17 @@ static void read_comment(const char *line, size_t length, struct tn__growing_tex
     }
 }
 
+/* --explain prints the title and the question before the steps, and the answer after them. */
+static void explain_header(struct tn__story *story, const char *line, size_t length)
+{
+    bool is_answer = begins(line, "# answer: ");
+    if (is_answer || begins(line, "# title: ") || begins(line, "# question: ")) {
+        size_t skipped = strcspn(line, ":") + 2;
+        tn__growing_add(is_answer ? &story->answer : &story->result->explained, "# %.*s\n",
+                        (int)(length - skipped), line + skipped);
+    }
+}
+
 /* Run the commands one by one. The output of each takes the place of what the file has there, up to
  * an empty line. */
 static void play_lines(struct tn__story *story, const char *text)
@@ -335,6 +347,7 @@ static void play_lines(struct tn__story *story, const char *text)
         tn__growing_add(&result->text, "%.*s\n", (int)length, line);
         if (line[0] == '#') {
             read_comment(line, length, &prose, title);
+            explain_header(story, line, length);
             continue;
         }
         const char *told = prose.length > 0 ? prose.bytes : "";
@@ -350,6 +363,9 @@ static void play_lines(struct tn__story *story, const char *text)
         tn__growing_clear(&prose);
     }
     tn__growing_clear(&prose);
+    if (story->answer.length > 0) {
+        tn__growing_add(&result->explained, "%s", story->answer.bytes);
+    }
 }
 
 struct tn__story *tn__story_play(const char *text, struct tn__scenario_result *result)
@@ -381,6 +397,8 @@ void tn__story_free(struct tn__story *story)
     tn__growing_clear(&story->out);
     tn__growing_clear(&story->commands);
     tn__growing_clear(&story->error);
+    tn__growing_clear(&story->notes);
+    tn__growing_clear(&story->answer);
     free(story->steps);
     free(story);
 }

@@ -21,7 +21,7 @@
 struct tn__scenario_result {
     struct tn__growing_text text;      /* the file as it should be */
     struct tn__sequence *sequence;     /* what happened, to be drawn; NULL: nothing did */
-    struct tn__growing_text explained; /* a line for each step, and for each broken invariant */
+    struct tn__growing_text explained; /* steps, their notes, and broken invariants, a line each */
     uint32_t stanzas_count;
     uint32_t errors_count;     /* commands that are not understood or cannot be done */
     uint32_t violations_count; /* invariants broken, whether the story expects it or not */

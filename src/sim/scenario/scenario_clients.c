@@ -38,6 +38,7 @@ void tn__story_do_who(struct tn__story *story)
 {
     PRINT("%u %s", story->node + 1,
           tn__world_is_up(story->world, story->node) ? tn__story_owner(story) : "down");
+    tn__story_note_owner(story);
 }
 
 /* ---- Proposals ------------------------------------------------------------------------------- */

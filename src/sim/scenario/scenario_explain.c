@@ -15,6 +15,7 @@
 #include "base/numbers.h"
 #include "check/growing_array.h"
 #include "lease/lease_machine.h"
+#include "log/log_machine.h"
 #include "sim/scenario/scenario_internal.h"
 
 /* ---- Steps ----------------------------------------------------------------------------------- */
@@ -47,6 +48,12 @@ void tn__story_explain(struct tn__story *story, enum tn__story_weight weight, co
     } else if (strcmp(text, draft->text) == 0) {
         draft->nodes |= nodes;
     }
+}
+
+void tn__story_explain_idle(struct tn__story *story, tn_time at)
+{
+    NARRATE(RULE("T1", "N1"), "Time passes until %s s", SECONDS(at - story->zero));
+    story->draft.is_idle = true;
 }
 
 static void write_sentence(struct tn__story *story, char sentence[TN__STORY_PHRASE_BYTES])
@@ -87,8 +94,11 @@ bool tn__story_step(struct tn__story *story)
         .at = story->world->now - story->zero,
         .rule = story->draft.rule};
     write_sentence(story, step->sentence);
-    tn__growing_add(&story->result->explained, "%s %s (%s)\n", SECONDS(step->at), step->sentence,
-                    step->rule);
+    if (!story->draft.is_idle) {
+        tn__growing_add(&story->result->explained, "%s %s (%s)\n", SECONDS(step->at),
+                        step->sentence, step->rule);
+    }
+    tn__story_print_notes(story);
     for (; told < step->violations; told++) {
         if (tn__story_is_first(found, told)) {
             tn__growing_add(&story->result->explained, "!! %s: %s\n", found->list[told].rule,
@@ -147,8 +157,8 @@ bool tn__story_next_instant(struct tn__story *story, tn_time until)
     }
     for (story->node = 0; story->node < story->nodes_count; story->node++) {
         if ((granting >> story->node & 1U) != 0 && end_of_grant(story) == TN_TIME_NEVER) {
-            EXPLAIN(DETAIL, "A2", "count~ down to the end of the timer, and may grant %s again",
-                    lock_of(story));
+            EXPLAIN(DETAIL, "A2",
+                    "stop~ refusing other nodes, because the grant is over by the local clock");
         }
     }
     story->node = node;
@@ -168,6 +178,17 @@ static void explain_rejection(struct tn__story *story, const struct tn_message *
     }
 }
 
+/* Has story->node sent this Prepare or Accept at an earlier instant? */
+static bool is_repeated(struct tn__story *story, const struct tn_message *request)
+{
+    if (HERE->asked.kind != request->kind ||
+        !tn_ballot_equal(HERE->asked.ballot, request->ballot)) {
+        HERE->asked = (struct tn_message){.kind = request->kind, .ballot = request->ballot};
+        HERE->asked_at = story->world->now;
+    }
+    return story->world->now >= HERE->asked_at + TN_MILLISECOND;
+}
+
 static void explain_lease_message(struct tn__story *story, const struct tn__world_frame *frame)
 {
     struct tn_message items[TN_FRAME_ITEMS_MAX];
@@ -177,6 +198,12 @@ static void explain_lease_message(struct tn__story *story, const struct tn__worl
     const char *ballot = BALLOT(items[0].ballot);
     const char *lock = lock_of(story);
     uint32_t to = frame->to + 1;
+    if ((frame->kind == TN_MESSAGE_PREPARE || frame->kind == TN_MESSAGE_ACCEPT) &&
+        is_repeated(story, &items[0])) {
+        EXPLAIN(REQUEST, "P3", "send~ \"%s %s\" again, because answers are missing",
+                tn__story_kind(frame), ballot);
+        return;
+    }
     switch (frame->kind) {
     case TN_MESSAGE_PREPARE:
         EXPLAIN(REQUEST, "P1", "%s %s, and ask~ the others to promise ballot %s",
@@ -229,11 +256,14 @@ static void explain_lease(struct tn__story *story, const struct tn_notice *notic
                 WHEN(notice->deadline));
         break;
     case TN_NOTICE_LOST:
-        EXPLAIN(DECISION, "T2", "stop~ using %s, because the time is over and was not renewed",
-                lock);
+        EXPLAIN(DECISION, "T2", "stop~ using %s: by its own clock, the lease %s", lock,
+                notice->reason == TN_REASON_CLOCK ? "may be over" : "is over and was not renewed");
         break;
     case TN_NOTICE_RELEASED:
-        EXPLAIN(DECISION, "P6", "stop~ using %s, and then release~ it", lock);
+        EXPLAIN(DECISION, "P6", "stop~ using %s, and then %s", lock,
+                notice->node == 0 || notice->node == story->node + 1
+                    ? "release~ it"
+                    : PHRASE("hand~ it over to node %u", notice->node));
         break;
     case TN_NOTICE_LEARNED:
         EXPLAIN(DETAIL, "L1", "learn~ that node %u owns %s", notice->node, lock);
@@ -261,8 +291,7 @@ static const char *slots_of(struct tn__story *story, uint64_t first, uint64_t la
                          : PHRASE("slots %llu to %llu", NUMBER(first), NUMBER(last));
 }
 
-/* Describe entries, such as `"a" in slot 1 and "b" in slot 2`. More than three: `slots 2 to 8`. */
-static const char *values_of(struct tn__story *story, const struct tn_log_entry *entries,
+const char *tn__story_values(struct tn__story *story, const struct tn_log_entry *entries,
                              uint32_t count)
 {
     const char *list = "";
@@ -295,6 +324,61 @@ static void explain_empty_promise(struct tn__story *story, const struct tn_log_m
     }
 }
 
+static void explain_prepare(struct tn__story *story, struct tn_log_ballot ballot)
+{
+    if (!tn_log_ballot_equal(HERE->prepared, ballot)) {
+        HERE->prepared = ballot;
+        HERE->prepared_at = story->world->now;
+    }
+    EXPLAIN(REQUEST, "N2", "ask~ the others%s to promise ballot %s, and to report their values",
+            story->world->now >= HERE->prepared_at + TN_MILLISECOND ? " again" : "",
+            BALLOT(ballot));
+}
+
+/* N2: an Accept begins with the values that Phase 1 has found, if there are any. A no-op may be
+ * new, so it is not called "again". */
+static void explain_accept(struct tn__story *story, const struct tn_log_message *log)
+{
+    uint64_t found_end = tn__world_log_status(story->world, story->node, 0).recovery_end;
+    uint32_t found = 0;
+    while (found < log->entries_count && story->read[found].slot <= found_end &&
+           story->read[found].value.kind != TN_LOG_VALUE_NOOP) {
+        found++;
+    }
+    const char *rest = tn__story_values(story, story->read + found, log->entries_count - found);
+    if (found == 0) {
+        EXPLAIN(REQUEST, "N2", "ask~ the others to accept %s, under ballot %s", rest,
+                BALLOT(log->ballot));
+    } else {
+        EXPLAIN(REQUEST, "N2", "propose~ %s again, which an earlier ballot may have chosen%s%s",
+                tn__story_values(story, story->read, found),
+                found < log->entries_count ? ", and then " : "", rest);
+    }
+}
+
+/* An Accepted has arrived in the turn that ends. If it has led to no commit, report why. */
+static void explain_vote(struct tn__story *story, uint64_t slot)
+{
+    const struct tn_log *log = story->world->processes[story->node].groups[0].log;
+    uint64_t open = tn__world_log_status(story->world, story->node, 0).committed + 1;
+    if (slot < open) {
+        EXPLAIN(ARRIVAL, "N3", "get~ a vote for slot %llu, which is committed already",
+                NUMBER(slot));
+    } else if (log->proposer.phase != TN__LOG_LEADING) {
+        EXPLAIN(ARRIVAL, "N1", "get~ a vote for slot %llu, but no longer lead~", NUMBER(slot));
+    } else if (!tn__log_proposer_chosen(&log->proposer, tn__log_proposals(log),
+                                        &log->configurations, slot)) {
+        EXPLAIN(ARRIVAL, "N3", "get~ a vote for slot %llu, and still lack~ a majority",
+                NUMBER(slot));
+    } else if (slot > open) {
+        EXPLAIN(DETAIL, "N3", "count~ a majority for slot %llu, but must commit slot %llu first",
+                NUMBER(slot), NUMBER(open));
+    } else {
+        EXPLAIN(DETAIL, "R4", "count~ a majority for slot %llu, but must wait for a read lease",
+                NUMBER(slot));
+    }
+}
+
 static void explain_log_message(struct tn__story *story, const struct tn__world_frame *frame)
 {
     struct tn_log_message log;
@@ -302,11 +386,10 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
         return;
     }
     const char *ballot = BALLOT(log.ballot);
-    const char *values = values_of(story, story->read, log.entries_count);
+    const char *values = tn__story_values(story, story->read, log.entries_count);
     switch (log.kind) {
     case TN_LOG_PREPARE:
-        EXPLAIN(REQUEST, "N2", "ask~ the others to promise ballot %s, and to report their values",
-                ballot);
+        explain_prepare(story, log.ballot);
         break;
     case TN_LOG_PROMISE:
         if (log.entries_count == 0) {
@@ -326,7 +409,7 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
                 frame->to + 1);
         break;
     case TN_LOG_ACCEPT:
-        EXPLAIN(REQUEST, "N2", "ask~ the others to accept %s", values);
+        explain_accept(story, &log);
         break;
     case TN_LOG_ACCEPTED:
         EXPLAIN(ANSWER, "V2", "write~ %s to the disk, and only then answer~ the leader",
@@ -346,6 +429,9 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
     case TN_LOG_FORWARD:
         EXPLAIN(REQUEST, "N4", "forward~ a proposal to node %u, the leader", frame->to + 1);
         break;
+    case TN_LOG_LEASE_GRANT:
+        EXPLAIN(ANSWER, "R2", "grant~ node %u a read lease", frame->to + 1);
+        break;
     default:
         EXPLAIN(DETAIL, log.kind == TN_LOG_ASSIGNED || log.kind == TN_LOG_REFUSED ? "N4" : "R7",
                 "send~ \"%s\"", tn__sequence_label(story->sequence, frame->arrow - 1));
@@ -356,7 +442,7 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
 static void explain_commit(struct tn__story *story, const struct tn__sight *sight)
 {
     struct tn_log_status status = tn__world_log_status(story->world, story->node, 0);
-    const char *values = values_of(story, sight->entries, sight->entries_count);
+    const char *values = tn__story_values(story, sight->entries, sight->entries_count);
     if (tn_log_ballot_is_none(status.ballot)) {
         EXPLAIN(DETAIL, "C1", "commit~ %s, too", values);
     } else {
@@ -373,7 +459,14 @@ static void explain_end(struct tn__story *story, const struct tn__world_frame *f
 {
     const char *label = tn__sequence_label(story->sequence, frame->arrow - 1);
     bool agrees = frame->kind == TN_MESSAGE_PROMISE || frame->kind == TN_MESSAGE_ACCEPTED;
-    if (arrived && frame->of_lease && agrees) {
+    struct tn_log_message log;
+    if (arrived && !frame->of_lease && frame->kind == TN_LOG_ACCEPTED &&
+        tn__story_read(story, frame, &log)) {
+        HERE->voted = log.slot_end - 1;
+    } else if (arrived && !frame->of_lease && frame->kind == TN_LOG_PROMISE &&
+               HERE->state == TN_LOG_STATE_RECOVERING) {
+        EXPLAIN(ARRIVAL, "N2", "get~ a promise, and can't propose yet");
+    } else if (arrived && frame->of_lease && agrees) {
         EXPLAIN(ARRIVAL, "P2", "count~ an answer, and still lack~ a majority");
     } else if (arrived && frame->of_lease && frame->kind == TN_MESSAGE_LEARN) {
         EXPLAIN(ARRIVAL, "L1", "learn~ that node %u has a new lease", frame->from + 1);
@@ -421,6 +514,18 @@ void tn__story_explain_sight(struct tn__story *story, const struct tn__sight *si
         break;
     case TN_SIGHT_COMMIT:
         explain_commit(story, sight);
+        break;
+    case TN_SIGHT_NOTICE:
+        if (sight->notice->kind == TN_LOG_NOTICE_READ) {
+            EXPLAIN(ANSWER, "R7", "may answer a read%s",
+                    strcmp(story->verb, "read") == 0 ? " at once, from local state" : "");
+        }
+        break;
+    case TN_SIGHT_TURN_ENDED:
+        if (HERE->voted != 0) {
+            explain_vote(story, HERE->voted);
+            HERE->voted = 0;
+        }
         break;
     case TN_SIGHT_ENDED:
         if (sight->outcome->error != TN_OK) {

@@ -5,6 +5,7 @@
  *   scenario_text.c      how the story writes ballots, values, times and messages
  *   scenario_tell.c      what happens in the simulated world, as lines and as a drawing
  *   scenario_explain.c   the same as steps, with one sentence each
+ *   scenario_notes.c     the lines that --explain prints in addition to the steps
  *   scenario_json.c      the steps and the last state, for the playground
  *   scenario_network.c   verbs for messages: deliver, drop, hold, split ...
  *   scenario_nodes.c     verbs that make and move the nodes: cluster, advance, crash, disk ...
@@ -37,6 +38,13 @@ struct tn__story_node {
     bool disk_lies;      /* they are called durable, and are not */
     bool executor_waits; /* executions begin by a command of the story */
     bool got_prepare;    /* the last message of the log that it has received is a Prepare */
+    uint32_t state;      /* enum tn_log_state, as it was noted last */
+    uint64_t voted;      /* the last slot of an Accepted that has arrived in this turn; 0: none */
+    tn_time failed_at;   /* when its last attempt to get the lease failed; 0: one has begun since */
+    struct tn_message asked;       /* its last Prepare or Accept of the lease */
+    tn_time asked_at;              /* when that was first sent */
+    struct tn_log_ballot prepared; /* of its last Prepare of the log */
+    tn_time prepared_at;           /* when that was first sent */
 
     uint32_t bars[TN_SEQUENCE_BARS_END]; /* of the drawing, by kind: its number + 1; 0: none */
     char role[80];                       /* in the log, as it was printed last */
@@ -62,6 +70,7 @@ struct tn__story_draft {
     const char *rule;
     tn_member_set nodes; /* its subject; 0: the text is a whole sentence */
     uint32_t lost;       /* messages */
+    bool is_idle;        /* only time has passed, which --explain shows by the next step's time */
     char text[TN__STORY_PHRASE_BYTES];
 };
 
@@ -96,6 +105,8 @@ struct tn__story {
 
     struct tn__growing_text commands; /* all so far, a line each */
     struct tn__growing_text error;    /* the first command that was refused, and why */
+    struct tn__growing_text notes;    /* to be printed after the step under way */
+    struct tn__growing_text answer;   /* the file's lines `# answer:` */
     struct tn__story_draft draft;
     struct tn__story_step *steps;
     uint32_t steps_count;
@@ -230,6 +241,8 @@ tn__see tn__story_see;
 #define RULE(of_lease, of_log) (story->has_log ? (of_log) : (of_lease))
 void tn__story_explain(struct tn__story *story, enum tn__story_weight weight, const char *rule,
                        tn_member_set nodes, const char *text);
+/* Offer the sentence that only time has passed, until `at` on the simulator's clock. */
+void tn__story_explain_idle(struct tn__story *story, tn_time at);
 /* Offer the sentence for what has happened at story->node. */
 void tn__story_explain_sight(struct tn__story *story, const struct tn__sight *sight);
 /* What story->node has promised and granted for the story's name. It is up, and has leases. */
@@ -238,6 +251,9 @@ struct tn__lease_acceptor tn__story_acceptor(const struct tn__story *story);
 bool tn__story_next_instant(struct tn__story *story, tn_time until);
 /* "node 1", "nodes 1, 2 and 4" */
 const char *tn__story_names(struct tn__story *story, tn_member_set nodes);
+/* `"a" in slot 1 and "b" in slot 2`. More than three: `slots 2 to 8`. */
+const char *tn__story_values(struct tn__story *story, const struct tn_log_entry *entries,
+                             uint32_t count);
 /* End the step under way. False: nothing has happened in it, so it goes on. */
 bool tn__story_step(struct tn__story *story);
 /* Has the command made as many steps as its word steps= allows? */
@@ -245,6 +261,18 @@ static inline bool tn__story_stops(const struct tn__story *story)
 {
     return story->steps_made >= story->steps_most;
 }
+
+/* ---- scenario_notes.c ------------------------------------------------------------------------ */
+
+/* Add a note about story->node, without its subject. */
+#define NOTE(...) tn__story_note(story, PHRASE(__VA_ARGS__))
+void tn__story_note(struct tn__story *story, const char *text);
+/* Add the notes for what has happened at story->node. */
+void tn__story_note_sight(struct tn__story *story, const struct tn__sight *sight);
+/* Note which owner of the lease story->node knows. */
+void tn__story_note_owner(struct tn__story *story);
+/* Move the notes into the result. */
+void tn__story_print_notes(struct tn__story *story);
 
 /* ---- scenario_clients.c ---------------------------------------------------------------------- */
 

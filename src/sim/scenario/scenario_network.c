@@ -98,7 +98,7 @@ void tn__story_pass_in_steps(struct tn__story *story, tn_time span)
     for (uint32_t i = 1; !story->wrong && !tn__story_stops(story); i++) {
         if (!tn__story_next_instant(story, until)) {
             if (until - told >= TN_MILLISECOND) {
-                NARRATE(RULE("T1", "N1"), "Time passes until %s s", SECONDS(until - story->zero));
+                tn__story_explain_idle(story, until);
             }
             return;
         }

@@ -15,6 +15,21 @@
 
 /* ---- cluster --------------------------------------------------------------------------------- */
 
+static uint8_t read_observe(struct tn__story *story)
+{
+    const char *who = tn__story_value(story, "observe", "online");
+    if (strcmp(who, "owner") == 0) {
+        return TN_OBSERVE_OWNER;
+    }
+    if (strcmp(who, "returning") == 0) {
+        return TN_OBSERVE_RETURNING;
+    }
+    if (strcmp(who, "online") != 0) {
+        REFUSE("observe=%s is not owner, online or returning", who);
+    }
+    return TN_OBSERVE_ONLINE;
+}
+
 /* Without a word about it nothing is repeated, and nodes are quiet while nothing happens: stories
  * are about messages that arrive or do not, and a repetition would blur which. */
 static struct tn_lease_options read_lease(struct tn__story *story)
@@ -29,6 +44,7 @@ static struct tn_lease_options read_lease(struct tn__story *story)
                     .renew_ns = tn__story_span(story, "renew", lease / 3),
                     .resend_ns = tn__story_span(story, "resend", lease - 1),
                     .back_off_ns = tn__story_span(story, "back-off", 0),
+                    .observe = read_observe(story),
                     .names_max = 64}}};
 }
 
@@ -176,7 +192,7 @@ void tn__story_do_advance(struct tn__story *story)
         REFUSE("advance by how much?");
     } else if (!story->wrong && story->has_changes) {
         tn__story_live(story, span);
-        NARRATE("N1", "Time passes until %s s", SECONDS(story->world->now - story->zero));
+        tn__story_explain_idle(story, story->world->now);
     } else if (!story->wrong) {
         tn__story_pass_in_steps(story, span);
     }

@@ -387,5 +387,6 @@ void tn__story_see(void *context, const struct tn__sight *sight)
         break;
     }
     tn__story_explain_sight(story, sight);
+    tn__story_note_sight(story, sight);
     story->node = node;
 }

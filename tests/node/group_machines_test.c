@@ -1,0 +1,161 @@
+/* Which state machine executes a value, and what that machine receives. Two real nodes run a free
+ * group, so each value needs both of them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include <tenure/error.h>
+#include <tenure/group.h>
+
+#include "support/node_cluster.h"
+
+#define NODES 2U
+#define MACHINES 2U /* their ids are 1 and 2 */
+
+/* What one machine at one node has executed. */
+struct record {
+    _Atomic uint32_t count;
+    _Atomic uint64_t slot; /* this and the next two fields: of the last value */
+    _Atomic char letter;
+    _Atomic(void *) context;
+    _Atomic uint32_t changes; /* calls of before_propose() */
+};
+
+static struct cluster cluster;
+static struct tn_group *groups[NODES];
+static struct record records[NODES][MACHINES];
+
+static int execute(void *data, const struct tn_execution *execution)
+{
+    struct record *record = data;
+    record->slot = execution->slot;
+    record->letter = *(const char *)execution->bytes;
+    record->context = execution->context;
+    record->count += 1;
+    return TN_EXECUTED;
+}
+
+static size_t replace_by_z(void *data, uint32_t group, const void *bytes, size_t count, void *out,
+                           size_t capacity)
+{
+    struct record *record = data;
+    (void)group;
+    (void)bytes;
+    (void)count;
+    (void)capacity;
+    record->changes += 1;
+    *(char *)out = 'z';
+    return 1;
+}
+
+/* Node 0 gets both machines, and node 1 the first `second_has`. Machine 2 changes its values. */
+static void start(uint32_t second_has)
+{
+    memset(records, 0, sizeof(records));
+    cluster_make(&cluster, NODES, "127.0.0.1");
+    cluster_start_all(&cluster);
+    for (uint32_t i = 0; i < NODES; i++) {
+        const struct tn_state_machine machines[MACHINES] = {
+            {.id = 1, .data = &records[i][0], .execute = execute},
+            {.id = 2, .data = &records[i][1], .execute = execute, .before_propose = replace_by_z},
+        };
+        const struct tn_group_options options = {.mode = TN_LOG_MODE_FREE,
+                                                 .machines = machines,
+                                                 .machines_count = i == 0 ? MACHINES : second_has};
+        assert_int_equal(tn_group_open(cluster.nodes[i].node, &options, &groups[i], NULL, 0),
+                         TN_OK);
+    }
+}
+
+static int stop(void **state)
+{
+    (void)state;
+    cluster_end(&cluster);
+    return 0;
+}
+
+/* Propose "a" at node 0, and wait until node 1 has executed its slot too. Returns the slot. */
+static uint64_t propose(uint32_t machine, void *context)
+{
+    const struct tn_propose_options options = {
+        .machine = machine, .timeout_ns = CLUSTER_PATIENCE_NS, .context = context};
+    struct tn_proposal_result result;
+    struct tn_group_status status = {0};
+    assert_int_equal(tn_group_propose_wait(groups[0], "a", 1, &options, NULL, 0, &result), TN_OK);
+    for (tn_time since = 0; status.executed < result.slot;) {
+        assert_true(cluster_patience(&since));
+        assert_int_equal(tn_group_status(groups[1], &status), TN_OK);
+    }
+    return result.slot;
+}
+
+static void a_value_goes_only_to_the_machine_of_its_id(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    uint64_t first = propose(2, NULL);
+    uint64_t second = propose(1, NULL);
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_true(records[i][1].count == 1 && records[i][1].slot == first);
+        assert_true(records[i][0].count == 1 && records[i][0].slot == second);
+    }
+}
+
+static void a_value_for_id_0_gets_a_slot_and_no_machine(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    uint64_t slot = propose(TN_MACHINE_NONE, NULL);
+    assert_true(slot > 0);
+    assert_true(propose(1, NULL) > slot);
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_int_equal(records[i][0].count, 1);
+        assert_int_equal(records[i][1].count, 0);
+    }
+}
+
+static void a_member_skips_the_values_of_a_machine_that_it_lacks(void **state)
+{
+    (void)state;
+    start(1);
+    (void)propose(2, NULL);
+    uint64_t next = propose(1, NULL);
+    assert_int_equal(records[0][1].count, 1);
+    assert_true(records[1][0].count == 1 && records[1][0].slot == next);
+}
+
+static void only_the_proposer_gets_the_context(void **state)
+{
+    start(MACHINES);
+    uint64_t slot = propose(1, (void *)state);
+    assert_true(records[0][0].slot == slot && records[1][0].slot == slot);
+    assert_ptr_equal(records[0][0].context, state);
+    assert_null(records[1][0].context);
+}
+
+static void before_propose_changes_the_value_once_for_all_members(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    (void)propose(2, NULL);
+    assert_true(records[0][1].letter == 'z' && records[1][1].letter == 'z');
+    assert_int_equal(records[0][1].changes, 1);
+    assert_int_equal(records[1][1].changes, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_value_goes_only_to_the_machine_of_its_id, stop),
+        cmocka_unit_test_teardown(a_value_for_id_0_gets_a_slot_and_no_machine, stop),
+        cmocka_unit_test_teardown(a_member_skips_the_values_of_a_machine_that_it_lacks, stop),
+        cmocka_unit_test_teardown(only_the_proposer_gets_the_context, stop),
+        cmocka_unit_test_teardown(before_propose_changes_the_value_once_for_all_members, stop),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
