@@ -145,7 +145,7 @@ struct tn__judged_lease {
      * count. */
     tn_time learned_by;
     /* The number of renewals without a response. They may still take effect until the cluster is
-     * steady (no faults, a stable leader). */
+     * steady (no faults, a stable leader), or as a command in the log. */
     int32_t unanswered;
     /* Time without a leader does not count towards a TTL. This is an upper bound on the time that
      * the lease has gained in that way since `touched_at`. */
@@ -302,6 +302,9 @@ void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_
  * recovered from its disk as committed, or that were committed before it joined. */
 void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
+/* The most recently executed command has renewed these leases. */
+void tn__judge_leases_renewed(struct tn__service_judge *judge,
+                              const struct tn__kv_renewals *renewals);
 /* Record a lease renewal that a client sends. */
 void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
                             const struct tn__world_parcel *parcel);

@@ -89,6 +89,20 @@ static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t i
     }
 }
 
+/* A command can wait at its member for seconds after its client has gone, for example behind
+ * forwards that have no answer (N4). It renews the leases when it is executed. */
+void tn__judge_leases_renewed(struct tn__service_judge *judge,
+                              const struct tn__kv_renewals *renewals)
+{
+    for (size_t i = 0; i < renewals->leases.count; i++) {
+        int64_t id = renewals->leases.at[i].id;
+        const struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
+        if (lease != NULL && lease->unanswered > 0) {
+            touch(judge, id, judge->world->now, 0);
+        }
+    }
+}
+
 /* ---- No lease expires early ------------------------------------------------------------------ */
 
 /* renewals.md: at feature level 1 "a restart prolongs leases, an outage counts, clock drift can

@@ -185,6 +185,11 @@ static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t 
             tn__judge_lease_ended(judge, revocation->id, false);
         }
         return result.at[0] == tn__kv_model_revoke(model, revocation->id);
+    case TN_KV_LEASE_RENEW:
+        if (result.at[0] == TN_ETCD_ERROR_NONE) {
+            tn__judge_leases_renewed(judge, request);
+        }
+        return true;
     default:
         if (result.at[0] == TN_ETCD_ERROR_NONE) {
             tn__judge_rights_changed(judge, command, request);
