@@ -68,18 +68,6 @@ tn_member_set tn__log_guest_members(const struct tn_log *log)
     return members;
 }
 
-tn_member_set tn__log_forward_members(const struct tn_log *log)
-{
-    tn_member_set members = 0;
-    for (uint64_t i = log->own.head; i < log->own.tail; i++) {
-        const struct tn__log_waiting *waiting = tn__log_waiting_at(log, &log->own, i);
-        if (waiting->state == TN__LOG_FORWARDED && waiting->member != TN__LOG_NOBODY) {
-            members |= tn__log_bit(waiting->member);
-        }
-    }
-    return members;
-}
-
 tn_member_set tn__log_synced_more(const struct tn_log *log)
 {
     uint64_t synced = log->peers[tn__log_self(log)].acknowledged;

@@ -40,9 +40,6 @@ uint32_t tn__log_drift_ppm(const struct tn_log *log);
 /* Leader: the members whose forwarded values wait here for a slot. */
 tn_member_set tn__log_guest_members(const struct tn_log *log);
 
-/* The members that owe an answer to a forward of this one. */
-tn_member_set tn__log_forward_members(const struct tn_log *log);
-
 /* Leader: the voters that have synced more slots than this member, and have no overdue reply. */
 tn_member_set tn__log_synced_more(const struct tn_log *log);
 

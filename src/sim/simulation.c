@@ -10,7 +10,6 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
-#include "log/log_progress.h"
 #include "sim/faults/operator.h"
 #include "sim/judges/answer_judge.h"
 #include "sim/judges/convergence_judge.h"
@@ -528,29 +527,11 @@ static void end_lost_forwards(struct tn__world *world)
     }
 }
 
-/* No new connection ends a forward to a former leader that stays down or out of reach. */
-static bool is_ready_for_trial(const struct tn__simulation *simulation)
-{
-    const struct tn__world *world = simulation->world;
-    tn_member_set leaders = 0;
-    tn_member_set awaited = 0;
-    for (uint32_t i = 0; i < world->nodes_count; i++) {
-        const struct tn__world_process *process = &world->processes[i];
-        if (tn__world_is_up(world, i) && process->groups[0].log != NULL) {
-            leaders |= tn__world_leads(world, i, 0) != 0 ? 1U << process->member : 0;
-            awaited |= tn__world_stays_faulty(world, i)
-                           ? 0
-                           : tn__log_forward_members(process->groups[0].log);
-        }
-    }
-    return (awaited & ~leaders) == 0 && is_whole(simulation);
-}
-
 static void run_trial(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
     end_lost_forwards(world);
-    await_equality(simulation, is_ready_for_trial, "converged");
+    await_equality(simulation, is_whole, "converged");
     tn__service_judge_calm(simulation->service, true);
     await_callers(simulation, "liveness");
     uint32_t process = draw_sound_server(world);
