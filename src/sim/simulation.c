@@ -517,12 +517,17 @@ static uint32_t draw_sound_server(struct tn__world *world)
 }
 
 /* A frame is lost only with its connection. Without a new one, a proposal that was forwarded in it
- * would keep its place. log.md, N4: "Any other forward without an answer is lost after 4 s." */
-static void end_lost_forwards(struct tn__world *world)
+ * would keep its place. log.md, N4: "Any other forward without an answer is lost after 4 s."
+ * Where a lasting fault allows no new connection, the old one ends. */
+static void end_lost_forwards(struct tn__simulation *simulation)
 {
+    struct tn__world *world = simulation->world;
     for (uint32_t i = 0; i < world->nodes_count * world->nodes_count; i++) {
-        if (i / world->nodes_count != i % world->nodes_count) {
-            tn__world_connect(world, i / world->nodes_count, i % world->nodes_count);
+        uint32_t process = i / world->nodes_count;
+        uint32_t peer = i % world->nodes_count;
+        if (process != peer) {
+            tn__world_connect(world, process, peer);
+            tn__faults_end_silent_connection(simulation->faults, process, peer);
         }
     }
 }
@@ -530,7 +535,7 @@ static void end_lost_forwards(struct tn__world *world)
 static void run_trial(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
-    end_lost_forwards(world);
+    end_lost_forwards(simulation);
     await_equality(simulation, is_whole, "converged");
     tn__service_judge_calm(simulation->service, true);
     await_callers(simulation, "liveness");

@@ -197,4 +197,7 @@ void tn__faults_want_all(struct tn__faults *faults);
 /* Q5: do all running members use the lease time of the table? */
 bool tn__faults_are_timed(const struct tn__faults *faults);
 
+/* If a fault keeps all frames of `peer` from `process`, their connection ends there at once. */
+void tn__faults_end_silent_connection(struct tn__faults *faults, uint32_t process, uint32_t peer);
+
 #endif

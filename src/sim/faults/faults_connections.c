@@ -21,12 +21,17 @@ bool tn__faults_are_parted(void *context, uint32_t member, uint32_t other)
     return is_silenced(context, member, other) || is_silenced(context, other, member);
 }
 
+static bool is_silent_to(struct tn__faults *faults, uint32_t process, uint32_t peer)
+{
+    return tn__faults_are_parted(faults, process, peer) ||
+           tn__faults_ails(faults, TN_FAULT_DEAD, peer);
+}
+
 /* One tick of a running process, for its connection to one peer. */
 static void tick_link(struct tn__faults *faults, uint32_t process, uint32_t peer)
 {
     struct tn__faults_link *link = &faults->links[peer][process];
-    if (tn__faults_are_parted(faults, process, peer) ||
-        tn__faults_ails(faults, TN_FAULT_DEAD, peer)) {
+    if (is_silent_to(faults, process, peer)) {
         link->silent_ticks += link->silent_ticks < SILENT_TICKS;
         if (link->silent_ticks == SILENT_TICKS) {
             faults->world->counts.changes[TN_CHANGE_DISCONNECTED] +=
@@ -38,6 +43,14 @@ static void tick_link(struct tn__faults *faults, uint32_t process, uint32_t peer
         tn__world_connect(faults->world, process, peer);
     }
     link->silent_ticks = 0;
+}
+
+void tn__faults_end_silent_connection(struct tn__faults *faults, uint32_t process, uint32_t peer)
+{
+    if (tn__world_runs(faults->world, process) && is_silent_to(faults, process, peer)) {
+        faults->links[peer][process].silent_ticks = SILENT_TICKS;
+        tick_link(faults, process, peer);
+    }
 }
 
 static void tick(void *context, uint64_t unused)
