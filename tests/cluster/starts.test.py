@@ -143,7 +143,7 @@ def test_health():
     stop("c")
     shutil.copytree(folder / "c", folder / "c.old")
     backups = folder / "backups"
-    # It keeps its last address. A move changes the roster, and meanwhile nobody may stop.
+    # c keeps its last address. A move changes the roster, and meanwhile no member may stop.
     start("c", "--advertise-peer", f"127.0.0.1:{PEER['c']}",
           "--backup-to", str(backups), "--backup-every", "1s")
     waits = wait_for(lambda: (seen := members("a"))["c"].get("troubles") and seen)

@@ -8,9 +8,10 @@
 /* How often per lease duration this checker polls which member leads. */
 #define POLLS_IN_A_LEASE 32U
 
-/* A fault can affect who leads for so many L after its end. A report covers the last L, and counts
- * for one more (give_way.h). So a leader may still give way for a link that is sound again. Then
- * log.md, S4: "The former leader is no candidate until it has kept up for two lease times". */
+/* A fault can change the leader for so many lease times after its end. A report covers the last
+ * lease time, and counts for one more (give_way.h). So a leader may still give way for a link that
+ * is sound again. Two more follow from log.md, S4: "The former leader is no candidate until it has
+ * kept up for two lease times". */
 #define AFTERMATH_LEASES 4U
 
 struct trial {
