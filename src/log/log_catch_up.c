@@ -193,7 +193,7 @@ static void learn_run(struct tn__log_turn *turn, const struct tn_log_message *me
         log->learned = slot;
         log->counters.fetched++;
         log->fetching = 1;
-        log->fetch_polls = 0;
+        log->polled = 0;
         tn__log_entry(turn, slot, entries[i].ballot, &entries[i].value);
     }
     if (turn->effects->entries_count > first) {
@@ -262,9 +262,9 @@ void tn__log_on_fetched(struct tn__log_turn *turn, const struct tn_log_message *
 
 /* ---- What is due ----------------------------------------------------------------------------- */
 
-/* The next member in turn that has the slot after those known here. For a poll, also a member of
- * which nothing is known, as it may have more. The leader only if no other member has the slot,
- * because it has the most to do. `below`: a member that had the slot, and has dropped it. */
+/* The next member in turn that has the slot after those known here. A poll goes to the other
+ * members, once to each, as they may have more than is known. The leader comes last, because it has
+ * the most to do. `below`: a member that had the slot, and has dropped it. */
 static uint32_t choose_member(const struct tn_log *log, bool poll, uint32_t *below)
 {
     uint32_t count = log->options.nodes_count;
@@ -276,7 +276,8 @@ static uint32_t choose_member(const struct tn_log *log, bool poll, uint32_t *bel
         uint32_t member = (log->fetch_turn + i) % count;
         const struct tn__log_peer *peer = &log->peers[member];
         if (member == tn__log_self(log) || log->options.nodes[member] == 0 ||
-            (peer->committed <= have) != poll) {
+            (peer->committed <= have) != poll ||
+            (poll && (log->polled & tn__log_bit(member)) != 0)) {
             continue;
         }
         if (peer->retained > have + 1) {
@@ -329,6 +330,15 @@ tn_member_set tn__log_lacking(const struct tn_log *log)
     return lacking;
 }
 
+tn_member_set tn__log_ahead(const struct tn_log *log)
+{
+    tn_member_set ahead = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        ahead |= log->peers[i].committed > known_upto(log) ? tn__log_bit(i) : 0;
+    }
+    return ahead;
+}
+
 bool tn__log_must_load_first(const struct tn_log *log)
 {
     return log->checkpoint_asked != 0 &&
@@ -350,16 +360,6 @@ static bool is_urgent(const struct tn_log *log, uint64_t target)
            tn__log_reads_wait(log) || target - known_upto(log) > tn__log_now(log)->window_slots;
 }
 
-/* Not nodes_count: that includes the free places. */
-static uint32_t count_members(const struct tn_log *log)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
-        count += log->options.nodes[i] != 0 ? 1 : 0;
-    }
-    return count;
-}
-
 /* `silent`: the member whose answer is overdue just now, or NOBODY. */
 static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
 {
@@ -368,13 +368,13 @@ static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
     uint32_t below_too;
     uint32_t member = choose_member(log, false, &below);
     bool is_dropped = member == TN__LOG_NOBODY && below != TN__LOG_NOBODY;
-    if (is_dropped && log->fetch_polls < count_members(log)) {
-        log->fetch_polls++;
+    if (is_dropped) {
         member = choose_member(log, true, &below_too);
+        log->polled |= member != TN__LOG_NOBODY ? tn__log_bit(member) : 0;
     }
     if (member == TN__LOG_NOBODY && is_dropped && log->checkpoint_asked != 0) {
         member = below; /* is its checkpoint still there? If it has gone, others may lead. */
-        log->fetch_polls = 0;
+        log->polled = 0;
     }
     if (member == TN__LOG_NOBODY && !is_dropped && silent != TN__LOG_NOBODY) {
         member = draw_member(log, silent);
@@ -384,7 +384,7 @@ static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
         return;
     }
     put_off_fetch(turn);
-    log->fetch_polls = 0;
+    log->polled = 0;
     if (is_dropped && tn__log_is_witness(log)) {
         log->checkpoint_asked = 1; /* X5: it skips to the next position that it is sent */
     } else if (is_dropped && log->checkpoint_asked == 0 && tn__log_notices_room(turn)) {
@@ -434,7 +434,7 @@ void tn__log_catch_up_due(struct tn__log_turn *turn)
         }
         log->behind_since = TN_TIME_NEVER;
         log->fetching = 0;
-        log->fetch_polls = 0;
+        log->polled = 0;
         log->checkpoint_asked = 0;
         return;
     }

@@ -209,7 +209,7 @@ struct tn_log {
     uint32_t shown_leader;
     uint32_t checkpoint_asked;   /* a CHECKPOINT_NEEDED notice was given */
     uint32_t polls;              /* C2: for news, in a row, without any */
-    uint32_t fetch_polls;        /* C2: polls in a row that found no member with the next slot */
+    tn_member_set polled;        /* C2: asked in this round for a slot that others have dropped */
     uint64_t forwards_answered;  /* S4: how often the oldest forward has got an answer */
     uint32_t stands_aside;       /* S4: it has given way in a free group */
     tn_member_set to_poll;       /* C2: the next step asks all of these for news */

@@ -30,6 +30,10 @@ bool tn__log_needs_checkpoint(const struct tn_log *log);
 /* This member, and those that lacked its next slot too when it last heard from them. */
 tn_member_set tn__log_lacking(const struct tn_log *log);
 
+/* The members that have committed more than this one. A member whose answer to a FETCH was overdue
+ * is not among them, until its next message. */
+tn_member_set tn__log_ahead(const struct tn_log *log);
+
 /* Could this log take part in a decision? It must be neither stopped nor damaged. If it needs a
  * checkpoint, a majority must lack the same slot (C2). */
 bool tn__log_is_able(const struct tn_log *log);

@@ -15,6 +15,8 @@
 static bool are_logs_stuck;   /* no member catches up in group 0 */
 static bool are_leases_stuck; /* no member gets a lease, so group 0 gets no leader */
 static uint32_t deaf;         /* these members get no frame of a log */
+static uint32_t mute;         /* these members send none */
+static tn_member_set asked_for_checkpoint;
 
 static bool is_catch_up(const struct story *story, const struct tn__world_frame *frame)
 {
@@ -30,7 +32,11 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     const struct story *story = context;
     bool is_lost = frame->of_lease ? are_leases_stuck && frame->kind == TN_MESSAGE_PREPARE
                                    : (deaf >> frame->to & 1U) != 0 ||
+                                         (mute >> frame->from & 1U) != 0 ||
                                          (are_logs_stuck && is_catch_up(story, frame));
+    if (!frame->of_lease && frame->kind == TN_LOG_CHECKPOINT_ASK) {
+        asked_for_checkpoint |= 1U << frame->to;
+    }
     if (is_lost) {
         tn__world_drop_frame(story->world, frame);
     } else {
@@ -41,7 +47,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 static void begin(struct story *story)
 {
     are_logs_stuck = are_leases_stuck = false;
-    deaf = 0;
+    deaf = mute = asked_for_checkpoint = 0;
     story_begin_unjudged(story, 3, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story->world->processes[i].level = TN_FEATURE_LEVEL;
@@ -161,12 +167,34 @@ static void K2_the_log_that_was_held_for_a_copy_goes_by_itself(void **state)
     story_end(&story);
 }
 
+/* Each member in turn is silent, but stays connected. It would cost the receiver four seconds. */
+static void K2_a_checkpoint_is_requested_from_a_member_that_has_answered(void **state)
+{
+    (void)state;
+    for (uint32_t silent = 0; silent < 3; silent++) {
+        struct story story;
+        begin(&story);
+        story.world->options.checkpoint_bytes = 1;
+        story.world->options.keep_slots = 8;
+        story_start(&story, 3);
+        write_often(&story);
+        uint32_t d = story_join(&story, "d");
+        deaf = mute = 1U << silent;
+        story_pass(&story, 60 * TN_SECOND);
+        assert_true(tn__world_log_status(story.world, d, 0).committed >= 100);
+        assert_int_not_equal(asked_for_checkpoint, 0);
+        assert_int_equal(asked_for_checkpoint & deaf, 0);
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G6_a_configuration_from_before_its_vote_does_not_let_a_member_go),
         cmocka_unit_test(G6_a_learner_leaves_without_catching_up),
         cmocka_unit_test(K2_the_log_that_was_held_for_a_copy_goes_by_itself),
+        cmocka_unit_test(K2_a_checkpoint_is_requested_from_a_member_that_has_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

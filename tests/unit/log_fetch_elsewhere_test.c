@@ -88,6 +88,36 @@ static void K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot(void *
     cluster_free(cluster);
 }
 
+static uint32_t fetches_to[TN_LOG_NODES_MAX];
+
+/* Members 2 and 3 are dead. */
+static bool count_fetches(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                          const struct tn_log_message *message)
+{
+    bool is_polling = cluster_count(cluster, LAGGARD, TN_LOG_NOTICE_CHECKPOINT_NEEDED) == 0;
+    if (from == LAGGARD && message->kind == TN_LOG_FETCH && is_polling) {
+        fetches_to[to]++;
+    }
+    return from != 2 && from != 3 && to != 2 && to != 3;
+}
+
+static void K2_a_dead_member_is_polled_once_before_a_checkpoint_is_needed(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = fall_behind(5, 0);
+    cluster->filter = count_fetches;
+    for (uint32_t i = 0; i < 5; i++) {
+        if (i != LAGGARD) {
+            cluster_event(cluster, i, TN_LOG_EVENT_RETAIN, 150);
+        }
+    }
+    cluster_run(cluster, cluster->now + 30 * TN_SECOND);
+    assert_int_equal(cluster_count(cluster, LAGGARD, TN_LOG_NOTICE_CHECKPOINT_NEEDED), 1);
+    assert_int_equal(fetches_to[2], 1);
+    assert_int_equal(fetches_to[3], 1);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -95,6 +125,7 @@ int main(void)
         cmocka_unit_test(C2_a_second_silent_member_does_not_hide_the_others),
         cmocka_unit_test(C2_a_member_that_has_left_is_not_awaited_for_long),
         cmocka_unit_test(K2_a_checkpoint_is_needed_if_the_others_have_dropped_the_slot),
+        cmocka_unit_test(K2_a_dead_member_is_polled_once_before_a_checkpoint_is_needed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

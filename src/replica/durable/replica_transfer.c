@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/numbers.h"
+#include "log/log_progress.h"
 
 /* ---- What the transfer asks for -------------------------------------------------------------- */
 
@@ -35,6 +36,8 @@ uint32_t tn__replica_transfer_next(void *context, tn_member_set tried)
     tn_member_set others = ((tn_member_set)1 << options->members_count) - 1;
     others &= ~((tn_member_set)1 << options->self) & ~group->replica->members.roster.witnesses;
     tn_member_set members = frames->connected[TN_CHANNEL_BULK] & others & group->peers & ~tried;
+    tn_member_set ahead = members & tn__log_ahead(group->log);
+    members = ahead != 0 ? ahead : members; /* a dead member may still count as connected */
     struct tn_log_status status;
     uint32_t leader = TN_TRANSFER_NOBODY;
     tn_log_status(group->log, group->replica->now, &status);

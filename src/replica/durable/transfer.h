@@ -97,8 +97,8 @@ struct tn__transfer_options {
     /* Send a message to a member. `bytes`: of its one entry, borrowed until the call returns. */
     void (*post)(void *context, uint32_t member, struct tn_log_message *message, const void *bytes,
                  uint32_t count);
-    /* A member to ask that is connected and not in `tried`; the leader only if there is no other.
-     * TN_TRANSFER_NOBODY: there is none. */
+    /* A member to ask that is connected and not in `tried`. Members that are known to be ahead come
+     * first, and the leader is the last of them. TN_TRANSFER_NOBODY: there is none. */
     uint32_t (*next_member)(void *context, tn_member_set tried);
     struct tn__exporter exporter;
 };
