@@ -19,7 +19,7 @@ void tn__log_followers_begin(struct tn__log_turn *turn)
     struct tn_log *log = turn->log;
     tn_assert(log->proposer.phase == TN__LOG_LEADING);
     tn_assert(log->proposer.next == tn__log_committed(log) + 1);
-    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+    for (uint32_t i = 0; i < TN_LOG_NODES_MAX; i++) { /* nodes_count may grow while it leads */
         struct tn__log_peer *peer = &log->peers[i];
         peer->next = log->proposer.next;
         peer->acknowledged = log->proposer.next - 1;
