@@ -72,6 +72,9 @@ tn_member_set tn__log_synced_more(const struct tn_log *log)
 {
     uint64_t synced = log->peers[tn__log_self(log)].acknowledged;
     tn_member_set members = 0;
+    if (log->proposer.phase == TN__LOG_PREPARING) {
+        members = log->proposer.promised | tn__log_ahead(log);
+    }
     for (uint32_t i = 0; i < log->options.nodes_count && tn__log_leads(log); i++) {
         const struct tn__log_peer *peer = &log->peers[i];
         bool is_ahead = peer->votes != 0 && peer->silent == 0 && peer->acknowledged > synced;
@@ -82,7 +85,8 @@ tn_member_set tn__log_synced_more(const struct tn_log *log)
 
 bool tn__log_stand_aside(struct tn_log *log, bool stands_aside)
 {
-    if (tn__log_is_leased(log) || (log->stands_aside != 0) == stands_aside) {
+    stands_aside = stands_aside && !tn__log_is_leased(log); /* G7: the mode may have changed */
+    if ((log->stands_aside != 0) == stands_aside) {
         return false;
     }
     log->stands_aside = stands_aside;

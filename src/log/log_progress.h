@@ -44,7 +44,8 @@ uint32_t tn__log_drift_ppm(const struct tn_log *log);
 /* Leader: the members whose forwarded values wait here for a slot. */
 tn_member_set tn__log_guest_members(const struct tn_log *log);
 
-/* Leader: the voters that have synced more slots than this member, and have no overdue reply. */
+/* Leader: the voters that have synced more slots than this member, and have no overdue reply.
+ * Candidate: those that have synced a promise for it, or have committed more. */
 tn_member_set tn__log_synced_more(const struct tn_log *log);
 
 /* While `stands_aside` is true, this member does not lead a free group, and forwards its values.

@@ -52,7 +52,7 @@
  * Any member tests its links if another one keeps querying, and they exchange no long frames.
  *
  * Below TN_FEATURE_GIVING_WAY there are no queries. The leader then writes the reports itself, for
- * the voters that have synced more slots than it has. That finds a disk that hangs.
+ * the voters that have synced more than it has. That finds a disk that hangs.
  *
  * A state machine that is stuck holds up no other member's values. lag.h covers it.
  */

@@ -9,6 +9,7 @@
 #include <tenure/error.h>
 
 #include "log/log_enlarge.h"
+#include "log/log_machine.h"
 #include "support/cluster_story.h"
 
 #define WINDOW_SLOTS 8U /* of the stories */
@@ -219,6 +220,22 @@ G7_a_group_that_an_operator_founds_with_a_witness_records_before_it_changes(void
     story_end(&story);
 }
 
+/* S4: an isolated newcomer stands aside before it has learned that the group is leased. */
+static void G7_a_member_that_stood_aside_as_if_the_group_were_free_can_lead_it(void **state)
+{
+    (void)state;
+    struct story story;
+    begin_at_level(&story, 1, TN_FEATURE_LEVEL);
+    grow_to_three(&story);
+    for (uint32_t i = 1; i < 3; i++) {
+        story.world->processes[i].groups[0].log->stands_aside = 1;
+    }
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 10 * TN_SECOND); /* its lease ends */
+    story_write_at(&story, 1);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +247,7 @@ int main(void)
         cmocka_unit_test(G7_a_newcomer_that_has_misread_the_log_stops_at_the_record),
         cmocka_unit_test(
             G7_a_group_that_an_operator_founds_with_a_witness_records_before_it_changes),
+        cmocka_unit_test(G7_a_member_that_stood_aside_as_if_the_group_were_free_can_lead_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

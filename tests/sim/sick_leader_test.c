@@ -562,6 +562,23 @@ static void S4_the_links_are_tested_rarely(void **state)
     }
 }
 
+/* The member misses more slots than it can fetch without its disk, so its Phase 1 never ends. */
+static void S4_a_candidate_whose_disk_hangs_gives_way(void **state)
+{
+    for (uint32_t level = TN_FEATURE_GIVING_WAY - 1; level <= TN_FEATURE_GIVING_WAY; level++) {
+        begin_with_checkpoints(&shapes[3], level, 1U << 20);
+        faults.is[1] = DISK_HANGS;
+        assert_true(write_for(0, 10 * LEASE));
+        tn__world_pause(world, 0);
+        judged_run(3 * LEASE);
+        (void)write_for(1, LEASE);
+        tn__world_resume(world, 0, false);
+        assert_true(tn__log_is_proposer(world->processes[1].groups[0].log));
+        assert_true(write_for(2, 5 * LEASE));
+        judged_end(state);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -583,6 +600,7 @@ int main(void)
         cmocka_unit_test(S4_a_full_disk_leaves_the_lead_of_the_cluster_log_during_a_change),
         cmocka_unit_test(S4_bad_links_that_take_the_quorum_are_found),
         cmocka_unit_test(S4_the_links_are_tested_rarely),
+        cmocka_unit_test(S4_a_candidate_whose_disk_hangs_gives_way),
     };
     return cmocka_run_group_tests_name("sick_leader", tests, NULL, NULL);
 }
