@@ -55,7 +55,8 @@ void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *ar
 uint64_t tn__etcd_seat_number(const struct tn__service *service,
                               const struct tn__kv_reservation *seat);
 /* MemberAdd stores a reservation (`seat`) for a future member's address. Returns the member that
- * has joined, or is about to join, with that reservation; 0: none. */
+ * has joined, or is about to join, with that reservation; 0: none. Of two members at that address
+ * it is the newer one, whose id would otherwise change when the older one leaves. */
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
                                 const struct tn__roster *roster);
 

@@ -104,14 +104,15 @@ static bool seat_is_at(const struct tn__kv_reservation *seat, const char *addres
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
                                 const struct tn__roster *roster)
 {
+    tn_node_id holder = 0;
     for (uint32_t i = 0; i < roster->count; i++) {
-        bool takes_it = seat->member == 0 && roster->ids[i] > seat->last_id &&
+        bool takes_it = seat->member == 0 && roster->ids[i] > tn__larger(seat->last_id, holder) &&
                         seat_is_at(seat, roster->addresses[i]);
         if (takes_it || (seat->member != 0 && roster->ids[i] == seat->member)) {
-            return roster->ids[i];
+            holder = roster->ids[i];
         }
     }
-    return 0;
+    return holder;
 }
 
 uint32_t tn__service_announced(struct tn__service *service,

@@ -1,4 +1,5 @@
 /* When the service opens the store, and how it behaves at a member that cannot serve clients. */
+#include "service/etcd_internal.h"
 #include "service_stage.h"
 
 #include <stdio.h>
@@ -436,6 +437,18 @@ static void a_new_member_serves_only_its_own_state_until_it_votes(void **state)
     }
 }
 
+static void a_free_reservation_belongs_to_the_newest_member_at_its_address(void **state)
+{
+    (void)state;
+    struct tn__kv_reservation reservation = {.address = {(const uint8_t *)"b:1", 3}, .last_id = 3};
+    struct tn__roster roster = {.count = 3, .ids = {4, 5, 6}, .addresses = {"b:1", "b:1", "c:1"}};
+    assert_int_equal(tn__etcd_seat_holder(&reservation, &roster), 5);
+    roster.ids[0] = 7;
+    assert_int_equal(tn__etcd_seat_holder(&reservation, &roster), 7);
+    reservation.member = 5;
+    assert_int_equal(tn__etcd_seat_holder(&reservation, &roster), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -459,6 +472,7 @@ int main(void)
         OPEN(steps_of_short_commands_prolong_no_wait),
         cmocka_unit_test_setup_teardown(a_new_member_serves_only_its_own_state_until_it_votes,
                                         begin_open, end),
+        cmocka_unit_test(a_free_reservation_belongs_to_the_newest_member_at_its_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
