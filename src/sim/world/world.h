@@ -325,6 +325,9 @@ struct tn__world_database {
 struct tn__world_directory {
     struct tn__world_database databases[TN_WORLD_GROUPS_MAX];
     uint32_t database_keys[TN_WORLD_GROUPS_MAX]; /* whose state these are */
+    /* The databases of later keys, while a former key is open. */
+    struct tn__world_database kept_databases[TN_WORLD_GROUPS_MAX];
+    uint32_t kept_keys[TN_WORLD_GROUPS_MAX];
     struct tn__wal_position latest;  /* of entries in the last batch that had some */
     struct tn__wal_position vouched; /* in the one before: a later batch says that it was synced */
     struct tn__sim_disk *disk;

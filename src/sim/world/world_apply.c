@@ -246,6 +246,22 @@ void tn__sim_save_crash(struct tn__world_group *group)
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
+/* The program has one database for each key of a group. A member that has lost its log opens the
+ * first key again. It must find the newest database when it returns to that key's checkpoint. */
+static void select_database(struct tn__world_directory *data, uint32_t index, uint32_t key)
+{
+    if (data->database_keys[index] == key) {
+        return;
+    }
+    if (data->database_keys[index] > key && data->database_keys[index] >= data->kept_keys[index]) {
+        data->kept_keys[index] = data->database_keys[index];
+        data->kept_databases[index] = data->databases[index];
+    }
+    data->database_keys[index] = key;
+    data->databases[index] = data->kept_keys[index] == key ? data->kept_databases[index]
+                                                           : (struct tn__world_database){0};
+}
+
 static void make_machine(struct tn__world_group *group, struct tn__checkpoint_place *place)
 {
     struct tn__world_process *process = group->process;
@@ -268,10 +284,7 @@ static void make_machine(struct tn__world_group *group, struct tn__checkpoint_pl
         machine->pin = pins ? pin : NULL;
         machine->unpin = pins ? unpin : NULL;
         machine->covered = options->covers != 0 ? covered : NULL;
-        if (process->data.database_keys[group->index] != group->key) { /* it was deleted */
-            process->data.database_keys[group->index] = group->key;
-            process->data.databases[group->index] = (struct tn__world_database){0};
-        }
+        select_database(&process->data, group->index, group->key);
         group->registers = process->data.databases[group->index].registers;
         group->covered = process->data.databases[group->index].slot;
         if (options->has_files != 0) {
