@@ -598,8 +598,8 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1, 0},
                      &scene.roster);
     assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1. Bring that member back "
-                               "with its data. It may only be slow: see tenure status. If it is "
-                               "lost for good: tenure groups dissolve 65533");
+                               "with its data. It may only be slow or cut off: see tenure status. "
+                               "If it is lost for good: tenure groups dissolve 65533");
 }
 
 static void Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help(void **state)

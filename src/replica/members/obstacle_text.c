@@ -82,8 +82,9 @@ static struct wording in_group(enum tn__obstacle_kind kind)
                                 "leaving: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){"& has no quorum without @",
-                                "Bring that member back with its data. It may only be slow: see "
-                                "tenure status. If it is lost for good: tenure groups dissolve #"};
+                                "Bring that member back with its data. It may only be slow or "
+                                "cut off: see tenure status. If it is lost for good: tenure groups "
+                                "dissolve #"};
     case TN_OBSTACLE_WITNESS_MAJORITY:
         return (struct wording){
             "witnesses would be a majority of &",
@@ -140,9 +141,9 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
                                 "Start each with the group's first options: see their logs"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){"& has no quorum without @",
-                                "Bring that member back with its data. It may only be slow: see "
-                                "tenure status. If a majority is lost for good, see tenure "
-                                "recover"};
+                                "Bring that member back with its data. It may only be slow or "
+                                "cut off: see tenure status. If a majority is lost for good, see "
+                                "tenure recover"};
     case TN_OBSTACLE_THIRD_MEMBER:
         return (struct wording){"@ does not vote before a third member is ready, as two voters "
                                 "tolerate no failure",
