@@ -419,7 +419,8 @@ static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
     }
 }
 
-/* The judge of etcd's server knows no store that raises its revision and drops its history. */
+/* The judge of etcd's server knows no store that raises its revision and drops its history.
+ * simulation.md: "In an eighth of these seeds, except with the store". */
 static bool can_judge_recovery(const struct tn__world_options *world)
 {
     return world->store == 0;

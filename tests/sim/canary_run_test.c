@@ -223,6 +223,20 @@ static void G4_a_survivor_that_has_not_read_the_cluster_log_names_the_recovery(v
     assert_int_equal(result.counts.changes[TN_CHANGE_RECOVERED], 1);
 }
 
+static void Z4_a_run_that_does_not_converge_prints_the_obstacle(void **state)
+{
+    (void)state;
+    enum tn__simulation_phase from = TN_SIMULATION_HEALED;
+    struct tn__simulation_sabotage sabotage = {&from, stand_still};
+    struct tn__simulation_request request = {
+        .swarm.workload = TN_WORKLOAD_MEMBERS, .events_max = 2000, .sabotage = &sabotage};
+    struct tn__simulation_result result = {0};
+    while (++request.swarm.seed <= SEEDS_MAX && count_of(&result, "obstacle") == 0) {
+        tn__simulation_run(&request, &result);
+    }
+    assert_int_not_equal(count_of(&result, "obstacle"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +247,7 @@ int main(void)
         cmocka_unit_test(A_cluster_that_does_not_come_back_is_seen_by_restart),
         cmocka_unit_test(J_a_change_of_voters_that_does_not_end_is_seen),
         cmocka_unit_test(J6_changes_of_voters_that_wait_for_nothing_are_found_by_chance),
+        cmocka_unit_test(Z4_a_run_that_does_not_converge_prints_the_obstacle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -397,7 +397,8 @@ static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t 
 
 /* The unreported disks to repair: those that have taken the quorum, those of members that do not
  * confirm a step ("If that lasts, check its disk"), and one that its own member names ("Repair
- * it"). That member can't store a newer roster, so it may be unable to order its removal. */
+ * it"). That member can't store a newer roster, so it may be unable to order its removal.
+ * simulation.md: "The operator ends a lasting fault only where the planner can't know of it". */
 static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;

@@ -286,7 +286,8 @@ static bool calls_itself_isolated(const struct tn__replica *replica)
     return is_isolated;
 }
 
-/* Between two members there is one link. It is bad for both, whichever has got the fault. */
+/* Between two members there is one link. It is bad for both, whichever has got the fault.
+ * log.md: "The ends of a bad one report `bad_link`". */
 static bool has_only_a_bad_link(const struct tn__members_truth *truth, uint32_t index)
 {
     tn_member_set others = tn__roster_members(truth->roster) & ~tn__member_bit(index);

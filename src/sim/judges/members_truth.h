@@ -140,7 +140,8 @@ bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, u
 
 /* May an observer think that the group can't commit without the members `gone`? A report of new
  * voters takes time, like that of a trouble, so the configurations of the last `notice_ns` count,
- * too. Each one needs a majority, and one of `leaders`. */
+ * too. Each one needs a majority, and one of `leaders`. members.md: "A lagging or faulty member
+ * may show an outdated obstacle." */
 bool tn__truth_may_seem_lost(const struct tn__members_truth *truth, uint32_t group, uint32_t gone,
                              uint32_t leaders);
 
