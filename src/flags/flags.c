@@ -37,7 +37,7 @@ bool tn__flags_refuse(struct tn__flags *options, const char *format, ...)
 /* The bit test of flags.h: does the command in use know the option? */
 static bool known_here(const struct tn__flags *options, size_t index)
 {
-    uint32_t commands = options->program->options[index].commands;
+    uint64_t commands = options->program->options[index].commands;
     if (commands == 0 || options->command == NULL) {
         return true;
     }

@@ -49,7 +49,7 @@ struct tn__flag {
     const char *help;     /* one line or more, cut by \n */
     enum tn__flag_kind kind;
     bool repeats; /* may be given several times; in the environment, separated by white space */
-    uint32_t commands; /* bits of the commands that know it; 0: all; ~BITS: all but these */
+    uint64_t commands; /* bits of the commands that know it; 0: all; ~BITS: all but these */
     uint64_t least;    /* of a number or duration */
     uint64_t most;     /* 0: no bound */
     const char *choices;

@@ -9,7 +9,7 @@ static bool belongs(const struct tn__flags_program *program, const struct tn__fl
                     const struct tn__flags_command *command)
 {
     if (command == NULL) { /* the program: what all commands know, or all but a few */
-        return option->commands == 0 || option->commands >> 31U != 0;
+        return option->commands == 0 || option->commands >> 63U != 0;
     }
     return option->commands == 0 || (option->commands >> (command - program->commands) & 1U) != 0;
 }

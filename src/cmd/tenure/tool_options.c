@@ -10,7 +10,7 @@
 #define DURABLE_TOKENS                                                                             \
     "Tokens of durable locks are revisions: a second restore needs a larger\n--bump-revision.\n"
 
-#define ON(command) (1U << (command))
+#define ON(command) (UINT64_C(1) << (command))
 #define NAMED                                                                                      \
     (ON(TN_TOOL_LOCK) | ON(TN_TOOL_UNLOCK) | ON(TN_TOOL_WHO) | ON(TN_TOOL_LOCKS) |                 \
      ON(TN_TOOL_HAND_OVER) | ON(TN_TOOL_TOP))
@@ -287,7 +287,7 @@ static const struct tn__flags_command command_table[] = {
                       .epilogue = "With --prefix \"\" a permission is for all keys.\n"},
 };
 
-_Static_assert(sizeof(command_table) / sizeof(command_table[0]) <= 31,
+_Static_assert(sizeof(command_table) / sizeof(command_table[0]) <= 63,
                "ON() needs a bit for each command, and the highest bit means all but these");
 
 static const struct tn__flag option_table[] = {
