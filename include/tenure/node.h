@@ -82,6 +82,15 @@ enum tn_certificate_user {
     TN_CERTIFICATE_USER_NONE,        /* none, as etcd without that option */
 };
 
+/* Mutual TLS at both ports, with certificates that each member derives from the cluster key. A new
+ * cluster uses REQUIRE. A running one takes each stage in turn, by a rolling restart. */
+enum tn_derived_tls {
+    TN_DERIVED_TLS_OFF = 0,
+    TN_DERIVED_TLS_ALLOW,   /* connects as before, and also accepts derived certificates */
+    TN_DERIVED_TLS_PREFER,  /* connects with them, and still accepts the former way */
+    TN_DERIVED_TLS_REQUIRE, /* accepts nothing else, and clients need a login */
+};
+
 /* TLS certificates, as PEM files. If the first three are NULL, connections have no TLS. Otherwise
  * both sides of a connection must show a certificate that was issued by a CA in `ca_file`. Only for
  * clients `ca_file` can be NULL alone: then they show no certificate, and have no names. The side
@@ -307,6 +316,14 @@ struct tn_node_options {
     /* A file that gets one JSON line for each change that a client requests at this member
      * (docs/operations.md, "Audit log"). tn_node_reload() opens it again. [NULL: none] */
     const char *audit_log_file;
+    /* enum tn_derived_tls. It needs a `cluster_key_file` of 64 hexadecimal digits. [OFF] */
+    uint64_t derived_tls;
+    /* Another key, whose derived certificates are accepted too, for a change of the key. A cluster
+     * without a `cluster_key_file` of that format gives its new key here, until REQUIRE.
+     * [NULL, or an empty file: none] */
+    const char *second_key_file;
+    /* More DNS names and IP addresses for the derived certificate, with commas. [NULL: none] */
+    const char *certificate_names;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,

@@ -6,6 +6,7 @@ _tenured() {
         --listen-peer --advertise-peer --advertise-client --lease --table --names-max --drift-ppm --want --peer-ca --backup-to
         --backup-every --backup-keep --client-connections-max --require-login
         --etcd-version --witness --witness-log-bytes --leader-priority --audit-log
+        --derived-tls --second-key-file --cert-names
         --peer-cert --peer-key --peer-crl --cluster-key-file --client-ca --client-cert --client-key
         --client-crl --permissions --insecure --config-file --log-format --log-level --help
         --version
@@ -65,6 +66,9 @@ _tenured() {
         ;;
     --tls-min-version | --tls-max-version)
         mapfile -t COMPREPLY < <(compgen -W "TLS1.2 TLS1.3" -- "$word")
+        ;;
+    --derived-tls)
+        mapfile -t COMPREPLY < <(compgen -W "allow prefer require" -- "$word")
         ;;
     --log-format)
         mapfile -t COMPREPLY < <(compgen -W "text json" -- "$word")

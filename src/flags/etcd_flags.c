@@ -210,8 +210,9 @@ static bool take_metrics(struct tn__node_flags *read, struct tn_node_options *op
     for (uint32_t i = 0; tn__flag_item(&read->flags, option, i, item, sizeof(item)); i++) {
         const char *address = tn__flag_cut_scheme(item);
         bool https = strncmp(item, "https://", 8) == 0;
-        bool has_certificate =
-            options->client_tls.certificate_file != NULL || options->client_self_signed_years != 0;
+        bool has_certificate = options->client_tls.certificate_file != NULL ||
+                               options->client_self_signed_years != 0 ||
+                               options->derived_tls == TN_DERIVED_TLS_REQUIRE;
         if ((https || strncmp(item, "unixs://", 8) == 0) && !has_certificate) {
             return tn__flags_refuse(&read->flags,
                                     "--%s: TLS needs --cert-file and --key-file. Or write %s://%s",

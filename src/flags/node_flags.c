@@ -48,6 +48,17 @@ static void take_texts(const struct tn__flags *flags, struct tn_node_options *op
     }
 }
 
+static void take_derived(const struct tn__flags *flags, struct tn_node_options *options)
+{
+    const char *stage = tn__flag_text(flags, "derived-tls");
+    options->derived_tls = stage == NULL                  ? TN_DERIVED_TLS_OFF
+                           : strcmp(stage, "allow") == 0  ? TN_DERIVED_TLS_ALLOW
+                           : strcmp(stage, "prefer") == 0 ? TN_DERIVED_TLS_PREFER
+                                                          : TN_DERIVED_TLS_REQUIRE;
+    options->second_key_file = tn__flag_text(flags, "second-key-file");
+    options->certificate_names = tn__flag_text(flags, "cert-names");
+}
+
 /* What the addresses of an option say about TLS: http://, https://, or nothing. */
 struct schemes {
     const char *option;
@@ -213,6 +224,9 @@ static bool take_addresses(struct tn__node_flags *read, struct tn_node_options *
                            (clients.http || is_default) && !clients.https);
         options->peer_self_signed_years = take_automatic(flags, "peer-auto-tls", &options->peer_tls,
                                                          members.http && !members.https);
+    }
+    if (options->derived_tls == TN_DERIVED_TLS_REQUIRE) {
+        return true; /* each address has TLS, so a cluster that has moved can keep its lists */
     }
     return take_scheme(flags, &clients,
                        options->client_tls.certificate_file != NULL ||
@@ -386,6 +400,7 @@ enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
     if (!flags->program->shares) {
         options->client_connections_max = tn__flag_number(flags, "client-connections-max");
         options->client_login_required = tn__flag_switch(flags, "require-login");
+        take_derived(flags, options);
         options->audit_log_file = tn__flag_text(flags, "audit-log");
         options->store_leader_priority = tn__flag_number(flags, "leader-priority");
         options->store_etcd_version = tn__flag_text(flags, "etcd-version");

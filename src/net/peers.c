@@ -410,6 +410,8 @@ static void on_open(void *owner)
     struct link *link = owner;
     if (link->phase == LINK_DIALLING) {
         tn__link_begin(link);
+    } else if (tn__link_is_derived(link)) {
+        link->phase = LINK_HELLO_AWAITED;
     }
 }
 
@@ -442,7 +444,8 @@ struct link *tn__link_accept(struct tn__peers *peers, uv_stream_t *listening)
     }
     struct tn__stream_options options = stream_options(link);
     options.may_be_plain = true; /* a reporter (peers_report.c) */
-    link->needs_tls = peers->tls != NULL && tn__listener_scheme(listening) != TN_SCHEME_HTTP;
+    link->needs_tls = !tn__tls_context_is_optional(peers->tls) &&
+                      tn__listener_scheme(listening) != TN_SCHEME_HTTP;
     link->stream = tn__stream_accept(peers->net, &options, listening);
     if (link->stream == NULL) {
         free(link);
@@ -599,7 +602,8 @@ int tn__peers_open(struct tn__peers **peers, struct tn__net *net,
     if (made == NULL) {
         return TN_ERROR_NO_MEMORY;
     }
-    if (!tn__cluster_key_nonce(made->report_nonce)) {
+    if (!tn__cluster_key_nonce(made->report_nonces[0]) ||
+        !tn__cluster_key_nonce(made->report_nonces[1])) {
         free(made);
         return TN_ERROR_IO;
     }

@@ -233,7 +233,8 @@ static bool has_objection(const struct link *link, const char *addresses, const 
                           char *why, size_t why_size)
 {
     const struct tn__tls *tls = tn__stream_tls(link->stream);
-    if (!tn__link_is_certified(link) || tn__tls_made_out_to(tls, "", name)) {
+    if (!tn__link_is_certified(link) || tn__link_is_derived(link) ||
+        tn__tls_made_out_to(tls, "", name)) {
         return false;
     }
     struct tn__address address;
@@ -363,7 +364,8 @@ static bool agree(struct link *link)
 static bool pass_gate(struct link *link, const struct tn__hello *theirs)
 {
     const struct tn__peers *peers = link->peers;
-    if (!tn__link_is_certified(link) || peers->events->on_certificate == NULL) {
+    if (!tn__link_is_certified(link) || tn__link_is_derived(link) ||
+        peers->events->on_certificate == NULL) {
         return true;
     }
     char bytes[TN_WHY_BYTES_MAX + 1];

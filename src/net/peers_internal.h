@@ -118,7 +118,8 @@ struct tn__peers {
     uint32_t messages_unsaid;
     uint32_t ticks_count;
     uint32_t other_cluster_tick; /* no message about another cluster before this one */
-    uint8_t report_nonce[TN_REPORT_CODE_BYTES]; /* for the reporters of other members */
+    /* For the reporters of other members. The second is sent only under derived certificates. */
+    uint8_t report_nonces[2][TN_REPORT_CODE_BYTES];
     uint64_t waits_count; /* how often a new connection had to wait for a place */
     struct link *strangers[TN_PEERS_STRANGERS_MAX];
     struct peer peers[TN_MEMBERS_MAX];
@@ -207,6 +208,10 @@ void tn__link_begin(struct link *link);
 
 /* Has the other side shown a certificate that was checked? */
 bool tn__link_is_certified(const struct link *link);
+
+/* Has a derived members' CA verified the other side? That replaces the proof of the cluster key,
+ * and all checks of the certificate's names. */
+bool tn__link_is_derived(const struct link *link);
 
 /* Has the other side still to prove that it has the cluster key? */
 bool tn__link_is_unproved(const struct link *link);

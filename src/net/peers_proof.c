@@ -13,7 +13,8 @@
 static const char only_there[] = "it has a cluster key and this member has none. Start all members "
                                  "with the same --cluster-key-file";
 static const char only_here[] = "it has no cluster key and this member has one. Start all members "
-                                "with the same --cluster-key-file";
+                                "with the same --cluster-key-file. To move a cluster without one "
+                                "to --derived-tls, use --second-key-file";
 static const char keys_differ[] =
     "its cluster key is not the one of this member. Copy one key file to all members";
 
@@ -25,9 +26,15 @@ const char *tn__link_key_trouble(const struct link *link)
     return link->phase == LINK_NONCE_SENT ? only_here : keys_differ;
 }
 
+bool tn__link_is_derived(const struct link *link)
+{
+    return tn__tls_is_derived(tn__stream_tls(link->stream));
+}
+
 bool tn__link_is_certified(const struct link *link)
 {
-    return tn__stream_tls(link->stream) != NULL && tn__tls_context_checks(link->peers->tls);
+    return tn__link_is_derived(link) ||
+           (tn__stream_tls(link->stream) != NULL && tn__tls_context_checks(link->peers->tls));
 }
 
 bool tn__link_is_unproved(const struct link *link)
@@ -53,7 +60,7 @@ static bool give_up(struct link *link)
 void tn__link_begin(struct link *link)
 {
     tn_assert(link->phase == LINK_DIALLING && link->member != TN_HELLO_NO_MEMBER);
-    if (link->peers->key.length == 0) {
+    if (link->peers->key.length == 0 || tn__link_is_derived(link)) {
         link->phase = LINK_HELLO_SENT;
         tn__link_send_hello(link, link->peers->peers[link->member].id);
         return;

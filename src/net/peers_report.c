@@ -14,13 +14,21 @@
 #include "base/assert.h"
 #include "wire/report.h"
 
+/* The key that goes into the codes. Members with derived certificates may have different keys while
+ * the key changes. They use none, because their nonce is sent encrypted, and only to members. */
+static const struct tn__cluster_key *key_of_codes(const struct tn__peers *peers, bool is_derived)
+{
+    static const struct tn__cluster_key none = {.length = 0};
+    return is_derived ? &none : &peers->key;
+}
+
 void tn__link_send_contact(struct link *link)
 {
     struct tn__peers *peers = link->peers;
     struct tn__frame_header header;
     tn__peers_header(peers, link->member, &header);
     struct tn__report report = {.step = TN_REPORT_CONTACT};
-    memcpy(report.code, peers->report_nonce, sizeof(report.code));
+    memcpy(report.code, peers->report_nonces[tn__link_is_derived(link)], sizeof(report.code));
     uint8_t bytes[TN_FRAME_REPORT_BYTES];
     tn__report_write(bytes, &header, &report);
     tn__stream_write(link->stream, bytes, sizeof(bytes));
@@ -55,8 +63,9 @@ enum tn__frame_fault tn__link_take_contact(struct link *link, const uint8_t *byt
         return TN_FRAME_FAULT_NONE;
     }
     find_address(link, &contact.address);
+    const struct tn__cluster_key *key = key_of_codes(peers, tn__link_is_derived(link));
     for (uint32_t step = TN_REPORT_ENDED; step <= TN_REPORT_HEARD; step++) {
-        if (!tn__cluster_key_report(&peers->key, report.code, step, peers->hello.restart_word,
+        if (!tn__cluster_key_report(key, report.code, step, peers->hello.restart_word,
                                     contact.codes[step])) {
             break; /* the member will refuse what the reporter says */
         }
@@ -66,13 +75,13 @@ enum tn__frame_fault tn__link_take_contact(struct link *link, const uint8_t *byt
 }
 
 static bool is_true(const struct tn__peers *peers, const struct tn__report *report,
-                    const struct tn__frame_header *header)
+                    const struct tn__frame_header *header, bool is_derived)
 {
     uint8_t right[TN_REPORT_CODE_BYTES];
     return (report->step == TN_REPORT_ENDED || report->step == TN_REPORT_FREE) &&
            header->cluster_tag == peers->cluster_tag && header->receiver == peers->hello.node &&
-           tn__cluster_key_report(&peers->key, peers->report_nonce, report->step,
-                                  header->restart_word, right) &&
+           tn__cluster_key_report(key_of_codes(peers, is_derived), peers->report_nonces[is_derived],
+                                  report->step, header->restart_word, right) &&
            CRYPTO_memcmp(right, report->code, sizeof(right)) == 0;
 }
 
@@ -86,8 +95,10 @@ bool tn__link_take_report(struct link *link, const uint8_t *bytes,
         tn__link_fault(link, TN_FRAME_FAULT_ITEM);
         return false;
     }
+    bool is_derived = is_true(peers, &report, header, true);
     /* A report may be meant for a former process of this member, or come from one that has left. */
-    if (!is_true(peers, &report, header) || member < 0 || (uint32_t)member == peers->self) {
+    if (!(is_derived || is_true(peers, &report, header, false)) || member < 0 ||
+        (uint32_t)member == peers->self) {
         peers->counters->garbage += 1;
         tn__link_cut(link, TN_ERROR_CLOSED, "");
         return false;
@@ -100,8 +111,8 @@ bool tn__link_take_report(struct link *link, const uint8_t *bytes,
         peers->events->on_report(peers->owner, (uint32_t)member, header->restart_word, &report);
     }
     report.step = TN_REPORT_HEARD;
-    if (tn__cluster_key_report(&peers->key, peers->report_nonce, TN_REPORT_HEARD,
-                               header->restart_word, report.code)) {
+    if (tn__cluster_key_report(key_of_codes(peers, is_derived), peers->report_nonces[is_derived],
+                               TN_REPORT_HEARD, header->restart_word, report.code)) {
         uint8_t answer[TN_FRAME_REPORT_BYTES];
         tn__report_write(answer, header, &report);
         tn__stream_write(link->stream, answer, sizeof(answer));

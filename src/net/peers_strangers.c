@@ -202,7 +202,10 @@ int tn__peers_listen(struct tn__peers *peers, const char *addresses, const char 
 
 bool tn__peers_is_plain(const struct tn__peers *peers)
 {
-    return peers->tls == NULL ||
+    if (tn__tls_context_prefers_derived(peers->tls)) {
+        return false;
+    }
+    return tn__tls_context_is_optional(peers->tls) ||
            tn__own_address_is_plain(&peers->peers[peers->self].is.address, peers->listens);
 }
 

@@ -18,6 +18,13 @@
 #define RECORD_BYTES 16384U    /* of plain text */
 #define RECORD_EXTRA_BYTES 32U /* header and tag, with the usual ciphers */
 
+static bool prepare_dial(struct tn__tls *tls, const char *host)
+{
+    return tn__tls_context_prefers_derived(tls->context) || !tls->context->has_files
+               ? tn__tls_derived_dial(tls)
+               : tn__tls_expect_host(tls->ssl, host);
+}
+
 struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host,
                              struct tn__buffer *output)
 {
@@ -30,7 +37,7 @@ struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host,
     tls->edition = context->edition;
     tls->ssl = SSL_new(context->ssl);
     if (tls->ssl == NULL || !tn__tls_wire_attach(&tls->wire, tls->ssl, output) ||
-        (host != NULL && !tn__tls_expect_host(tls->ssl, host))) {
+        (host != NULL && !prepare_dial(tls, host))) {
         tn__tls_close(tls);
         return NULL;
     }
@@ -68,16 +75,20 @@ static int refuse_session(struct tn__tls *tls, char *why, size_t why_size)
     }
     const struct tn__tls_owners owners = {"this member",
                                           tls->context->serves_clients ? "the client" : "the peer"};
-    char dates[256];
+    char advice[256];
     struct tn__text text;
-    tn__text_init(&text, dates, sizeof(dates));
-    tls->failed_by_date =
-        tn__tls_add_dates(&text, tls->ssl, ERR_GET_REASON(ERR_peek_error()), &owners);
+    tn__text_init(&text, advice, sizeof(advice));
+    int code = ERR_GET_REASON(ERR_peek_error());
+    bool is_explained = tn__tls_derived_explain(&text, tls, code);
+    tls->failed_by_date = !is_explained && tn__tls_add_dates(&text, tls->ssl, code, &owners);
+    if (is_explained && code == SSL_R_HTTP_REQUEST) {
+        tn__tls_derived_answer_http(tls);
+    }
     char reason[120];
     tn__tls_cause(reason, sizeof(reason));
     if (why != NULL && why_size > 0) {
-        if (tls->failed_by_date) {
-            snprintf(why, why_size, "TLS: %s", dates);
+        if (is_explained || tls->failed_by_date) {
+            snprintf(why, why_size, "TLS: %s", advice);
         } else if (tls->refused != NULL) {
             char names[90];
             tn__tls_names_of(tls->refused, names, sizeof(names));
@@ -102,6 +113,7 @@ int tn__tls_greet(struct tn__tls *tls, char *why, size_t why_size)
     }
     ERR_clear_error();
     int done = SSL_do_handshake(tls->ssl);
+    tls->is_established = done == 1;
     if (done == 1 || SSL_get_error(tls->ssl, done) == SSL_ERROR_WANT_READ) {
         return 0;
     }

@@ -12,10 +12,23 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <tenure/node.h>
+
 #include "base/buffer.h"
+#include "net/derived_keys.h"
 
 struct tn__tls_context;
 struct tn__tls;
+
+/* What a port's derived certificate is made from. tls_derived.c has the rules for its sessions. */
+struct tn__tls_derived {
+    enum tn_derived_tls stage; /* OFF: there is none, and the other fields are not read */
+    bool serves_clients;       /* trust the clients' CAs, not the members' */
+    const struct tn__derived_keys *keys;
+    const char *name; /* these three as for tn__derived_issue_member() */
+    const char *hosts;
+    int64_t now_s;
+};
 
 struct tn__tls_files {
     const char *ca_file; /* NULL: the other side's certificate is not checked */
@@ -25,6 +38,7 @@ struct tn__tls_files {
     const char *cipher_suites; /* as in struct tn_node_tls; NULL or "": those of OpenSSL */
     uint32_t version_min;      /* as in struct tn_node_options: 12, 13, or 0 for no bound */
     uint32_t version_max;
+    struct tn__tls_derived derived; /* with it, the files may be NULL */
 };
 
 /* Does this library have the cipher suite with this name? */
@@ -46,7 +60,14 @@ void tn__tls_context_close(struct tn__tls_context *context);
  * tn__tls_write() end those whose certificate is in the new revocation list. */
 void tn__tls_context_replace(struct tn__tls_context *context, struct tn__tls_context *fresh);
 
-/* Does a session show who the other side is? Not without a context, or without an authority. */
+/* Does the port serve plain connections: has it no context, or only derived certificates that are
+ * not required yet? */
+bool tn__tls_context_is_optional(const struct tn__tls_context *context);
+
+/* Does this member dial with its derived certificate? NULL: no. */
+bool tn__tls_context_prefers_derived(const struct tn__tls_context *context);
+
+/* Does a CA file show who the other side is? Not without a context, or without that file. */
 bool tn__tls_context_checks(const struct tn__tls_context *context);
 
 /* Can one CA's certificates be valid in both contexts? Yes if both trust one key, or if a CA of one
@@ -78,6 +99,9 @@ void tn__tls_close(struct tn__tls *tls);
 
 /* Is the handshake done, so that plain bytes may flow? */
 bool tn__tls_ready(const struct tn__tls *tls);
+
+/* Has a derived CA of this port verified the other side? No for NULL, and during the handshake. */
+bool tn__tls_is_derived(const struct tn__tls *tls);
 
 /* Drive the handshake: called first by the dialling side, and after bytes were fed. Returns 0, or
  * TN_ERROR_TLS or TN_ERROR_NO_MEMORY with the cause in `why`. */

@@ -199,6 +199,22 @@ static int context_load(struct tn__tls_context *context, const struct tn__tls_fi
     return files->crl_file != NULL ? load_lists(context, files->crl_file, why, why_size) : 0;
 }
 
+static int load_derived(struct tn__tls_context *context, const struct tn__tls_derived *options,
+                        char *why, size_t why_size)
+{
+    ERR_clear_error();
+    if (tn__tls_derived_load(context, options)) {
+        return 0;
+    }
+    char reason[120];
+    tn__tls_cause(reason, sizeof(reason));
+    if (why != NULL && why_size > 0) {
+        snprintf(why, why_size, "TLS: no certificate can be derived from the cluster key: %s",
+                 reason);
+    }
+    return TN_ERROR_TLS;
+}
+
 /* The ALPN callback. It prefers HTTP/2, because a proxy offers both protocols and gRPC needs it. */
 static int on_protocols(SSL *ssl, const unsigned char **chosen, unsigned char *chosen_length,
                         const unsigned char *offered, unsigned int offered_length, void *context)
@@ -215,7 +231,9 @@ int tn__tls_context_open(struct tn__tls_context **context, const struct tn__tls_
                          char *why, size_t why_size)
 {
     *context = NULL;
-    if (files->certificate_file == NULL || files->key_file == NULL) {
+    bool derives = files->derived.stage != TN_DERIVED_TLS_OFF;
+    bool has_files = files->certificate_file != NULL && files->key_file != NULL;
+    if (!has_files && !derives) {
         if (why != NULL && why_size > 0) {
             snprintf(why, why_size, "TLS needs a certificate and its key; the %s is missing",
                      files->certificate_file == NULL ? "certificate" : "key");
@@ -245,10 +263,14 @@ int tn__tls_context_open(struct tn__tls_context **context, const struct tn__tls_
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ssl, 0);
     made->ssl = ssl;
+    made->has_files = has_files;
     const char *suites = files->cipher_suites != NULL ? files->cipher_suites : "";
     int error = limit_ciphers(ssl, suites, why, why_size);
-    if (error == 0) {
+    if (error == 0 && has_files) {
         error = context_load(made, files, why, why_size);
+    }
+    if (error == 0 && derives) {
+        error = load_derived(made, &files->derived, why, why_size);
     }
     if (error != 0) {
         tn__tls_context_close(made);
@@ -280,12 +302,14 @@ bool tn__tls_context_checks(const struct tn__tls_context *context)
 
 int64_t tn__tls_context_left_s(const struct tn__tls_context *context)
 {
-    return seconds_until(X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
+    const X509 *own =
+        context->has_files ? SSL_CTX_get0_certificate(context->ssl) : context->derived.certificate;
+    return seconds_until(X509_get0_notAfter(own));
 }
 
 bool tn__tls_context_expires_soon(const struct tn__tls_context *context)
 {
-    return context != NULL &&
+    return context != NULL && context->has_files &&
            (tn__tls_context_left_s(context) <= 0 ||
             tn__tls_add_expiring(NULL, context->ssl, &(struct tn__tls_files){0}) > 0);
 }
@@ -305,6 +329,9 @@ bool tn__tls_context_remark(const struct tn__tls_context *context,
 {
     struct tn__text remark;
     tn__text_init(&remark, text, text_size);
+    if (!context->has_files) {
+        return false;
+    }
     if (tn__tls_add_own_dates(&remark, context->ssl, "this member")) {
         tn__text_add(&remark, ". This member's certificate file is %.160s. ",
                      files->certificate_file);
@@ -333,6 +360,8 @@ void tn__tls_context_close(struct tn__tls_context *context)
     if (context != NULL) {
         SSL_CTX_free(context->ssl);
         sk_X509_CRL_pop_free(context->lists, X509_CRL_free);
+        sk_X509_pop_free(context->derived_cas, X509_free);
+        tn__identity_free(&context->derived);
         free(context);
     }
 }

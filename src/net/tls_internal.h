@@ -5,6 +5,7 @@
  *   tls_names.c        the names in a certificate
  *   tls_dates.c        messages about certificates that are out of date
  *   tls_own.c          a certificate that a node makes for itself
+ *   tls_derived.c      certificates that are derived from the cluster key
  *   tls.c              sessions
  *
  * The error queue of OpenSSL belongs to the thread, so it is emptied before each call that may fail
@@ -14,6 +15,8 @@
 
 #include <openssl/ssl.h>
 
+#include "base/text.h"
+#include "net/derived.h"
 #include "net/tls.h"
 #include "net/tls_wire.h"
 
@@ -23,6 +26,10 @@ struct tn__tls_context {
     uint32_t edition;           /* generation: how often the files were reloaded */
     bool key_is_open;           /* every user of this machine has access to the key's file */
     bool serves_clients;        /* the other side is a client, not a member */
+    bool has_files;             /* `ssl` has a certificate from a file */
+    enum tn_derived_tls stage;
+    struct tn__identity derived;  /* this member's; empty at the stage OFF */
+    STACK_OF(X509) * derived_cas; /* those that sign the other side's certificates */
 };
 
 struct tn__tls {
@@ -33,6 +40,10 @@ struct tn__tls {
     struct tn__tls_wire wire;
     X509 *refused; /* the other side's certificate, if it was refused; else NULL */
     bool failed_by_date;
+    bool is_established; /* the handshake is done, so the other side has proved its private key */
+    bool shows_derived;  /* this side uses its derived certificate */
+    bool is_derived;     /* a derived CA has verified the other side's */
+    bool is_unchecked;   /* the other side has shown a certificate for which there is no CA */
 };
 
 /* Write the first error in OpenSSL's error queue as text. */
@@ -43,5 +54,22 @@ int tn__tls_verify(X509_STORE_CTX *chain, void *unused);
 
 /* Write all names in a certificate, in the format of tn__tls_names(). */
 void tn__tls_names_of(const X509 *certificate, char *text, size_t text_size);
+
+/* Derive the CAs, and issue this member's certificate. False: OpenSSL's queue has the cause. */
+bool tn__tls_derived_load(struct tn__tls_context *context, const struct tn__tls_derived *options);
+
+/* Make a dialling session use derived certificates on both sides. False: no memory. */
+bool tn__tls_derived_dial(struct tn__tls *tls);
+
+/* Must tn__tls_derived_verify() check the certificate that the other side has shown? */
+bool tn__tls_derived_applies(const struct tn__tls *tls, const X509 *shown);
+bool tn__tls_derived_verify(struct tn__tls *tls, X509_STORE_CTX *chain);
+
+/* Describe a failure with derived certificates, and what to do. `reason` is OpenSSL's reason code.
+ * False: it is another failure. */
+bool tn__tls_derived_explain(struct tn__text *text, const struct tn__tls *tls, int reason);
+
+/* Answer a plain HTTP request, without TLS, with what the client needs. */
+void tn__tls_derived_answer_http(struct tn__tls *tls);
 
 #endif

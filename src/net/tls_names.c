@@ -54,14 +54,19 @@ static void subject_of(const X509 *certificate, char *text, size_t text_size)
     }
 }
 
+/* The other side's certificate. NULL: it has shown none, or one whose names prove nothing. */
+static X509 *checked_certificate(const struct tn__tls *tls)
+{
+    return tls->is_unchecked ? NULL : SSL_get0_peer_certificate(tls->ssl);
+}
+
 void tn__tls_subject(const struct tn__tls *tls, char *text, size_t text_size)
 {
     tn_assert(text_size > 0);
     text[0] = '\0';
-    X509 *certificate = SSL_get1_peer_certificate(tls->ssl);
+    X509 *certificate = checked_certificate(tls);
     if (certificate != NULL) {
         subject_of(certificate, text, text_size);
-        X509_free(certificate);
     }
 }
 
@@ -69,7 +74,7 @@ void tn__tls_common_name(const struct tn__tls *tls, char *text, size_t text_size
 {
     tn_assert(text_size > 0);
     text[0] = '\0';
-    const X509 *certificate = SSL_get0_peer_certificate(tls->ssl);
+    const X509 *certificate = checked_certificate(tls);
     if (certificate == NULL) {
         return;
     }
@@ -83,7 +88,7 @@ void tn__tls_common_name(const struct tn__tls *tls, char *text, size_t text_size
 bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char *name)
 {
     tn_assert(host[0] != '\0' || name[0] != '\0');
-    X509 *certificate = SSL_get1_peer_certificate(tls->ssl);
+    X509 *certificate = checked_certificate(tls);
     if (certificate == NULL) {
         return false;
     }
@@ -93,7 +98,6 @@ bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char
         unsigned flags = X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT;
         fits = X509_check_host(certificate, name, 0, flags, NULL) == 1;
     }
-    X509_free(certificate);
     return fits;
 }
 
@@ -144,11 +148,10 @@ void tn__tls_names_of(const X509 *certificate, char *text, size_t text_size)
 
 void tn__tls_names(const struct tn__tls *tls, char *text, size_t text_size)
 {
-    X509 *certificate = SSL_get1_peer_certificate(tls->ssl);
+    X509 *certificate = checked_certificate(tls);
     if (certificate == NULL) {
         snprintf(text, text_size, "nobody");
         return;
     }
     tn__tls_names_of(certificate, text, text_size);
-    X509_free(certificate);
 }

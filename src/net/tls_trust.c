@@ -307,14 +307,20 @@ int tn__tls_verify(X509_STORE_CTX *chain, void *unused)
 {
     (void)unused;
     struct tn__tls *tls = SSL_get_app_data(session_of(chain));
-    bool accepted = X509_verify_cert(chain) == 1;
+    X509 *shown = X509_STORE_CTX_get0_cert(chain);
+    bool must_be_derived = tn__tls_derived_applies(tls, shown);
+    if (!must_be_derived && !tn__tls_context_checks(tls->context)) {
+        tls->is_unchecked = true;
+        return 1;
+    }
+    bool accepted =
+        must_be_derived ? tn__tls_derived_verify(tls, chain) : X509_verify_cert(chain) == 1;
     if (accepted &&
         (tn__tls_has_revoked(tls->context->lists, X509_STORE_CTX_get0_chain(chain)) ||
          tn__tls_has_revoked(tls->context->lists, X509_STORE_CTX_get0_untrusted(chain)))) {
         X509_STORE_CTX_set_error(chain, X509_V_ERR_CERT_REVOKED);
         accepted = false;
     }
-    X509 *shown = X509_STORE_CTX_get0_cert(chain);
     if (!accepted && tls->refused == NULL && X509_up_ref(shown) == 1) {
         tls->refused = shown;
     }

@@ -393,7 +393,8 @@ static int open_client_port(struct tn_node *node, char *why, size_t why_size)
     memcpy(port->member_host, config->members[config->self].address.host,
            sizeof(port->member_host));
     port->port = tn__node_client_port(node);
-    port->tls = config->client_tls.used && tn__address_scheme(at) != TN_SCHEME_HTTP;
+    port->tls =
+        !tn__tls_context_is_optional(node->client_tls) && tn__address_scheme(at) != TN_SCHEME_HTTP;
     (void)tn__client_port_url(port, NULL, NULL, config->client_url);
     return 0;
 }
@@ -417,7 +418,7 @@ static int open_rest(struct tn_node *node, char *why, size_t why_size)
     }
     if (error == 0) { /* late, as a start that fails is tried again */
         tn__node_files_remark(node);
-        error = tn__node_certificates_watch(node);
+        error = tn__node_certificates_watch(node, why, why_size);
     }
     if (error == 0) {
         tn__node_reporter_start(node);

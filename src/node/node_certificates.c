@@ -5,13 +5,17 @@
  * a slow disk delays no renewal. The watcher's mutex is held meanwhile, so older files never
  * replace newer ones. Only the exchange of what was read happens on the loop. The files of a
  * port are taken all together or not at all. A port whose files are bad keeps what it has, and
- * the other port is reloaded all the same. */
+ * the other port is reloaded all the same.
+ *
+ * A derived certificate is renewed by the same reload, whenever the date changes. So it also follows
+ * a clock that jumps, in either direction. */
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -26,43 +30,65 @@
 /* The watcher checks the dates of the certificates in use at every so many polls. */
 #define POLLS_PER_DATE_CHECK 10U
 
+#define DAY_S 86400
+
 /* One port and its files. */
 struct port {
     const char *clients; /* the clients of that port, for messages */
     const struct tn__node_tls_files *files;
     struct tn__tls_context **context;
     struct tn__node_stamps *stamps;
+    struct tn__tls_derived derived; /* without the time */
 };
 
 static void ports_of(struct tn_node *node, struct port ports[2])
 {
-    ports[0] =
-        (struct port){"members", &node->config.peer_tls, &node->peer_tls, &node->peer_stamps};
-    ports[1] =
-        (struct port){"clients", &node->config.client_tls, &node->client_tls, &node->client_stamps};
+    const struct tn__tls_derived derived = {.stage = node->config.derived_tls,
+                                            .keys = &node->derived.keys,
+                                            .name = node->config.name,
+                                            .hosts = node->derived.hosts};
+    ports[0] = (struct port){"members", &node->config.peer_tls, &node->peer_tls, &node->peer_stamps,
+                             derived};
+    ports[1] = (struct port){"clients", &node->config.client_tls, &node->client_tls,
+                             &node->client_stamps, derived};
+    ports[1].derived.serves_clients = true;
+}
+
+static bool derives(const struct port *port)
+{
+    return port->derived.stage != TN_DERIVED_TLS_OFF;
+}
+
+static bool has_tls(const struct port *port)
+{
+    return port->files->used || derives(port);
 }
 
 static struct tn__tls_files names_of(const struct port *port)
 {
     const struct tn__node_tls_files *files = port->files;
+    struct tn__tls_derived derived = port->derived;
+    derived.now_s = time(NULL);
     return (struct tn__tls_files){
         .ca_file = files->ca_file[0] != '\0' ? files->ca_file : NULL,
-        .certificate_file = files->certificate_file,
-        .key_file = files->key_file,
+        .certificate_file = files->used ? files->certificate_file : NULL,
+        .key_file = files->used ? files->key_file : NULL,
         .crl_file = files->crl_file[0] != '\0' ? files->crl_file : NULL,
         .cipher_suites = files->cipher_suites,
         .version_min = files->version_min,
         .version_max = files->version_max,
+        .derived = derived,
     };
 }
 
-/* A number that changes when one of the port's files is written, replaced, or linked elsewhere. */
+/* A number that changes when one of the port's files is written, replaced, or linked elsewhere,
+ * and when its derived certificate is due. */
 static uint64_t stamp_of(const struct port *port)
 {
     const struct tn__node_tls_files *files = port->files;
     const char *paths[] = {files->ca_file, files->certificate_file, files->key_file,
                            files->crl_file};
-    uint64_t stamp = 0;
+    uint64_t stamp = derives(port) ? (uint64_t)time(NULL) / DAY_S + 1 : 0;
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         struct stat status;
         if (paths[i][0] != '\0' && stat(paths[i], &status) == 0) {
@@ -110,12 +136,14 @@ int tn__node_certificates_open(struct tn_node *node, char *why, size_t why_size)
 {
     struct port ports[2];
     ports_of(node, ports);
-    int error = 0;
+    int error = derives(&ports[0])
+                    ? tn__node_derived_open(&node->derived, &node->config, why, why_size)
+                    : 0;
     for (uint32_t i = 0; i < 2 && error == 0; i++) {
         if (ports[i].files->self_signed_years != 0) {
             error = have_own_certificate(&node->config, &ports[i], why, why_size);
         }
-        if (error == 0 && ports[i].files->used) {
+        if (error == 0 && has_tls(&ports[i])) {
             struct tn__tls_files names = names_of(&ports[i]);
             ports[i].stamps->used = stamp_of(&ports[i]);
             error = tn__tls_context_open(ports[i].context, &names, why, why_size);
@@ -132,6 +160,7 @@ void tn__node_certificates_close(struct tn_node *node)
     tn__worker_stop(&node->file_watcher);
     tn__tls_context_close(node->peer_tls);
     tn__tls_context_close(node->client_tls);
+    tn__derived_keys_forget(&node->derived.keys);
 }
 
 /* Log a warning about the files, unless it is the last one again. It names the days that a
@@ -209,8 +238,10 @@ static int reload(struct tn_node *node, const struct port *port, char *why, size
         return error;
     }
     port->stamps->used = stamp;
-    tn__node_log(node, TN_LEVEL_INFO, "TLS for %s is reloaded: new connections use %s",
-                 port->clients, names.certificate_file);
+    if (port->files->used) {
+        tn__node_log(node, TN_LEVEL_INFO, "TLS for %s is reloaded: new connections use %s",
+                     port->clients, names.certificate_file);
+    }
     return 0;
 }
 
@@ -235,7 +266,7 @@ static void *watch_files(void *argument)
     pthread_mutex_lock(&watcher->mutex);
     for (uint64_t polls = 1; !watcher->stop; polls++) {
         for (uint32_t i = 0; i < 2; i++) {
-            if (ports[i].files->used) {
+            if (has_tls(&ports[i])) {
                 look_at_files(node, &ports[i]);
             }
             if (ports[i].files->used && polls % POLLS_PER_DATE_CHECK == 0) {
@@ -248,10 +279,23 @@ static void *watch_files(void *argument)
     return NULL;
 }
 
-int tn__node_certificates_watch(struct tn_node *node)
+int tn__node_certificates_watch(struct tn_node *node, char *why, size_t why_size)
 {
-    bool has_files = node->config.peer_tls.used || node->config.client_tls.used;
-    return has_files ? tn__worker_start(&node->file_watcher, watch_files, node) : 0;
+    struct port ports[2];
+    ports_of(node, ports);
+    if (derives(&ports[1])) { /* clients check the member's address, which is final only now */
+        tn__node_derived_list_hosts(&node->derived, &node->config);
+        struct tn__tls_files names = names_of(&ports[1]);
+        struct tn__tls_context *fresh;
+        int error = tn__tls_context_open(&fresh, &names, why, why_size);
+        if (error != 0) {
+            return error;
+        }
+        tn__tls_context_replace(node->client_tls, fresh);
+    }
+    return has_tls(&ports[0]) || has_tls(&ports[1])
+               ? tn__worker_start(&node->file_watcher, watch_files, node)
+               : 0;
 }
 
 static int reload_permissions(struct tn_node *node, char *why, size_t why_size)

@@ -469,8 +469,9 @@ static int take_file(const struct context *context, char *copy, size_t copy_size
 static int take_permissions(const struct context *context)
 {
     const char *file = context->options->permissions_file;
-    if (file != NULL && (context->config->client_tls.ca_file[0] == '\0' ||
-                         context->options->listen_client == NULL)) {
+    bool has_names = context->config->client_tls.ca_file[0] != '\0' ||
+                     context->config->derived_tls == TN_DERIVED_TLS_REQUIRE;
+    if (file != NULL && (!has_names || context->options->listen_client == NULL)) {
         return refuse(context,
                       PERMISSIONS ": clients have names only with certificates: give " CLIENT_TLS
                                   ", or leave the file out");
@@ -529,7 +530,7 @@ static int take_list(const struct context *context, char copy[TN_ADDRESS_LIST_BY
         if (address[0] == '\0' && text[0] != '\0') {
             return refuse(context, "%s: an address is missing in \"%.200s\"", option, text);
         }
-        if (scheme == TN_SCHEME_HTTPS &&
+        if (scheme == TN_SCHEME_HTTPS && config->derived_tls != TN_DERIVED_TLS_REQUIRE &&
             !(is_for_clients ? config->client_tls.used : config->peer_tls.used)) {
             return refuse(context, "%s: %.200s needs a certificate and its key for %s", option, one,
                           is_for_clients ? "clients" : "members");
@@ -569,7 +570,8 @@ static int take_addresses(struct context *context)
     const struct tn_node_options *options = context->options;
     bool peer_free =
         options->peer_plain != 0 || config->peer_tls.used || config->cluster_key_file[0] != '\0';
-    bool client_free = options->client_plain != 0 || config->client_tls.used;
+    bool client_free = options->client_plain != 0 || config->client_tls.used ||
+                       config->derived_tls == TN_DERIVED_TLS_REQUIRE;
     if (config->members_count > 1) {
         for (uint32_t i = 0; i < config->members_count; i++) {
             char checked[TN_ADDRESS_LIST_BYTES];
@@ -606,6 +608,10 @@ static int take_addresses(struct context *context)
             !tn__address_is_unix(options->client_url)) {
             return refuse(context, CLIENT_URL ": \"%.64s\" is not a URL: write http://HOST:PORT",
                           options->client_url);
+        }
+        if (config->derived_tls == TN_DERIVED_TLS_REQUIRE &&
+            tn__address_scheme(options->client_url) == TN_SCHEME_HTTP) {
+            return refuse(context, CLIENT_URL ": with --derived-tls require, write https://");
         }
         snprintf(config->client_url, sizeof(config->client_url), "%s", options->client_url);
     } /* else it is made once the port is bound: node.c */
@@ -655,7 +661,8 @@ static int take_store(const struct context *context)
         options->store_txn_ops_max > TN_STORE_TXN_OPS_MAX) {
         return refuse(context, "store_request_bytes_max: at most 10 MiB; store_txn_ops_max: 10000");
     }
-    if (options->client_login_required != 0 && options->store == 0) {
+    if (options->client_login_required != 0 && options->store == 0 &&
+        config->derived_tls != TN_DERIVED_TLS_REQUIRE) {
         return refuse(context, "client_login_required (--require-login): the users are in the "
                                "key-value store, which needs a data directory");
     }
@@ -664,8 +671,10 @@ static int take_store(const struct context *context)
                       options->client_certificate_user);
     }
     /* A witness has no users, and serves nothing that needs one (api_witness.h). */
-    config->login_required = options->client_login_required != 0 && !config->is_witness;
-    config->hides_locks = options->client_login_required != 0 && config->is_witness;
+    bool needs_login =
+        options->client_login_required != 0 || config->derived_tls == TN_DERIVED_TLS_REQUIRE;
+    config->login_required = needs_login && !config->is_witness;
+    config->hides_locks = needs_login && config->is_witness;
     config->certificate_user = (enum tn_certificate_user)options->client_certificate_user;
     if (!tn__etcd_version_parse(&config->store_version, options->store_etcd_version)) {
         return refuse(context,

@@ -11,7 +11,7 @@
 #include "net/peers.h"
 
 struct tn__node_tls_files {
-    bool used;
+    bool used;          /* the port has certificate files */
     char ca_file[1024]; /* "": no client certificates are required */
     char certificate_file[1024];
     char key_file[1024];
@@ -63,6 +63,9 @@ struct tn__node_config {
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1];
     char cluster_key_file[1024]; /* "": none */
     char reporter[1024];         /* program that reports crashes; "": none */
+    enum tn_derived_tls derived_tls;
+    char second_key_file[1024];   /* "": none */
+    char certificate_names[2048]; /* comma-separated */
     struct tn__node_tls_files peer_tls;
     struct tn__node_tls_files client_tls;
     char permissions_file[1024]; /* "": every client may do everything */
@@ -94,7 +97,7 @@ struct tn__node_config {
  * in `why`. */
 int tn__node_config_take(struct tn__node_config *config, const struct tn_node_options *options,
                          char *why, size_t why_size);
-/* The part of tn__node_config_take() that sets `peer_tls` and `client_tls`. */
+/* The part of tn__node_config_take() that sets `peer_tls`, `client_tls` and derived TLS. */
 int tn__node_config_take_tls(struct tn__node_config *config, const struct tn_node_options *options,
                              char *why, size_t why_size);
 

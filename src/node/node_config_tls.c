@@ -2,6 +2,9 @@
 #include "node/node_internal.h"
 
 #include <stdio.h>
+#include <string.h>
+
+#include "net/certificate.h"
 
 #define YEARS_MAX 1000U
 
@@ -62,7 +65,7 @@ static const char *take_port(struct tn__node_tls_files *files, const struct give
     files->used = tls->ca_file != NULL || tls->certificate_file != NULL || tls->key_file != NULL ||
                   tls->crl_file != NULL || given->self_signed_years != 0;
     const char *fault = files->used ? find_fault(given, options) : NULL;
-    if (!files->used || fault != NULL) {
+    if (fault != NULL || (!files->used && options->derived_tls == TN_DERIVED_TLS_OFF)) {
         return fault;
     }
     files->version_min = options->tls_version_min;
@@ -85,6 +88,88 @@ static const char *take_port(struct tn__node_tls_files *files, const struct give
     return copy_text(files->cipher_suites, sizeof(files->cipher_suites), tls->cipher_suites)
                ? NULL
                : "the list of cipher suites is longer than 2047 bytes";
+}
+
+static bool has_text(const char *text)
+{
+    return text != NULL && text[0] != '\0';
+}
+
+static bool has_http(const char *addresses)
+{
+    return addresses != NULL && strstr(addresses, "http://") != NULL;
+}
+
+static bool lacks_ecdsa(const struct tn__node_tls_files *files)
+{
+    return files->version_max == 12 && files->cipher_suites[0] != '\0' &&
+           strstr(files->cipher_suites, "_ECDSA_") == NULL;
+}
+
+/* Validate the options of derived certificates. Returns an error message; NULL: valid. */
+static const char *find_derived_fault(const struct tn__node_config *config,
+                                      const struct tn_node_options *options)
+{
+    if (options->derived_tls == TN_DERIVED_TLS_OFF) {
+        return has_text(options->second_key_file) || has_text(options->certificate_names)
+                   ? "it is off, so --second-key-file and --cert-names would have no effect. Set "
+                     "it, or leave them out"
+                   : NULL;
+    }
+    if (options->derived_tls > TN_DERIVED_TLS_REQUIRE) {
+        return "this is no enum tn_derived_tls";
+    }
+    if (lacks_ecdsa(&config->peer_tls) || lacks_ecdsa(&config->client_tls)) {
+        return "with TLS 1.2, add a suite with ECDSA to --cipher-suites";
+    }
+    if (options->derived_tls != TN_DERIVED_TLS_REQUIRE) {
+        return has_text(options->cluster_key_file) || has_text(options->second_key_file)
+                   ? NULL
+                   : "it needs a key. Give the cluster's --cluster-key-file, or a new key as "
+                     "--second-key-file if the cluster has none";
+    }
+    if (!has_text(options->cluster_key_file)) {
+        return "require needs --cluster-key-file. To make a key: openssl rand -hex 32";
+    }
+    if (config->peer_tls.used || config->client_tls.used) {
+        return "require uses no other certificates. Remove the options for CA, certificate and key "
+               "files and for automatic TLS, or use prefer";
+    }
+    return options->peer_plain != 0 || options->client_plain != 0 ||
+                   has_http(options->listen_peer) || has_http(options->listen_client)
+               ? "require allows no connection without TLS. Remove --insecure and the http:// "
+                 "addresses, or use prefer"
+               : NULL;
+}
+
+static int take_derived(struct tn__node_config *config, const struct tn_node_options *options,
+                        char *why, size_t why_size)
+{
+    why_size = why != NULL ? why_size : 0;
+    const char *fault = find_derived_fault(config, options);
+    if (!copy_text(config->second_key_file, sizeof(config->second_key_file),
+                   options->second_key_file) ||
+        !copy_text(config->certificate_names, sizeof(config->certificate_names),
+                   options->certificate_names)) {
+        fault = "--second-key-file has at most 1023 bytes, and --cert-names 2047";
+    }
+    if (fault != NULL) {
+        snprintf(why, why_size, "derived_tls (--derived-tls): %s", fault);
+        return TN_ERROR_INVALID;
+    }
+    config->derived_tls = (enum tn_derived_tls)options->derived_tls;
+    for (const char *at = config->certificate_names; *at != '\0'; at += strspn(at, ",")) {
+        char name[sizeof(config->certificate_names)];
+        at += snprintf(name, sizeof(name), "%.*s", (int)strcspn(at, ","), at);
+        if (!tn__certificate_is_host(name)) {
+            snprintf(why, why_size,
+                     "certificate_names (--cert-names): \"%.80s\" is no DNS name or IP address. "
+                     "Write them with commas, and without ports or spaces",
+                     name);
+            return TN_ERROR_INVALID;
+        }
+    }
+    return 0;
 }
 
 static bool is_version(uint32_t version)
@@ -118,5 +203,5 @@ int tn__node_config_take_tls(struct tn__node_config *config, const struct tn_nod
             return TN_ERROR_INVALID;
         }
     }
-    return 0;
+    return take_derived(config, options, why, why_size);
 }

@@ -5,6 +5,7 @@
  *   node_turn.c     the turn: events into the replica, and what it asks for
  *   node_timer.c    the timer on CLOCK_BOOTTIME, and the self-check for suspends
  *   node_config_tls.c     the options of TLS
+ *   node_derived.c        the keys and hosts of derived certificates
  *   node_certificates.c   TLS files of both ports, read at the start and anew
  *   node_calls.c    calls of other threads, carried out on the loop
  *   node_members.c  the members: names, addresses, changes; node_start.c  how a node becomes one
@@ -21,6 +22,7 @@
 
 /* First: it defines _GNU_SOURCE. */
 #include "node/group/node_witness.h"
+#include "node/node_derived.h"
 #include "node/node_front.h"
 
 #include "base/pause.h"
@@ -91,8 +93,8 @@ struct tn__node_stamps {
 
 /* Errors: as tn__tls_context_open(). */
 int tn__node_certificates_open(struct tn_node *node, char *why, size_t why_size);
-/* Start the thread that reads changed files. Errors: TN_ERROR_NO_MEMORY. */
-int tn__node_certificates_watch(struct tn_node *node);
+/* Start the thread that reads changed files and renews derived certificates. Precondition: the loop does not run. Errors: as tn__tls_context_open(). */
+int tn__node_certificates_watch(struct tn_node *node, char *why, size_t why_size);
 /* Precondition: the node takes no more calls. */
 void tn__node_certificates_close(struct tn_node *node);
 /* Log what an operator should know of the files that are in use. */
@@ -112,13 +114,13 @@ struct tn__node_file_writer {
     enum tn__directory_state state;                 /* likewise */
     tn_time lease_ns[TN_TABLES_MAX];                /* Q5: a copy of those of the replica */
     bool pending;                                   /* `next` is to be written */
-    struct tn_record next; /* the newest record: a later one replaces an earlier one whole */
-    uint64_t reported;     /* every write up to this number was told to the machine */
-    uint64_t finished;     /* every write up to this number has ended */
-    int finished_error;    /* how the last of them ended */
-    uint32_t next_level;   /* a feature level that is to be written; 0: none */
-    uint32_t ended_level;  /* one whose write has ended, for the loop; 0: none */
-    int level_error;       /* how the last such write ended */
+    struct tn_record next;       /* the newest record: a later one replaces an earlier one whole */
+    uint64_t reported;           /* every write up to this number was told to the machine */
+    uint64_t finished;           /* every write up to this number has ended */
+    int finished_error;          /* how the last of them ended */
+    uint32_t next_level;         /* a feature level that is to be written; 0: none */
+    uint32_t ended_level;        /* one whose write has ended, for the loop; 0: none */
+    int level_error;             /* how the last such write ended */
     _Atomic uint64_t free_bytes; /* of the disk, as the thread has last measured them [any] */
     uv_async_t wake;
 };
@@ -305,6 +307,7 @@ struct tn_node {
     struct tn__peers *peers;
     struct tn__tls_context *peer_tls;   /* NULL: plain connections */
     struct tn__tls_context *client_tls; /* the same */
+    struct tn__node_derived derived;
     struct tn__node_stamps peer_stamps;
     struct tn__node_stamps client_stamps;
     struct tn__worker file_watcher;

@@ -197,7 +197,7 @@ static void on_open(void *owner)
     tn__stream_subject(connection->stream, name, sizeof(name));
     enum tn_certificate_user naming = tn__node_config_of(connection->api->node)->certificate_user;
     const struct tn__tls *tls = tn__stream_tls(connection->stream);
-    if (naming == TN_CERTIFICATE_USER_NAME) {
+    if (naming == TN_CERTIFICATE_USER_NAME || tn__tls_is_derived(tls)) {
         memcpy(connection->user, name, strlen(name) + 1);
     } else if (naming == TN_CERTIFICATE_USER_COMMON_NAME && tls != NULL) {
         tn__tls_common_name(tls, connection->user, sizeof(connection->user));
@@ -252,11 +252,13 @@ static void accept_client(struct tn__api *api, struct tn__net *net, uv_stream_t 
     /* A client that uses TLS at an http:// address is served, too. */
     enum tn__scheme scheme = tn__listener_scheme(listening);
     bool is_plain = scheme == TN_SCHEME_UNIX || (monitors && scheme == TN_SCHEME_NONE);
+    struct tn__tls_context *tls = is_plain ? NULL : tn__node_client_tls_of(api->node);
     struct tn__stream_options options = {
         .events = &stream_events,
         .owner = connection,
-        .tls = is_plain ? NULL : tn__node_client_tls_of(api->node),
-        .may_be_plain = scheme == TN_SCHEME_HTTP,
+        .tls = tls,
+        .may_be_plain = scheme == TN_SCHEME_HTTP ||
+                        (scheme == TN_SCHEME_NONE && tn__tls_context_is_optional(tls)),
         .input_bytes_max = TN_API_READ_BYTES,
         .output_bytes_max = TN_API_OUTPUT_BYTES_MAX,
         .read_bytes_max = TN_API_READ_BYTES,
