@@ -662,6 +662,28 @@ static void texts_tell_two_members_of_one_name_apart(void **state)
     }
 }
 
+static void Z4_a_group_is_lost_while_its_only_copy_is_away(void **state)
+{
+    (void)state;
+    /* The order has the members that are behind. The result is the member that the group needs. */
+    static const struct row rows[] = {
+        {"a! b cw", ": a b c", "b", "a"},
+        {"a! b cw", "*: a b c", "b", "a"},
+        {"aw! b! c dw e", ": a b c d e", "c e", "b"},
+        {"a! b cw", ": a b c", "", ""},
+        {"a b cw", ": a b c", "b", ""},
+        {"a! b cw d", ": a b c dl", "b", ""},
+        {"a! b c", ": a b c", "b c", ""},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct tn__seen *seen = see(&rows[i]);
+        seen->groups[0].soundness.behind = marked(rows[i].order, "");
+        const struct tn__obstacle why = tn__plan_quorum(seen, seen->groups);
+        bool is_lost = why.kind == TN_OBSTACLE_NO_QUORUM;
+        assert_string_equal(is_lost ? scene.roster.names[why.member - 1] : "", rows[i].expected);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -681,6 +703,7 @@ int main(void)
         cmocka_unit_test(each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message),
         cmocka_unit_test(Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help),
         cmocka_unit_test(texts_tell_two_members_of_one_name_apart),
+        cmocka_unit_test(Z4_a_group_is_lost_while_its_only_copy_is_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -96,6 +96,21 @@ static struct tn__obstacle explain_loss(const struct tn__seen *seen,
     return why;
 }
 
+/* X5: a witness may have dropped slots that only a missing member has. The other full members then
+ * stay behind, and can't lead, unless they are a majority that decides these slots again (C2). */
+static struct tn__obstacle check_state(const struct tn__seen *seen,
+                                       const struct tn__seen_group *group, tn_member_set missing)
+{
+    tn_member_set full = group->placement.members & ~seen->roster->witnesses;
+    tn_member_set holders = full & ~group->soundness.behind;
+    bool is_lost = !is_cluster(group) && holders != 0 && (holders & ~missing) == 0 &&
+                   !is_majority(full & ~missing, group->log.voters);
+    tn_member_set named =
+        (holders & group->log.voters) != 0 ? holders & group->log.voters : holders;
+    return is_lost ? waiting(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, named).why
+                   : done.why;
+}
+
 struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     const struct tn__soundness *soundness = &group->soundness;
@@ -109,7 +124,7 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
     tn_member_set faulty = soundness->faulty & ~(is_alone ? soundness->only_isolated : 0);
     tn_member_set missing = away | faulty | soundness->damaged;
     return can_commit(seen, group, missing) || group->placement.members == 0
-               ? done.why
+               ? check_state(seen, group, missing)
                : explain_loss(seen, group, missing, away);
 }
 

@@ -55,7 +55,11 @@ static bool lacks_quorum(const struct claim *claim)
     bool is_lost = tn__truth_may_seem_lost(claim->truth, claim->log, missing, claim->leaders) ||
                    !tn__truth_is_majority(~missing, group->voters) ||
                    (group->log_voters & ~missing & claim->leaders) == 0;
-    return is_lost && (claim->member & missing) != 0;
+    uint32_t behind =
+        tn__truth_troubled(claim->truth, claim->observer, claim->log, TN_TRUTH_BEHIND);
+    bool lacks_state = (group->log_voters & claim->witnesses) != 0 &&
+                       (group->log_voters & ~(claim->witnesses | missing | behind)) == 0;
+    return (is_lost || lacks_state) && (claim->member & missing) != 0;
 }
 
 /* The other full voters that stay. */
