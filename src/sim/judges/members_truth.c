@@ -213,8 +213,9 @@ uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32
     tn_time now = truth->world->now;
     uint32_t sound = 0;
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
-        if (!tn__world_runs(truth->world, i)) {
-            continue;
+        if (!tn__world_runs(truth->world, i) ||
+            (find_troubles_of_log(truth->world, i, group) & troubles) != 0) {
+            continue; /* the trouble may have begun since the last sample */
         }
         tn_node_id id = truth->world->processes[i].id;
         tn_time last = (troubles & TN_TRUTH_APART) != 0 ? own->apart_at[id - 1] : 0;
