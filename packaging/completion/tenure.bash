@@ -3,7 +3,7 @@
 _tenure() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command= i
     local commands="lock unlock who locks hand-over leader members groups init recover backup restore status top"
-    commands+=" log get put del watch history rollback txn lease du compact alarm bench auth user role migrate"
+    commands+=" log get put del watch history rollback txn lease du compact alarm bench auth user role migrate setup cert"
     local options="--endpoints --user --timeout --json --ca --cacert --cert --key --help --version"
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
@@ -15,7 +15,7 @@ _tenure() {
             ;;
         lock | unlock | who | locks | hand-over | leader | members | init | recover | backup | restore | \
             status | top | log | get | put | del | watch | txn | lease | compact | alarm | bench | \
-            groups | du | history | rollback | auth | user | role | migrate)
+            groups | du | history | rollback | auth | user | role | migrate | setup | cert)
             command=${command:-${COMP_WORDS[i]}}
             ;;
         esac
@@ -39,6 +39,8 @@ _tenure() {
     rollback) options+=" --prefix --rev --until --leased --yes" ;;
     bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;
     backup) options+=" --data-dir --verify --yes" ;;
+    cert) options+=" --read --write --role --out --browser" ;;
+    setup) options="--name --listen-peer --join --first --witness --derived-tls --json --help --version" ;;
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
     restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --skip-hash-check --json --help --version" ;;
     migrate)
@@ -50,14 +52,19 @@ _tenure() {
     log) options="--group --from --json --help --version" ;;
     esac
     if [[ $options == *-user* ]]; then
-        options+=" --password-file"
+        options+=" --password-file --cluster-key-file"
     fi
     case $previous in
-    --data-dir)
+    --derived-tls)
+        mapfile -t COMPREPLY < <(compgen -W "allow prefer require" -- "$word")
+        return
+        ;;
+    --data-dir | --out)
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
         ;;
-    --ca | --cacert | --cert | --key | --from-ca | --from-cert | --from-key | --control | --password-file)
+    --ca | --cacert | --cert | --key | --from-ca | --from-cert | --from-key | --control | --password-file | \
+        --cluster-key-file)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;

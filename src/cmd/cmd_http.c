@@ -44,7 +44,7 @@ int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__
     memset(http, 0, sizeof(*http));
     http->socket = http->wake = -1;
     http->body_bytes_max = TN_HTTP_BODY_BYTES_MAX;
-    http->secure = tls != NULL && (tls->ca_file != NULL || tls->certificate_file != NULL);
+    http->secure = tls != NULL && (tls->ca_file != NULL || tn__http_has_certificate(tls));
     if (tls != NULL) {
         http->tls = *tls;
     }

@@ -48,21 +48,28 @@ struct tn__http_tls {
     const char *certificate_file;
     const char *key_file;
     struct tn__http_login *login; /* NULL: the client has no user */
+    /* If set, the client derives its CAs and a certificate of root from this key (cmd_keys.h). */
+    const char *cluster_key_file;
 };
+
+static inline bool tn__http_has_certificate(const struct tn__http_tls *tls)
+{
+    return tls->certificate_file != NULL || tls->cluster_key_file != NULL;
+}
 
 struct tn__http {
     char endpoint[TN_FLAG_HOST_BYTES + 16]; /* as it was given */
     struct tn__flag_address address;
     bool secure;
     struct tn__http_tls tls;
-    const char *token;  /* sent with each request, as Authorization; NULL: that of the login */
-    const char *server; /* what messages call it; NULL: tenured */
-    bool speaks_http2;  /* the caller has its own frames for this connection */
-    int wake;           /* a descriptor that cuts waits short; -1: none */
-    int socket;         /* -1: not connected */
-    bool used;          /* a request has gone over this connection */
-    bool is_witness;    /* a witness has refused the last request */
-    void *session;      /* TLS of this connection */
+    const char *token;     /* sent with each request, as Authorization; NULL: that of the login */
+    const char *server;    /* what messages call it; NULL: tenured */
+    bool speaks_http2;     /* the caller has its own frames for this connection */
+    int wake;              /* a descriptor that cuts waits short; -1: none */
+    int socket;            /* -1: not connected */
+    bool used;             /* a request has gone over this connection */
+    bool is_witness;       /* a witness has refused the last request */
+    void *session;         /* TLS of this connection */
     size_t body_bytes_max; /* of an answer: a power of two; at first TN_HTTP_BODY_BYTES_MAX */
     struct tn__response response;
     size_t input_start; /* received, not yet decoded: input[start..end) */

@@ -15,6 +15,8 @@
 #include <openssl/x509v3.h>
 
 #include "base/assert.h"
+#include "cmd/cmd_keys.h"
+#include "net/derived.h"
 #include "net/tls_dates.h"
 #include "net/tls_trust.h"
 
@@ -32,12 +34,27 @@ static bool fail(struct tn__http *http, const char *what, const char *which)
     return false;
 }
 
+static bool use_cluster_key(struct tn__http *http, SSL_CTX *context)
+{
+    const char *file = http->tls.cluster_key_file;
+    struct tn__derived_keys keys;
+    bool is_used =
+        tn__cmd_keys_read(&keys, file, TN_SIGNER_CURRENT, http->why, sizeof(http->why)) &&
+        (tn__derived_use_as_client(context, &keys, "root") ||
+         fail(http, "no certificate can be derived from", file));
+    tn__derived_keys_forget(&keys);
+    return is_used;
+}
+
 static bool configure(struct tn__http *http, SSL_CTX *context)
 {
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     tn__tls_trust(context);
     SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     const struct tn__http_tls *tls = &http->tls;
+    if (tls->cluster_key_file != NULL) {
+        return use_cluster_key(http, context);
+    }
     if (tls->ca_file == NULL || tls->trusts_system) {
         SSL_CTX_set_default_verify_paths(context);
     }
@@ -144,16 +161,51 @@ bool tn__http_tls_begin(struct tn__http *http)
     if (!tn__tls_expect_host(session, host)) {
         return fail(http, "the host cannot be checked:", host);
     }
-    static const unsigned char http2[] = {2, 'h', '2'};
-    if (http->speaks_http2 && SSL_set_alpn_protos(session, http2, sizeof(http2)) != 0) {
+    const char *http2 = http->tls.cluster_key_file != NULL ? TN_DERIVED_ALPN "\x02h2" : "\x02h2";
+    if (http->speaks_http2 &&
+        SSL_set_alpn_protos(session, (const uint8_t *)http2, (unsigned)strlen(http2)) != 0) {
         return fail(http, "HTTP/2 cannot be used at", http->endpoint);
     }
     return true;
 }
 
+/* The advice for a server with a derived certificate; NULL if there is none. */
+static const char *find_derived_advice(const struct tn__http *http)
+{
+    switch (SSL_get_verify_result(http->session)) {
+    case X509_V_OK:
+        break;
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return "has a certificate for other names: use the host of its peer address, or add this "
+               "name to its --cert-names";
+    default:
+        return http->tls.cluster_key_file != NULL
+                   ? "has a certificate of another cluster key: copy the key from that member, or "
+                     "restart the member if its key file has changed"
+                   : "has a certificate of a cluster key that this client does not trust: give "
+                     "--ca, --cert and --key with new files of tenure cert NAME, or give "
+                     "--cluster-key-file";
+    }
+    switch (ERR_GET_REASON(ERR_peek_error())) {
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+        return "asks for a certificate of this client: give --cert and --key. Root on a member "
+               "makes them by: tenure cert NAME";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+        return "refuses the certificate of this client, which is not of its cluster key. Root on a "
+               "member makes a new one by: tenure cert NAME";
+    default:
+        return NULL;
+    }
+}
+
 /* What the user has to change, where the reason shows it; else NULL. */
 static const char *find_advice(const struct tn__http *http)
 {
+    const X509 *shown = sk_X509_value(SSL_get_peer_cert_chain(http->session), 0);
+    if (shown != NULL && tn__derived_claims_role(shown, TN_DERIVED_MEMBERS)) {
+        return find_derived_advice(http);
+    }
     switch (SSL_get_verify_result(http->session)) {
     case X509_V_OK:
         break;
@@ -167,11 +219,14 @@ static const char *find_advice(const struct tn__http *http)
     switch (ERR_GET_REASON(ERR_peek_error())) {
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
     case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE: /* the same in TLS 1.2 */
-        return http->tls.certificate_file != NULL
+        return tn__http_has_certificate(&http->tls)
                    ? NULL
                    : "asks for a certificate of this client: give --cert and --key";
     case SSL_R_WRONG_VERSION_NUMBER:
-        return "does not use TLS: leave out https:// and --ca";
+        return http->tls.cluster_key_file != NULL
+                   ? "does not use TLS: restart that member with --derived-tls, or write http:// "
+                     "before the endpoint"
+                   : "does not use TLS: leave out https:// and --ca";
     default:
         return NULL;
     }

@@ -18,7 +18,7 @@ PROGRAMS = {
                [[]] + [[c] for c in
                        ("lock unlock who locks hand-over leader status top log get put del watch "
                         "txn lease bench backup restore auth user role migrate members init "
-                        "recover compact alarm groups du history rollback").split()]),
+                        "recover compact alarm groups du history rollback setup cert").split()]),
     "tenure-sim": ("man/tenure-sim.1", [["explore"], ["run"], ["play"]]),
 }
 suite = tap.Suite()

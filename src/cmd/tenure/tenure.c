@@ -79,6 +79,8 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
         [TN_TOOL_LOG] = tn__tool_log,
         [TN_TOOL_MEMBERS] = tn__tool_members,
         [TN_TOOL_GROUPS] = tn__tool_groups,
+        [TN_TOOL_SETUP] = tn__tool_setup,
+        [TN_TOOL_CERT] = tn__tool_cert,
         [TN_TOOL_INIT] = tn__tool_init,
         [TN_TOOL_RECOVER] = tn__tool_recover,
         [TN_TOOL_BACKUP] = tn__tool_backup,

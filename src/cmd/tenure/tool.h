@@ -40,6 +40,8 @@ enum tn__tool_command {
     TN_TOOL_LEADER,
     TN_TOOL_MEMBERS,
     TN_TOOL_GROUPS,
+    TN_TOOL_SETUP,
+    TN_TOOL_CERT,
     TN_TOOL_INIT,
     TN_TOOL_RECOVER,
     TN_TOOL_BACKUP,
@@ -197,6 +199,8 @@ int tn__tool_hand_over(struct tn__tool *tool);
 int tn__tool_leader(struct tn__tool *tool);
 int tn__tool_members(struct tn__tool *tool);
 int tn__tool_groups(struct tn__tool *tool);
+int tn__tool_setup(struct tn__tool *tool);
+int tn__tool_cert(struct tn__tool *tool);
 int tn__tool_init(struct tn__tool *tool);
 int tn__tool_recover(struct tn__tool *tool);
 int tn__tool_backup(struct tn__tool *tool);

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "cmd/tenure/tool_auth.h"
+#include "cmd/tenure/tool_settings.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
@@ -42,6 +43,41 @@ static void take_files_of_etcdctl(struct tn__tool *tool, const char *endpoints)
     }
 }
 
+/* The key of this machine's member, if an endpoint is of its cluster; else NULL. While the cluster
+ * still accepts the former way, only root changes over. */
+static const char *find_key_of_machine(const struct tn__tool *tool, const char *endpoints)
+{
+    char item[512];
+    struct tn__unit_settings settings;
+    if (!tn__unit_settings_read(&settings) ||
+        tn__unit_settings_stage(&settings) <
+            (geteuid() == 0 ? TN_STAGE_PREFER : TN_STAGE_REQUIRE)) {
+        return NULL;
+    }
+    for (uint32_t i = 0; tn__flag_item(&tool->options, endpoints, i, item, sizeof(item)); i++) {
+        if (tn__unit_settings_name_endpoint(&settings, item)) {
+            return TN_CLUSTER_KEY_FILE;
+        }
+    }
+    return NULL;
+}
+
+/* In this order: --cert, --cluster-key-file, --ca, etcdctl's variables, the machine's key. The
+ * source of a migration is another cluster, so --cluster-key-file is not for it. */
+static void complete_credentials(struct tn__tool *tool, const char *endpoints)
+{
+    struct tn__http_tls *tls = &tool->tls;
+    if (tls->certificate_file == NULL && strcmp(endpoints, "from") != 0) {
+        tls->cluster_key_file = tn__flag_text(&tool->options, "cluster-key-file");
+    }
+    if (tls->cluster_key_file == NULL) {
+        take_files_of_etcdctl(tool, endpoints);
+    }
+    if (tls->ca_file == NULL && !tn__http_has_certificate(tls)) {
+        tls->cluster_key_file = find_key_of_machine(tool, endpoints);
+    }
+}
+
 bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
                       const char *certificate, const char *key)
 {
@@ -56,7 +92,7 @@ bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *
                       key);
         return false;
     }
-    take_files_of_etcdctl(tool, endpoints);
+    complete_credentials(tool, endpoints);
     for (uint32_t i = 0; tn__flag_item(options, endpoints, i, item, sizeof(item)); i++) {
         if (i == TN_TOOL_ENDPOINTS_MAX) {
             tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--%s: at most 16 are used", endpoints);

@@ -85,7 +85,7 @@ static int inspect_auth(struct tn__tool *tool, struct side *side)
     status = status == TN_CMD_DONE ? try(tool, "/v3/auth/role/list", &roles) : status;
     side->is_root = users != NULL;
     side->is_protected = tn__tool_flag(state, "enabled") || tool->nodes[0].token != NULL ||
-                         (!side->is_root && tool->tls.certificate_file != NULL);
+                         (!side->is_root && tn__http_has_certificate(&tool->tls));
     side->has_users = side->is_protected || json_array_size(json_object_get(users, "users")) > 0 ||
                       json_array_size(json_object_get(roles, "roles")) > 0;
     json_decref(state);
@@ -150,7 +150,7 @@ static int announce(const struct plan *plan, const char *obstacle)
                              obstacle != NULL ? obstacle : "the target has its own");
     }
     if (plan->from.is_protected && copies_users && plan->import->from->user == NULL &&
-        to->tls.certificate_file == NULL) {
+        !tn__http_has_certificate(&to->tls)) {
         return tn__tool_fail(to, TN_CMD_USAGE, "usage",
                              "the target gets the users of the source, and then needs a login. "
                              "Give --from-user or --cert, of a user with the role root");

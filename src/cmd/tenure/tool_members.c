@@ -426,7 +426,7 @@ struct removal {
     bool can_wait;   /* the server takes `node` and `wait`, which release afc5a8d9 does not */
     bool was_absent; /* the member was not connected before its removal */
     enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_CANCELLED, REMOVAL_OVER } state;
-    json_t *last; /* the last member or error that had the field `obstacle`; NULL: none */
+    json_t *last;    /* the last member or error that had the field `obstacle`; NULL: none */
     json_t *members; /* the last list that had the member; NULL: none */
 };
 
@@ -713,23 +713,33 @@ static void give_to_owner(const char *path)
     }
 }
 
+int tn__tool_found(const struct tn__tool *tool, const char *name, const char *cluster,
+                   const char *directory)
+{
+    char why[512];
+    int error = tn__node_found(name, cluster, directory, why, sizeof(why));
+    if (error != TN_OK) {
+        return tn__tool_fail(tool, error == TN_ERROR_INVALID ? TN_CMD_USAGE : TN_CMD_FAILED,
+                             "failed", "%s", why);
+    }
+    give_to_owner(directory);
+    return TN_CMD_DONE;
+}
+
 /* init --name NAME --data-dir DIR: the first member of a new cluster. */
 int tn__tool_init(struct tn__tool *tool)
 {
     const struct tn__flags *flags = &tool->options;
     const char *name = tn__flag_text(flags, "name");
     const char *directory = tn__flag_text(flags, "data-dir");
-    char why[512];
     if (name == NULL || directory == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "write: tenure init --name NAME --data-dir DIR");
     }
-    int error = tn__node_found(name, tn__flag_text(flags, "cluster"), directory, why, sizeof(why));
-    if (error != TN_OK) {
-        return tn__tool_fail(tool, error == TN_ERROR_INVALID ? TN_CMD_USAGE : TN_CMD_FAILED,
-                             "failed", "%s", why);
+    int status = tn__tool_found(tool, name, tn__flag_text(flags, "cluster"), directory);
+    if (status != TN_CMD_DONE) {
+        return status;
     }
-    give_to_owner(directory);
     if (tool->json) {
         tn__tool_print(json_pack("{s:s, s:s}", "name", name, "data_dir", directory));
     } else {

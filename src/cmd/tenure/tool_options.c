@@ -15,7 +15,8 @@
     (ON(TN_TOOL_LOCK) | ON(TN_TOOL_UNLOCK) | ON(TN_TOOL_WHO) | ON(TN_TOOL_LOCKS) |                 \
      ON(TN_TOOL_HAND_OVER) | ON(TN_TOOL_TOP))
 #define ASKS_MEMBERS                                                                               \
-    (~(ON(TN_TOOL_LOG) | ON(TN_TOOL_INIT) | ON(TN_TOOL_RECOVER) | ON(TN_TOOL_RESTORE)))
+    (~(ON(TN_TOOL_LOG) | ON(TN_TOOL_SETUP) | ON(TN_TOOL_INIT) | ON(TN_TOOL_RECOVER) |              \
+       ON(TN_TOOL_RESTORE)))
 #define HAS_ENDPOINTS (ASKS_MEMBERS & ~ON(TN_TOOL_MIGRATE))
 #define FOUNDS (ON(TN_TOOL_INIT) | ON(TN_TOOL_RESTORE))
 
@@ -88,6 +89,23 @@ static const struct tn__flags_command command_table[] = {
              "commas: a,b,c. A change ends when the added members vote, and the removed "
              "ones\nare outside. It can be repeated. cancel takes it back. dissolve gives a "
              "group\nup for ever.\n"},
+    [TN_TOOL_SETUP] =
+        {.name = "setup",
+         .arguments = "",
+         .help = "prepare this machine as a member, with mTLS",
+         .epilogue =
+             "It writes /etc/default/tenured and the drop-ins of tenured.service, and can be\n"
+             "repeated. A new member needs --name, --listen-peer and --join, and a copy of\n"
+             "/etc/tenure/cluster.key from the first machine.\n"},
+    [TN_TOOL_CERT] =
+        {.name = "cert",
+         .arguments = "NAME",
+         .help = "make a user with its rights, and its certificate",
+         .arguments_min = 1,
+         .arguments_max = 1,
+         .epilogue =
+             "Run it as root on a member. Rights are added to those that the user has, and\n"
+             "turn authentication on. tenure user delete NAME revokes the certificate.\n"},
     [TN_TOOL_INIT] = {.name = "init",
                       .arguments = "--name NAME --data-dir DIR",
                       .help = "found a cluster: make its first member",
@@ -299,6 +317,29 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(ENDPOINT, "to", "client ports of the tenured that gets them",
             .fallback = "127.0.0.1:2379", .repeats = true, .commands = ON(TN_TOOL_MIGRATE)),
     TN_FLAG(WORD, "name", "the name of the first member", .commands = FOUNDS),
+    TN_FLAG(WORD, "name", "the name of this member", .commands = ON(TN_TOOL_SETUP)),
+    TN_FLAG(LISTEN, "listen-peer", "where the other members reach this one",
+            .commands = ON(TN_TOOL_SETUP)),
+    TN_FLAG(ENDPOINT, "join", "peer ports of the members", .repeats = true,
+            .commands = ON(TN_TOOL_SETUP)),
+    TN_FLAG(SWITCH, "first", "create the cluster key, and found the cluster",
+            .commands = ON(TN_TOOL_SETUP)),
+    TN_FLAG(SWITCH, "witness", "this member votes, but holds no data",
+            .commands = ON(TN_TOOL_SETUP)),
+    TN_FLAG(CHOICE, "derived-tls",
+            "the next stage of a running cluster's move\n[require on a new machine]",
+            .choices = "allow|prefer|require", .commands = ON(TN_TOOL_SETUP)),
+    TN_FLAG(TEXT, "read", "may read the keys with this prefix; repeatable", .argument = "PREFIX",
+            .repeats = true, .commands = ON(TN_TOOL_CERT)),
+    TN_FLAG(TEXT, "write",
+            "may read and write the keys, and take the locks,\nwith this prefix; repeatable",
+            .argument = "PREFIX", .repeats = true, .commands = ON(TN_TOOL_CERT)),
+    TN_FLAG(TEXT, "role", "gets this role; root has all rights; repeatable", .argument = "ROLE",
+            .repeats = true, .commands = ON(TN_TOOL_CERT)),
+    TN_FLAG(TEXT, "out", "the directory for the files [./NAME]", .argument = "DIR",
+            .commands = ON(TN_TOOL_CERT)),
+    TN_FLAG(SWITCH, "browser", "also write a PKCS#12 file, and print its password",
+            .commands = ON(TN_TOOL_CERT)),
     TN_FLAG(TEXT, "data-dir", "the data directory of the member", .argument = "DIR",
             .commands = FOUNDS | ON(TN_TOOL_BACKUP)),
     TN_FLAG(TEXT, "cluster", "the name of the cluster", .argument = "NAME", .fallback = "tenure",
@@ -458,6 +499,10 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "cacert", "etcdctl's name for --ca", .means = "ca", .commands = ASKS_MEMBERS),
     TN_FLAG(TEXT, "cert", "certificate of this client (PEM)", .commands = ASKS_MEMBERS),
     TN_FLAG(TEXT, "key", "private key of --cert (PEM)", .commands = ASKS_MEMBERS),
+    TN_FLAG(TEXT, "cluster-key-file",
+            "without --cert: be root, by a certificate from\nthis key [on a member: "
+            "/etc/tenure/cluster.key]",
+            .commands = ASKS_MEMBERS),
     TN_FLAG(TEXT, "from-user", "user of the source, if its authentication is on",
             .argument = "NAME[:PASSWORD]", .commands = ON(TN_TOOL_MIGRATE)),
     TN_FLAG(TEXT, "to-user", "the same of the target", .argument = "NAME[:PASSWORD]",

@@ -1,4 +1,4 @@
-/* What the commands that make data directories share: init, restore, recover. */
+/* What the commands that make data directories share: init, setup, restore, recover. */
 #ifndef TN_CMD_TOOL_RESTORE_H
 #define TN_CMD_TOOL_RESTORE_H
 
@@ -22,5 +22,9 @@ int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, s
 /* The ceiling of a cluster that takes the place of one with the ceiling `known`. Warns if the date
  * does not fit. Returns the command's status. */
 int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling);
+
+/* Make the first member of a new cluster. `cluster` may be NULL. Returns the command's status. */
+int tn__tool_found(const struct tn__tool *tool, const char *name, const char *cluster,
+                   const char *directory);
 
 #endif

@@ -1,0 +1,27 @@
+/* The key files of a machine whose certificates are derived from the cluster key.
+ *
+ * While the key changes, a second key is in the same directory. Its name shows the step:
+ *
+ *   next.key   the members trust it, and do not sign with it yet
+ *   old.key    the members still trust it, and no longer sign with it
+ *
+ * A cluster that moves to derived certificates may have next.key as its only usable key. */
+#ifndef TN_CMD_CMD_KEYS_H
+#define TN_CMD_CMD_KEYS_H
+
+#include "net/derived_keys.h"
+
+#define TN_NEXT_KEY_NAME "next.key"
+#define TN_OLD_KEY_NAME "old.key"
+
+enum tn__cmd_signer {
+    TN_SIGNER_CURRENT, /* all members trust it now */
+    TN_SIGNER_NEWEST,  /* it remains after the change */
+};
+
+/* Read the cluster key in `file`, and the second key if there is one. False: `why` has the reason.
+ * Call tn__derived_keys_forget() in both cases. */
+bool tn__cmd_keys_read(struct tn__derived_keys *keys, const char *file, enum tn__cmd_signer signer,
+                       char *why, size_t why_size);
+
+#endif
