@@ -124,15 +124,15 @@ mutants: build ## put faults into the code, one at a time, and show that each is
 	@python3 tools/mutants.py
 	@python3 tools/faults.py
 
-patroni: build ## PostgreSQL with Patroni on three servers; also with SERVER=etcd, WITNESS=1
+patroni: build ## PostgreSQL with Patroni on three; also with SERVER=etcd, WITNESS=1, DERIVED=1
 	@tools/setup.sh patroni
 	@tools/unpack.sh prometheus || true
-	@tests/cluster/patroni.py $(SERVER) $(if $(WITNESS),--witness)
+	@tests/cluster/patroni.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
 
-kubernetes: build ## a Kubernetes API server on three; also with SERVER=etcd, WITNESS=1
+kubernetes: build ## a Kubernetes API server on three; also with SERVER=etcd, WITNESS=1, DERIVED=1
 	@tools/unpack.sh kubernetes || true
 	@tools/unpack.sh prometheus || true
-	@tests/cluster/kubernetes.py $(SERVER) $(if $(WITNESS),--witness)
+	@tests/cluster/kubernetes.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
 
 console: build ## the status page with a million keys; makes its picture for the README
 	@tools/setup.sh test ci

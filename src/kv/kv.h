@@ -109,6 +109,9 @@ enum tn__kv_command {
 struct tn__kv_client {
     struct tn__span user; /* its name; none: the client has not given one */
     uint64_t since;       /* of its token, see struct tn__kv_login; 0: known by its certificate */
+    /* The client has no rights while authentication is off. Only the member that takes the request
+     * checks this: commands do not carry it. */
+    bool needs_auth;
 };
 
 #define TN_KV_USER_BYTES_MAX 255U

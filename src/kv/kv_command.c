@@ -196,7 +196,8 @@ bool tn__kv_take_client(struct tn__span *command, struct tn__kv_client *client)
         command->count - FROM_BYTES < at[1]) {
         return false;
     }
-    *client = (struct tn__kv_client){{at + FROM_BYTES, at[1]}, tn__get_u64(at + 2)};
+    *client =
+        (struct tn__kv_client){.user = {at + FROM_BYTES, at[1]}, .since = tn__get_u64(at + 2)};
     command->at += FROM_BYTES + client->user.count;
     command->count -= FROM_BYTES + client->user.count;
     return true;

@@ -35,7 +35,7 @@ static enum tn__etcd_error find_rights(const struct tn__kv_store *store,
     const struct tn__kv_auth_state *state = &store->auth.state;
     *rights = (struct rights){.store = store};
     if (!state->enabled) {
-        return TN_ETCD_ERROR_NONE;
+        return client->needs_auth ? TN_ETCD_ERROR_PERMISSION_DENIED : TN_ETCD_ERROR_NONE;
     }
     if (client->user.count == 0) {
         return TN_ETCD_ERROR_USER_EMPTY;

@@ -346,6 +346,19 @@ tn_time tn__lease_clients_told(const struct tn__lease_clients *clients, struct t
     return found == NULL || found->inherited == TN__CLIENT_INHERITS ? 0 : found->told;
 }
 
+const char *tn__lease_clients_name_of(const struct tn__lease_clients *clients,
+                                      struct tn__lock_id lock, uint64_t client, size_t *name_bytes)
+{
+    uint32_t slot = tn__clients_find(clients, lock, client);
+    if (slot == TN__NO_CLIENT) {
+        return NULL;
+    }
+    const struct tn__clients_name *name =
+        tn__clients_name(clients, tn__clients_client(clients, slot)->name);
+    *name_bytes = name->name_bytes;
+    return name->name;
+}
+
 void tn__lease_clients_status(const struct tn__lease_clients *clients,
                               struct tn__lease_clients_status *status)
 {

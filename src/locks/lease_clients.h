@@ -278,6 +278,11 @@ enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients
 tn_time tn__lease_clients_told(const struct tn__lease_clients *clients, struct tn__lock_id lock,
                                uint64_t client);
 
+/* Return the name of the lease that this lock holds or awaits, and its length in `name_bytes`. It
+ * is borrowed until the next call that changes anything. NULL: the client has no such lock. */
+const char *tn__lease_clients_name_of(const struct tn__lease_clients *clients,
+                                      struct tn__lock_id lock, uint64_t client, size_t *name_bytes);
+
 /* A notice of the machine. */
 void tn__lease_clients_notice(struct tn__lease_clients *clients, const struct tn_notice *notice,
                               tn_time now, struct tn__lease_clients_output *output);

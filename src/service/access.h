@@ -27,6 +27,14 @@
  * that the permission file lists. While authentication is off, no user can log in. So in that state
  * the right USERS needs no login, which lets an operator turn authentication on.
  *
+ * The derived certificate "root" has each right, without a lookup in the store. A member that
+ * requires derived certificates has *strict* rules for all other clients:
+ *  - While authentication is off, they have only the right PUBLIC.
+ *  - An entry in the permission file counts as a login only at a node without a store. Elsewhere
+ *    deleting a user would not revoke its certificates.
+ *  - Without a permission file, OPERATE needs the role root, and a request for a lock needs the
+ *    permission to write the key of its name.
+ *
  * The store checks the permissions for keys after this (kv/kv_permit.c).
  */
 #ifndef TN_SERVICE_ACCESS_H
@@ -51,7 +59,10 @@ enum tn__right {
 /* One client's permissions according to the server's configuration. All zero: no restrictions. */
 struct tn__access_policy {
     bool requires_login;
-    bool has_file; /* there is a permission file; if not, the fields below are false */
+    bool is_strict;  /* the strict rules apply; implies `requires_login` */
+    bool is_derived; /* the client has a certificate that is derived from the cluster key */
+    bool is_root;    /* that certificate names "root", and the request has no token */
+    bool has_file;   /* there is a permission file; if not, the fields below are false */
     bool is_listed;
     bool may_lock; /* the client may use the lock that this request names */
     bool may_write;
@@ -61,10 +72,12 @@ struct tn__access_policy {
 /* The result of authenticating the client. */
 enum tn__access_user {
     TN_USER_UNCHECKED = 0, /* the user was not looked up in the store yet */
-    TN_USER_AUTH_OFF,      /* authentication is off, or the node has no store */
+    TN_USER_NO_STORE,      /* the node has no store, and so no users */
+    TN_USER_AUTH_OFF,      /* authentication is off */
     TN_USER_ANONYMOUS,
-    TN_USER_STALE,   /* the token predates a password change, or its user is deleted */
-    TN_USER_UNKNOWN, /* the name in the client's certificate matches no user */
+    TN_USER_STALE,       /* the token predates a password change, or its user is deleted */
+    TN_USER_UNKNOWN,     /* the name in the client's certificate matches no user */
+    TN_USER_NO_LOCK_KEY, /* an ordinary user who may not write the key of the requested lock */
     TN_USER_ORDINARY,
     TN_USER_ROOT,
 };
@@ -76,6 +89,7 @@ enum tn__access_verdict {
     /* The server requires a login, but no user can log in because etcd's authentication is off. */
     TN_ACCESS_AUTH_OFF,
     TN_ACCESS_NOT_ROOT,
+    TN_ACCESS_NO_LOCK_KEY,
     /* Not decided yet: the caller must look up the user, and call tn__access_decide() again.
      * Returned only if `user` is TN_USER_UNCHECKED. */
     TN_ACCESS_CHECK_USER,
@@ -84,5 +98,14 @@ enum tn__access_verdict {
 
 enum tn__access_verdict tn__access_decide(enum tn__right right, struct tn__access_policy policy,
                                           enum tn__access_user user);
+
+/* Do the store's roles decide about locks? Then the caller must know the requested lock's name. */
+bool tn__access_roles_guard_locks(struct tn__access_policy policy);
+
+/* Does the certificate name the user of etcd's JSON API, too? In etcd it does so only for gRPC. */
+bool tn__access_takes_user_in_json(struct tn__access_policy policy);
+
+/* Is a denial explained in the terms of derived certificates? */
+bool tn__access_explains(struct tn__access_policy policy);
 
 #endif

@@ -33,7 +33,8 @@ static bool take_user(struct tn__etcd_call *call, const struct tn__etcd_token *t
     tn_assert(call->client.user.count == 0);
     bool is_valid = is_valid_token(call->service, token, is_on);
     if (is_valid) {
-        call->client = (struct tn__kv_client){{token->user, token->user_bytes}, token->since};
+        call->client.user = (struct tn__span){token->user, token->user_bytes};
+        call->client.since = token->since;
     }
     return is_valid;
 }
@@ -64,6 +65,8 @@ void tn__etcd_serve_user(struct tn__etcd_call *call)
 {
     bool is_on;
     tn_assert(call->state == TN_ETCD_SERVED && call->client.user.count == 0);
+    /* A call, such as a watch, may outlast `auth disable`. */
+    call->client.needs_auth = call->policy.is_strict && tn__etcd_needs_user(call);
     bool has_token = call->token != NULL && call->token[0] != '\0';
     if (!has_token || ((call->route->traits & TN_ETCD_OPEN) != 0 && !tn__etcd_needs_user(call))) {
         const char *name = call->certified_user != NULL ? call->certified_user : "";
@@ -94,6 +97,14 @@ bool tn__etcd_needs_user(const struct tn__etcd_call *call)
            TN_ACCESS_CHECK_USER;
 }
 
+/* The caller holds the store's lock. */
+static bool may_write_lock_key(const struct tn__etcd_call *call)
+{
+    const struct tn__etcd_put_request put = {.key = call->lock_name};
+    return put.key.count == 0 ||
+           tn__kv_may_run(call->service->kv, &call->client, TN_KV_PUT, &put) == TN_ETCD_ERROR_NONE;
+}
+
 static enum tn__access_user classify_user(const struct tn__etcd_call *call)
 {
     struct tn__kv_login login;
@@ -101,13 +112,15 @@ static enum tn__access_user classify_user(const struct tn__etcd_call *call)
     tn__etcd_lock(call->service);
     bool is_on = tn__kv_login(call->service->kv, call->client.user, &login);
     enum tn__etcd_error error = tn__kv_may_administer(call->service->kv, &call->client);
+    bool may_lock = may_write_lock_key(call);
     tn__etcd_unlock(call->service);
     return !is_on                                 ? TN_USER_AUTH_OFF
            : error == TN_ETCD_ERROR_NONE          ? TN_USER_ROOT
            : error == TN_ETCD_ERROR_USER_EMPTY    ? TN_USER_ANONYMOUS
            : error == TN_ETCD_ERROR_INVALID_TOKEN ? TN_USER_STALE
-           : login.is_known                       ? TN_USER_ORDINARY
-                                                  : TN_USER_UNKNOWN;
+           : !login.is_known                      ? TN_USER_UNKNOWN
+           : may_lock                             ? TN_USER_ORDINARY
+                                                  : TN_USER_NO_LOCK_KEY;
 }
 
 enum tn__access_verdict tn__etcd_access(const struct tn__etcd_call *call)
@@ -120,11 +133,17 @@ void tn__etcd_deny(struct tn__etcd_call *call, enum tn__access_verdict verdict)
 {
     uint32_t unauthenticated = tn__etcd_error_code(TN_ETCD_ERROR_INVALID_TOKEN);
     tn_assert(verdict != TN_ACCESS_GRANTED && verdict != TN_ACCESS_CHECK_USER);
-    if (verdict == TN_ACCESS_AUTH_OFF) {
+    call->denial = verdict;
+    if (verdict == TN_ACCESS_AUTH_OFF && call->policy.is_strict) {
+        tn__etcd_refuse(call, unauthenticated,
+                        "only the certificate \"root\" has rights while authentication is off. On "
+                        "a member, tenure cert makes a user with rights, and turns it on");
+    } else if (verdict == TN_ACCESS_AUTH_OFF) {
         tn__etcd_refuse(call, unauthenticated,
                         "this member runs with --require-login, but authentication is off. Run: "
                         "tenure user add root; tenure user grant root root; tenure auth enable");
     } else if (verdict == TN_ACCESS_NO_LOGIN && call->policy.requires_login) {
+        tn__etcd_log_denial(call, call->account.key);
         /* etcd's text, by which its clients know to log in, with the code of HTTP status 401. */
         tn__etcd_refuse(call, unauthenticated, tn__etcd_error_text(TN_ETCD_ERROR_USER_EMPTY));
     } else {

@@ -196,8 +196,8 @@ struct tn__etcd_account {
     struct tn__span key;       /* the lowest one that the request names; none: it names none */
     struct tn__span range_end; /* with `key`, a range that has all keys of the request */
     bool includes_end;         /* `range_end` itself is one of them */
-    struct tn__phases phases; /* without ask.spent; the transport adds the time of receiving */
-    tn_time sending_since;    /* when output was written that the client has not taken; 0: none */
+    struct tn__phases phases;  /* without ask.spent; the transport adds the time of receiving */
+    tn_time sending_since;     /* when output was written that the client has not taken; 0: none */
 };
 
 /* What the audit log needs to know of a call (etcd_audit.c). */
@@ -231,10 +231,12 @@ struct tn__etcd_call {
     const char *api_version;    /* as the client has named it; NULL: it has not */
     const char *token;          /* as the client has sent it; NULL or "": none */
     const char *certified_user; /* counts without a token: the user of a certificate, or NULL */
+    struct tn__span lock_name; /* the user must be allowed to write this key; none: no such check */
     struct tn__access_policy policy;
     bool needs_length; /* the length of a message is sent before its first part */
     bool needs_leader; /* the client wants an error from a member without a leader */
 
+    enum tn__access_verdict denial;       /* set by tn__etcd_deny() */
     struct tn__kv_client client;          /* a user, or none */
     void *request;                        /* its message; NULL: it has no fields */
     enum tn__kv_command command;          /* of the last tn__etcd_execute(); 0: there was none */
@@ -344,6 +346,14 @@ const struct tn__etcd_route *tn__etcd_method_of(const char *name, size_t length,
 /* Has the client the right of its route? If not, it is answered. The service checks this before a
  * family begins. A family checks it again if it has read a later state since. */
 bool tn__etcd_authorize(struct tn__etcd_call *call);
+
+/* Write what the client of a denied call lacks, and the remedy. `key` is the first key of its
+ * request, or none. */
+struct tn__text;
+void tn__etcd_explain_denial(const struct tn__etcd_call *call, struct tn__span key,
+                             struct tn__text *text);
+/* Write that to the member's log, if the call is of etcd's API and tn__access_explains(). */
+void tn__etcd_log_denial(const struct tn__etcd_call *call, struct tn__span key);
 
 /* Return the name of the token's user, by this member's state. It points into `token`. The name is
  * empty if the token is not valid, or if the store is not open. */

@@ -89,6 +89,9 @@ void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error)
     bool denies_effect = error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED;
     error = denies_effect && may_have_effect(call) ? TN_ETCD_ERROR_TIMEOUT : error;
     call->audit.error = tn__etcd_is_open(call) ? error : call->audit.error;
+    if (error == TN_ETCD_ERROR_PERMISSION_DENIED && tn__etcd_is_open(call)) {
+        tn__etcd_log_denial(call, call->account.key);
+    }
     tn__etcd_refuse(call, tn__etcd_error_code(error), tn__etcd_error_text(error));
 }
 

@@ -57,11 +57,11 @@ struct tn__etcd_watch {
     struct tn__etcd_call *call;  /* NULL: the stream is over */
     struct tn__etcd_watch *next; /* then: in service->left_watches */
     struct tn__etcd_index ids;
-    struct ring line;  /* watchers that have news, the next to look first */
-    struct ring early; /* those that may begin behind the next revision */
-    struct ring quiet; /* those that get progress, by `told_at` */
+    struct ring line;   /* watchers that have news, the next to look first */
+    struct ring early;  /* those that may begin behind the next revision */
+    struct ring quiet;  /* those that get progress, by `told_at` */
     struct ring claims; /* those for which the history is kept, by `claimed` */
-    size_t bytes;      /* of all watchers */
+    size_t bytes;       /* of all watchers */
     int64_t next_id;
     int64_t known; /* the highest revision that the client has got, or may know by other ways */
     bool wants_progress;
@@ -325,6 +325,9 @@ static void create_watcher(struct tn__etcd_call *call, struct tn__etcd_watch_cre
     const struct tn__kv *kv = call->service->kv;
     enum tn__etcd_error error = tn__kv_may_read(kv, &call->client, create->key, create->range_end);
     const char *fault = error == TN_ETCD_ERROR_NONE ? fault_of(watch, create) : refusal_of(error);
+    if (error == TN_ETCD_ERROR_PERMISSION_DENIED) {
+        tn__etcd_log_denial(call, create->key);
+    }
     int64_t id = create->watch_id;
     if (fault == NULL && id == 0) {
         do {

@@ -368,6 +368,8 @@ struct tn__etcd_counters {
     struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all other versions */
 };
 
+#define TN_ETCD_DENIAL_BUCKETS 64U
+
 /*
  * The state of one member's etcd service. The code that runs it (the host) may read the fields. The
  * transports add their byte counts to `counters`.
@@ -385,6 +387,8 @@ struct tn__service {
     bool is_open;
     tn_time opened_at; /* when the store opened for clients; valid if `is_open` */
     uint64_t term;     /* the highest term reported to a client; 0: none yet */
+    /* Until when a denial is not logged again, by a hash of its user, method and verdict. */
+    tn_time denials_quiet_until[TN_ETCD_DENIAL_BUCKETS];
 
     struct tn__etcd_ask *proposed; /* client proposals in flight */
     struct tn__etcd_backlog backlog;

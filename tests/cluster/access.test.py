@@ -2,7 +2,8 @@
 """Every route and method of the client port, with the permission that it needs.
 
 Each kind of caller tries each row: with authentication on, with --require-login, with a permission
-file, and at the metrics port. The test fails if a route in the source has no row here.
+file, with derived certificates, and at the metrics port. The test fails if a route in the source
+has no row here.
 """
 import base64
 import collections
@@ -275,6 +276,32 @@ def with_a_file():
     suite.check("only_a_name_in_the_file_counts_as_a_login", seen == [200, 401], seen)
 
 
+def with_derived_certificates():
+    key = logins.ClusterKey(SCRATCH)
+    _, port = logins.start_member(SCRATCH / "derived", *key.flags())
+    root = Caller(port, certificate=key.issue("root", port))
+    fill(root)
+    ann = Caller(port, certificate=key.issue("ann", port, "--write", "k", "--write", "job"))
+    bob = Caller(port, certificate=key.issue("bob", port))
+
+    def with_keys(route):
+        return "denied" if route.user in (ALL_KEYS, ROOT) or route.file == OPERATE else "ok"
+
+    def without_rights(route):
+        return "denied" if route.user == KEYS or route.path == "/v1/acquire" else with_keys(route)
+
+    def without_user(route):
+        return "ok" if route.user == PUBLIC else "login"
+
+    check_all("derived_a_user_with_keys", ann, with_keys)
+    check_all("derived_a_user_without_rights", bob, without_rights)
+    root.must("auth/user/delete", name="bob")
+    check_all("derived_a_deleted_user", bob, without_user, login_status=401)
+    check_all("derived_root", root, lambda route: "ok")  # the last row turns authentication off
+    check_all("derived_a_user_while_authentication_is_off", ann, without_user, login_status=401)
+    check_all("derived_root_while_authentication_is_off", root, lambda route: "ok")
+
+
 def after_a_start():
     """n3 was down when authentication was enabled, and then starts alone."""
     (SCRATCH / "three").mkdir()
@@ -317,6 +344,7 @@ def main():
     status, _, err = cluster.run([cluster.TENURED, "--diskless", "--require-login"])
     suite.check("a_login_cannot_be_required_without_a_store",
                 status != 0 and "needs a data directory" in err, err)
+    with_derived_certificates()
     after_a_start()
 
 

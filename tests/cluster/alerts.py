@@ -57,20 +57,23 @@ class Monitor:
             return
         # The store elects its first leader when it is first used. Until then it is not sound.
         self.suite.check("each_server_knows_a_leader", wait_for(lambda: all(
-            ask(f"http://{host}/v3/kv/range", {"key": "eA=="})[0] == 200
+            self.store.ask(host, "/v3/kv/range", {"key": "eA=="})[0] == 200
             for host in self.store.full_hosts())))
         # rate() extrapolates each bucket back to zero on its own. So the slow first request would
         # count after the first scrape, too, unless it is less than a hundredth of all by then.
         for host in 200 * self.store.hosts:
-            ask(f"http://{host}/v3/kv/range", {"key": "eA=="})
+            self.store.ask(host, "/v3/kv/range", {"key": "eA=="})
         folder = self.store.folder
+        job = {"job_name": "store", "static_configs": [{"targets": self.store.hosts}]}
+        if self.store.key:
+            files = zip(("ca_file", "cert_file", "key_file"), self.store.issue("prometheus"))
+            job.update(scheme="https", tls_config=dict(files))
         rules = [{"alert": name, "expr": text} for name, text in ETCD_CONDITIONS.items()]
         (folder / "etcd.rules").write_text(json.dumps({"groups": [{"name": "e", "rules": rules}]}))
         (folder / "prometheus.yml").write_text(json.dumps({
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
             "rule_files": ["etcd.rules", str(SOURCE / "packaging/prometheus/tenure.rules.yml")],
-            "scrape_configs": [{"job_name": "store",
-                                "static_configs": [{"targets": self.store.hosts}]}]}))
+            "scrape_configs": [job]}))
         with open(folder / "prometheus.log", "w", encoding="utf-8") as log:
             start(["prometheus", "--config.file", folder / "prometheus.yml", "--storage.tsdb.path",
                    folder / "samples", "--web.listen-address", self.address],

@@ -4,13 +4,15 @@ import urllib.error
 import urllib.request
 
 from cluster import free_ports, start
+from logins import ClusterKey, ca_of, tls_context
 
 
-def ask(url, body=None):
+def ask(url, body=None, context=None):
     """Status and text of an answer; 0: there was none."""
     data = None if body is None else json.dumps(body).encode()
     try:
-        with urllib.request.urlopen(urllib.request.Request(url, data), timeout=3) as answer:
+        with urllib.request.urlopen(urllib.request.Request(url, data), timeout=3,
+                                    context=context) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode(errors="replace")
@@ -32,6 +34,26 @@ class Store:
         self.hosts = [f"127.0.0.1:{port}" for port in ports[3:]]
         self.processes = [None] * 3
         self.has_witness = False  # the third server is one
+        self.key = None  # the ClusterKey, if certificates are derived
+        self.context = None  # TLS as root, if certificates are derived
+
+    def apply(self, arguments):
+        """Applies --witness and --derived of a test's command line, before the servers start."""
+        self.has_witness = "--witness" in arguments
+        if "--derived" in arguments:
+            self.key = ClusterKey(self.folder)
+            self.options = [*self.options, *self.key.flags()]
+            self.scheme = "https"
+            self.peers = [url.replace("http:", "https:") for url in self.peers]
+            self.context = tls_context(self.key.issue("root", self.hosts[0].split(":")[1]))
+
+    def issue(self, name, *rights):
+        """Runs `tenure cert`. Returns the files of the CA, the certificate and its key."""
+        path = self.key.issue(name, self.hosts[0].split(":")[1], *rights)
+        return str(ca_of(path)), f"{path}.pem", f"{path}.key"
+
+    def ask(self, host, path, body=None):
+        return ask(f"{'https' if self.context else 'http'}://{host}{path}", body, self.context)
 
     def full_hosts(self):
         return self.hosts[:2] if self.has_witness else self.hosts
@@ -55,7 +77,7 @@ class Store:
         self.processes[index].wait()
 
     def is_healthy(self, index):
-        status, text = ask(f"http://{self.hosts[index]}/health")
+        status, text = self.ask(self.hosts[index], "/health")
         return status == 200 and '"true"' in text
 
     def are_healthy(self):

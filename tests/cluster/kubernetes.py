@@ -4,7 +4,8 @@
     tests/cluster/kubernetes.py build/bin/tenured        also by: make kubernetes
     tests/cluster/kubernetes.py etcd                     shows that the test itself is right
 
-With --witness after the program, the third server is a witness.
+With --witness after the program, the third server is a witness. With --derived, the servers demand
+certificates that are derived from the cluster key.
 
 The API server is real, and so are its controllers and kubectl. There are no nodes, so no
 container runs: the test is about what the API server keeps. Each object that kubectl has created
@@ -25,7 +26,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import tap  # noqa: E402
 from alerts import Monitor  # noqa: E402
 from cluster import environment, free_ports, run, start, stop_all, wait_for  # noqa: E402
-from etcd_servers import Store, ask  # noqa: E402
+from etcd_servers import Store  # noqa: E402
 
 PATIENCE = 90.0
 TOKEN = "secret"
@@ -221,8 +222,8 @@ def test_event(bed):
 def test_compaction(bed):
     """The API server compacts the history by itself."""
     request = {"key": base64.b64encode(b"/registry/").decode(), "revision": "2"}
-    bed.check("the_api_server_compacts_the_store", lambda: "compacted" in ask(
-        f"http://{bed.store.hosts[0]}/v3/kv/range", request)[1])
+    bed.check("the_api_server_compacts_the_store", lambda: "compacted" in bed.store.ask(
+        bed.store.hosts[0], "/v3/kv/range", request)[1])
 
 
 def test_one_server_lost(bed):
@@ -260,9 +261,11 @@ def play(bed):
     for index in range(3):
         bed.store.start(index)
     bed.check("three_servers_are_healthy", bed.store.are_healthy)
+    files = bed.store.issue("kubernetes", "--role", "root") if bed.store.key else ()
     monitor = Monitor(bed.store, suite)
     monitor.start()
-    bed.start_api_server()
+    bed.start_api_server(bed.store.scheme, [
+        f"--etcd-{kind}file={file}" for kind, file in zip(("ca", "cert", "key"), files)])
     bed.check("the_api_server_is_ready", bed.is_ready)
     for test in (test_objects, test_controllers, test_manifest, test_conflict, test_event,
                  test_compaction):
@@ -282,7 +285,7 @@ def main():
         # Shorter than the time between compactions: see docs/kubernetes.md.
         bed = Bed(Store(shutil.which(sys.argv[1]), pathlib.Path(name),
                         ["--experimental-watch-progress-notify-interval", "1s"]))
-        bed.store.has_witness = sys.argv[2:] == ["--witness"]
+        bed.store.apply(sys.argv[2:])
         try:
             play(bed)
         except RuntimeError:

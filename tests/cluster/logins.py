@@ -47,8 +47,35 @@ def tls_flags(folder, authority="--client-ca"):
             f"{folder}/node.key"]
 
 
+class ClusterKey:
+    """A new cluster key in a folder, and the certificates that `tenure cert` derives from it."""
+
+    def __init__(self, folder):
+        self.file = folder / "cluster.key"
+        self.file.touch(0o600)
+        self.file.write_text(os.urandom(32).hex())
+
+    def flags(self, stage="require"):
+        return ["--cluster-key-file", str(self.file), "--derived-tls", stage]
+
+    def issue(self, name, port, *rights):
+        """Returns the path of the certificate and its key, without their endings."""
+        folder = self.file.parent / name
+        status, _, err = cluster.run([
+            cluster.TENURE, "cert", name, *rights, "--out", str(folder), "--cluster-key-file",
+            str(self.file), "--endpoints", f"https://127.0.0.1:{port}"])
+        if status != 0:
+            raise OSError(f"tenure cert {name}: {err}")
+        return folder / "client"
+
+
+def ca_of(certificate):
+    derived = certificate.parent / "cluster-ca.pem"
+    return derived if derived.exists() else certificate.parent / "ca.pem"
+
+
 def tls_context(certificate):
-    context = ssl.create_default_context(cafile=certificate.parent / "ca.pem")
+    context = ssl.create_default_context(cafile=ca_of(certificate))
     context.load_cert_chain(f"{certificate}.pem", f"{certificate}.key")
     return context
 
@@ -120,7 +147,7 @@ class Caller:
         """The first message of the answer as text, or its error."""
         grpc = importlib.import_module("grpc")
         if self.channel is None and self.certificate:
-            files = (self.certificate.parent / "ca.pem", self.certificate.with_suffix(".key"),
+            files = (ca_of(self.certificate), self.certificate.with_suffix(".key"),
                      self.certificate.with_suffix(".pem"))
             credentials = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
             self.channel = grpc.secure_channel(f"127.0.0.1:{self.port}", credentials)

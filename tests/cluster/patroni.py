@@ -4,7 +4,8 @@
     tests/cluster/patroni.py build/bin/tenured        also by: make patroni
     tests/cluster/patroni.py etcd                     shows that the test itself is right
 
-With --witness after the program, the third server is a witness.
+With --witness after the program, the third server is a witness. With --derived, the servers demand
+certificates that are derived from the cluster key.
 
 The servers are started by etcd's command line, whichever they are. Two PostgreSQL nodes run as an
 unprivileged user. Each row whose commit was acknowledged must be there at the end.
@@ -84,6 +85,16 @@ class Node:
                                "shared_buffers": "16MB"},
             },
         }
+
+    def use_certificate(self, files):
+        """Gives Patroni its own copies of the CA, the certificate and its key."""
+        path = self.folder / "patroni.json"
+        settings = json.loads(path.read_text())
+        settings["etcd3"]["protocol"] = "https"
+        for field, file in zip(("cacert", "cert", "key"), files):
+            settings["etcd3"][field] = shutil.copy(file, self.folder)
+            shutil.chown(settings["etcd3"][field], path.stat().st_uid)
+        path.write_text(json.dumps(settings))
 
     def start(self):
         launch = self.machine.start if self.machine else start
@@ -265,12 +276,16 @@ def main():
         folder = pathlib.Path(name)
         folder.chmod(0o711)  # the nodes run as another user
         store = Store(shutil.which(sys.argv[1]), folder)
-        store.has_witness = sys.argv[2:] == ["--witness"]
+        store.apply(sys.argv[2:])
         bed = Bed(store, programs)
         try:
             for index in range(3):
                 bed.store.start(index)
             bed.check("three_servers_are_healthy", bed.store.are_healthy)
+            if store.key:
+                files = store.issue("patroni", "--write", "/service/")
+                for node in bed.nodes:
+                    node.use_certificate(files)
             monitor = Monitor(bed.store, suite)
             monitor.start()
             for test in (test_replication, test_crash, test_switchover):

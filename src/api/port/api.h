@@ -464,8 +464,8 @@ int tn__api_permissions_reload(struct tn_node *node, char *why, size_t why_size)
 int tn__api_permissions_read(struct tn_node *node, json_t **permissions, char *why,
                              size_t why_size);
 
-/* What the options allow the connection's client. `body`: of its request, or NULL. */
-struct tn__access_policy tn__api_policy(const struct tn__connection *connection,
+/* What the options allow the connection's client. `token`, `body`: of its request, or NULL. */
+struct tn__access_policy tn__api_policy(const struct tn__connection *connection, const char *token,
                                         const json_t *body);
 
 /* The token in the connection's request; "": none. */

@@ -113,11 +113,20 @@ static bool refuse_pages(struct tn__api_call *call, enum tn__right right)
 
 /* ---- Permissions ------------------------------------------------------------------------- */
 
-struct tn__access_policy tn__api_policy(const struct tn__connection *connection, const json_t *body)
+struct tn__access_policy tn__api_policy(const struct tn__connection *connection, const char *token,
+                                        const json_t *body)
 {
+    const struct tn__node_config *config = tn__node_config_of(connection->api->node);
+    /* A witness can't check a user, and limits its routes instead (api_witness.h). */
+    bool is_strict = config->derived_tls == TN_DERIVED_TLS_REQUIRE && !config->is_witness;
+    bool is_derived = tn__tls_is_derived(tn__stream_tls(connection->stream));
+    bool has_token = token != NULL && token[0] != '\0';
     const json_t *permissions = connection->api->permissions;
     struct tn__access_policy policy = {
-        .requires_login = tn__node_config_of(connection->api->node)->login_required,
+        .requires_login = config->login_required,
+        .is_strict = is_strict,
+        .is_derived = is_derived,
+        .is_root = is_derived && !has_token && strcmp(connection->user, "root") == 0,
         .has_file = permissions != NULL,
     };
     if (policy.has_file && connection->certified) {
@@ -188,14 +197,21 @@ enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right r
         return TN_API_REFUSED;
     }
     enum tn__access_user user =
-        tn__node_config_of(call->api->node)->store ? TN_USER_UNCHECKED : TN_USER_AUTH_OFF;
-    enum tn__access_verdict verdict =
-        tn__access_decide(right, tn__api_policy(connection, call->body), user);
+        tn__node_config_of(call->api->node)->store ? TN_USER_UNCHECKED : TN_USER_NO_STORE;
+    enum tn__access_verdict verdict = tn__access_decide(
+        right, tn__api_policy(connection, tn__api_token(connection), call->body), user);
     if (verdict == TN_ACCESS_GRANTED || verdict == TN_ACCESS_CHECK_USER) {
         return verdict == TN_ACCESS_GRANTED ? TN_API_ADMITTED : TN_API_NEEDS_USER;
     }
-    tn_assert(verdict == TN_ACCESS_NOT_IN_FILE); /* only a node with a store requires a login */
-    refuse_by_file(call, right);
+    if (verdict == TN_ACCESS_NOT_IN_FILE) {
+        refuse_by_file(call, right);
+    } else {
+        tn_assert(user == TN_USER_NO_STORE);
+        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
+                     "client \"%.64s\" has no rights, because this node has no store with users: "
+                     "list it in the file of --permissions, or use tenure cert root",
+                     connection->client);
+    }
     return TN_API_REFUSED;
 }
 

@@ -79,9 +79,9 @@ void tn__api_audit_begin(struct tn__connection *connection, const char *method, 
     audited->method = method;
     audited->body = json_incref(body);
     const char *token = tn__api_token(connection);
-    audited->user = api->store == NULL ? (struct tn__span){0}
-                    : token[0] == '\0'
-                        ? tn__span_of(connection->user)
+    audited->user = token[0] == '\0' ? tn__span_of(connection->user)
+                    : api->store == NULL
+                        ? (struct tn__span){0}
                         : tn__etcd_user_of_token(&api->store->service, token, &audited->token);
 }
 

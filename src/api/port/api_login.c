@@ -3,7 +3,7 @@
  *
  * Only the etcd service can check a user, and it may have to wait for the store. So the request
  * starts an etcd call that has no request or response body. That call carries only the required
- * permission, the token and the certificate's user. The connection's states are:
+ * permission, the lock's name, the token and the certificate's user. The connection's states are:
  *
  *     READING --tn__api_check_user()--> ETCD (waits for the etcd call) --granted--> AUTHORIZED
  *                                          '----refused--> the client gets the error
@@ -23,6 +23,7 @@
 struct login_call {
     struct tn__etcd_port_call port; /* must be the first field */
     struct tn__etcd_route route;
+    uint8_t lock_name[];
 };
 
 static void grant(struct tn__etcd_call *call)
@@ -57,9 +58,26 @@ static void refuse_unchecked(struct tn__connection *connection, bool changes_clu
     }
 }
 
+static void refuse_with_explanation(struct tn__etcd_call *call, uint32_t code)
+{
+    char message[TN_API_MESSAGE_BYTES_MAX];
+    struct tn__text text;
+    tn__text_init(&text, message, sizeof(message));
+    tn__etcd_explain_denial(call, call->lock_name, &text);
+    tn__api_fail(tn__etcd_leave(call),
+                 code == CODE_PERMISSION_DENIED ? TN_API_ERROR_FORBIDDEN
+                                                : TN_API_ERROR_UNAUTHORIZED,
+                 NULL, "%s", message);
+}
+
 static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
 {
     bool changes_cluster = call->route->right == TN_RIGHT_CLUSTER;
+    bool is_denied = code == CODE_PERMISSION_DENIED || is_error(message, TN_ETCD_ERROR_USER_EMPTY);
+    if (is_denied && tn__access_explains(call->policy)) {
+        refuse_with_explanation(call, code);
+        return;
+    }
     struct tn__connection *connection = tn__etcd_leave(call);
     if (is_error(message, TN_ETCD_ERROR_USER_EMPTY)) {
         tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
@@ -98,11 +116,44 @@ static void free_call(struct tn__etcd_call *call)
     free(call);
 }
 
+/* Find the name of the lock that a request acquires, renews or releases. False: the request is
+ * answered. `name` stays empty if there is no such lock, which the route then reports. It also
+ * stays empty for a lock that has moved here without its long name: the former member has checked
+ * that name. */
+static bool find_lock_name(struct tn__api_call *request, enum tn__right right,
+                           struct tn__span *name)
+{
+    const char *given = json_string_value(json_object_get(request->body, "name"));
+    if (right == TN_RIGHT_LOCK && given != NULL) {
+        *name = tn__span_of(given);
+    } else if (json_object_get(request->body, "holding") != NULL) {
+        struct tn__lock_id lock;
+        size_t length;
+        if (!tn__api_take_lock(request, &lock)) {
+            return false;
+        }
+        const char *lease = tn__lease_clients_name_of(request->api->clients, lock,
+                                                      request->connection->client_key, &length);
+        if (lease != NULL) {
+            *name = tn__lock_name_head(lease, length) == 0
+                        ? (struct tn__span){(const uint8_t *)lease, length}
+                        : tn__long_names_find(request->api, lease, length);
+        }
+    }
+    return true;
+}
+
 void tn__api_check_user(struct tn__api_call *request, enum tn__right right)
 {
     static const struct tn__etcd_form form = {.refuse = refuse, .leave = leave, .free = free_call};
     struct tn__connection *connection = request->connection;
-    struct login_call *login = calloc(1, sizeof(*login));
+    const char *token = tn__api_token(connection);
+    const struct tn__access_policy policy = tn__api_policy(connection, token, request->body);
+    struct tn__span name = {0};
+    if (tn__access_roles_guard_locks(policy) && !find_lock_name(request, right, &name)) {
+        return;
+    }
+    struct login_call *login = calloc(1, sizeof(*login) + name.count);
     if (login == NULL) {
         tn__api_fail(connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(TN_ERROR_NO_MEMORY));
         return;
@@ -114,8 +165,12 @@ void tn__api_check_user(struct tn__api_call *request, enum tn__right right)
     struct tn__etcd_call *call = &login->port.call;
     tn__etcd_call_init(&login->port, &form, connection);
     call->route = &login->route;
-    call->policy = tn__api_policy(connection, request->body);
-    call->token = tn__api_token(connection);
+    call->policy = policy;
+    call->token = token;
+    if (name.count > 0) {
+        memcpy(login->lock_name, name.at, name.count);
+        call->lock_name = (struct tn__span){login->lock_name, name.count};
+    }
     call->certified_user = connection->user;
     connection->state = TN_API_ETCD;
     tn__service_call(call, call->begun_at);

@@ -45,7 +45,7 @@ static const struct route routes[] = {
      LOCK,
      false},
     {TN__HTTP_POST, "/v1/renew", tn__api_renew, {"holding", "ttl_ms"}, LOCK, false},
-    /* A client that lost its rights may still release its lock. */
+    /* A client that lost its rights in the permission file may still release its lock. */
     {TN__HTTP_POST, "/v1/release", tn__api_release, {"holding"}, READ, false},
     {TN__HTTP_POST, "/v1/hand-over", tn__api_hand_over, {"name", "table", "to"}, OPERATE, false},
     {TN__HTTP_POST, "/v1/force-release", tn__api_force_release, {"name", "table"}, OPERATE, false},
@@ -562,8 +562,7 @@ static bool is_for_full_members(const struct tn__api_call *call)
     if (route == NULL) {
         return other == NULL && !monitors;
     }
-    return !tn__api_witness_serves(tn__node_config_of(call->api->node), route->path) &&
-           (!monitors || is_for_monitors(route));
+    return !tn__api_witness_serves(call, route->path) && (!monitors || is_for_monitors(route));
 }
 
 /* A request that changes something counts for its client, such as one for a lock. Polls do not. */

@@ -21,12 +21,14 @@ void tn__api_answer_waiting(struct tn__api_call *call)
 {
     struct tn__connection *connection = call->connection;
     const struct tn_node *node = call->api->node;
-    enum tn__api_admission admission = tn__api_admit(call, TN_RIGHT_READ, true);
+    bool is_probe = tn__api_is_probe(&call->target);
+    enum tn__api_admission admission =
+        tn__api_admit(call, is_probe ? TN_RIGHT_PUBLIC : TN_RIGHT_READ, true);
     if (admission == TN_API_REFUSED) {
         return;
     }
     bool may_read = admission == TN_API_ADMITTED; /* without a store, no login can be checked */
-    if (tn__api_is_probe(&call->target)) {
+    if (is_probe) {
         tn__api_probe(call);
     } else if (may_read && tn__http_target_is(&call->target, "/version")) {
         tn__etcd_version(call);

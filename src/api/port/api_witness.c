@@ -16,7 +16,7 @@ static bool is_among(const char *path, const char *const *paths)
     return *paths != NULL;
 }
 
-bool tn__api_witness_serves(const struct tn__node_config *config, const char *path)
+bool tn__api_witness_serves(const struct tn__api_call *call, const char *path)
 {
     static const char *const for_monitors[] = {"/",
                                                "/health",
@@ -32,7 +32,10 @@ bool tn__api_witness_serves(const struct tn__node_config *config, const char *pa
                                                NULL};
     static const char *const of_leases[] = {"/v1/who", "/v1/locks", "/v1/leases", "/v1/watch",
                                             NULL};
-    return is_among(path, for_monitors) || (!config->hides_locks && is_among(path, of_leases));
+    bool shows_locks =
+        !tn__node_config_of(call->api->node)->hides_locks ||
+        tn__api_policy(call->connection, tn__api_token(call->connection), NULL).is_root;
+    return is_among(path, for_monitors) || (shows_locks && is_among(path, of_leases));
 }
 
 /* The URLs are those of the greetings. The roster's may be loopback addresses of other machines,

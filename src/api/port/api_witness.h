@@ -9,11 +9,10 @@
 #include <stdbool.h>
 
 struct tn__api_call;
-struct tn__node_config;
 
 /* Does a witness serve the route with this path? It can't check a login. So where one is required,
- * it serves only routes that show no key, lock, user or client. */
-bool tn__api_witness_serves(const struct tn__node_config *config, const char *path);
+ * it serves only routes that show no key, lock, user or client, except to the certificate "root". */
+bool tn__api_witness_serves(const struct tn__api_call *call, const char *path);
 
 /* Answer with the error `witness`, and with the URLs of the full members. */
 void tn__api_witness_refuse(struct tn__api_call *call);

@@ -443,7 +443,8 @@ void tn__api_status(struct tn__api_call *call)
         fill_status(call->api, status, body);
         free(status);
         const char *user = call->connection->user;
-        if (tn__node_config_of(call->api->node)->login_required && user[0] != '\0') {
+        const struct tn__access_policy policy = tn__api_policy(call->connection, NULL, NULL);
+        if (tn__access_takes_user_in_json(policy) && call->api->store != NULL && user[0] != '\0') {
             json_object_set_new(body, "certificate_user", json_string(user));
         }
         tn__api_answer(call->connection, 200, body);

@@ -603,8 +603,8 @@ struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
     http->port.call.route = route;
     const struct tn__http_request *head = &connection->request;
     http->port.call.token = tn__api_token(connection);
-    http->port.call.policy = tn__api_policy(connection, NULL);
-    if (http->port.call.policy.requires_login) { /* etcd takes no user from a certificate in JSON */
+    http->port.call.policy = tn__api_policy(connection, http->port.call.token, NULL);
+    if (tn__access_takes_user_in_json(http->port.call.policy)) {
         http->port.call.certified_user = connection->user;
     }
     http->port.call.needs_length = head->minor > 0; /* else there are no chunks */

@@ -89,7 +89,16 @@ static bool certificate_counts(const struct tn__grpc_call *own)
 {
     const struct tn__node_config *config = tn__node_config_of(own->port.connection->api->node);
     return config->certificate_user == TN_CERTIFICATE_USER_NAME ||
+           own->port.call.policy.is_derived ||
            (own->port.call.token == NULL && !own->is_from_gateway);
+}
+
+/* A denial that needs an explanation is left to the service, which logs it. */
+static bool is_denied_at_once(const struct tn__etcd_call *call)
+{
+    return !tn__access_explains(call->policy) &&
+           tn__access_decide(call->route->right, call->policy, TN_USER_UNCHECKED) ==
+               TN_ACCESS_NOT_IN_FILE;
 }
 
 /* The headers have come. Find the route, or refuse the call. */
@@ -98,8 +107,8 @@ static void take_head(struct tn__grpc_call *own)
     struct tn__etcd_call *call = &own->port.call;
     struct tn__connection *connection = own->port.connection;
     bool has_service = false;
+    call->policy = tn__api_policy(connection, call->token, NULL);
     call->certified_user = certificate_counts(own) ? connection->user : NULL;
-    call->policy = tn__api_policy(connection, NULL);
     call->route = own->path.count < 2 ? NULL
                                       : tn__etcd_method_of((const char *)own->path.at + 1,
                                                            own->path.count - 1, &has_service);
@@ -110,8 +119,7 @@ static void take_head(struct tn__grpc_call *own)
     } else if (connection->spare) {
         tn__service_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED, tn__api_spare_refusal(connection),
                            tn__clock_now());
-    } else if (own->is_page || tn__access_decide(call->route->right, call->policy,
-                                                 TN_USER_UNCHECKED) == TN_ACCESS_NOT_IN_FILE) {
+    } else if (own->is_page || is_denied_at_once(call)) {
         tn__etcd_reject(call, TN_ETCD_ERROR_PERMISSION_DENIED);
     }
 }
