@@ -70,11 +70,11 @@ def python_client(port):
     folder = SCRATCH / "ann"
     client = tenure.Client(f"127.0.0.1:{port}", ca=folder / "cluster-ca.pem",
                            certificate=folder / "client.pem", key=folder / "client.key")
-    for kind, options in (("lock", {}), ("durable_lock", {"durable": True})):
+    for kind, lock in (("lock", client.lock), ("durable_lock", client.durable_lock)):
         seen = []
         for name in ("k/python", "other"):
             try:
-                with client.lock(name, **options):
+                with lock(name):
                     seen.append("held")
             except tenure.Error as error:
                 seen.append(error.code)
