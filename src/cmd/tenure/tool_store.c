@@ -12,6 +12,21 @@
 /* More than the longest transaction that a server can accept, in base64. */
 #define INPUT_BYTES_MAX (2 * TN_STORE_REQUEST_BYTES_MAX)
 
+/* etcd's errors do not show that a certificate has no user. A member that demands a login
+ * serves /version to each user, and explains its refusal. */
+static void explain_denial(struct tn__tool *tool, const char *error,
+                           char message[TN_TOOL_MESSAGE_BYTES])
+{
+    struct tn__tool_answer answer;
+    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/version", NULL,
+                             tn__clock_now() + tool->timeout, &answer);
+    const char *reason = tn__tool_text(answer.json, "message", NULL);
+    if (reason != NULL && (answer.status == 401 || answer.status == 403)) {
+        snprintf(message, TN_TOOL_MESSAGE_BYTES, "%.300s: %.500s", error, reason);
+    }
+    json_decref(answer.json);
+}
+
 int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
 {
     static const struct {
@@ -33,7 +48,8 @@ int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
         {"database space exceeded", "The store is full. " TN_TOOL_MAKE_ROOM, TN_CMD_FAILED},
         {"user name is empty", "Authentication is on: give --user NAME", TN_CMD_FAILED},
         {"permission denied",
-         "No role of the user allows it: see tenure user roles NAME, and tenure role show ROLE",
+         "No role of the user allows it: see tenure user roles NAME, and tenure role show ROLE. "
+         "Root adds rights by tenure role grant, or tenure cert NAME --write PREFIX",
          TN_CMD_FAILED},
         {"root user does not exist", "First: tenure user add root; tenure user grant root root",
          TN_CMD_FAILED},
@@ -61,6 +77,10 @@ int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
             status = known[i].status;
             break;
         }
+    }
+    if (tool->tls.certificate_file != NULL &&
+        (strstr(text, "permission denied") != NULL || strstr(text, "user name is empty") != NULL)) {
+        explain_denial(tool, text, message);
     }
     if (tool->side != NULL && strstr(text, "user name is empty") != NULL) {
         snprintf(message, sizeof(message), "%.500s. Authentication is on: give --%s-user NAME",
