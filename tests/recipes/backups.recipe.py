@@ -32,7 +32,6 @@ def go_back(world, saved, restored, more_options=""):
     world.await_ready()
 
 
-@OPERATIONS.tests("Users")
 @COMPATIBILITY.tests("Users and permissions")
 def users_get_only_their_own_keys(world):
     world.at_terminal(world.members[0], COMPATIBILITY.block("tenure user add root"), store.PASSWORD)

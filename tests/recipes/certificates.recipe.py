@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""operations.md, "Certificates": from a shared key to TLS; renewal, revocation, permissions."""
+"""operations.md, "Your own certificates": from a shared key to TLS; renewal, revocation,
+permissions; and on to derived certificates."""
 import json
 import re
 
-from manual_world import ManualWorld, three_machines_become_a_cluster
+from manual_world import three_machines_become_a_cluster
 from pages import OPERATIONS, RECOVERY, replaced
+from secure_world import SecureWorld
 from world import eventually, expect, play, store, traffic
 
 CLIENT_SETTINGS = "/etc/default/tenure"
@@ -51,7 +53,7 @@ def process_of(host):
     return host.path("/run/units/tenured/main").read_text()
 
 
-@OPERATIONS.tests("Certificates", "Client certificates")
+@OPERATIONS.tests("Your own certificates", "Client certificates")
 def certificates_replace_the_shared_key(world):
     first = world.members[0]
     world.sh(first, OPERATIONS.block("/CN=tenure-ca"))
@@ -208,7 +210,25 @@ def permissions_limit_a_client_and_are_read_again(world):
     eventually("the new file counts", lambda: may_lock("other/web") and not may_lock("deploy/web"))
 
 
-play(ManualWorld,
+def the_cluster_moves_to_derived_certificates(world):
+    first = world.members[0]
+    world.sh(first, OPERATIONS.block(">/etc/tenure/next.key"))
+    world.everywhere("rm /etc/tenure/cluster.key")
+    world.begin_move()
+    former = world.variables
+    world.variables = {"PATH": former["PATH"]}
+    world.everywhere("rm /etc/systemd/system/billing.service.d/tls.conf; systemctl daemon-reload")
+    world.move_clients(own_ca="ca.pem")
+    world.everywhere("mv /etc/tenure/next.key /etc/tenure/cluster.key\n"
+                     "rm /etc/systemd/system/tenured.service.d/tls.conf\n"
+                     "sed -i /_CRL=/d /etc/default/tenured")
+    world.finish_move()
+    status, out = world.attempt(first, "tenure members",
+                                **{**former, "TENURE_CA": "load/cluster-ca.pem"})
+    expect(status == 1 and "tenure cert" in out, "a former certificate is refused", out)
+
+
+play(SecureWorld,
      three_machines_become_a_cluster,
      certificates_replace_the_shared_key,
      clients_on_other_machines_use_a_member,
@@ -216,4 +236,5 @@ play(ManualWorld,
      a_new_key_is_used_after_a_restart,
      members_with_expired_certificates_reconnect_after_the_renewal,
      revoked_clients_and_members_are_refused,
-     permissions_limit_a_client_and_are_read_again)
+     permissions_limit_a_client_and_are_read_again,
+     the_cluster_moves_to_derived_certificates)

@@ -44,7 +44,11 @@ class ManualWorld(World):
         self.members = [self.add(name) for name in "abc"]
         for host in self.members:
             self.configure(host)
-        self.sh(self.members[0], OPERATIONS.block("openssl rand"))
+        self.share_key(self.members[0])
+
+    def share_key(self, first):
+        self.sh(first, OPERATIONS.block(">/etc/tenure/cluster.key"))
+        self.sh(first, OPERATIONS.block("scp -p /etc/tenure/cluster.key"))
 
     def prepare_another(self, name):
         host = self.add(name)
@@ -150,7 +154,7 @@ class ManualWorld(World):
             self.start_billing(host)
 
 
-@OPERATIONS.tests("Three machines", "Peer authentication", "Name the members",
+@OPERATIONS.tests("A plain cluster key", "Peer authentication", "Name the members",
                   "Bootstrap the cluster", "Start them")
 def three_machines_become_a_cluster(world):
     world.prepare_three()

@@ -42,7 +42,6 @@ TITLES_WITHOUT_RECIPE = {
     "OPERATIONS": [
         "Install",  # tests/install
         "Free space",  # tests/cluster/health.test.py
-        "Audit log",  # tests/cluster/audit_log.test.py
         "A rolling upgrade",  # make upgrade
         '"Written by a later version"',  # tests/cluster/later_version.test.py
     ],

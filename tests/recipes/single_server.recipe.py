@@ -66,7 +66,7 @@ def the_single_server_grows_to_three(world):
     for host in (first, *more):
         world.configure(host)
     world.set(first, "TENURED_JOIN", None)
-    world.sh(first, OPERATIONS.block("openssl rand"))
+    world.share_key(first)
     world.restart(first)
     for host in more:
         world.enable(host)

@@ -3,8 +3,8 @@
 """The first sections of operations.md: bootstrap a cluster, run jobs under locks, restart it."""
 import shlex
 
-from manual_world import ManualWorld, three_machines_become_a_cluster
 from pages import OPERATIONS
+from secure_world import SecureWorld, three_machines_are_secured_with_one_file
 from world import PATIENCE, SHARED, eventually, expect, hosts, play
 
 
@@ -60,8 +60,8 @@ def the_timer_runs_its_job_on_exactly_one_machine(world):
     expect(len(ran) == 1, "the job ran once", ran)
 
 
-play(ManualWorld,
-     three_machines_become_a_cluster,
+play(SecureWorld,
+     three_machines_are_secured_with_one_file,
      the_cron_job_runs_on_exactly_one_machine,
      no_job_ends_when_the_members_restart_in_turn,
      the_timer_runs_its_job_on_exactly_one_machine)

@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+"""Secure three hosts, connect clients, change the key under load, and undo a client's mistake."""
+import json
+import shutil
+import sys
+
+from pages import OPERATIONS, RECOVERY, replaced
+from secure_world import SecureWorld, three_machines_are_secured_with_one_file
+from world import cluster, eventually, expect, play
+
+
+def issue(world, command):
+    """Issues the certificate of app, and gives it to the client's host."""
+    first = world.members[0]
+    world.advice = replaced(world.sh(first, command), "127.0.0.1", "b.example").splitlines()
+    shutil.copytree(first.path("app"), world.client.path("app"), dirs_exist_ok=True)
+
+
+def advice_for(world, program):
+    return world.advice[world.advice.index(f"{program}:") + 1].strip()
+
+
+def as_app(world, command):
+    return world.attempt(world.client, f"{advice_for(world, command.split()[0])}\n{command}")
+
+
+def check_clients(world):
+    for command in ("etcdctl put /app/a 1", "etcdctl get /shared/a", "tenure get /app/a"):
+        status, out = as_app(world, command)
+        expect(status == 0, f"app may run {command}", out)
+    for command in ("etcdctl put /shared/a 1", "etcdctl get /data/000001"):
+        status, out = as_app(world, command)
+        expect(status != 0 and "permission denied" in out, f"app may not run {command}", out)
+    world.client.write("job.py", f"import tenure\nclient = {advice_for(world, 'Python')}\n"
+                                 "with client.lock('/app/job', wait=60) as lock:\n"
+                                 "    print(lock.token)\n")
+    token = world.sh(world.client, f"{sys.executable} job.py")
+    expect(int(token) > 0, "Python gets a lock", token)
+
+
+@OPERATIONS.tests("Certificates", "Connecting clients")
+def etcdctl_and_python_connect_as_the_command_prints(world):
+    world.client = world.add("client")
+    shutil.copy(cluster.SOURCE / "python/tenure.py", world.client.path("tenure.py"))
+    issue(world, OPERATIONS.block("tenure cert app"))
+    check_clients(world)
+
+
+@OPERATIONS.tests("Changing the key")
+def the_key_changes_under_load(world):
+    first = world.members[0]
+    for host in world.members:  # for a later step, which thus needs no restarts of its own
+        world.set(host, *audit_setting())
+    world.sh(first, "cp -r app former; cp -p /etc/tenure/cluster.key former/")
+    world.sh(first, OPERATIONS.block(">/etc/tenure/next.key"))
+    world.apply()
+    check_clients(world)
+    issue(world, OPERATIONS.inline("tenure cert app"))
+    world.certify_load()
+    check_clients(world)
+    for step in (OPERATIONS.inline("mv cluster.key old.key && mv next.key cluster.key"),
+                 OPERATIONS.inline("rm old.key")):
+        world.everywhere(f"cd /etc/tenure; {step}")
+        world.apply()
+        check_clients(world)
+    for options in ("--ca app/cluster-ca.pem --cert former/client.pem --key former/client.key",
+                    "--cluster-key-file former/cluster.key"):
+        status, out = world.attempt(first, f"tenure get /app/a {options}")
+        expect(status == 1 and "cluster key" in out, "the old key is refused", out)
+    issue(world, OPERATIONS.inline("tenure cert app"))
+    trusted = world.client.path("app/cluster-ca.pem").read_text()
+    expect(trusted.count("BEGIN") == 1, "the client trusts only the new key", trusted)
+
+
+def audit_setting():
+    return OPERATIONS.inline("TENURED_AUDIT_LOG=/var/log/tenure/audit.log").split("=")
+
+
+def a_client_deletes_a_prefix_by_mistake(world):
+    first = world.members[0]
+    world.sh(first, "for i in $(seq 19); do tenure put /app/$i value-$i; done")
+    world.lost = world.sh(first, "tenure get /app/ --prefix")
+    deleted = as_app(world, "etcdctl del /app/ --prefix")
+    expect(deleted == (0, "20\n"), "the keys are deleted", deleted)
+
+
+@OPERATIONS.tests("Audit log")
+def the_audit_log_shows_who_did_it(world):
+    history = world.sh(world.members[0], RECOVERY.block("tenure history"))
+    world.mistake = int(history.splitlines()[-1].split("\t")[0])
+
+    def find():
+        lines = "".join(world.everywhere(f"sed -n /DeleteRange/p {audit_setting()[1]}"))
+        return [(line["user"], line["address"], line["count"])
+                for line in map(json.loads, lines.splitlines())
+                if line["revision"] == world.mistake]
+
+    found = eventually("a member has logged the deletion", find)
+    expect(found == [("app", world.client.address, 20)], "it names user and host", found)
+
+
+def the_deletion_is_undone(world):
+    first = world.members[0]
+    rollback = replaced(RECOVERY.block("tenure rollback"), "1041", str(world.mistake - 1))
+    world.at_terminal(first, rollback, "yes")
+    expect(world.sh(first, "tenure get /app/ --prefix") == world.lost, "the keys are back")
+
+
+def deleting_the_user_revokes_its_certificate(world):
+    world.sh(world.members[1], OPERATIONS.inline("tenure user delete app"))
+    for command in ("tenure get /app/a", "tenure lock --wait 0 /app/job -- true"):
+        status, out = as_app(world, command)
+        expect(status == 1 and 'no user "app"' in out, f"{command} is refused", out)
+
+
+play(SecureWorld,
+     three_machines_are_secured_with_one_file,
+     etcdctl_and_python_connect_as_the_command_prints,
+     the_key_changes_under_load,
+     a_client_deletes_a_prefix_by_mistake,
+     the_audit_log_shows_who_did_it,
+     the_deletion_is_undone,
+     deleting_the_user_revokes_its_certificate)

@@ -1,0 +1,73 @@
+"""Hosts whose certificates are derived from the cluster key, as in operations.md."""
+import ssl
+
+from manual_world import ManualWorld
+from pages import OPERATIONS, replaced
+from world import expect
+
+
+class SecureWorld(ManualWorld):
+    def set_up(self, host, option=""):
+        """Runs the manual's command with the host's name, and `option` in place of --first."""
+        command = replaced(OPERATIONS.block("tenure setup --name a"), "--first", option)
+        return self.sh(host, replaced(command, "a --listen-peer a.example",
+                                      f"{host.short} --listen-peer {host.name}"))
+
+    def start_three(self, option_of_third=""):
+        self.members = [self.add(name) for name in "abc"]
+        for host, option in zip(self.members, (OPERATIONS.inline("--first"), "", option_of_third)):
+            self.set_up(host, option)
+        self.sh(self.members[0], OPERATIONS.block("scp -p /etc/tenure/cluster.key"))
+        for host in self.members:
+            self.enable(host)
+
+    def certify_load(self, own_ca=None):
+        """Gives a new certificate to the clients that run during all steps."""
+        first = self.members[0]
+        self.sh(first, f"tenure cert load {OPERATIONS.inline('--role root')}")
+        ca = f"load/{OPERATIONS.inline('cluster-ca.pem')}"
+        if own_ca:
+            self.sh(first, f"cat {own_ca} >>{ca}")
+        context = ssl.create_default_context(cafile=first.path(ca))
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # as Python 3.13 does
+        context.load_cert_chain(first.path("load/client.pem"), first.path("load/client.key"))
+        self.tls = context
+
+    def apply(self, setup="tenure setup"):
+        """A rolling restart, during which the clients go on, and billing keeps its lock."""
+        self.billing_host()
+        starts = self.billing_starts()
+        for host in self.members:
+            self.sh(host, replaced(OPERATIONS.block("tenure setup &&"), "tenure setup", setup))
+            self.await_ready()
+            self.await_traffic()
+        expect(self.billing_starts() == starts, "billing has run all the time",
+               self.billing_starts())
+
+    def begin_move(self):
+        self.apply(OPERATIONS.inline("tenure setup --derived-tls allow"))
+        self.apply(OPERATIONS.inline("tenure setup --derived-tls prefer"))
+
+    def move_clients(self, own_ca=None):
+        self.certify_load(own_ca)
+        state = self.sh(self.members[0], "tenure auth status")
+        expect(state.startswith("off"), "the first certificate locks no other client out", state)
+        self.everywhere("systemctl restart billing")
+        self.sh(self.members[0], OPERATIONS.inline("tenure auth enable"))
+
+    def finish_move(self):
+        self.apply(OPERATIONS.inline("tenure setup --derived-tls require"))
+
+
+@OPERATIONS.tests("Three machines", "Prepare each machine", "Start them")
+def three_machines_are_secured_with_one_file(world):
+    world.start_three()
+    world.await_ready()
+    for host in world.members:
+        files = world.sh(host, "ls /etc/tenure").split()
+        expect(files == ["cluster.key"], "the key is the only file", files)
+        for scheme in ("http", "https"):
+            status, out = world.attempt(host, f"curl -fsSk {scheme}://a.example:2379/v1/members")
+            expect(status != 0, "a client without a certificate is refused", out)
+    world.certify_load()
+    world.go_into_service()
