@@ -206,6 +206,10 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
     } else if (refusal.error == TN_ERROR_TLS && peers->tls != NULL &&
                link->member != TN_HELLO_NO_MEMBER) {
         why[0] = '\0'; /* the next connection has TLS */
+    } else if (refusal.error == TN_ERROR_TLS && tn__link_is_unproved(link)) {
+        snprintf(
+            why, sizeof(why),
+            "it requires TLS. Give this node --derived-tls or certificates, as the members have");
     } else if (tn__link_is_unproved(link)) {
         snprintf(why, sizeof(why), "it refuses this node, and has not proved that it is a member");
     } else if (refusal.error == TN_ERROR_CLOSED) { /* the peer is out of date, or was removed */

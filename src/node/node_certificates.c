@@ -7,15 +7,14 @@
  * port are taken all together or not at all. A port whose files are bad keeps what it has, and
  * the other port is reloaded all the same.
  *
- * A derived certificate is renewed by the same reload, whenever the date changes. So it also follows
- * a clock that jumps, in either direction. */
+ * A derived certificate is renewed by the same reload, whenever the date changes. So it also
+ * follows a clock that jumps, in either direction. */
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -68,7 +67,7 @@ static struct tn__tls_files names_of(const struct port *port)
 {
     const struct tn__node_tls_files *files = port->files;
     struct tn__tls_derived derived = port->derived;
-    derived.now_s = time(NULL);
+    derived.now_s = (int64_t)tn__clock_calendar();
     return (struct tn__tls_files){
         .ca_file = files->ca_file[0] != '\0' ? files->ca_file : NULL,
         .certificate_file = files->used ? files->certificate_file : NULL,
@@ -88,7 +87,7 @@ static uint64_t stamp_of(const struct port *port)
     const struct tn__node_tls_files *files = port->files;
     const char *paths[] = {files->ca_file, files->certificate_file, files->key_file,
                            files->crl_file};
-    uint64_t stamp = derives(port) ? (uint64_t)time(NULL) / DAY_S + 1 : 0;
+    uint64_t stamp = derives(port) ? tn__clock_calendar() / DAY_S + 1 : 0;
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         struct stat status;
         if (paths[i][0] != '\0' && stat(paths[i], &status) == 0) {
@@ -216,9 +215,9 @@ static int exchange_on_loop(struct tn_node *node, void *argument)
 /* Under the watcher's mutex. */
 static int reload(struct tn_node *node, const struct port *port, char *why, size_t why_size)
 {
+    uint64_t stamp = stamp_of(port); /* first, so that a later change causes another reload */
     struct tn__tls_files names = names_of(port);
     struct exchange exchange = {.context = *port->context};
-    uint64_t stamp = stamp_of(port);
     int error = tn__tls_context_open(&exchange.fresh, &names, why, why_size);
     if (error != 0 && stamp != port->stamps->refused) {
         port->stamps->refused = stamp;

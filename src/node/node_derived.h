@@ -15,7 +15,7 @@ struct tn__node_derived {
 int tn__node_derived_open(struct tn__node_derived *derived, const struct tn__node_config *config,
                           char *why, size_t why_size);
 
-/* List the hosts again, after the data directory or the cluster has supplied the member's address. */
+/* List the hosts again, once the member's stored address is known. */
 void tn__node_derived_list_hosts(struct tn__node_derived *derived,
                                  const struct tn__node_config *config);
 

@@ -93,7 +93,8 @@ struct tn__node_stamps {
 
 /* Errors: as tn__tls_context_open(). */
 int tn__node_certificates_open(struct tn_node *node, char *why, size_t why_size);
-/* Start the thread that reads changed files and renews derived certificates. Precondition: the loop does not run. Errors: as tn__tls_context_open(). */
+/* Start the thread that reads changed files and renews derived certificates. Precondition: the loop
+ * does not run. Errors: as tn__tls_context_open(). */
 int tn__node_certificates_watch(struct tn_node *node, char *why, size_t why_size);
 /* Precondition: the node takes no more calls. */
 void tn__node_certificates_close(struct tn_node *node);
