@@ -68,7 +68,7 @@ _tenured() {
         mapfile -t COMPREPLY < <(compgen -W "TLS1.2 TLS1.3" -- "$word")
         ;;
     --derived-tls)
-        mapfile -t COMPREPLY < <(compgen -W "allow prefer require" -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W "off allow prefer require" -- "$word")
         ;;
     --log-format)
         mapfile -t COMPREPLY < <(compgen -W "text json" -- "$word")

@@ -51,7 +51,7 @@ static void take_texts(const struct tn__flags *flags, struct tn_node_options *op
 static void take_derived(const struct tn__flags *flags, struct tn_node_options *options)
 {
     const char *stage = tn__flag_text(flags, "derived-tls");
-    options->derived_tls = stage == NULL                  ? TN_DERIVED_TLS_OFF
+    options->derived_tls = strcmp(stage, "off") == 0      ? TN_DERIVED_TLS_OFF
                            : strcmp(stage, "allow") == 0  ? TN_DERIVED_TLS_ALLOW
                            : strcmp(stage, "prefer") == 0 ? TN_DERIVED_TLS_PREFER
                                                           : TN_DERIVED_TLS_REQUIRE;

@@ -126,7 +126,7 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(CHOICE, "derived-tls",
             "require: mutual TLS and logins, with certificates\nderived from the cluster key. A "
             "running cluster\nfirst takes the stages allow and prefer",
-            .argument = "STAGE", .choices = "allow|prefer|require"),
+            .argument = "STAGE", .fallback = "off", .choices = "off|allow|prefer|require"),
     TN_FLAG(TEXT, "second-key-file",
             "another key whose derived certificates are accepted,\nto change the cluster key"),
     TN_FLAG(TEXT, "cert-names",
