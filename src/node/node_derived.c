@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "node/node_config.h"
 
 /* A machine can have thousands of addresses, such as those of Kubernetes services. */
 #define INTERFACES_MAX 32

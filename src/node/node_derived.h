@@ -3,7 +3,8 @@
 #define TN_NODE_NODE_DERIVED_H
 
 #include "net/derived_keys.h"
-#include "node/node_config.h"
+
+struct tn__node_config;
 
 /* Constant once the node runs, so the thread that renews the certificates needs no lock. */
 struct tn__node_derived {
