@@ -312,6 +312,7 @@ static void end_look(struct tn__etcd_call *call, enum tn__etcd_error error,
     } else {
         tn__etcd_fail(call, error);
     }
+    *response = NULL;
     tn__etcd_unlock(call->service);
 }
 

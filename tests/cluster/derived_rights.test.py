@@ -43,7 +43,7 @@ def callers(port, *names):
 
 
 def start(title, stage, *flags):
-    return logins.start_member(SCRATCH / title, *KEY.flags(stage), *flags)
+    return logins.start_member(SCRATCH / title, "--lease", "2s", *KEY.flags(stage), *flags)
 
 
 def locks(root, bob):
@@ -132,7 +132,7 @@ def required():
     post(bob, "/v3/kv/range", key=b64("job"))
     member.members[0].terminate()
     member.members[0].wait()
-    suite.check("the_log_names_the_missing_right_and_user", all(words in member.log(0) for words in (
+    suite.check("the_log_names_the_missing_right_and_user", all(text in member.log(0) for text in (
         'user "bob" lacks a right for this request, whose first key is "k"', 'no user "bob"')),
         member.log(0))
     seen = {(line["user"], line["method"], line["outcome"])
@@ -150,6 +150,8 @@ def during_a_move(stage):
     root.must("auth/enable")
     seen = [post(caller, "/v3/kv/put", key=b64("k"))[0] for caller in (root, ann, bob)]
     suite.check(f"{stage}_takes_the_user_from_the_certificate", seen == [200, 200, 403], seen)
+    status = json.loads(ann.settled("GET", "/v1/status")[1])
+    suite.check(f"{stage}_gives_the_page_its_user", status.get("certificate_user") == "ann", status)
     seen = [acquire(bob, "a")[0], acquire(Caller(port), "b")[0]]
     suite.check(f"{stage}_leaves_locks_open", seen == [200, 200], seen)
 

@@ -11,7 +11,7 @@
 struct tn__api_call;
 
 /* Does a witness serve the route with this path? It can't check a login. So where one is required,
- * it serves only routes that show no key, lock, user or client, except to the certificate "root". */
+ * it serves only routes that show no key, lock, user or client, except to root's certificate. */
 bool tn__api_witness_serves(const struct tn__api_call *call, const char *path);
 
 /* Answer with the error `witness`, and with the URLs of the full members. */
