@@ -408,6 +408,7 @@ class Client:
             # Python 3.13 refuses a CA without the extension keyUsage, as `openssl req -x509` makes
             # it. The servers, the tool and earlier versions of Python accept it.
             context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        self._has_certificate = certificate is not None
         if certificate is not None:
             context.load_cert_chain(certificate, key)
         self.timeout = timeout
@@ -492,7 +493,9 @@ class Client:
                     raise
                 return send(login.renew(connection, token))
         except _LoginNeeded as error:
-            advice = "" if login else ": give the Client `user` and `password`, or a certificate"
+            advice = ("" if login else
+                      ". Or give the Client `user` and `password`" if self._has_certificate else
+                      ": give the Client `user` and `password`, or a certificate")
             raise (_Transient if login else Error)(error.code, f"{error}{advice}") from None
 
 
