@@ -154,6 +154,7 @@ static void Z4_the_founders_in_the_log_of_a_returning_member_do_not_make_it_lost
         assert_true(missing_at(0) < 0 && missing_at(1) < 0 && missing_at(2) < 0);
     }
     assert_int_equal(voters_at(1), 3);
+    assert_int_equal(tn__replica_fewest_copies(story.world->processes[1].replica).holders, 5);
     story_end(&story);
 }
 

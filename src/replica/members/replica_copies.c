@@ -3,6 +3,7 @@
 
 #include "lease/quorum.h"
 #include "replica/members/replica_placements.h"
+#include "replica/members/replica_seen.h"
 #include "replica/peers/replica_health.h"
 
 static bool has_state(const struct tn__replica_group *group, const struct tn_log_status *status,
@@ -40,6 +41,10 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     struct tn__copies copies = {.group = group->id};
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
+    if (group->placement.version != 0 && !tn__replica_has_recent_voters(group, &status)) {
+        status.voters = group->placement.voters; /* this member still reads former ones */
+        status.learners = 0;
+    }
     tn_member_set full =
         (status.voters | status.learners) & tn__roster_members(roster) & ~roster->witnesses;
     int32_t leader = tn__roster_find(roster, status.leader);
