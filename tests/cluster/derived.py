@@ -62,7 +62,10 @@ def request(port, tls, path, body=None):
     connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=10, context=tls) if tls
                   else http.client.HTTPConnection("127.0.0.1", port, timeout=10))
     try:
-        connection.request("POST" if body else "GET", path, json.dumps(body) if body else None)
+        if body is None:
+            connection.request("GET", path)
+        else:
+            connection.request("POST", path, json.dumps(body))
         answer = connection.getresponse()
         return answer.status, answer.read().decode()
     except (OSError, http.client.HTTPException) as error:

@@ -173,6 +173,11 @@ def a_stage_opens_nothing(stage):
     cas = OURS.ca, SCRATCH / "ca.pem"
     suite.check(f"{stage}_root_logs_in_without_a_client_ca",
                 connects(member.port, context(OURS.root, *cas), 1), member.log())
+    for path, body in (("user/add", {"name": "root", "password": "word"}),
+                       ("user/grant", {"user": "root", "role": "root"}), ("enable", {}),
+                       ("user/add", {"name": "unchecked", "password": "word"})):
+        answer = request(member.port, context(OURS.root, *cas), f"/v3/auth/{path}", body)
+        assert answer[0] == 200, answer
     unchecked = context(OTHER.issue("unchecked", "members"), *cas)
     answers = [request(member.port, tls, "/v1/members") for tls in (unchecked, context(None, *cas))]
     suite.check(f"{stage}_an_unchecked_certificate_counts_as_none",
