@@ -71,6 +71,7 @@ REFUSED = [
     ("role revoke app /k", ""), ("user add ann:word", ""), ("user password ann:other", ""),
     ("user grant ann app", ""), ("user roles ann", "app"), ("user revoke ann app", ""),
     ("user list", "ann"), ("user delete ann", ""), ("role delete app", ""),
+    (f"cert bob --cluster-key-file {SCRATCH}/cluster.key --out {SCRATCH}/bob", "client.pem"),
     ("user add root:word", ""), ("user grant root root", ""), ("auth status", SAME),
     ("auth enable", ""), ("get /k --user root:word", "^v$"), ("auth disable --user root:word", ""),
     ("leader drop", "leads next"),
@@ -106,6 +107,8 @@ OTHER_OPTIONS = {
 
 def tool(command, endpoints):
     words = command.split()
+    if "--cluster-key-file" in words:  # it turns TLS on, which these members lack
+        endpoints = ",".join(f"http://{one}" for one in endpoints.split(","))
     at = words.index("--") if "--" in words else len(words)
     words[at:at] = [endpoints] if words[0] == "migrate" else ["--endpoints", endpoints]
     return run([TENURE, *words], typed="put /t v\n")
@@ -322,7 +325,7 @@ def main():
         suite.skip("witness_clients", "openssl is not installed")
         return
     run(["sh", SOURCE / "tests/support/certificates.sh", SCRATCH], seconds=120)
-    (SCRATCH / "cluster.key").write_text("k" * 64)
+    (SCRATCH / "cluster.key").write_text("a" * 64)
     (SCRATCH / "cluster.key").chmod(0o600)
     start_witness()
     three.start(A)

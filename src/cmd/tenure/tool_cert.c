@@ -1,5 +1,5 @@
-/* cert NAME: issue a client's certificate from the cluster key, write its files, and show how to use
- * them. tool_rights.h makes its user. */
+/* cert NAME: issue a client's certificate from the cluster key, write its files, and show how to
+ * use them. tool_rights.h makes its user. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <limits.h>
