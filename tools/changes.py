@@ -1,4 +1,4 @@
-"""Which files differ from the last release. For tools/test_plan.py and tools/lint.py.
+"""Which files differ from the last release. For tools/test_plan.py.
 
 The working tree counts, with the files that git does not know yet. A file that has only moved is
 unchanged. Moving a header changes the lines that include it, so the comparison ignores the folders

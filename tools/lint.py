@@ -6,8 +6,8 @@
     shell    shellcheck
     .js      eslint (.eslintrc.json), and tsc for names and JSDoc types
 
-clang-tidy's path analyzer takes most of the time, so it runs only on the files that differ from the
-last release (changes.py). `make long` runs it on the others too, with --analyze-all.
+clang-tidy's path analyzer takes most of the time, so it runs only on files that are named, or with
+--analyze-all, as in `make long`.
 
 The scripts of one folder are the parts of one page: they share their top-level names.
 
@@ -25,8 +25,6 @@ import re
 import shutil
 import subprocess
 import sys
-
-import changes
 
 HERE = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "afc5a8d9"
@@ -100,12 +98,12 @@ def commands_for_scripts(root: pathlib.Path, scripts: list[str]) -> list[list[st
             *(["tsc", *TSC_FLAGS, *map(str, sorted(folder.glob("*.js")))] for folder in folders)]
 
 
-def commands_for(root: pathlib.Path, names: list[str], analyzed: set[str]) -> list[list[str]]:
+def commands_for(root: pathlib.Path, names: list[str], analyzes: bool) -> list[list[str]]:
     c, python, shell, scripts = ([name for name in names if language_of(root / name) == language]
                                  for language in ("c", "python", "shell", "js"))
     typed = [name for name in python if not name.startswith("tests/")]
     commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}",
-                 *([] if name in analyzed else ["--checks=-clang-analyzer-*"]), name, "--",
+                 *([] if analyzes else ["--checks=-clang-analyzer-*"]), name, "--",
                  *(CXX_FLAGS if name.endswith("pp") else C_FLAGS)] for name in c]
     if c:
         commands.append(["clang-format", f"--style=file:{HERE / '.clang-format'}", "--dry-run",
@@ -138,7 +136,7 @@ def main() -> int:
     parser.add_argument("--since", default=RELEASE, metavar="COMMIT",
                         help="the files of this commit are exempt")
     parser.add_argument("--analyze-all", action="store_true",
-                        help="run the path analyzer also on files that are as in the last release")
+                        help="run the path analyzer on all new files")
     parser.add_argument("files", nargs="*", help="only these of the new files")
     arguments = parser.parse_args()
     root = arguments.root.resolve()
@@ -146,8 +144,7 @@ def main() -> int:
         since = oldest_known(root, arguments.since)
         names = [name for name in (new_files(root, since) if since else [])
                  if language_of(root / name) and name in (arguments.files or [name])]
-        changed = None if arguments.analyze_all else changes.since_last_release(root)
-        commands = commands_for(root, names, set(names) if changed is None else changed)
+        commands = commands_for(root, names, arguments.analyze_all or bool(arguments.files))
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             found = pool.map(lambda one: complaint_of(root, one), commands)
             complaints = [one for one in found if one]

@@ -27,7 +27,7 @@ GOOD = {
 BAD = [
     ("clang-format", "tests/b.c", "int  one(void) { return 1; }\n"),
     ("clang-tidy", "src/b.h", MACRO),
-    ("clang-tidy", "tests/b.c", NULL),
+    ("clang-tidy", "tests/b.c", MACRO),
     ("flake8", "tests/b.py", "import os\n"),
     ("mypy", "tools/b.py", UNTYPED),
     ("shellcheck", "tests/b.sh", "#!/bin/sh\nrm $1\n"),
@@ -60,20 +60,12 @@ def check(name, status, wanted, since="release", tree=None, more=()):
 
 
 def check_analyzer():
-    """The last release has one file that only the path analyzer complains of, and one other."""
-    write("tests/releases/releases.py", 'RELEASES = ("release", "last")\n')
+    """Only the path analyzer complains of this file, which is the only new one."""
     write("src/null.c", NULL)
-    write("src/macro.h", MACRO)
-    commit()
     found = "clang-analyzer-core.NullDereference"
-    check("analyzes_all_without_the_last_release", 1, found, more=["src/null.c"])
-    git("tag", "last")
-    check("checks_the_rest_in_an_unchanged_file", 1, "bugprone-macro", more=["src/macro.h"])
-    git("mv", "src/null.c", "src/moved.c")
-    check("does_not_analyze_a_moved_file", 0, "1 files, 0 complaints", more=["src/moved.c"])
-    check("analyzes_all_on_request", 1, found, more=["--analyze-all", "src/moved.c"])
-    write("src/moved.c", NULL.replace("none", "nothing"))
-    check("analyzes_a_changed_file", 1, found, more=["src/moved.c"])
+    check("leaves_the_analyzer_out", 0, "1 files, 0 complaints", more=["--since=HEAD"])
+    check("analyzes_all_on_request", 1, found, more=["--since=HEAD", "--analyze-all"])
+    check("analyzes_a_named_file", 1, found, more=["src/null.c"])
 
 
 def main():
