@@ -19,6 +19,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "os/file_private.h"
 #include "os/fork.h"
 
 /* The largest single transfer; the kernel's own limit is just below 2^31. */
@@ -390,6 +391,7 @@ static const struct tn__file_operations posix_operations = {
     .open_subdirectory = posix_open_subdirectory,
     .remove_directory = posix_remove_directory,
     .open_path = posix_open_path,
+    .begin_private = tn__file_private_begin,
 };
 
 struct tn__files tn__file_posix(void)

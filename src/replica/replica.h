@@ -125,6 +125,9 @@ struct tn__replica_world {
     /* K2: the group's checkpoint of this slot could not be read for another member. Slot 0: the
      * copy of another member's checkpoint could not be written. May be NULL. */
     void (*transfer_failed)(void *context, uint32_t group, uint64_t slot, int error);
+    /* K2: how far a transfer to or from `peer` has come. May be NULL. */
+    void (*transfer_progress)(void *context, uint32_t group, tn_node_id peer,
+                              const struct tn__transfer_progress *progress);
     /* K6: the files of the group's machines could not be pinned or read. May be NULL. */
     void (*export_failed)(void *context, uint32_t group, int error);
     /* No write of the group has ended for `waits_ns`, and this follows (stall.h). May be NULL. */
@@ -834,6 +837,7 @@ void tn__replica_transfer_message(struct tn__replica_group *group,
 void tn__replica_transfer_post(void *context, uint32_t member, struct tn_log_message *message,
                                const void *bytes, uint32_t count);
 uint32_t tn__replica_transfer_next(void *context, tn_member_set tried);
+void tn__replica_transfer_report(void *context, const struct tn__transfer_progress *progress);
 
 uint32_t tn__replica_check_groups(const struct tn__replica *replica);
 

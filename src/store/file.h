@@ -43,6 +43,8 @@ enum tn__file_mode {
 /* Called for each name of a directory but "." and ".."; false ends the walk. */
 typedef bool (*tn__file_visit)(void *visitor, const char *name);
 
+struct tn__files;
+
 struct tn__file_operations {
     /* Open a directory; with `create` make it if it is missing (its parent must exist), for its
      * owner only. */
@@ -85,6 +87,12 @@ struct tn__file_operations {
     int (*remove_directory)(void *context, tn__file parent, const char *name);
     /* Open a file of the program for reading. Its path may have symbolic links. */
     int (*open_path)(void *context, const char *path, tn__file *file);
+    /* Make a table whose open files do not count against the process's limit, and whose close()
+     * does not end the process's fcntl() locks. It serves one thread at a time, and has only
+     * open_path(), size(), read(), close() and end_private(). NULL: this table is as good. */
+    int (*begin_private)(void *context, struct tn__files *files);
+    /* Free such a table, after closing its files. NULL in all other tables. */
+    void (*end_private)(void *context);
 };
 
 /* A table and what its functions are called with. */

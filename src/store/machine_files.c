@@ -19,6 +19,9 @@
 #define INBOX_STEM_LENGTH 36U
 #define INBOX_NAME_LENGTH 45U
 
+/* Levels of directories that are removed. Each takes stack and two descriptors meanwhile. */
+#define REMOVED_DEPTH_MAX 128U
+
 /* Pieces between two syncs, so that a sync of the log never waits for much. In between, the disk
  * writes while further pieces arrive. */
 #define PIECES_PER_SYNC 512U
@@ -52,13 +55,29 @@ void tn__files_init(struct tn_files *files, const struct tn__checkpoint_place *p
 
 void tn__files_clear(struct tn_files *files)
 {
+    bool is_sender = files->pinned.operations != NULL;
     for (size_t i = 0; i < count_listed(files); i++) {
-        close_if_open(&files->place->machines.files, &listed_file(files, i)->file);
+        close_if_open(is_sender ? &files->pinned : &files->place->machines.files,
+                      &listed_file(files, i)->file);
+    }
+    if (is_sender && files->pinned.operations->end_private != NULL) {
+        files->pinned.operations->end_private(files->pinned.context);
     }
     if (files->list.bytes != NULL) {
         (void)files->place->memory.allocate(files->place->memory.context, files->list.bytes, 0);
     }
     tn__files_init(files, files->place, files->piece_bytes);
+}
+
+uint64_t tn__files_bytes(const struct tn_files *files, uint64_t pieces)
+{
+    uint64_t end = tn__smaller(pieces, files->pieces_count);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < count_listed(files) && listed_file(files, i)->first_piece < end; i++) {
+        const struct tn__machine_file *file = listed_file(files, i);
+        bytes += tn__smaller(file->bytes, (end - file->first_piece) * files->piece_bytes);
+    }
+    return bytes;
 }
 
 /* May the last machine of the list have a further file of this name? */
@@ -127,16 +146,29 @@ static uint32_t sum_of_piece(const struct tn__checkpoint_head *head, uint64_t nu
 
 /* ---- The sender ------------------------------------------------------------------------------ */
 
+static int begin_pinned_table(struct tn_files *files)
+{
+    const struct tn__files *disk = &files->place->machines.files;
+    if (disk->operations->begin_private == NULL) {
+        files->pinned = *disk;
+        return TN_OK;
+    }
+    return disk->operations->begin_private(disk->context, &files->pinned);
+}
+
 void tn__files_begin_machine(struct tn_files *files, uint32_t machine)
 {
     tn_assert(files->machine == 0 && files->error == TN_OK && machine != 0);
     files->machine = machine;
     files->error = append_file(files, machine, "", 0, TN_FILE_NONE);
+    if (files->error == TN_OK && files->pinned.operations == NULL) {
+        files->error = begin_pinned_table(files);
+    }
 }
 
 static int add_by_path(struct tn_files *files, const char *name, const char *path)
 {
-    const struct tn__files *disk = &files->place->machines.files;
+    const struct tn__files *disk = &files->pinned;
     tn__file file = TN_FILE_NONE;
     uint64_t bytes = 0;
     if (name == NULL || path == NULL || !is_new_name(files, name)) {
@@ -177,9 +209,13 @@ const char *tn__files_explain(int error)
     case TN_ERROR_NOT_FOUND:
         return "a file does not exist";
     case TN_ERROR_INVALID:
-        return "a name is empty, has a slash or is used twice, or a path is no regular file";
+        return "a name is empty, has a slash or is used twice, or a path is not valid";
+    case TN_ERROR_IO:
+        return "a path is no regular file, or there was an I/O error";
+    case TN_ERROR_TOO_LARGE:
+        return "there are more than TN_FILES_MAX files";
     case TN_ERROR_NO_MEMORY:
-        return "out of memory, or too many open files";
+        return "out of memory, threads or file descriptors";
     default:
         return tn_strerror(error);
     }
@@ -206,8 +242,8 @@ int tn__files_read_piece(const struct tn_files *files, const struct tn__checkpoi
 {
     struct file_extent extent = extent_of_piece(files, number);
     uint8_t *content = piece + TN_FILES_PIECE_HEADER_BYTES;
-    int error = tn__file_read_all(&files->place->machines.files, extent.file->file, extent.offset,
-                                  content, extent.count);
+    int error =
+        tn__file_read_all(&files->pinned, extent.file->file, extent.offset, content, extent.count);
     if (error == TN_OK) {
         tn__put_u32(piece, sum_of_piece(head, number, content, extent.count));
         *count = TN_FILES_PIECE_HEADER_BYTES + extent.count;
@@ -254,23 +290,41 @@ int tn__files_find_inbox(const struct tn__checkpoint_place *place,
     return error;
 }
 
-static bool unlink_listed(void *context, const char *name)
+struct emptied_directory {
+    const struct tn__files *disk;
+    tn__file handle;
+    uint32_t depth;
+};
+
+static bool remove_listed(void *context, const char *name);
+
+static void remove_subdirectory(const struct emptied_directory *parent, const char *name)
 {
-    const struct tn__open_directory *directory = context;
-    return directory->files.operations->unlink(directory->files.context, directory->handle, name) ==
-           TN_OK;
+    const struct tn__file_operations *operations = parent->disk->operations;
+    void *context = parent->disk->context;
+    struct emptied_directory inner = {.disk = parent->disk, .depth = parent->depth + 1};
+    if (operations->open_subdirectory(context, parent->handle, name, false, &inner.handle) == 0) {
+        (void)operations->list(context, inner.handle, remove_listed, &inner);
+        operations->close(context, inner.handle);
+        (void)operations->remove_directory(context, parent->handle, name);
+    }
+}
+
+/* A name that can't be unlinked may be that of a directory. */
+static bool remove_listed(void *context, const char *name)
+{
+    const struct emptied_directory *directory = context;
+    const struct tn__files *disk = directory->disk;
+    if (disk->operations->unlink(disk->context, directory->handle, name) != TN_OK &&
+        directory->depth < REMOVED_DEPTH_MAX) {
+        remove_subdirectory(directory, name);
+    }
+    return true;
 }
 
 void tn__files_remove_directory(const struct tn__open_directory *parent, const char *name)
 {
-    const struct tn__file_operations *operations = parent->files.operations;
-    void *context = parent->files.context;
-    struct tn__open_directory inner = {.files = parent->files};
-    if (operations->open_subdirectory(context, parent->handle, name, false, &inner.handle) == 0) {
-        (void)operations->list(context, inner.handle, unlink_listed, &inner);
-        operations->close(context, inner.handle);
-        (void)operations->remove_directory(context, parent->handle, name);
-    }
+    remove_subdirectory(&(struct emptied_directory){&parent->files, parent->handle, 0}, name);
 }
 
 void tn__files_remove_inbox(const struct tn__checkpoint_place *place,

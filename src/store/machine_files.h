@@ -33,7 +33,8 @@ struct tn__machine_file {
 
 struct tn_files {
     const struct tn__checkpoint_place *place;
-    struct tn__buffer list; /* of struct tn__machine_file */
+    struct tn__files pinned; /* the table that has the sender's files open; all zero: none */
+    struct tn__buffer list;  /* of struct tn__machine_file */
     uint64_t pieces_count;
     uint32_t piece_bytes; /* of content */
     uint32_t machine;     /* whose pin_files() runs; 0: none does */
@@ -46,6 +47,9 @@ void tn__files_init(struct tn_files *files, const struct tn__checkpoint_place *p
 
 /* Close the files, and empty the list. */
 void tn__files_clear(struct tn_files *files);
+
+/* The bytes of content in the first `pieces` pieces. UINT64_MAX: in all. */
+uint64_t tn__files_bytes(const struct tn_files *files, uint64_t pieces);
 
 /* ---- The sender ------------------------------------------------------------------------------ */
 
@@ -90,7 +94,7 @@ void tn__files_remove_inbox(const struct tn__checkpoint_place *place,
 /* All inboxes of the group but those of its checkpoint. */
 void tn__files_remove_stale(const struct tn__checkpoint_place *place, uint32_t key);
 
-/* A directory in `parent` with all files in it. */
+/* A directory in `parent` with all that is in it. Symbolic links are not followed. */
 void tn__files_remove_directory(const struct tn__open_directory *parent, const char *name);
 
 #endif

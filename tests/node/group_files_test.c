@@ -279,6 +279,10 @@ static void K6_a_member_that_is_behind_gets_the_files(void **state)
     add(1);
     assert_int_equal(balance_at(2), MANY + 2);
     assert_int_equal(members[2].loads, 1);
+    uint32_t sender = members[0].pins > 0 ? 0 : 1;
+    cluster_await_log(&cluster, sender, "finished sending a snapshot to");
+    cluster_await_log(&cluster, 2, "finished receiving a snapshot from");
+    cluster_await_log(&cluster, 2, "bytes in all)");
     cluster_stop(&cluster, 2);
     start(2);
     assert_int_equal(balance_at(2), MANY + 2);

@@ -290,6 +290,30 @@ static void K1_a_tail_of_long_values_is_short(void **unused)
     assert_in_range(tn__checkpoints_first_kept(&checkpoints), 930, 940);
 }
 
+/* 1,000 short values, then 300 of 1 MiB, then short ones again. */
+static void K1_frequent_checkpoints_keep_64_mib_of_log(void **unused)
+{
+    (void)unused;
+    struct tn__checkpoints_options options = checkpoints.options;
+    options.keep_slots = 1024;
+    for (uint64_t period = 2; period <= 50; period *= 5) {
+        tn__checkpoints_init(&checkpoints, &options);
+        uint64_t bytes = 0;
+        for (uint64_t slot = period; slot <= 1500; slot += period) {
+            bytes += period * (slot > 1000 && slot <= 1300 ? MIB : 10);
+            tn__checkpoints_ask(&checkpoints, slot);
+            assert_true(tn__checkpoints_look(&checkpoints, slot, bytes, 1, 1));
+            assert_int_equal(try_at(slot, bytes, 1), 0);
+            uint64_t first = tn__checkpoints_first_kept(&checkpoints);
+            if (slot <= 1024) {
+                assert_int_equal(first, 1);
+            } else if (slot >= 1150) {
+                assert_in_range((slot < 1300 ? slot : 1300) + 1 - first, 63, 64);
+            }
+        }
+    }
+}
+
 static void K1_one_is_due_when_the_state_has_shrunk(void **unused)
 {
     (void)unused;
@@ -456,6 +480,7 @@ int main(void)
         TEST(plain_data_is_saved_and_loaded_by_the_group),
         TEST(after_a_failure_it_pauses_unless_a_program_asks),
         TEST(K1_a_tail_of_long_values_is_short),
+        TEST(K1_frequent_checkpoints_keep_64_mib_of_log),
         TEST(K1_one_is_due_when_the_state_has_shrunk),
         TEST(K3_what_a_program_holds_is_kept),
         TEST(K1_none_is_made_while_a_machine_is_ahead),

@@ -37,6 +37,8 @@ struct member {
     struct tn__sim_disk *disk;
     uint32_t index;
     uint64_t committed;
+    uint32_t reports[TN_TRANSFER_ABANDONED + 1]; /* by stage */
+    struct tn__transfer_progress last_report;
 };
 
 static struct member members[MEMBERS];
@@ -76,6 +78,16 @@ static uint32_t next_member(void *context, tn_member_set tried)
     return TN_TRANSFER_NOBODY;
 }
 
+static void report(void *context, const struct tn__transfer_progress *progress)
+{
+    struct member *member = context;
+    if (progress->stage == TN_TRANSFER_RUNNING) {
+        assert_true(progress->bytes > 0);
+    }
+    member->reports[progress->stage] += 1;
+    member->last_report = *progress;
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -90,6 +102,7 @@ static int set_up(void **state)
             .group = GROUP,
             .context = member,
             .post = post,
+            .report = report,
             .next_member = next_member};
         memcpy(options.cluster_id, cluster_id, sizeof(cluster_id));
         assert_int_equal(options.place.files.operations->open_directory(
@@ -239,6 +252,44 @@ static void K2_a_checkpoint_is_copied_byte_by_byte(void **state)
         look(0);
     }
     assert_int_equal(members[2].transfer.receiver.discarded, 0);
+}
+
+/* With the pauses of step(), the copy takes between 20 and 30 seconds. */
+static void K2_both_sides_report_size_progress_and_end(void **state)
+{
+    (void)state;
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    uint64_t bytes = 0;
+    save(0, 100, 400 * BLOCK_BYTES, GROUP);
+    tn__checkpoint_name(name, GROUP, "");
+    assert_non_null(tn__sim_disk_peek(members[0].disk, name, &bytes));
+    members[0].transfer.options.bytes_per_second = bytes / 13;
+    begin(2);
+    assert_true(run(2, 30 * TN_SECOND));
+    for (uint32_t i = 0; i <= 2; i += 2) {
+        const uint32_t expected[] = {1, 2, 1, 0};
+        assert_memory_equal(members[i].reports, expected, sizeof(expected));
+        assert_int_equal(members[i].last_report.is_sender, i == 0);
+        assert_int_equal(members[i].last_report.member, 2 - i);
+        assert_int_equal(members[i].last_report.slot, 100);
+        assert_int_equal(members[i].last_report.bytes, bytes);
+        assert_int_equal(members[i].last_report.total_bytes, bytes);
+    }
+}
+
+static void K2_both_sides_report_a_copy_that_is_given_up(void **state)
+{
+    (void)state;
+    save(0, 100, 400 * BLOCK_BYTES, GROUP);
+    begin(2);
+    while (members[2].transfer.receiver.kept < 30) {
+        step();
+    }
+    up = 0;
+    assert_false(run(2, 70 * TN_SECOND));
+    const uint32_t expected[] = {1, 0, 0, 1};
+    assert_memory_equal(members[0].reports, expected, sizeof(expected));
+    assert_memory_equal(members[2].reports, expected, sizeof(expected));
 }
 
 /* The sender makes another checkpoint meanwhile, and the connection is cut for a while. */
@@ -431,6 +482,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(K2_a_checkpoint_is_copied_byte_by_byte),
+        TEST(K2_both_sides_report_size_progress_and_end),
+        TEST(K2_both_sides_report_a_copy_that_is_given_up),
         TEST(K2_a_cut_resumes_behind_the_last_piece_of_the_same_file),
         TEST(K2_another_member_sends_its_own_if_the_first_is_gone),
         TEST(K2_a_checkpoint_must_be_ahead_and_of_this_group),

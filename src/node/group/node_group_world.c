@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/lasting.h"
 #include "base/random.h"
+#include "base/text.h"
 #include "node/group/group_name.h"
 #include "node/group/node_group_settings.h"
 #include "node/disk/node_store_fault.h"
@@ -130,6 +131,30 @@ static void world_gives_way(void *context, uint32_t key, enum tn__way_cause caus
     tn__node_log(node, TN_LEVEL_WARNING,
                  "%s: this member transfers the leadership to %s, because %s",
                  tn__group_name(id).text, name, reasons[cause]);
+}
+
+static void world_transfer_progress(void *context, uint32_t key, tn_node_id peer,
+                                    const struct tn__transfer_progress *progress)
+{
+    static const char *const stages[] = {[TN_TRANSFER_STARTED] = "started",
+                                         [TN_TRANSFER_RUNNING] = "still",
+                                         [TN_TRANSFER_COMPLETE] = "finished",
+                                         [TN_TRANSFER_ABANDONED] = "gave up"};
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    char amount[96];
+    struct tn__text text;
+    tn__text_init(&text, amount, sizeof(amount));
+    if (progress->total_bytes != 0) {
+        tn__text_add(&text, ", %llu bytes in all", (unsigned long long)progress->total_bytes);
+    }
+    if (progress->stage == TN_TRANSFER_RUNNING) {
+        tn__text_add(&text, ", %llu bytes so far", (unsigned long long)progress->bytes);
+    }
+    tn__node_member_name(context, peer, name);
+    tn__node_log(context, TN_LEVEL_INFO, "%s: %s %s %s (log index %llu%s)",
+                 tn__group_name(key & TN_GROUP_ID_MAX).text, stages[progress->stage],
+                 progress->is_sender ? "sending a snapshot to" : "receiving a snapshot from", name,
+                 (unsigned long long)progress->slot, amount);
 }
 
 static void world_export_failed(void *context, uint32_t key, int error)
@@ -316,6 +341,7 @@ void tn__groups_world(struct tn__replica_world *world)
     world->keep = world_keep;
     world->notify_log = world_notify;
     world->transfer_failed = tn__store_transfer_failed;
+    world->transfer_progress = world_transfer_progress;
     world->export_failed = world_export_failed;
     world->stalled = tn__store_stalled;
     world->gives_way = world_gives_way;

@@ -120,6 +120,7 @@ struct tn__executor_options {
     void (*post)(void *context, uint32_t member, struct tn_log_message *message, const void *bytes,
                  uint32_t count);
     uint32_t (*next_member)(void *context, tn_member_set tried);
+    void (*report_transfer)(void *context, const struct tn__transfer_progress *progress);
     uint64_t transfer_bytes_per_second;
     /* The executor does not use the caller any more. `is_read`: it came by tn__executor_read(). */
     void (*passed)(void *context, void *caller, bool is_read);

@@ -82,6 +82,7 @@ static void init_transfer(struct tn__executor *executor)
                                             .group = options->checkpoints.key,
                                             .bytes_per_second = options->transfer_bytes_per_second,
                                             .post = options->post,
+                                            .report = options->report_transfer,
                                             .next_member = options->next_member};
     memcpy(transfer.cluster_id, options->checkpoints.cluster_id, sizeof(transfer.cluster_id));
     for (uint32_t i = 0; i < options->machines_count; i++) {

@@ -170,6 +170,7 @@ int tn__replica_executor(struct tn__executor **executor, struct tn__executor_opt
     options->caller_of = caller_of;
     options->post = tn__replica_transfer_post;
     options->next_member = tn__replica_transfer_next;
+    options->report_transfer = tn__replica_transfer_report;
     options->passed = passed;
     options->read_back = read_log_back;
     options->context_of = context_of;

@@ -182,6 +182,19 @@ static uint64_t short_tail(const struct tn__checkpoints *checkpoints, uint64_t s
     return tn__smaller(usual, checkpoints->options.log_bytes_min / slot_bytes) / SHORT_TAIL_PART;
 }
 
+/* With frequent checkpoints the tail reaches back over several of them. */
+static void measure_tail(struct tn__checkpoints *checkpoints)
+{
+    const struct tn__tail_sample last = {checkpoints->slot, checkpoints->executed_then};
+    const struct tn__tail_sample end = {checkpoints->job_slot, checkpoints->job_executed};
+    uint64_t bytes_max = checkpoints->options.log_bytes_min;
+    uint64_t times = (end.bytes - last.bytes) / bytes_max;
+    tn__tail_add_sample(&checkpoints->samples, last, bytes_max);
+    checkpoints->tail_slots = times > 0
+                                  ? (end.slot - last.slot) / times
+                                  : tn__tail_count_slots(&checkpoints->samples, end, bytes_max);
+}
+
 int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
 {
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_SAVING && checkpoints->to == NULL);
@@ -196,9 +209,7 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
     }
     tn_assert(checkpoints->job_slot > checkpoints->slot);
     uint64_t slots = checkpoints->job_slot - checkpoints->slot;
-    uint64_t times = (checkpoints->job_executed - checkpoints->executed_then) /
-                     checkpoints->options.log_bytes_min;
-    checkpoints->tail_slots = times > 0 ? slots / times : checkpoints->tail_slots;
+    measure_tail(checkpoints);
     checkpoints->short_tail_slots =
         checkpoints->job_follows_shrinking ? short_tail(checkpoints, slots) : UINT64_MAX;
     checkpoints->slot = checkpoints->job_slot;
@@ -221,6 +232,7 @@ void tn__checkpoints_received(struct tn__checkpoints *checkpoints, uint64_t slot
     checkpoints->slot = slot;
     checkpoints->bytes = bytes;
     checkpoints->executed_then = executed_bytes;
+    checkpoints->samples.count = 0;
     if (checkpoints->error == TN_ERROR_CANCELLED) { /* it has made way for this one */
         checkpoints->error = TN_OK;
         hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_REST);

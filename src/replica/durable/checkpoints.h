@@ -67,6 +67,7 @@
 #include "base/feature_level.h"
 #include "replica/apply/skipped_slots.h"
 #include "replica/apply/system_state.h"
+#include "replica/durable/log_tail.h"
 #include "store/machine_files.h"
 
 enum tn__checkpoints_state {
@@ -120,10 +121,11 @@ struct tn__checkpoints {
     uint64_t state_bytes_most; /* the highest size of the state since it has last shrunk */
     bool has_shrunk;           /* the state, since the last checkpoint was wanted */
     uint64_t short_tail_slots; /* if the last checkpoint followed that, at most so many are kept */
-    uint64_t tries;            /* that have ended */
-    tn_time wanted_at;         /* when the last try began */
-    tn_time resume_at;         /* PAUSES: until then */
-    int error;                 /* of the last try; 0: it succeeded */
+    struct tn__tail_samples samples;    /* of earlier checkpoints, for `tail_slots` */
+    uint64_t tries;                     /* that have ended */
+    tn_time wanted_at;                  /* when the last try began */
+    tn_time resume_at;                  /* PAUSES: until then */
+    int error;                          /* of the last try; 0: it succeeded */
     uint8_t id[TN_CHECKPOINT_ID_BYTES]; /* of the next file */
 
     /* The job: from WANTED until the loop has it back. */

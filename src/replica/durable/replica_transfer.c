@@ -51,6 +51,17 @@ uint32_t tn__replica_transfer_next(void *context, tn_member_set tried)
     return leader;
 }
 
+void tn__replica_transfer_report(void *context, const struct tn__transfer_progress *progress)
+{
+    const struct tn__replica_group *group = context;
+    const struct tn__replica_world *world = &group->replica->world;
+    if (world->transfer_progress != NULL) {
+        world->transfer_progress(world->context, group->id,
+                                 group->replica->frames.options.members[progress->member],
+                                 progress);
+    }
+}
+
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
 /* The machines are loaded. From here on the log goes on behind the checkpoint. */

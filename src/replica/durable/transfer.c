@@ -64,6 +64,9 @@ static void discard(struct tn__transfer *transfer)
 {
     struct tn__receiver *receiver = &transfer->receiver;
     tn_assert(job_of(&receiver->job) != TN_TRANSFER_GIVEN);
+    if (receiver->state == TN_RECEIVER_COPIES && receiver->kept > 0) {
+        tn__transfer_report_receiver(transfer, TN_TRANSFER_ABANDONED);
+    }
     for (uint32_t i = 0; i < TN_TRANSFER_WINDOW; i++) {
         drop_piece(transfer, &receiver->pieces[i]);
     }
@@ -71,6 +74,8 @@ static void discard(struct tn__transfer *transfer)
     tn__files_clear(&receiver->files);
     hand_on_job(&receiver->job, TN_TRANSFER_FREE);
     receiver->id = receiver->next = receiver->asked = receiver->kept = receiver->files_from = 0;
+    receiver->file_bytes = 0;
+    receiver->report_at = 0;
     receiver->silent = 0;
 }
 
@@ -199,6 +204,7 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
         return;
     }
     receiver->kept = receiver->job_end;
+    tn__transfer_report_written(transfer, now);
     if (receiver->job_whole || receiver->kept >= receiver->failed_end) {
         receiver->failed_end = 0;
     }
@@ -208,6 +214,7 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
         close_file(transfer, &receiver->file);
         receiver->state = TN_RECEIVER_WHOLE;
         receiver->again_at = now + LOADS_NS;
+        tn__transfer_report_receiver(transfer, TN_TRANSFER_COMPLETE);
     }
 }
 
@@ -312,6 +319,7 @@ static void send_pieces(struct tn__transfer *transfer, tn_time now)
         drop_piece(transfer, &sender->pieces[i]);
         sender->sent += 1;
     }
+    tn__transfer_report_sent(transfer, now);
     sender->id = sender->file != TN_FILE_NONE ? id_of(&sender->head) : 0;
     sender->exports = sender->id != 0 && sender->job_exports;
     sender->slot = sender->head.slot;
@@ -364,6 +372,7 @@ static bool look_at_sender(struct tn__transfer *transfer, tn_time now)
     if (sender->id != 0 && now >= sender->heard + HOLD_NS) {
         close_file(transfer, &sender->file);
         sender->id = 0;
+        tn__transfer_report_closed(transfer);
     }
     return false;
 }

@@ -88,6 +88,22 @@ struct tn__exporter {
     void (*end)(void *context);
 };
 
+enum tn__transfer_stage {
+    TN_TRANSFER_STARTED = 0,
+    TN_TRANSFER_RUNNING, /* reported every ten seconds */
+    TN_TRANSFER_COMPLETE,
+    TN_TRANSFER_ABANDONED,
+};
+
+struct tn__transfer_progress {
+    enum tn__transfer_stage stage;
+    bool is_sender;
+    uint32_t member; /* the other side */
+    uint64_t slot;
+    uint64_t bytes;       /* sent or written so far, of the checkpoint and the machines' files */
+    uint64_t total_bytes; /* 0: unknown. A receiver learns it with the checkpoint's last block */
+};
+
 struct tn__transfer_options {
     struct tn__checkpoint_place place;
     uint8_t cluster_id[16];
@@ -100,6 +116,8 @@ struct tn__transfer_options {
     /* A member to ask that is connected and not in `tried`. Members that are known to be ahead come
      * first, and the leader is the last of them. TN_TRANSFER_NOBODY: there is none. */
     uint32_t (*next_member)(void *context, tn_member_set tried);
+    /* For messages to people. May be NULL. */
+    void (*report)(void *context, const struct tn__transfer_progress *progress);
     struct tn__exporter exporter;
 };
 
@@ -124,7 +142,8 @@ struct tn__receiver {
     uint32_t failures;   /* of the own disk, since a checkpoint is needed */
     uint64_t failed_end; /* the disk works again when all pieces below this one are written */
     uint32_t failed_piece_bytes; /* the usual length of those pieces */
-    int fault;           /* the error of the first of them, until the replica takes it; 0: none */
+    int fault;         /* the error of the first of them, until the replica takes it; 0: none */
+    tn_time report_at; /* when progress is reported next; 0: the start is not reported yet */
 
     struct tn__piece pieces[TN_TRANSFER_WINDOW];
     uint64_t job_end;  /* write the pieces from `kept` to before this one */
@@ -134,6 +153,7 @@ struct tn__receiver {
     bool job_whole;    /* the last piece is written and synced */
     struct tn__checkpoint_head head;
     tn__file file;         /* open while pieces are written */
+    uint64_t file_bytes;   /* written to it so far */
     uint64_t files_from;   /* the piece after the last block; 0: that block has not come yet */
     struct tn_files files; /* that follow it */
 
@@ -166,6 +186,9 @@ struct tn__sender {
     bool exports;      /* the file that is open is an export */
     int export_error;  /* of the last export that has failed; 0: a later one has not */
     int export_fault;  /* the same when it has changed, until the replica takes it */
+
+    tn_member_set receivers; /* have been sent the first piece of the open file, but not the last */
+    tn_time report_at;       /* when progress is reported next */
 
     _Atomic uint32_t job; /* enum tn__transfer_job */
     uint32_t job_member;  /* for which member pieces are read */

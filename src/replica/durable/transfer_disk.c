@@ -82,6 +82,7 @@ static int write_piece(struct tn__transfer *transfer, uint64_t number,
         return TN_ERROR_DAMAGED;
     }
     uint64_t offset = tn__checkpoint_block_offset(&receiver->head, number - 1);
+    receiver->file_bytes = offset + piece->count;
     error = tn__file_write_all(files, receiver->file, offset, piece->bytes, piece->count);
     if (error == TN_OK && is_last) {
         return end_blocks(transfer, number);
@@ -172,15 +173,6 @@ static int open_newest(struct tn__transfer *transfer)
         tn__transfer_close_sent(transfer);
     }
     return error;
-}
-
-/* The number of pieces: the header, and one for each block. A file without any block counts as
- * having one, which is then found missing. */
-static uint64_t count_pieces(const struct tn__sender *sender)
-{
-    uint64_t first = tn__checkpoint_block_offset(&sender->head, 0);
-    uint64_t bytes = sender->file_bytes > first ? sender->file_bytes - first : 1;
-    return 1 + (bytes + sender->head.block_bytes - 1) / sender->head.block_bytes;
 }
 
 /* Errors: TN_ERROR_DAMAGED, TN_ERROR_NO_MEMORY, those of the files. */

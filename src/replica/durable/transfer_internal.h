@@ -45,7 +45,27 @@ static inline uint64_t id_of(const struct tn__checkpoint_head *head)
     return id != 0 ? id : 1;
 }
 
+/* The number of pieces: the header, and one for each block. A file without any block counts as
+ * having one, which is then found missing. */
+static inline uint64_t count_pieces(const struct tn__sender *sender)
+{
+    uint64_t first = tn__checkpoint_block_offset(&sender->head, 0);
+    uint64_t bytes = sender->file_bytes > first ? sender->file_bytes - first : 1;
+    return 1 + (bytes + sender->head.block_bytes - 1) / sender->head.block_bytes;
+}
+
 /* Close the sender's file, and end its export if it is one. The caller owns the sender's job. */
 void tn__transfer_close_sent(struct tn__transfer *transfer);
+
+/* ---- transfer_progress.c --------------------------------------------------------------------- */
+
+void tn__transfer_report_receiver(const struct tn__transfer *transfer,
+                                  enum tn__transfer_stage stage);
+/* The receiver has written further pieces. */
+void tn__transfer_report_written(struct tn__transfer *transfer, tn_time now);
+/* The sender has sent the pieces of its job. Its `id` and `slot` are still those from before. */
+void tn__transfer_report_sent(struct tn__transfer *transfer, tn_time now);
+/* The sender has closed its file. */
+void tn__transfer_report_closed(struct tn__transfer *transfer);
 
 #endif
