@@ -15,10 +15,13 @@ import hashlib
 import os
 import pickle
 import random
+import signal
 import subprocess
 import sys
 import tempfile
+import time
 import traceback
+import warnings
 from typing import Any, Callable
 
 import tenure_node
@@ -143,10 +146,13 @@ class _Program:
         hashes = child.stdout.split()[-len(values):]
         return list(map(int, hashes)) if child.returncode == 0 else None
 
-    def outcomes_in_fork(self, values: list[bytes]) -> list[int]:
+    def outcomes_in_fork(self, values: list[bytes], seconds: int) -> list[int]:
+        """Returns no outcomes if the child fails, or takes longer than `seconds`."""
         with tempfile.TemporaryFile("w+") as file:
             if (child := os.fork()) == 0:
                 try:
+                    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+                    signal.alarm(seconds)
                     print(*self.outcomes(values), file=file, flush=True)
                 except BaseException:
                     traceback.print_exc()
@@ -229,8 +235,20 @@ class _Simulation:
 
 
 def _compare_processes(program: _Program, values: list[bytes], seed: int) -> None:
+    began = time.monotonic()
     own = program.outcomes(values)
-    others = program.outcomes_in_new_interpreter(values) or program.outcomes_in_fork(values)
+    # A child of fork() may wait for ever for a thread of the engine, which only its parent has.
+    has_threads = len(os.listdir("/proc/self/task")) > 1
+    seconds = 3 + int(10 * (time.monotonic() - began)) if has_threads else _CHILD_SECONDS
+    others = (program.outcomes_in_new_interpreter(values)
+              or program.outcomes_in_fork(values, seconds))
+    if not others:
+        text = ("the machine did not finish in a child of fork(). If it can't run there, define it "
+                "and its digest in a module that a new interpreter can import")
+        if not has_threads:
+            raise Fault(f"Seed {seed}: {text}.", seed, 0)
+        warnings.warn(f"A dependence on the process was not checked: {text}.", stacklevel=3)
+        return
     for slot, (value, outcome) in enumerate(zip(values, own), 1):
         if others[slot - 1:slot] != [outcome]:
             raise Fault(f"Seed {seed}: two members differ after slot {slot}, whose value is "

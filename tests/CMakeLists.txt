@@ -73,6 +73,8 @@ foreach(program IN LISTS test_programs)
         TN_BINARY_DIR="${CMAKE_BINARY_DIR}")
     target_link_libraries(${program} PRIVATE test_support tenure_cmd tenure_judges)
 endforeach()
+target_sources(engines_tests PRIVATE engines/leveldb_machine.c)
+target_link_libraries(engines_tests PRIVATE leveldb)
 
 # What tests/cluster/*.test.py starts: build/tests/<stem>.
 file(GLOB cluster_sources CONFIGURE_DEPENDS cluster/*.c)

@@ -7,11 +7,16 @@
  * That finds:
  *   - an execute() that depends on the clock, on its process or on the member;
  *   - a save() that leaves something out, and a load() that adds to the old state;
- *   - a covered() that is ahead of what a crash keeps;
+ *   - a covered() that is ahead of what a crash keeps, and a slot that is stored apart from
+ *     its state;
  *   - files that change between pin_files() and unpin_files().
  * It also fails if the digest never changes, or if covered() never rises.
  *
- * The same seed gives the same run, if the machine is deterministic.
+ * The same seed gives the same run, if the machine and its files are deterministic.
+ *
+ * The machine's engine may have threads of its own. A crash keeps its files as they are at one
+ * moment, so those threads must pause now and then. Their timing changes the files, and so the run:
+ * if a seed does not show a fault again, run all seeds.
  *
  * It does not see the machine's own system calls. A crash keeps the machine's files as kill -9
  * would, so a missing fsync() is not found, and no crash falls within one of the machine's
@@ -44,8 +49,9 @@ struct tn_sim_options {
      * member: it is empty at first, and keeps the files over a restart. Return NULL on failure.
      * [only with `data_bytes`: a copy of the machine's `data`] */
     void *(*open)(void *context, const char *directory);
-    /* Free the state. The member has crashed: what this writes to its directory is dropped.
-     * [nothing is freed] */
+    /* Free the state, release its locks, and end its threads' work. The member has crashed, maybe
+     * before commit(), so abort an open transaction. What this writes to the directory is dropped.
+     * So is the work of the unpin_files() that precedes it. [nothing is freed] */
     void (*close)(void *context, void *data);
     /* Write a value to propose, and return its length. Derive it from `random` alone, such as by
      * tn_sim_below(). Few keys are better than many, because faults show when several values change
@@ -65,7 +71,8 @@ struct tn_sim_options {
     uint64_t seed;         /* the first seed. [1] */
     uint32_t seeds_count;  /* [100] */
     uint32_t values_count; /* values to propose with each seed. [200] */
-    /* 1: do not call fork(). [0: the values are also executed once in a child process] */
+    /* 1: do not call fork(). [0: the values are also executed once in a child process. If that
+     * does not finish, and the program has threads, it is no fault, and the report mentions it] */
     uint64_t no_fork;
 };
 
@@ -86,7 +93,7 @@ struct tn_sim_report {
  *
  * Errors, each with `report->text`: TN_ERROR_MACHINE (a fault was found), TN_ERROR_INVALID (an
  * option is missing), TN_ERROR_VERSION (the two libraries differ), TN_ERROR_OLD_LIBRARY,
- * TN_ERROR_IO (the directory can't be used). */
+ * TN_ERROR_IO (the directory can't be used, or its files never stop changing). */
 TN_SIZED int tn_sim_run(const struct tn_sim_options *options, struct tn_sim_report *report);
 
 /* Return a number below `bound`, which is at least 1, and advance `*random`. */

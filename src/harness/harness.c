@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define XXH_INLINE_ALL
@@ -25,6 +26,9 @@
 #define SEEDS_DEFAULT 100U
 #define VALUES_DEFAULT 200U
 #define SHOWN_VALUE_BYTES 100U
+
+/* With less free space, a full disk is a suspect. */
+#define LOW_SPACE_BYTES (1U << 20)
 
 enum sim_struct {
 #define STRUCT_ID(id, name) STRUCT_##name = (id),
@@ -44,6 +48,22 @@ uint64_t tn_sim_hash(uint64_t hash, const void *bytes, size_t count)
 
 /* ---- The report ------------------------------------------------------------------------------ */
 
+static void add_to_report(struct tn_sim_report *report, const char *sentence)
+{
+    size_t length = strlen(report->text);
+    snprintf(report->text + length, sizeof(report->text) - length, " %s", sentence);
+}
+
+static void suspect_space(struct tn__harness *harness)
+{
+    struct statvfs status;
+    if (statvfs(harness->root, &status) == 0 && status.f_blocks > 0 &&
+        status.f_bavail * status.f_frsize < LOW_SPACE_BYTES) {
+        add_to_report(&harness->report, "A further suspect: the file system of the option "
+                                        "`directory` is nearly full.");
+    }
+}
+
 void tn__harness_object(struct tn__harness *harness, uint64_t slot, const char *format, ...)
 {
     struct tn_sim_report *report = &harness->report;
@@ -58,16 +78,44 @@ void tn__harness_object(struct tn__harness *harness, uint64_t slot, const char *
     va_start(arguments, format);
     vsnprintf(report->text + length, sizeof(report->text) - (size_t)length, format, arguments);
     va_end(arguments);
+    suspect_space(harness);
+}
+
+static void report_path(struct tn__harness *harness, const char *path, const char *advice)
+{
+    if (harness->error == TN_OK) {
+        harness->error = TN_ERROR_IO;
+        snprintf(harness->report.text, sizeof(harness->report.text), "%.700s can't be used: %s. %s",
+                 path, strerror(errno), advice);
+    }
+}
+
+/* For an error below the root, which the harness could create. */
+static const char *advice_for(int error)
+{
+    switch (error) {
+    case ENOSPC:
+    case EDQUOT:
+        return "Name a place with more space in the option `directory`.";
+    case EMFILE:
+    case ENFILE:
+        return "close() may leave files open, or `ulimit -n` is too low for five members.";
+    case EBUSY:
+        return "A thread of the machine changes its files without a pause, so a crash can't be "
+               "simulated. Let it pause in this test.";
+    case ENOENT:
+    case EEXIST:
+    case ENOTEMPTY:
+        return "A thread of the machine may still run after close(), or the machine has removed "
+               "its directory.";
+    default:
+        return "Check the files that the machine makes there, and the file system.";
+    }
 }
 
 void tn__harness_io_failed(struct tn__harness *harness, const char *path)
 {
-    if (harness->error == TN_OK) {
-        harness->error = TN_ERROR_IO;
-        snprintf(harness->report.text, sizeof(harness->report.text),
-                 "%.800s can't be used: %s. Name another place in the option `directory`.", path,
-                 strerror(errno));
-    }
+    report_path(harness, path, advice_for(errno));
 }
 
 void tn__harness_show(char text[TN_HARNESS_SHOWN_BYTES], const void *bytes, size_t count)
@@ -85,7 +133,7 @@ void tn__harness_show(char text[TN_HARNESS_SHOWN_BYTES], const void *bytes, size
 
 /* ---- The program's functions ----------------------------------------------------------------- */
 
-void *tn__harness_open(struct tn__harness *harness, const char *directory)
+void *tn__harness_open(struct tn__harness *harness, const char *directory, bool has_crashed)
 {
     const struct tn_sim_options *options = &harness->options;
     if (options->open == NULL) {
@@ -97,7 +145,10 @@ void *tn__harness_open(struct tn__harness *harness, const char *directory)
     if (data == NULL) {
         tn__harness_object(
             harness, 0,
-            "open() has failed in the directory of a member that is new, or has crashed.");
+            "open() has failed %s close() has not released a lock, a file or a mapping of an "
+            "earlier state.",
+            has_crashed ? "after a crash. Either it can't use the files as kill -9 leaves them, or"
+                        : "in an empty directory. Either it can't create a new state, or");
     }
     return data;
 }
@@ -248,7 +299,7 @@ static void run_in_directory(struct tn__harness *harness)
     int length = snprintf(harness->root, sizeof(harness->root), "%s/tenure-sim-XXXXXX", parent);
     errno = ENAMETOOLONG;
     if ((size_t)length >= sizeof(harness->root) || mkdtemp(harness->root) == NULL) {
-        tn__harness_io_failed(harness, parent);
+        report_path(harness, parent, "Name another place in the option `directory`.");
         return;
     }
     run_seeds(harness);
@@ -272,6 +323,10 @@ int tn_sim_run_sized(const struct tn_size *sizes, const struct tn_sim_options *o
                  " crashes, %" PRIu64 " loads and %" PRIu64 " new members.",
                  harness.options.seeds_count, own->executions, own->crashes, own->loads,
                  own->newcomers);
+        if (harness.has_skipped_child) {
+            add_to_report(own, "A dependence on the process was not checked: the machine did not "
+                               "finish in a child of fork(), which lacks this process's threads.");
+        }
     }
     size_t bytes = bytes_of(sizes, STRUCT_tn_sim_report);
     memset(report, 0, bytes);

@@ -5,6 +5,7 @@
  *   harness_member.c     the machine of one member: it calls the program's, and judges each call
  *   harness_replay.c     the same values once more: later, and in another process
  *   harness_directory.c  the members' real directories
+ *   harness_image.c      what a crash leaves of such a directory
  *
  * The first member that executes a slot sets its digest and its result. Each other execution, load
  * and restart is compared with that. */
@@ -26,9 +27,10 @@ struct tn__harness {
     struct tn_sim_report report;
     int error; /* the first one; the report has its text */
     uint64_t seed;
-    uint64_t last_digest;                  /* of the replay */
-    bool has_changed;                      /* a value of the replay has changed the digest */
-    bool has_covered_risen;                /* at any member, between two starts or loads */
+    uint64_t last_digest;   /* of the replay */
+    bool has_changed;       /* a value of the replay has changed the digest */
+    bool has_covered_risen; /* at any member, between two starts or loads */
+    bool has_skipped_child; /* the replay in a child process has not come to its end */
     char root[TN_HARNESS_PATH_BYTES - 64]; /* of all directories */
 };
 
@@ -48,11 +50,14 @@ struct tn__harness_member {
     uint32_t index;
     void *data;              /* of the program's machine; NULL: the member is down */
     uint64_t slot;           /* of the last value that the state has */
-    uint64_t covered;        /* what covered() has returned just before the last crash */
+    uint64_t covered;        /* what covered() has returned last */
     uint64_t first_covered;  /* and after the last start or load_files() */
     bool has_run;            /* before, with this directory */
     bool was_loaded;         /* since its start */
     bool has_failed_call;    /* a retry or a rollback, since its last execution */
+    bool is_in_run;          /* it has executed values that are not committed yet */
+    bool owes_unpin;         /* unpin_files() is held back until the crash has happened */
+    bool has_crashed_pinned; /* since its last pin_files() */
     uint32_t failures;       /* of commit(), in a row */
     tn__file inboxes;        /* a real directory */
     struct tn_files *pinned; /* NULL: no files are */
@@ -67,6 +72,7 @@ struct tn__harness_cluster {
     struct tn__harness *harness;
     struct tn__world *world;
     uint64_t random;
+    uint32_t crashes;     /* so far */
     uint32_t values_left; /* to propose */
     bool is_calm;         /* no further fault begins */
     bool has_first_digest;
@@ -85,7 +91,7 @@ tn__harness_object(struct tn__harness *harness, uint64_t slot, const char *forma
 void tn__harness_io_failed(struct tn__harness *harness, const char *path);
 
 /* The program's functions, or their defaults. open() returns NULL after an objection. */
-void *tn__harness_open(struct tn__harness *harness, const char *directory);
+void *tn__harness_open(struct tn__harness *harness, const char *directory, bool has_crashed);
 void tn__harness_close(const struct tn__harness *harness, void *data);
 /* It also checks the invariant. */
 uint64_t tn__harness_digest(struct tn__harness *harness, void *data, uint64_t slot);
@@ -128,7 +134,14 @@ void tn__harness_replay_end(struct tn__harness *harness, struct tn__harness_repl
 bool tn__harness_remove_tree(const char *path);
 /* Make it anew, and empty. */
 bool tn__harness_empty_directory(const char *path);
-/* `to` must not exist. Sockets, pipes and devices are left out. */
-bool tn__harness_copy_tree(const char *from, const char *to);
+
+/* ---- harness_image.c: each returns false with errno set -------------------------------------- */
+
+/* Read a directory as it is at one moment. `image` is all zero, and the caller frees its bytes.
+ * EBUSY: the files never stop changing. */
+bool tn__harness_read_image(struct tn__buffer *image, const char *path);
+/* Create that directory again. It must not exist. Sockets, pipes and devices are left out, and hard
+ * links become copies. */
+bool tn__harness_write_image(const struct tn__buffer *image);
 
 #endif

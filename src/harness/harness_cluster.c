@@ -118,7 +118,8 @@ static void expect_loads(struct tn__harness_cluster *cluster)
                 cluster->harness, cluster->members[i].slot,
                 "member %c %s. That is not the slot that the sender had executed at pin_files(). "
                 "pin_files() must bring the files up to date, and name all of them. load_files() "
-                "must move them out of its directory, and read them.",
+                "must move them out of its directory, and read them. covered() must then return "
+                "exactly their slot.",
                 'a' + i, cluster->members[i].origin);
         }
     }

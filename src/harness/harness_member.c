@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/random.h"
 #include "base/text.h"
 #include "check/growing_array.h"
@@ -21,6 +22,10 @@
 #define FAILURES_MAX 10U
 
 #define CRASH_BEFORE_COMMIT_ONE_IN 100U
+
+/* So rarely is covered() called just before a crash. That finds one that is ahead of the files. But
+ * it may sync, so most crashes come without it. */
+#define COVERED_BEFORE_CRASH_ONE_IN 4U
 
 #define NAME(index) ((char)('a' + (index)))
 #define OBJECT(member, slot, ...) tn__harness_object((member)->cluster->harness, slot, __VA_ARGS__)
@@ -107,7 +112,7 @@ static void report_execution(const struct tn__harness_member *member,
     OBJECT(member, own->slot,
            "two members have different %s after slot %" PRIu64
            ", whose value is %s. Member %c %s%s. %s %c %s%s. Look for a use of the clock, "
-           "random numbers, addresses, global variables or the directory's name%s%s.",
+           "random numbers, addresses, global variables, threads or the directory's name%s%s.",
            own->digest != first->digest ? "digests" : "results", own->slot, shown,
            NAME(own->member), own->origin, own->was_proposer ? proposer : "",
            earlier(member, first), NAME(first->member), first->origin,
@@ -142,29 +147,65 @@ static void judge_execution(struct tn__harness_member *member, const struct tn_e
 
 /* ---- Files ----------------------------------------------------------------------------------- */
 
+/* The pieces of a simulated transfer are too short to read each file by them so often. */
 static uint64_t hash_files(const struct tn_files *files)
 {
-    static const struct tn__checkpoint_head head;
-    uint8_t piece[TN_FILES_PIECE_HEADER_BYTES + TN_CHECKPOINT_BLOCK_BYTES_MIN];
+    const struct tn__machine_file *list = (const void *)files->list.bytes;
+    uint8_t chunk[65536];
     uint64_t hash = 0;
-    tn_assert(files->piece_bytes == TN_CHECKPOINT_BLOCK_BYTES_MIN);
-    for (uint64_t i = 0; i < files->pieces_count; i++) {
-        uint32_t count = 0;
-        int error = tn__files_read_piece(files, &head, i, piece, &count);
-        hash = tn_sim_hash(hash, piece, error == TN_OK ? count : 0);
+    for (size_t i = 0; i < files->list.length / sizeof(list[0]); i++) {
+        for (uint64_t at = 0; at < list[i].bytes; at += sizeof(chunk)) {
+            size_t count = (size_t)tn__smaller(sizeof(chunk), list[i].bytes - at);
+            int error = tn__file_read_all(&files->pinned, list[i].file, at, chunk, count);
+            hash = tn_sim_hash(hash, chunk, error == TN_OK ? count : 0);
+        }
     }
     return hash;
 }
 
-static void expect_files_unchanged(const struct tn__harness_member *member, const char *function)
+/* `suspects`: the functions that have run since the last check. */
+static void expect_files_unchanged(const struct tn__harness_member *member, const char *suspects)
 {
     if (member->pinned != NULL && hash_files(member->pinned) != member->pinned_hash) {
-        OBJECT(member, member->slot,
-               "%s of slot %" PRIu64
-               " has changed a pinned file of member %c. Until unpin_files(), only append to such "
-               "a file, or rename another one over it.",
-               function, member->slot, NAME(member->index));
+        OBJECT(
+            member, member->slot,
+            "%s or a thread of the machine has changed a pinned file of member %c, at slot %" PRIu64
+            ". Until unpin_files(), only append to such a file, delete it, or rename another one "
+            "over it. If the engine writes in place, pin a copy. Leave out lock files.",
+            suspects, NAME(member->index), member->slot);
     }
+}
+
+static void finish_unpin(struct tn__harness_member *member)
+{
+    if (member->owes_unpin && program_of(member)->unpin_files != NULL) {
+        program_of(member)->unpin_files(member->data, 0);
+    }
+    member->owes_unpin = false;
+}
+
+/* After pin_files() has returned `error`. */
+static void judge_pin(struct tn__harness_member *member, const struct tn_files *files, int error)
+{
+    if (files->error != TN_OK) {
+        OBJECT(member, member->slot,
+               "pin_files() of member %c has named a file that can't be sent: %s.%s",
+               NAME(member->index), tn__files_explain(files->error),
+               files->error == TN_ERROR_NOT_FOUND
+                   ? " The path is wrong, the file is not written yet, or a thread of the machine "
+                     "has deleted it."
+                   : "");
+    } else if (error != TN_OK && member->has_crashed_pinned) {
+        OBJECT(member, member->slot,
+               "pin_files() has failed at member %c: %s. The member had crashed with pinned files, "
+               "so what unpin_files() removes may still be there.",
+               NAME(member->index), tn_strerror(error));
+    }
+    expect_success(member, "pin_files()", error);
+    if (error == TN_OK && !has_failed(member) && !member->has_failed_call) {
+        expect_state(member, member->slot, "The digest has changed in pin_files().");
+    }
+    member->has_crashed_pinned = false;
 }
 
 static int pin_files(void *data, uint32_t group, struct tn_files *files)
@@ -173,13 +214,9 @@ static int pin_files(void *data, uint32_t group, struct tn_files *files)
     if (has_failed(member)) {
         return TN_ERROR_CANCELLED;
     }
+    finish_unpin(member);
     int error = program_of(member)->pin_files(member->data, group, files);
-    if (files->error != TN_OK) {
-        OBJECT(member, member->slot,
-               "pin_files() of member %c has named a file that can't be sent: %s.",
-               NAME(member->index), tn__files_explain(files->error));
-    }
-    expect_success(member, "pin_files()", error);
+    judge_pin(member, files, error);
     if (error == TN_OK) {
         member->pinned = files;
         member->pinned_hash = hash_files(files);
@@ -187,18 +224,21 @@ static int pin_files(void *data, uint32_t group, struct tn_files *files)
     return error;
 }
 
+/* The world closes the group of a member that crashes. kill -9 would unpin nothing. */
 static void unpin_files(void *data, uint32_t group)
 {
+    (void)group;
     struct tn__harness_member *member = data;
     member->pinned = NULL;
-    if (program_of(member)->unpin_files != NULL) {
-        program_of(member)->unpin_files(member->data, group);
+    member->owes_unpin = true;
+    if (!member->cluster->world->processes[member->index].is_dying) {
+        finish_unpin(member);
     }
 }
 
 static uint64_t covered(void *data, uint32_t group)
 {
-    const struct tn__harness_member *member = data;
+    struct tn__harness_member *member = data;
     uint64_t slot = has_failed(member) ? 0 : program_of(member)->covered(member->data, group);
     const struct tn__harness_record *last = record_at(member->cluster, UINT64_MAX);
     if (slot > (last != NULL ? last->slot : 0)) {
@@ -209,6 +249,8 @@ static uint64_t covered(void *data, uint32_t group)
         return 0;
     }
     member->cluster->harness->has_covered_risen |= slot > member->first_covered;
+    member->covered = slot;
+    expect_files_unchanged(member, "covered()");
     return slot;
 }
 
@@ -245,8 +287,20 @@ static int load_files(void *data, uint32_t group, const char *directory)
     }
     char files[TN_HARNESS_ORIGIN_BYTES / 2];
     list_files(files, sizeof(files), directory);
-    int error = program_of(member)->load_files(member->data, group, directory);
-    expect_success(member, "load_files()", error);
+    for (uint32_t i = 0; i < member->cluster->world->nodes_count; i++) { /* one is the sender */
+        expect_files_unchanged(&member->cluster->members[i], "execute()");
+    }
+    finish_unpin(member);
+    int error = has_failed(member) ? TN_ERROR_CANCELLED
+                                   : program_of(member)->load_files(member->data, group, directory);
+    if (error != TN_OK) {
+        OBJECT(member, member->slot,
+               "load_files() has failed at member %c: %s. It had got these files: %s. Either it is "
+               "wrong, or pin_files() has left out a file, or has listed them while a thread "
+               "changed them.",
+               NAME(member->index), tn_strerror(error), files);
+    }
+    member->is_in_run = false;
     uint64_t slot = first_covered(member, group);
     if (!has_failed(member)) {
         member->cluster->harness->report.loads += 1;
@@ -256,7 +310,8 @@ static int load_files(void *data, uint32_t group, const char *directory)
                  slot);
         expect_state(
             member, slot,
-            "pin_files() must add the whole state, and load_files() must replace the whole state.");
+            "pin_files() must add the whole state, and load_files() must replace the whole state, "
+            "also in memory. Or the slot in the files is not that of their state.");
     }
     return error;
 }
@@ -273,6 +328,7 @@ static int execute(void *data, const struct tn_execution *execution)
     executor->reply.count = 0; /* after a rollback it has the result of another value */
     int result = program_of(member)->execute(member->data, execution);
     member->cluster->harness->report.executions += 1;
+    member->is_in_run = program_of(member)->commit != NULL;
     member->has_failed_call = member->has_failed_call || result == TN_EXECUTE_RETRY;
     if (result == TN_EXECUTE_UNKNOWN ||
         (result == TN_EXECUTE_RETRY && execution->retries >= FAILURES_MAX)) {
@@ -321,12 +377,16 @@ static int commit(void *data, uint32_t group, uint64_t slot)
     member->failures = error == TN_OK ? 0 : member->failures + 1;
     if (member->failures == FAILURES_MAX) {
         OBJECT(member, slot,
-               "commit() of slot %" PRIu64 " fails again and again at member %c. It %s.", slot,
-               NAME(member->index), member->origin);
+               "commit() of slot %" PRIu64 " fails again and again at member %c: %s. It %s.", slot,
+               NAME(member->index), error == TN_ROLLED_BACK ? "it rolls back" : tn_strerror(error),
+               member->origin);
     } else if (error == TN_OK) {
-        expect_state(member, slot,
-                     "Its digest has changed in commit(). It must not depend on where a run ends.");
-        expect_files_unchanged(member, "execute() or commit()");
+        member->is_in_run = false;
+        expect_state(
+            member, slot,
+            "The digest has changed in commit(). Either digest() misses values that are not "
+            "committed yet, or it includes the stored slot, or commit() changes the state.");
+        expect_files_unchanged(member, "execute(), commit()");
     }
     return error;
 }
@@ -405,12 +465,14 @@ static int load(void *data, uint32_t group, struct tn_checkpoint *from)
 
 static void judge_start(struct tn__harness_member *member)
 {
+    uint64_t before = member->covered;
     uint64_t slot = program_of(member)->covered != NULL ? first_covered(member, 0) : 0;
-    if (slot < member->covered) {
-        OBJECT(member, member->covered,
+    if (slot < before) {
+        OBJECT(member, before,
                "covered() of member %c has returned %" PRIu64 " before a crash, and %" PRIu64
-               " after it. It must return only what the files have already. Before, the member %s.",
-               NAME(member->index), member->covered, slot, member->origin);
+               " after it. Either it returns more than the files have, or open() does not find or "
+               "read all of them. Before, the member %s.",
+               NAME(member->index), before, slot, member->origin);
     }
     member->was_loaded = slot > 0;
     if (slot > 0) {
@@ -422,7 +484,8 @@ static void judge_start(struct tn__harness_member *member)
     }
     expect_state(member, slot,
                  member->has_run ? "The files must have exactly the values up to covered(). Store "
-                                   "the slot and the state together."
+                                   "the slot and the state together. If they are, a part of the "
+                                   "state is not stored, or open() does not read it."
                                  : "All members must begin with the same state, and the digest "
                                    "must not depend on the directory or on addresses.");
     member->has_run = true;
@@ -453,29 +516,38 @@ void tn__harness_member_open(void *context, uint32_t process, struct tn_state_ma
         tn__harness_io_failed(cluster->harness, member->inboxes_path);
     }
     *files = (struct tn__open_directory){tn__file_posix(), member->inboxes, member->inboxes_path};
-    member->data = has_failed(member) ? NULL : tn__harness_open(cluster->harness, member->path);
+    member->data = has_failed(member)
+                       ? NULL
+                       : tn__harness_open(cluster->harness, member->path, member->has_run);
     if (member->data != NULL) {
         judge_start(member);
     }
 }
 
-/* The directory is copied before close(), which may write what a killed process would lose. */
+/* The directory is read before close(), which may write what a killed process would lose. */
 void tn__harness_member_close(void *context, uint32_t process)
 {
     struct tn__harness_cluster *cluster = context;
     struct tn__harness_member *member = &cluster->members[process];
-    char image[TN_HARNESS_PATH_BYTES];
-    snprintf(image, sizeof(image), "%s/image", cluster->harness->root);
-    member->covered = program_of(member)->covered != NULL ? covered(member, 0) : 0;
-    bool is_copied = !has_failed(member) && tn__harness_copy_tree(member->path, image);
-    if (!is_copied) {
-        tn__harness_io_failed(cluster->harness, image);
+    cluster->crashes += 1;
+    if (program_of(member)->covered != NULL && !member->is_in_run &&
+        cluster->crashes % COVERED_BEFORE_CRASH_ONE_IN == 0) {
+        (void)covered(member, 0);
     }
-    tn__harness_close(cluster->harness, member->data);
-    member->data = NULL;
-    if (is_copied && (!tn__harness_remove_tree(member->path) || rename(image, member->path) != 0)) {
+    struct tn__buffer image = {0};
+    bool is_read = !has_failed(member) && tn__harness_read_image(&image, member->path);
+    if (!is_read) {
         tn__harness_io_failed(cluster->harness, member->path);
     }
+    member->has_crashed_pinned = member->has_crashed_pinned || member->owes_unpin;
+    finish_unpin(member);
+    tn__harness_close(cluster->harness, member->data);
+    member->data = NULL;
+    member->is_in_run = member->has_failed_call = false;
+    if (is_read && (!tn__harness_remove_tree(member->path) || !tn__harness_write_image(&image))) {
+        tn__harness_io_failed(cluster->harness, member->path);
+    }
+    free(image.bytes);
     if (member->inboxes >= 0) {
         close((int)member->inboxes);
     }

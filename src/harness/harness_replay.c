@@ -6,10 +6,12 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -22,8 +24,11 @@
 /* Each value is executed so often at most, if the machine asks for a retry or rolls back. */
 #define TRIES_MAX 20U
 
-/* A child that waits for a mutex of another thread of its parent ends after so many seconds. */
+/* A child may wait for ever for a thread that only its parent has, such as LevelDB's. If the parent
+ * has threads, the child gets a multiple of the parent's time, but at least the minimum. */
+#define CHILD_SECONDS_MIN 3U
 #define CHILD_SECONDS_MAX 120U
+#define CHILD_TIME_FACTOR 10U
 
 struct replayed_value {
     uint8_t *bytes; /* NULL: not drawn yet */
@@ -34,6 +39,7 @@ struct replayed_value {
 struct tn__harness_replay {
     uint64_t seed;
     uint64_t ended_at; /* seconds of the calendar */
+    tn_time took_ns;   /* the first execution of all values */
     uint32_t count;
     struct replayed_value values[];
 };
@@ -86,20 +92,22 @@ static void draw_value(struct tn__harness *harness, void *data, uint64_t *random
     memcpy(value->bytes, drawn.at, drawn.count);
 }
 
-/* Execute all values in a new state. Returns the first slot with another outcome than at the first
- * time; 0: there is none. */
-static uint32_t execute_all(struct tn__harness *harness, struct tn__harness_replay *replay)
+/* Execute all values in a new state. Set `*verdict` to the first slot with another outcome than at
+ * the first time, or to 0. That precedes close(), which may hang in a child. After an error it
+ * stays as it is. */
+static void execute_all(struct tn__harness *harness, struct tn__harness_replay *replay,
+                        uint32_t *verdict)
 {
     char path[TN_HARNESS_PATH_BYTES];
     snprintf(path, sizeof(path), "%s/replay", harness->root);
     if (!tn__harness_empty_directory(path)) {
         tn__harness_io_failed(harness, path);
-        return 0;
+        return;
     }
     struct tn__executor *executor = calloc(1, sizeof(*executor));
     tn_assert(executor != NULL);
     executor->options.memory = tn__memory_heap;
-    void *data = tn__harness_open(harness, path);
+    void *data = tn__harness_open(harness, path, false);
     uint64_t random = replay->seed;
     uint32_t differs = 0;
     for (uint32_t i = 0; i < replay->count && differs == 0 && harness->error == TN_OK; i++) {
@@ -112,31 +120,54 @@ static uint32_t execute_all(struct tn__harness *harness, struct tn__harness_repl
         differs = !is_first && outcome != value->outcome ? i + 1 : 0;
         value->outcome = is_first ? outcome : value->outcome;
     }
+    if (harness->error == TN_OK) {
+        *verdict = differs;
+    }
     tn__harness_close(harness, data);
     free(executor->reply.bytes);
     free(executor);
-    return differs;
 }
 
-/* As execute_all(). */
+/* The directory has two links, and one more for each thread. */
+static bool has_other_threads(void)
+{
+    struct stat status;
+    return stat("/proc/self/task", &status) == 0 && status.st_nlink > 3;
+}
+
+/* The child inherits the program's handler and mask. */
+static void end_child_after(uint64_t seconds)
+{
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    (void)signal(SIGALRM, SIG_DFL);
+    alarm((unsigned)seconds);
+}
+
+/* Returns the verdict of execute_all(). */
 static uint32_t execute_in_child(struct tn__harness *harness, struct tn__harness_replay *replay)
 {
     uint32_t *shared =
         mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     tn_assert(shared != MAP_FAILED);
     *shared = UINT32_MAX;
+    bool has_threads = has_other_threads();
     pid_t child = fork();
     if (child == 0) {
-        alarm(CHILD_SECONDS_MAX);
-        uint32_t differs = execute_all(harness, replay);
-        *shared = harness->error == TN_OK ? differs : UINT32_MAX;
+        end_child_after(has_threads
+                            ? CHILD_SECONDS_MIN + CHILD_TIME_FACTOR * replay->took_ns / TN_SECOND
+                            : CHILD_SECONDS_MAX);
+        execute_all(harness, replay, shared);
         _exit(0);
     }
     while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) {
     }
     uint32_t differs = *shared;
     munmap(shared, sizeof(*shared));
-    if (differs == UINT32_MAX) {
+    if (differs == UINT32_MAX && has_threads) {
+        harness->has_skipped_child = true;
+    } else if (differs == UINT32_MAX) {
         tn__harness_object(harness, 0,
                            "the values could not be executed in a child process. If your program "
                            "can't use fork(), set the option `no_fork`.");
@@ -152,7 +183,11 @@ struct tn__harness_replay *tn__harness_replay_begin(struct tn__harness *harness)
     tn_assert(replay != NULL);
     replay->seed = harness->seed;
     replay->count = count;
-    tn_assert(execute_all(harness, replay) == 0);
+    uint32_t differs = 0;
+    tn_time began_at = tn__clock_awake();
+    execute_all(harness, replay, &differs);
+    tn_assert(differs == 0);
+    replay->took_ns = tn__clock_awake() - began_at;
     replay->ended_at = tn__clock_calendar();
     return replay;
 }
@@ -185,9 +220,12 @@ void tn__harness_replay_end(struct tn__harness *harness, struct tn__harness_repl
     if (harness->error == TN_OK) {
         /* time() reads a coarse clock, which may be a tick of the kernel behind. */
         (void)nanosleep(&(struct timespec){.tv_nsec = 20 * TN_MILLISECOND}, NULL);
-        report_difference(harness, replay, execute_all(harness, replay),
+        uint32_t differs = 0;
+        execute_all(harness, replay, &differs);
+        report_difference(harness, replay, differs,
                           "The second one did so a second later. Look for a use of the clock, and "
-                          "put the time into the value.");
+                          "put the time into the value. Other suspects are random numbers, global "
+                          "variables and the machine's threads.");
     }
     if (harness->error == TN_OK && harness->options.no_fork == 0) {
         report_difference(harness, replay, execute_in_child(harness, replay),

@@ -1,0 +1,64 @@
+/* A sound machine on LevelDB passes tenure/sim.h, although a thread compacts its files. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <tenure/sim.h>
+
+#include "leveldb_machine.h"
+
+static const char names[] = {'a', 'b', 'c', 'd', 'e'};
+
+static void *open_member(void *context, const char *directory)
+{
+    (void)context;
+    return counters_open(directory);
+}
+
+static void close_member(void *context, void *data)
+{
+    (void)context;
+    counters_close(data);
+}
+
+static size_t draw(void *context, uint64_t random, void *value, size_t capacity)
+{
+    (void)context;
+    (void)capacity;
+    *(char *)value = names[tn_sim_below(&random, sizeof(names))];
+    return tn_sim_below(&random, 20) == 0 ? 0 : 1; /* some names are empty */
+}
+
+static uint64_t digest(void *data)
+{
+    uint64_t counts[sizeof(names)];
+    for (size_t i = 0; i < sizeof(names); i++) {
+        assert_int_equal(counters_get(data, &names[i], 1, &counts[i]), TN_OK);
+    }
+    return tn_sim_hash(0, counts, sizeof(counts));
+}
+
+static void a_sound_machine_on_leveldb_passes(void **state)
+{
+    (void)state;
+    const struct tn_state_machine machine = counters_machine(NULL);
+    const struct tn_sim_options options = {.machine = &machine,
+                                           .open = open_member,
+                                           .close = close_member,
+                                           .draw = draw,
+                                           .digest = digest};
+    struct tn_sim_report report;
+    int error = tn_sim_run(&options, &report);
+    print_message("# %s\n", report.text);
+    assert_int_equal(error, TN_OK);
+    assert_true(report.crashes >= 300 && report.loads >= 100);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_sound_machine_on_leveldb_passes)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
