@@ -132,8 +132,7 @@
 /* State machines of one group. */
 #define TN_MACHINES_MAX 16
 
-/* Files that the state machines of one group hand to another member. Each takes a file descriptor
- * meanwhile. */
+/* Files that the state machines of one group hand to another member. Each stays open meanwhile. */
 #define TN_FILES_MAX 16384
 
 /* Configurations of a group that are known at once. One change is under way at a time, so two would

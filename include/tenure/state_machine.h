@@ -150,7 +150,8 @@ struct tn_state_machine {
     void (*unpin_files)(void *data, uint32_t group);
     /* Replace the state by the files of another member. They lie in `directory`, within the data
      * directory, and are checked and synced. Move them to their place, delete your other old
-     * files, make that durable, and return TN_OK. The group deletes what is left in `directory`.
+     * files, make that durable, and return TN_OK. The group deletes what is left in `directory`,
+     * with up to 128 levels of subfolders.
      *
      * After an error or a crash, the group calls this again with the same directory, until
      * covered() shows the new state. So move the file with the slot last, and pass over files that
@@ -159,12 +160,16 @@ struct tn_state_machine {
 };
 
 /* Add the regular file at `path` to the machine's state, with its present length. The receiver gets
- * it as `name`: up to 255 bytes, without a slash. Call it from pin_files() only. The file stays
- * open until unpin_files(); closing it ends your process's fcntl() locks on it. If a call fails,
- * nothing is sent, even if pin_files() returns TN_OK. Errors: TN_ERROR_INVALID (the name is not
- * allowed, or was added before), TN_ERROR_NOT_FOUND, TN_ERROR_READ_ONLY (no permission),
- * TN_ERROR_IO, TN_ERROR_TOO_LARGE (more than TN_FILES_MAX files), TN_ERROR_NO_MEMORY (also: the
- * process may open no further file). */
+ * it as `name`: up to 255 bytes, without a slash. Call it from pin_files() only. If a call fails,
+ * nothing is sent, even if pin_files() returns TN_OK.
+ *
+ * The file stays open until unpin_files(), outside your process's descriptor table. So it does not
+ * count against the limit of open files, and your fcntl() locks on it stay. Both need close_range()
+ * of Linux 5.9.
+ *
+ * Errors: TN_ERROR_INVALID (the name is not allowed, or was added before), TN_ERROR_NOT_FOUND,
+ * TN_ERROR_READ_ONLY (no permission), TN_ERROR_IO, TN_ERROR_TOO_LARGE (more than TN_FILES_MAX
+ * files), TN_ERROR_NO_MEMORY (also: no thread or descriptor is left). */
 TN_EXPORT int tn_files_add(struct tn_files *files, const char *name, const char *path);
 
 /* Append bytes to the state that save() writes. There is no limit but the disk's. Call it from
