@@ -30,7 +30,7 @@ extern "C" {
     X(-15, NOT_LEADER, "the group has another leader")                                             \
     X(-16, FILE_LIMIT, "a file would be larger than this process may write (see ulimit -f)")       \
     X(-17, RESERVED, "names that begin with log/ belong to the replicated logs: choose another")   \
-    X(-18, CONFLICT, "the members of the cluster have changed: look at them again")                \
+    X(-18, CONFLICT, "the members or the state have changed meanwhile: read them again")           \
     X(-19, LAST_VOTER, "the last voter cannot leave the cluster")                                  \
     X(-20, IO, "an operation on a file or a socket failed")                                        \
     X(-21, DAMAGED, "the node file or the log is damaged or missing")                              \
@@ -41,6 +41,7 @@ extern "C" {
     X(-26, VERSION, "the data or the other member has a version that is not supported")            \
     X(-27, OLD_LIBRARY, "the program needs a later version of libtenure")                          \
     X(-28, MACHINE, "the simulator has found a fault of the state machine")                        \
+    X(-29, STALLED, "a state machine of this member fails, and executes nothing more")             \
     X(-30, MALFORMED, "the bytes received are not a valid frame or request")                       \
     X(-31, TOO_LARGE, "larger than the limit")                                                     \
     X(-32, CHECKSUM, "the checksum does not match")                                                \

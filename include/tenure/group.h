@@ -193,6 +193,14 @@ struct tn_proposal_result {
     uint64_t slot;     /* TN_OK: its slot in the log */
     const void *bytes; /* TN_OK: the machine's result; valid until the callback returns */
     size_t bytes_count;
+    /* A fault of this member that has held the proposal up; 0: none is known. The outcome is in
+     * `error` alone: TN_ERROR_UNKNOWN stays unknown.
+     *   TN_ERROR_DISK_FULL, TN_ERROR_IO   this member cannot write its log
+     *   TN_ERROR_STALLED   a state machine of this member fails, and the group retries it */
+    int cause;
+    uint32_t reserved;
+    /* Details of the error for people, such as the machine's stall_reason(); "": there are none. */
+    char why[TN_WHY_BYTES_MAX + 1];
 };
 
 typedef void (*tn_propose_callback)(void *data, const struct tn_proposal_result *result);
@@ -221,7 +229,12 @@ typedef void (*tn_propose_callback)(void *data, const struct tn_proposal_result 
  *     TN_ERROR_BUSY      the slot of a registration is an id that was chosen; register again
  *     TN_ERROR_NOT_LEADER   another leader than that of `leader_version` led already
  *     TN_ERROR_EVICTED   the group does not know the client, or the client has made a later
- *                        request. An earlier call with the same id may have been executed */
+ *                        request. An earlier call with the same id may have been executed
+ *   without effect, for a machine with prepare_value():
+ *     TN_ERROR_CONFLICT  other values came first TN_CONFLICTS_MAX times
+ *     TN_ERROR_TIMEOUT   the value could not be prepared in time
+ *     TN_ERROR_VERSION   the cluster is below feature level 4
+ *     the error of prepare_value() or tn_preparation_set_value() */
 TN_SIZED int tn_group_propose(struct tn_group *group, const void *bytes, size_t count,
                               const struct tn_propose_options *options, tn_propose_callback done,
                               void *data, struct tn_proposal **proposal);
@@ -377,8 +390,8 @@ TN_SIZED int tn_group_status(struct tn_group *group, struct tn_group_status *sta
  * machine.
  *
  * A value that had no effect is shown as an empty one of TN_MACHINE_NONE: a repeated request, or
- * one that was refused for its once-only id or its `leader_version`. This member knows that when it
- * has executed the slot. So for a value with either option the function waits for the execution,
+ * one that was refused for its once-only id, its `leader_version` or a conflict. This member knows
+ * that when it has executed the slot. So for a value that may be refused, the function waits
  * up to 10 s. Limit: a checkpoint of feature level 1 or 2 does not have this knowledge. After a
  * start from it, each value before it is shown as it was proposed.
  *
@@ -423,7 +436,8 @@ TN_EXPORT uint32_t tn_group_id(const struct tn_group *group);
     X(24, tn_execution)                                                                            \
     X(25, tn_state_machine)                                                                        \
     X(26, tn_group_options)                                                                        \
-    X(27, tn_group_status)
+    X(27, tn_group_status)                                                                         \
+    X(28, tn_preparation)
 
 #define TN_GROUP_FUNCTIONS(X, VOID)                                                                \
     X(int, group_open,                                                                             \

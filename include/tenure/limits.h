@@ -129,6 +129,9 @@
 #define TN_STORE_REQUEST_BYTES_MAX TN_VALUE_BYTES_DEFAULT
 #define TN_STORE_TXN_OPS_MAX 10000U
 
+/* Conflicts after which a proposal with prepare_value() fails. Each costs a slot and a commit. */
+#define TN_CONFLICTS_MAX 32U
+
 /* State machines of one group. */
 #define TN_MACHINES_MAX 16
 

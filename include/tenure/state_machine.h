@@ -33,7 +33,7 @@ struct tn_execution {
     uint32_t group;
     uint32_t machine;
     uint64_t slot;
-    const void *bytes; /* the value, as before_propose() left it */
+    const void *bytes; /* the value, as before_propose() and prepare_value() left it */
     size_t bytes_count;
     /* From struct tn_propose_options. NULL at the other members, and after a restart. */
     void *context;
@@ -46,6 +46,16 @@ struct tn_execution {
     /* The once-only id from struct tn_propose_options; 0: the value has none. */
     uint64_t client;
     uint64_t sequence;
+};
+
+/* One value to prepare. The struct and its pointers are valid until prepare_value() returns. */
+struct tn_preparation {
+    uint32_t group;
+    uint32_t machine;
+    const void *bytes; /* the value that the program has proposed, as before_propose() left it */
+    size_t bytes_count;
+    uint64_t conflicts; /* how many earlier preparations of this proposal had no effect */
+    void *owner;        /* for tn_preparation_set_value() */
 };
 
 enum tn_execute_result {
@@ -75,8 +85,13 @@ struct tn_state_machine {
     int (*execute)(void *data, const struct tn_execution *execution);
     /* Change a value before it is proposed. Runs once for each value, at the member where the
      * program has proposed it. To change the value, write at most `capacity` bytes to `out` and
-     * return the new length. To keep it, return `count` and leave `out` as it is. [NULL: values are
-     * kept] */
+     * return the new length. To keep it, return `count` and leave `out` as it is. `capacity` is
+     * `count` + 4,096, and at most the group's `value_bytes_max`. A greater length fails the
+     * proposal with TN_ERROR_TOO_LARGE.
+     *
+     * It runs on the caller's thread, concurrently with execute(), and other values may be executed
+     * before this one. So any state that it reads is old: use prepare_value() for a value that
+     * depends on the state. [NULL: values are kept] */
     size_t (*before_propose)(void *data, uint32_t group, const void *bytes, size_t count, void *out,
                              size_t capacity);
     /* For machines with durable state of their own, such as a database file. Return the highest
@@ -157,7 +172,38 @@ struct tn_state_machine {
      * covered() shows the new state. So move the file with the slot last, and pass over files that
      * are gone already. rename() works only within the file system of the data directory. */
     int (*load_files)(void *data, uint32_t group, const char *directory);
+
+    /* Compute a value from the machine's current state, at the member that proposes it. It may use
+     * clocks and random numbers, but must not change the state. Call tn_preparation_set_value(), or
+     * the value is kept. Return TN_OK, or an error that ends the proposal without effect.
+     * TN_ERROR_UNKNOWN and positive numbers become TN_ERROR_INVALID.
+     *
+     * It runs on the applier thread between two runs, never concurrently with execute(). The state
+     * has all values that were committed before the proposal. The value is executed on exactly this
+     * state, or not at all: if another value for this machine comes first, that is a *conflict*,
+     * and the function runs again with the original bytes. The first prepared value of a machine
+     * conflicts with any other entry of the log. After TN_CONFLICTS_MAX conflicts the proposal ends
+     * with TN_ERROR_CONFLICT. A conflict does not use up a once-only id, and a request that was
+     * executed already is not prepared again.
+     *
+     * A member has one such value per machine in flight, in the order of the proposals. The leader
+     * usually wins a conflict, so under steady load propose at one member. This needs feature level
+     * 4. Below it a proposal waits for half of its timeout, at most 5 s, and then ends with
+     * TN_ERROR_VERSION. [NULL: a value is executed on any state] */
+    int (*prepare_value)(void *data, const struct tn_preparation *preparation);
+
+    /* Return a text that explains the machine's last failure, or NULL. The group calls this on the
+     * applier thread while it retries execute(), commit(), load() or load_files(), and copies the
+     * text at once. Proposers get it in `why` of their result, cut to fit. [no text] */
+    const char *(*stall_reason)(void *data, uint32_t group);
 };
+
+/* Set the value to propose. Call it from prepare_value() only. The bytes are copied. A further call
+ * replaces the value. If a call fails, the proposal ends with that error, even if prepare_value()
+ * returns TN_OK. Errors: TN_ERROR_TOO_LARGE (more than the group's `value_bytes_max`),
+ * TN_ERROR_NO_MEMORY, TN_ERROR_INVALID (`bytes` is NULL, and `count` is not 0). */
+TN_EXPORT int tn_preparation_set_value(const struct tn_preparation *preparation, const void *bytes,
+                                       size_t count);
 
 /* Add the regular file at `path` to the machine's state, with its present length. The receiver gets
  * it as `name`: up to 255 bytes, without a slash. Call it from pin_files() only. If a call fails,

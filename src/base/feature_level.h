@@ -135,6 +135,10 @@
  * leaving member to leave. */
 #define TN_FEATURE_CANCELLING 4U
 
+/* From this feature level on, a value may be valid only on the state that it was prepared on
+ * (replica/apply/machine_versions.h). */
+#define TN_FEATURE_PREPARED_VALUES 4U
+
 /* From this feature level on, a member may send state machines that are ahead of the checkpoint
  * that they come with (replica/apply/executor_files.c). */
 #define TN_FEATURE_MACHINES_AHEAD 4U

@@ -504,6 +504,9 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     draw_pace(&random, swarm);
     swarm->recovers = request->workload == TN_WORKLOAD_MEMBERS && world->changes != 0 &&
                       can_judge_recovery(world) && tn__random_below(&random, 8) == 0;
+    if (request->prepares && world->level >= TN_FEATURE_PREPARED_VALUES) {
+        world->prepares = (uint32_t)PICK(&random, UINT32_MAX, 0x55555555); /* all, or half */
+    }
     swarm->faults.faults &= ~request->without;
 }
 

@@ -49,6 +49,7 @@ struct tn__swarm_request {
     uint64_t seed;
     enum tn__workload workload;
     uint32_t nodes; /* 0, or a fixed count */
+    bool prepares;  /* the registers have prepare_value(), if the seed begins at its level (N7) */
 };
 
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm);

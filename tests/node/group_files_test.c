@@ -185,6 +185,17 @@ static struct tn_group_status status_of(uint32_t index)
     return status;
 }
 
+static void expect_stall(uint32_t index, const char *action, const char *reason)
+{
+    const struct tn_propose_options options = {.timeout_ns = TN_SECOND / 5};
+    struct tn_proposal_result result;
+    assert_int_not_equal(
+        tn_group_propose_wait(members[index].group, "", 0, &options, NULL, 0, &result), TN_OK);
+    assert_int_equal(result.cause, TN_ERROR_STALLED);
+    assert_non_null(strstr(result.why, action));
+    assert_non_null(strstr(result.why, reason));
+}
+
 /* ---- Runs ------------------------------------------------------------------------------------ */
 
 static void no_result_goes_out_while_commit_returns(int error, const char *message)
@@ -199,6 +210,7 @@ static void no_result_goes_out_while_commit_returns(int error, const char *messa
     assert_int_equal(answers, 0);
     uint64_t executed = status_of(0).executed; /* the group's own records may have slots, too */
     assert_int_equal(status_of(0).stalled, 1);
+    expect_stall(0, "cannot commit", error == TN_ROLLED_BACK ? message : tn_strerror(error));
     members[0].commits = 0;
     members[0].commit_error = TN_OK;
     AWAIT(answers == 100);
@@ -300,6 +312,7 @@ static void K6_a_start_finishes_an_interrupted_load_without_the_sender(void **st
     members[2].load_error = TN_ERROR_DISK_FULL;
     start(2);
     cluster_await_log(&cluster, 2, "state machine 1 could not load its state");
+    expect_stall(2, "cannot load", tn_strerror(TN_ERROR_DISK_FULL));
     for (uint32_t i = 0; i < MEMBERS; i++) {
         cluster_stop(&cluster, i);
     }

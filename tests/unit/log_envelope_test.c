@@ -26,27 +26,28 @@ static void the_bytes_are_those_of_the_layout(void **state)
     (void)state;
     uint8_t bytes[TN_ENVELOPE_BYTES_MAX];
     tn__log_envelope_write(&sample, bytes);
-    static const uint8_t expected[TN_ENVELOPE_BYTES_MAX] = {
-        0x01, 0x02, 0x03, 0x04, 1,    3,    0x07, 0x08, 0x22, 0x22, 0x22, 0x22,
-        0x11, 0x11, 0x11, 0x11, 0x44, 0x44, 0x44, 0x44, 0x33, 0x33, 0x33, 0x33,
-        0x66, 0x66, 0x66, 0x66, 0x55, 0x55, 0x55, 0x55, 0x88, 0x88, 0x88, 0x88,
-        0x77, 0x77, 0x77, 0x77, 0xaa, 0xaa, 0xaa, 0xaa, 0x99, 0x99, 0x99, 0x99};
+    static const uint8_t expected[] = {0x01, 0x02, 0x03, 0x04, 1,    3,    0x07, 0x08, 0x22, 0x22,
+                                       0x22, 0x22, 0x11, 0x11, 0x11, 0x11, 0x44, 0x44, 0x44, 0x44,
+                                       0x33, 0x33, 0x33, 0x33, 0x66, 0x66, 0x66, 0x66, 0x55, 0x55,
+                                       0x55, 0x55, 0x88, 0x88, 0x88, 0x88, 0x77, 0x77, 0x77, 0x77,
+                                       0xaa, 0xaa, 0xaa, 0xaa, 0x99, 0x99, 0x99, 0x99};
     assert_memory_equal(bytes, expected, sizeof(expected));
 }
 
 static void what_was_written_is_read(void **state)
 {
     (void)state;
-    for (uint32_t fields = 0; fields < 4; fields++) {
+    for (uint32_t fields = 0; fields < 8; fields++) {
         bool once = fields % 2 != 0;
         uint8_t bytes[TN_ENVELOPE_BYTES_MAX + 1] = {0};
         struct tn__log_envelope written = sample;
-        written.level = once ? TN_FEATURE_LEVEL : TN_FEATURE_LEVEL_FIRST;
+        written.level = once || fields >= 4 ? TN_FEATURE_LEVEL : TN_FEATURE_LEVEL_FIRST;
         written.client = once ? sample.client : 0;
         written.sequence = once ? sample.sequence : 0;
-        written.leader_version = fields / 2 != 0 ? sample.leader_version : 0;
+        written.leader_version = fields / 2 % 2 != 0 ? sample.leader_version : 0;
+        written.prepared_for = fields >= 4 ? 0xbbbbbbbbcccccccc : 0;
         tn__log_envelope_write(&written, bytes);
-        uint32_t length = 24U + (once ? 16U : 0U) + fields / 2 * 8;
+        uint32_t length = 24U + (once ? 16U : 0U) + fields / 2 % 2 * 8 + fields / 4 * 8;
         assert_int_equal(tn__log_envelope_bytes(&written), length);
         struct tn__log_envelope read;
         assert_int_equal(tn__log_envelope_read(&read, bytes, length), length);

@@ -320,6 +320,31 @@ static void an_error_of_the_checkpoint_ends_the_save(void **unused)
     tn__system_state_free(&state);
 }
 
+static void N7_the_versions_of_machines_are_saved_and_checked(void **unused)
+{
+    (void)unused;
+    const struct {
+        uint32_t level;
+        uint32_t version;
+        int error;
+    } cases[] = {{4, 9, TN_OK}, {4, 10, TN_ERROR_DAMAGED}, {3, 9, TN_ERROR_DAMAGED}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct tn_checkpoint checkpoint = {.room = sizeof(checkpoint.bytes)};
+        struct tn__system_state state = empty();
+        struct tn__system_state loaded = empty();
+        state.slot = 9;
+        state.level = cases[i].level;
+        state.versions = (struct tn__machine_versions){2, {{7, 3}, {5, cases[i].version}}};
+        assert_int_equal(tn__system_state_save(&state, &checkpoint), TN_OK);
+        assert_int_equal(tn__system_state_load(&loaded, &checkpoint), cases[i].error);
+        if (cases[i].error == TN_OK) {
+            assert_memory_equal(&loaded.versions, &state.versions, sizeof(state.versions));
+        }
+        tn__system_state_free(&state);
+        tn__system_state_free(&loaded);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -330,6 +355,7 @@ int main(void)
         cmocka_unit_test(G4_a_checkpoint_from_before_a_recovery_has_the_survivor_vote),
         cmocka_unit_test(a_load_that_fails_leaves_the_state_alone),
         cmocka_unit_test(an_error_of_the_checkpoint_ends_the_save),
+        cmocka_unit_test(N7_the_versions_of_machines_are_saved_and_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -183,6 +183,7 @@ int tn_group_open_sized(const struct tn_size *sizes, struct tn_node *node,
     enum tn__struct unknown = !whole.is_whole                        ? whole.id
                               : !machines.is_whole                   ? machines.id
                               : IS_LONGER(sizes, tn_execution)       ? TN__STRUCT_tn_execution
+                              : IS_LONGER(sizes, tn_preparation)     ? TN__STRUCT_tn_preparation
                               : IS_LONGER(sizes, tn_proposal_result) ? TN__STRUCT_tn_proposal_result
                               : IS_LONGER(sizes, tn_read_result)     ? TN__STRUCT_tn_read_result
                               : own.on_leader != NULL && IS_LONGER(sizes, tn_leader_change)

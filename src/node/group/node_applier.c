@@ -28,6 +28,7 @@
 
 #include "base/assert.h"
 #include "base/prefetch.h"
+#include "node/group/node_group_cause.h"
 #include "node/group/node_group_covered.h"
 #include "node/group/node_group_halt.h"
 #include "os/clock.h"
@@ -157,6 +158,7 @@ static tn_time run_group(struct tn_group *group, tn_time now)
     }
     report_passed_over(group);
     report_failed_commit(group, failures);
+    tn__group_record_stall(group);
     tn__group_report_covered(group);
     tn__group_report_halt(group);
     if (tn__executor_tells(group->executor) && !atomic_exchange(&group->told, true)) {

@@ -137,6 +137,7 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     group->executed.kind = TN_OP_EXECUTED;
     group->saved.kind = TN_OP_SAVED;
     (void)sem_init(&group->ended, 0, 0); /* this does not fail on Linux */
+    (void)pthread_mutex_init(&group->stall_mutex, NULL); /* nor does this */
     tn__block_list_init(&group->held);
     return group;
 }
@@ -390,6 +391,7 @@ void tn__group_free(struct tn_group *group)
         munmap(group->log_memory, group->log_bytes);
     }
     (void)sem_destroy(&group->ended);
+    (void)pthread_mutex_destroy(&group->stall_mutex);
     free(group->founders);
     free(group);
 }

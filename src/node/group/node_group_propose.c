@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/sizes.h"
+#include "node/group/node_group_cause.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 
@@ -112,7 +113,15 @@ static void on_call_ended(struct tn__call *ended, const struct tn_proposal_resul
     if (result->error == TN_ERROR_UNKNOWN) {
         atomic_fetch_add(&group->unknowns, 1);
     }
-    report_chosen_id(group, ended, result->error);
+    if (ended->place == TN_CALL_QUEUED) { /* else prepare_value() may have chosen the error */
+        report_chosen_id(group, ended, result->error);
+    }
+    struct tn_proposal_result explained;
+    if (result->error != TN_OK) {
+        explained = *result;
+        tn__group_explain(group, ended, &explained);
+        result = &explained;
+    }
     if (call->done != NULL) {
         call->done(call->data, result);
     }
@@ -181,6 +190,9 @@ static int make_call(struct tn_group *group, const struct tn_propose_value *valu
         .sequence = options->sequence,
         .leader_version = options->leader_version,
     };
+    if (machine != NULL && machine->prepare_value != NULL) {
+        call->call.prepared_bytes_max = (uint32_t)group->value_bytes_max;
+    }
     int error = fill_value(call, machine, value, capacity);
     if (error != 0) {
         free(call);

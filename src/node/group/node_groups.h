@@ -336,11 +336,15 @@ struct tn_group {
 
     /* Of the thread that runs the group. */
     bool is_slow; /* its last executions were */
+    bool was_stalled; /* `stall` is not empty */
     bool passed_over_told;
     bool halt_told;
     bool too_large_told;
     bool chosen_id_told;
     struct tn_group *back_next;
+
+    pthread_mutex_t stall_mutex;
+    char stall[TN_WHY_BYTES_MAX + 1]; /* why a machine is being retried; "": none is */
 
     /* Checkpoints: under the saver's mutex. */
     struct tn__checkpoints *saving; /* by the saver, or in its queue; NULL: none is */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 
 void tn__call_init(struct tn__call *call, const struct tn__memory *memory, uint8_t *payload)
 {
@@ -14,6 +15,21 @@ void tn__call_init(struct tn__call *call, const struct tn__memory *memory, uint8
     call->payload = payload;
     uint64_t handle = tn__block_place(&call->block, payload - TN_PAYLOAD_LEAD_BYTES);
     tn_assert(tn__payload_bytes(handle) == payload && tn__block_of(handle) == &call->block);
+}
+
+struct tn_log_value tn__prepared_value_seal(const struct tn__prepared_value *value,
+                                            struct tn__log_envelope envelope)
+{
+    uint8_t *payload = tn__block_bytes(value->block) + TN_PAYLOAD_LEAD_BYTES;
+    envelope.prepared_for = value->prepared_for;
+    tn__log_envelope_write(&envelope, payload);
+    uint32_t length = tn__log_envelope_bytes(&envelope);
+    return (struct tn_log_value){
+        .handle = tn__block_place(value->block, tn__block_bytes(value->block)),
+        .bytes = length + value->bytes,
+        .digest = tn__crc32c_combine(tn__crc32c(0, payload, length), value->digest, value->bytes),
+        .kind = TN_LOG_VALUE_PAYLOAD,
+    };
 }
 
 static bool change(struct tn__call *call, uint32_t from, enum tn__call_state to)
@@ -27,7 +43,7 @@ bool tn__call_end(struct tn__call *call, int error)
     if (!change(call, TN_CALL_OPEN, TN_CALL_ENDED)) {
         return false;
     }
-    struct tn_proposal_result result = {.error = error};
+    struct tn_proposal_result result = {.error = error, .cause = call->cause};
     call->ended(call, &result);
     return true;
 }
@@ -65,6 +81,10 @@ void tn__call_answer(struct tn__call *call, uint64_t slot, enum tn__log_answer a
         if (was_executing) {
             atomic_store(&call->state, TN_CALL_OPEN);
         }
+        return;
+    }
+    if (answer == TN__LOG_ANSWER_CONFLICT) {
+        call->has_conflict = true;
         return;
     }
     if (!change(call, was_executing ? TN_CALL_EXECUTING : TN_CALL_OPEN, TN_CALL_ENDED)) {

@@ -83,8 +83,7 @@ struct outcome {
     const struct tn__once_result *result; /* NULL: none */
 };
 
-/* The machine of the envelope's id, by its place; machines_count: there is none. */
-static uint32_t find_machine(const struct tn__executor *executor, uint32_t id)
+uint32_t tn__executor_find_machine(const struct tn__executor *executor, uint32_t id)
 {
     uint32_t place = 0;
     while (place < executor->options.machines_count && executor->machines[place].id != id) {
@@ -153,21 +152,16 @@ static bool run_machine(struct tn__executor *executor, const struct call *call, 
     return false;
 }
 
-static bool execute_new(struct tn__executor *executor, const struct call *call,
-                        struct outcome *outcome)
+static bool give_to_machine(struct tn__executor *executor, const struct call *call,
+                            struct outcome *outcome)
 {
-    if (call->envelope.leader_version != 0 &&
-        call->envelope.leader_version != executor->state.leader.version) { /* S2 */
-        *outcome = (struct outcome){.answer = TN__LOG_ANSWER_NOT_LEADER};
-        return true;
-    }
     *outcome = (struct outcome){.answer = TN__LOG_ANSWER_EXECUTED, .result = &executor->reply};
     executor->reply.count = 0;
     executor->reply.unknown = false;
     if (call->envelope.machine == TN_MACHINE_NONE) {
         return true;
     }
-    uint32_t place = find_machine(executor, call->envelope.machine);
+    uint32_t place = tn__executor_find_machine(executor, call->envelope.machine);
     if (place < executor->options.machines_count) {
         return run_machine(executor, call, place);
     }
@@ -179,6 +173,27 @@ static bool execute_new(struct tn__executor *executor, const struct call *call,
     if (atomic_load_explicit(&executor->passed_over, memory_order_relaxed) == 0) {
         atomic_store_explicit(&executor->passed_over, call->slot, memory_order_relaxed);
     }
+    return true;
+}
+
+static bool execute_new(struct tn__executor *executor, const struct call *call,
+                        struct outcome *outcome)
+{
+    if (call->envelope.leader_version != 0 &&
+        call->envelope.leader_version != executor->state.leader.version) { /* S2 */
+        *outcome = (struct outcome){.answer = TN__LOG_ANSWER_NOT_LEADER};
+        return true;
+    }
+    struct tn__machine_versions *versions = &executor->state.versions;
+    if (!tn__machine_versions_allow(versions, &call->envelope, call->slot)) { /* N7 */
+        tn__machine_versions_refused(versions, &call->envelope, call->slot);
+        *outcome = (struct outcome){.answer = TN__LOG_ANSWER_CONFLICT};
+        return true;
+    }
+    if (!give_to_machine(executor, call, outcome)) {
+        return false;
+    }
+    tn__machine_versions_executed(versions, &call->envelope, call->slot);
     return true;
 }
 
@@ -219,8 +234,9 @@ static bool execute_once(struct tn__executor *executor, const struct call *call,
     if (!execute_new(executor, call, outcome)) {
         return false;
     }
-    if (outcome->answer == TN__LOG_ANSWER_NOT_LEADER) {
-        return true; /* the client may use the sequence again, for the next leader */
+    if (outcome->answer == TN__LOG_ANSWER_NOT_LEADER ||
+        outcome->answer == TN__LOG_ANSWER_CONFLICT) {
+        return true; /* the client may use the sequence again, for the next leader or state */
     }
     if (verdict == TN__ONCE_FIRST) {
         tn__once_choose(once, client);
@@ -532,8 +548,8 @@ static bool is_brief_item(const struct tn__executor *executor, const struct tn__
     const uint8_t *bytes = value->handle != 0 ? tn__payload_bytes(value->handle) : NULL;
     struct tn__log_envelope envelope;
     uint32_t length = bytes != NULL ? tn__log_envelope_read(&envelope, bytes, value->bytes) : 0;
-    uint32_t place =
-        length > 0 ? find_machine(executor, envelope.machine) : executor->options.machines_count;
+    uint32_t place = length > 0 ? tn__executor_find_machine(executor, envelope.machine)
+                                : executor->options.machines_count;
     return place == executor->options.machines_count ||
            is_brief(executor->machines[place].data, bytes + length, value->bytes - length);
 }

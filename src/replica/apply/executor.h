@@ -41,6 +41,8 @@
  * A machine with commit() has its values answered in runs (executor_commit.c). A machine with files
  * is left out of checkpoints (executor_files.c). A witness executes nothing (executor_position.c).
  *
+ * A prepared value is refused unless the state is still the one that it saw (machine_versions.h).
+ *
  * Reads have a queue of their own (executor_reads.c). A read is answered between two executions, as
  * soon as its slot is executed.
  *
@@ -91,6 +93,7 @@ enum tn__log_answer {
                                 `context_of` is called again before an answer */
     TN__LOG_ANSWER_FULL,         /* N4: the table has no place for another chosen id: refused */
     TN__LOG_ANSWER_ID_TAKEN,     /* N4: the slot of the registration is a chosen id: refused */
+    TN__LOG_ANSWER_CONFLICT,     /* N7: the value was prepared on another state: refused */
 };
 
 struct tn__executor_options {
@@ -422,6 +425,9 @@ static inline void tn__executor_stepped(struct tn__executor *executor)
     atomic_fetch_add_explicit(&executor->steps, 1, memory_order_relaxed);
 }
 
+/* Write to `why` which machine is being retried, with its stall_reason(). False: none is. */
+bool tn__executor_describe_stall(struct tn__executor *executor, char *why, size_t why_size);
+
 /* How many items the executor is done with. */
 uint64_t tn__executor_taken(const struct tn__executor *executor);
 
@@ -471,6 +477,9 @@ static inline bool tn__executor_is_stuck(const struct tn__executor *executor)
 {
     return atomic_load_explicit(&executor->stalled, memory_order_relaxed) == TN_RETRY_STUCK;
 }
+
+/* The place of the machine with this id; machines_count: there is none [any]. */
+uint32_t tn__executor_find_machine(const struct tn__executor *executor, uint32_t id);
 
 /* Why the executor has halted [any]. */
 enum tn_halt tn__executor_halted(const struct tn__executor *executor);

@@ -14,21 +14,26 @@
 
 #define FLAG_ONCE 1U
 #define FLAG_LEADER 2U
+#define FLAG_PREPARED 4U
 #define ONCE_BYTES 16U
+#define PREPARED_BYTES 8U
 #define LEADER_BYTES 8U
 
 _Static_assert(AT_ONCE == TN_ENVELOPE_BYTES_MIN, "the optional fields follow the others");
-_Static_assert(AT_ONCE + ONCE_BYTES + LEADER_BYTES == TN_ENVELOPE_BYTES_MAX, "and fill the rest");
+_Static_assert(AT_ONCE + ONCE_BYTES + PREPARED_BYTES + LEADER_BYTES == TN_ENVELOPE_BYTES_MAX,
+               "and fill the rest");
 
 static uint32_t bytes_of(uint8_t flags)
 {
     return TN_ENVELOPE_BYTES_MIN + ((flags & FLAG_ONCE) != 0 ? ONCE_BYTES : 0) +
+           ((flags & FLAG_PREPARED) != 0 ? PREPARED_BYTES : 0) +
            ((flags & FLAG_LEADER) != 0 ? LEADER_BYTES : 0);
 }
 
 static uint8_t flags_of(const struct tn__log_envelope *envelope)
 {
     return (envelope->client != 0 ? FLAG_ONCE : 0) |
+           (envelope->prepared_for != 0 ? FLAG_PREPARED : 0) |
            (envelope->leader_version != 0 ? FLAG_LEADER : 0);
 }
 
@@ -51,16 +56,26 @@ void tn__log_envelope_write(const struct tn__log_envelope *envelope, uint8_t *by
         tn__put_u64(bytes + AT_ONCE, envelope->client);
         tn__put_u64(bytes + AT_ONCE + 8, envelope->sequence);
     }
+    if (envelope->prepared_for != 0) {
+        tn_assert(envelope->level >= TN_FEATURE_PREPARED_VALUES);
+        tn__put_u64(bytes + bytes_of(bytes[AT_FLAGS] & FLAG_ONCE), envelope->prepared_for);
+    }
     if (envelope->leader_version != 0) { /* the last field */
         tn__put_u64(bytes + tn__log_envelope_bytes(envelope) - LEADER_BYTES,
                     envelope->leader_version);
     }
 }
 
+static uint8_t flags_of_level(uint8_t level)
+{
+    return FLAG_ONCE | FLAG_LEADER | (level >= TN_FEATURE_PREPARED_VALUES ? FLAG_PREPARED : 0);
+}
+
 bool tn__log_envelope_is_later(const uint8_t *bytes, size_t count)
 {
     return count > AT_FLAGS && bytes[AT_LEVEL] >= TN_FEATURE_LEVEL_FIRST &&
-           (bytes[AT_LEVEL] > TN_FEATURE_LEVEL || bytes[AT_FLAGS] > (FLAG_ONCE | FLAG_LEADER));
+           (bytes[AT_LEVEL] > TN_FEATURE_LEVEL ||
+            bytes[AT_FLAGS] > flags_of_level(bytes[AT_LEVEL]));
 }
 
 uint32_t tn__log_envelope_read(struct tn__log_envelope *envelope, const uint8_t *bytes,
@@ -87,6 +102,9 @@ uint32_t tn__log_envelope_read(struct tn__log_envelope *envelope, const uint8_t 
     if ((bytes[AT_FLAGS] & FLAG_ONCE) != 0) {
         envelope->client = tn__get_u64(bytes + AT_ONCE);
         envelope->sequence = tn__get_u64(bytes + AT_ONCE + 8);
+    }
+    if ((bytes[AT_FLAGS] & FLAG_PREPARED) != 0) {
+        envelope->prepared_for = tn__get_u64(bytes + bytes_of(bytes[AT_FLAGS] & FLAG_ONCE));
     }
     if ((bytes[AT_FLAGS] & FLAG_LEADER) != 0) {
         envelope->leader_version = tn__get_u64(bytes + length - LEADER_BYTES);

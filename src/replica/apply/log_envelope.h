@@ -5,11 +5,13 @@
  *        0      4  id of the state machine; 0: none; TN_MACHINE_SYSTEM: a client registers (N4);
  *                  TN_MACHINE_MASTER: the node leads (S1), and the value is the token of its tenure
  *        4      1  the feature level that its proposer used: the group has it from this slot on
- *        5      1  flags: 1 = the request has a once-only id; 2 = it is for one leader only
+ *        5      1  flags: 1 = the request has a once-only id; 2 = it is for one leader only;
+ *                  4 = it was prepared (from level 4 on)
  *        6      2  node that proposed it
  *        8      8  restart word of the incarnation that proposed it
  *       16      8  number of the proposal in that incarnation and group: 1, 2, 3 ...
  *       24     16  flag 1: once-only id (N4): client, then sequence
+ *        -      8  flag 4: the first slot that was not executed when it was prepared (N7)
  *        -      8  flag 2: version of the leader (S2)
  *        -      -  the value
  *
@@ -26,7 +28,7 @@
 #include "base/feature_level.h"
 
 #define TN_ENVELOPE_BYTES_MIN 24U
-#define TN_ENVELOPE_BYTES_MAX 48U
+#define TN_ENVELOPE_BYTES_MAX 56U
 
 struct tn__log_envelope {
     uint32_t machine;
@@ -37,6 +39,7 @@ struct tn__log_envelope {
     uint64_t client; /* 0: no once-only id */
     uint64_t sequence;
     uint64_t leader_version; /* 0: under any leader */
+    uint64_t prepared_for;   /* 0: on any state */
     bool is_former;          /* c710730 has proposed it; never written */
     uint8_t reserved[7];
 };

@@ -91,23 +91,54 @@ static void move_call(struct tn__proposals *proposals, struct tn__call *call,
     }
 }
 
-/* Before all other gathered calls. */
-static void gather_first(struct tn__proposals *proposals, struct tn__call *call)
+/* Before all other calls that are GATHERED, or WAITING. */
+static void move_to_front(struct tn__proposals *proposals, struct tn__call *call,
+                          enum tn__call_place place)
 {
-    struct tn__call_list *list = &proposals->lists[TN_CALL_GATHERED];
+    struct tn__call_list *list = &proposals->lists[place];
     leave_place(proposals, call);
     call->next = list->first;
     *(list->first != NULL ? &list->first->previous : &list->last) = call;
     list->first = call;
     list->count += 1;
-    call->place = TN_CALL_GATHERED;
+    call->place = (uint8_t)place;
+}
+
+/* N7: the next call for this call's machine may be prepared. */
+static void release_machine(struct tn__proposals *proposals, const struct tn__call *call)
+{
+    proposals->busy &= ~(1U << call->machine);
+    proposals->ready |= 1U << call->machine;
+}
+
+static void drop_prepared(struct tn__proposals *proposals, struct tn__call *call)
+{
+    if (call->prepared.block != NULL) {
+        tn__block_release(call->prepared.block);
+        call->prepared.block = NULL;
+        release_machine(proposals, call);
+    }
+}
+
+static struct tn__block *payload_block(struct tn__call *call)
+{
+    return call->prepared.block != NULL ? call->prepared.block : &call->block;
 }
 
 /* ---- Ends ------------------------------------------------------------------------------------ */
 
+static int16_t disk_error(const struct tn__proposals *proposals)
+{
+    return (int16_t)(proposals->disk_full     ? TN_ERROR_DISK_FULL
+                     : proposals->disk_failed ? TN_ERROR_IO
+                                              : TN_OK);
+}
+
 static void end_proposal(struct tn__proposals *proposals, struct tn__call *call, int error)
 {
     tn_assert(call->place != TN_CALL_QUEUED);
+    drop_prepared(proposals, call);
+    call->cause = disk_error(proposals);
     leave_place(proposals, call);
     call->error = call->again ? TN_ERROR_UNKNOWN : error;
     proposals->options.end(proposals->options.context, call);
@@ -117,7 +148,7 @@ void tn__proposals_tell(struct tn__call *call)
 {
     tn_assert(call->place == TN_CALL_OUT && call->error != TN_OK);
     bool told = tn__call_end(call, call->error);
-    tn_assert(told); /* the executor never had it */
+    tn_assert(told); /* the executor does not have it */
     tn__block_release(&call->block);
 }
 
@@ -153,6 +184,7 @@ static void give_up(struct tn__proposals *proposals, struct tn__call *call, tn_t
 {
     tn_assert(call->place == TN_CALL_QUEUED);
     call->deadline = TN_TIME_NEVER;
+    call->cause = disk_error(proposals);
     if (!tn__call_end(call, TN_ERROR_UNKNOWN) && atomic_load(&call->state) == TN_CALL_EXECUTING) {
         call->deadline = now + CONTEXT_PATIENCE_NS;
         proposals->deadline =
@@ -180,7 +212,9 @@ void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call
     tn_assert(call->place == TN_CALL_OUT && call->number == 0 && call->ended != NULL);
     tn_assert(call->envelope.node == proposals->options.node);
     tn_assert(call->envelope.restart_word == proposals->options.restart_word);
-    move_call(proposals, call, TN_CALL_GATHERED);
+    bool is_prepared = call->prepared_bytes_max != 0;
+    move_call(proposals, call, is_prepared ? TN_CALL_WAITING : TN_CALL_GATHERED);
+    proposals->ready |= is_prepared ? (1U << call->machine) & ~proposals->busy : 0;
     if (proposals->refusal != TN_OK) {
         end_proposal(proposals, call, proposals->refusal);
     } else if (call->deadline < proposals->deadline) {
@@ -209,6 +243,9 @@ void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now)
 static struct tn_log_value seal(struct tn__call *call)
 {
     call->envelope.number = call->number;
+    if (call->prepared.block != NULL) {
+        return tn__prepared_value_seal(&call->prepared, call->envelope);
+    }
     tn__log_envelope_write(&call->envelope, call->payload);
     uint32_t lead = tn__log_envelope_bytes(&call->envelope);
     uint32_t bytes = lead + call->value_bytes;
@@ -233,13 +270,13 @@ static void give_run(struct tn__proposals *proposals, uint32_t count)
     };
     for (uint32_t i = 0; i < count; i++) {
         struct tn__call *call = proposals->lists[TN_CALL_GATHERED].first;
-        tn_assert(call->block.held == 0); /* no machine or outbox reads the envelope */
+        tn_assert(payload_block(call)->held == 0); /* no machine or outbox reads the envelope */
         call->number = ++proposals->numbers;
         call->slot = 0;
         call->envelope.level = (uint16_t)proposals->level;
         move_call(proposals, call, TN_CALL_GIVEN);
         proposals->options.entries[i] = (struct tn_log_entry){.value = seal(call)};
-        tn__block_hold(proposals->options.held, &call->block, 1);
+        tn__block_hold(proposals->options.held, payload_block(call), 1);
     }
     proposals->options.step(proposals->options.context, &event);
 }
@@ -255,6 +292,55 @@ uint32_t tn__proposals_flush(struct tn__proposals *proposals)
         given += count;
     }
     return proposals->assigned > assigned ? given : 0;
+}
+
+/* ---- Prepared values (N7) -------------------------------------------------------------------- */
+
+/* Prepare the first waiting call of each machine that is ready. */
+static void begin_preparations(struct tn__proposals *proposals)
+{
+    while (proposals->ready != 0) {
+        uint32_t machine = (uint32_t)__builtin_ctz(proposals->ready);
+        struct tn__call *call = proposals->lists[TN_CALL_WAITING].first;
+        while (call != NULL && call->machine != machine) {
+            call = call->next;
+        }
+        proposals->ready &= ~(1U << machine);
+        if (call != NULL) {
+            proposals->busy |= 1U << machine;
+            move_call(proposals, call, TN_CALL_PREPARING);
+            proposals->options.prepare(proposals->options.context, call);
+        }
+    }
+}
+
+void tn__proposals_prepared(struct tn__proposals *proposals, struct tn__call *call, int error,
+                            const struct tn__prepared_value *value)
+{
+    if (call->place != TN_CALL_PREPARING) { /* it has ended */
+        release_machine(proposals, call);
+    } else if (error != TN_OK) {
+        release_machine(proposals, call);
+        end_proposal(proposals, call, error);
+    } else {
+        call->prepared = *value;
+        tn__block_retain(value->block, 1);
+        move_call(proposals, call, TN_CALL_PARKED);
+        proposals->parked_until = 0;
+    }
+}
+
+/* Each later copy of the value has a conflict, too. With a once-only id no earlier copy had an
+ * effect, or this one would have been a repeat. Without an id that is not known. */
+static void on_conflict(struct tn__proposals *proposals, struct tn__call *call)
+{
+    call->has_conflict = false;
+    call->conflicts += 1;
+    call->again = call->again && call->envelope.client == 0;
+    move_to_front(proposals, call, TN_CALL_WAITING);
+    if (call->again || call->conflicts == TN_CONFLICTS_MAX) {
+        end_proposal(proposals, call, TN_ERROR_CONFLICT);
+    }
 }
 
 /* ---- Notices of the log machine -------------------------------------------------------------- */
@@ -296,7 +382,7 @@ static void on_full(struct tn__proposals *proposals, const struct tn_log_notice 
     for (uint32_t i = notice->count; i > 0; i--) {
         struct tn__call *call = find_call(proposals, notice->number + i - 1);
         if (call != NULL) {
-            gather_first(proposals, call);
+            move_to_front(proposals, call, TN_CALL_GATHERED);
             proposals->full_until = TN_TIME_NEVER;
         }
     }
@@ -401,6 +487,11 @@ struct tn__call *tn__proposals_caller(struct tn__proposals *proposals,
 void tn__proposals_passed(struct tn__proposals *proposals, struct tn__call *call)
 {
     tn_assert(proposals->lists[TN_CALL_QUEUED].first == call);
+    drop_prepared(proposals, call);
+    if (call->has_conflict && atomic_load(&call->state) == TN_CALL_OPEN) {
+        on_conflict(proposals, call);
+        return;
+    }
     leave_place(proposals, call);
     (void)tn__call_end(call, TN_ERROR_UNKNOWN); /* the group closes before the call is executed */
     tn__block_release(&call->block);
@@ -446,7 +537,8 @@ void tn__proposals_loaded(struct tn__proposals *proposals, uint64_t slot, tn_tim
 tn_time tn__proposals_deadline(const struct tn__proposals *proposals)
 {
     bool parked = proposals->lists[TN_CALL_PARKED].count > 0;
-    tn_time due = tn__smaller(proposals->deadline, proposals->resolve_at);
+    tn_time due =
+        proposals->ready != 0 ? 0 : tn__smaller(proposals->deadline, proposals->resolve_at);
     due = proposals->full_until != 0 ? tn__smaller(due, proposals->full_until) : due;
     return parked ? tn__smaller(due, proposals->parked_until) : due;
 }
@@ -454,8 +546,10 @@ tn_time tn__proposals_deadline(const struct tn__proposals *proposals)
 /* End the calls of one place that are due. */
 static void end_due_calls(struct tn__proposals *proposals, enum tn__call_place place, tn_time now)
 {
+    bool is_unprepared = place == TN_CALL_WAITING || place == TN_CALL_PREPARING;
     int error = proposals->refusal != TN_OK ? proposals->refusal
                 : proposals->disk_full      ? TN_ERROR_DISK_FULL
+                : is_unprepared             ? TN_ERROR_TIMEOUT
                                             : TN_ERROR_NO_QUORUM;
     struct tn__call *call = proposals->lists[place].first;
     while (call != NULL) {
@@ -478,6 +572,8 @@ static void end_due_calls(struct tn__proposals *proposals, enum tn__call_place p
 static void end_all_due(struct tn__proposals *proposals, tn_time now)
 {
     proposals->deadline = TN_TIME_NEVER;
+    end_due_calls(proposals, TN_CALL_WAITING, now);
+    end_due_calls(proposals, TN_CALL_PREPARING, now);
     end_due_calls(proposals, TN_CALL_GATHERED, now);
     end_due_calls(proposals, TN_CALL_PARKED, now);
     end_due_calls(proposals, TN_CALL_QUEUED, now);
@@ -491,7 +587,12 @@ static void gather_parked(struct tn__proposals *proposals, tn_time now)
     struct tn__call *call = proposals->lists[TN_CALL_PARKED].first;
     while (call != NULL) {
         struct tn__call *next = call->next;
-        if (call->block.held == 0) {
+        if (call->prepared.block != NULL && proposals->level < TN_FEATURE_PREPARED_VALUES) {
+            tn_time timeout = call->deadline - call->begun_at;
+            if (now >= call->begun_at + tn__smaller(timeout / 2, LEVEL_PATIENCE_NS)) {
+                end_proposal(proposals, call, TN_ERROR_VERSION);
+            }
+        } else if (payload_block(call)->held == 0) {
             move_call(proposals, call, TN_CALL_GATHERED);
         }
         call = next;
@@ -530,6 +631,7 @@ void tn__proposals_timers(struct tn__proposals *proposals, tn_time now)
     if (proposals->resolve_at <= now) {
         resolve_slots(proposals, now);
     }
+    begin_preparations(proposals);
 }
 
 void tn__proposals_halt(struct tn__proposals *proposals, int error)

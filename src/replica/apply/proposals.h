@@ -15,6 +15,15 @@
  *   QUEUED      The executor has the call, and answers it (call.h).
  *   CANCELLING  The machine is asked to drop the call. If it does, the call was not chosen.
  *
+ * A call for a machine with prepare_value() has two more places (N7):
+ *
+ *   submit --> WAITING --> PREPARING --> PARKED --at once--> GATHERED ... QUEUED --passed--> out
+ *                 ^-------------------------- a conflict ---------------------'
+ *
+ *   WAITING     Calls for one machine go one at a time, or they would conflict with each other. The
+ *               machine is *busy* while it has a preparation or a prepared value.
+ *   PREPARING   The call has a preparation (preparation.h).
+ *
  * Outcomes. A call ends as *not chosen* (any error but TN_ERROR_UNKNOWN) only if the machine has
  * refused it before it was proposed, or if its one slot has another value. `again` marks a call of
  * which a copy may be under way: it was put into two slots, or a forward was lost. Such a call ends
@@ -43,6 +52,8 @@ enum tn__call_place {
     TN_CALL_CANCELLING,
     TN_CALL_PARKED,
     TN_CALL_QUEUED,
+    TN_CALL_WAITING,
+    TN_CALL_PREPARING,
     TN_CALL_PLACES,
 };
 
@@ -58,6 +69,8 @@ struct tn__proposals_options {
     /* The call ends with call->error. After the step, not within it, the world calls
      * tn__proposals_tell(). Until then it may link calls by `next`. */
     void (*end)(void *context, struct tn__call *call);
+    /* Begin a preparation. tn__proposals_prepared() follows once, within this call or later. */
+    void (*prepare)(void *context, struct tn__call *call);
     struct tn__block *held;       /* the group's list of payloads */
     struct tn_log_entry *entries; /* room for TN_LOG_RUN_MAX; used within tn__proposals_flush() */
     uint64_t restart_word;
@@ -79,7 +92,9 @@ struct tn__proposals {
     tn_time full_until; /* the machine has no room: NEVER, or when it got some again; else 0 */
     tn_time resolve_at; /* then the slots of the calls up to number `watched` are filled */
     uint64_t watched;
-    uint32_t level; /* the feature level of envelopes; set before each flush */
+    uint32_t busy;  /* N7: a bit for the place of each busy machine */
+    uint32_t ready; /* N7: the same for each other one that may have a WAITING call */
+    uint32_t level; /* the feature level of envelopes; set before each flush and the timers */
     int refusal;    /* after a halt or the close: the error of each call that is not proposed */
     bool disk_full; /* the world sets these two when they change */
     bool disk_failed;
@@ -98,6 +113,10 @@ void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call
 /* The group would refuse a chosen once-only id now, but a new cluster reaches the level for it in a
  * moment. Park the gathered calls that may have such an id, each for a limited time. */
 void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now);
+
+/* The preparation of a call has ended, maybe after the call. `value` is read if `error` is TN_OK. */
+void tn__proposals_prepared(struct tn__proposals *proposals, struct tn__call *call, int error,
+                            const struct tn__prepared_value *value);
 
 /* The turn ends: propose what was gathered. Returns how many of these calls have got slots. */
 uint32_t tn__proposals_flush(struct tn__proposals *proposals);

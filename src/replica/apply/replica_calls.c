@@ -26,6 +26,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "replica/apply/preparation.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/replica_give_way.h"
@@ -157,11 +158,15 @@ static void *context_of(void *context, void *caller)
 static void answered(void *context, void *caller, uint64_t slot, enum tn__log_answer answer,
                      const void *result, size_t result_bytes)
 {
-    (void)context;
+    const struct tn__replica_group *group = context;
     if (answer == TN__LOG_ANSWER_READ) {
         tn__read_answer(caller, slot);
-    } else {
-        tn__call_answer(caller, slot, answer, result, result_bytes);
+        return;
+    }
+    struct tn__call *call = caller;
+    tn__call_answer(call, slot, answer, result, result_bytes);
+    if (call->prepared_bytes_max != 0) { /* N7: the next preparation waits for the loop */
+        tn__executor_ask(group->executor);
     }
 }
 
@@ -194,6 +199,18 @@ static void end_call(void *context, struct tn__call *call)
     replica->ended = call;
 }
 
+static void prepare_call(void *context, struct tn__call *call)
+{
+    struct tn__replica_group *group = context;
+    struct tn__preparation *preparation = tn__preparation_new(group->executor, call);
+    if (preparation == NULL) {
+        tn__proposals_prepared(group->proposals, call, TN_ERROR_NO_MEMORY, NULL);
+        return;
+    }
+    tn__reads_submit(&group->reads, &preparation->read, tn__executor_executed(group->executor),
+                     group->replica->now);
+}
+
 static bool queue_read(void *context, struct tn__read *read)
 {
     struct tn__replica_group *group = context;
@@ -212,6 +229,13 @@ static void free_read(void *context, struct tn__read *read)
     const struct tn__replica_group *group = context;
     const struct tn__memory *memory = group->replica->frames.options.memory;
     tn_assert(atomic_load(&read->is_ended) && read->next == NULL);
+    struct tn__preparation *preparation = tn__preparation_of(read);
+    if (preparation != NULL) {
+        tn__proposals_prepared(group->proposals, preparation->call, preparation->error,
+                               &preparation->value);
+        tn__preparation_free(preparation);
+        return;
+    }
     (void)memory->allocate(memory->context, read, 0);
 }
 
@@ -232,6 +256,7 @@ int tn__replica_calls_open(struct tn__replica_group *group)
         .context = group,
         .step = step_log,
         .end = end_call,
+        .prepare = prepare_call,
         .held = group->held,
         .entries = replica->entries,
         .node = frames->members[frames->self],
@@ -385,6 +410,11 @@ void tn__replica_propose(struct tn__replica *replica, uint32_t group, struct tn_
         return;
     }
     bool is_earliest = call->deadline < here->proposals->deadline;
+    if (call->prepared_bytes_max != 0) { /* N7: the timers of this turn begin its preparation */
+        call->machine = (uint8_t)tn__executor_find_machine(here->executor, call->envelope.machine);
+        tn_assert(call->machine < here->executor->options.machines_count);
+        is_earliest = true;
+    }
     tn__proposals_submit(here->proposals, call);
     if (is_earliest) { /* else the log machine and the executor need not be read yet */
         tn__replica_follow(replica, here);
@@ -485,6 +515,7 @@ void tn__replica_calls_timers(struct tn__replica_group *group)
     if (tn__replica_calls_deadline(group) > now) {
         return;
     }
+    group->proposals->level = tn__replica_level(group->replica);
     tn__proposals_timers(group->proposals, now);
     gather(group); /* calls may be gathered again */
     tn__reads_timers(&group->reads, now);

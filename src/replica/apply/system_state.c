@@ -7,7 +7,9 @@
  *   number of configurations, + 2^32 if the log has recorded its window and mode (from level 3 on);
  *     of each: first slot, voters, learners, version, window, mode, number of the mode
  *   from feature level 2 on: the highest id that a program can't choose
- *   number of clients; of each, the one that was idle the longest first: id, sequence, slot, flags
+ *   number of clients, + 2^32 * number of machine versions (from level 4 on)
+ *   of each machine version: id of the machine, slot
+ *   of each client, the one that was idle the longest first: id, sequence, slot, flags
  *     (1: its result is lost; 2: the id is chosen), bytes of the result; then the result */
 #include "replica/apply/system_state.h"
 
@@ -83,13 +85,20 @@ static int save_configurations(const struct tn_log_configurations *configuration
     return error;
 }
 
+static int save_versions(const struct tn__machine_versions *versions, struct tn_checkpoint *to)
+{
+    size_t bytes = (size_t)versions->count * sizeof(versions->list[0]);
+    return bytes > 0 ? tn_checkpoint_write(to, versions->list, bytes) : TN_OK;
+}
+
 static int save_clients(const struct tn__system_state *state, struct tn_checkpoint *to)
 {
     const struct tn__once *once = &state->once;
-    uint64_t count = once->count;
+    uint64_t count = once->count | state->versions.count << 32;
     int error =
         state->level >= TN_FEATURE_CHOSEN_IDS ? write_words(to, &once->reserved_upto, 1) : TN_OK;
     error = error == TN_OK ? write_words(to, &count, 1) : error;
+    error = error == TN_OK ? save_versions(&state->versions, to) : error;
     for (const struct tn__once_client *client = tn__once_next(once, NULL);
          client != NULL && error == TN_OK; client = tn__once_next(once, client)) {
         const struct tn__once_result *result = &client->result;
@@ -248,6 +257,20 @@ static int load_client(struct tn__system_state *state, struct tn_checkpoint *fro
     return error;
 }
 
+static int load_versions(struct tn__system_state *state, struct tn_checkpoint *from, uint64_t count)
+{
+    struct tn__machine_versions *versions = &state->versions;
+    if (count > (state->level >= TN_FEATURE_PREPARED_VALUES ? TN_MACHINES_MAX : 0)) {
+        return TN_ERROR_DAMAGED;
+    }
+    versions->count = count;
+    int error = read_bytes(from, versions->list, (size_t)count * sizeof(versions->list[0]));
+    for (uint64_t i = 0; error == TN_OK && i < count; i++) {
+        error = versions->list[i].slot <= state->slot ? TN_OK : TN_ERROR_DAMAGED;
+    }
+    return error;
+}
+
 static int load_clients(struct tn__system_state *state, struct tn_checkpoint *from)
 {
     uint64_t count = 0;
@@ -257,6 +280,8 @@ static int load_clients(struct tn__system_state *state, struct tn_checkpoint *fr
                     ? read_words(from, &state->once.reserved_upto, 1)
                     : TN_OK;
     error = error == TN_OK ? read_words(from, &count, 1) : error;
+    error = error == TN_OK ? load_versions(state, from, count >> 32) : error;
+    count &= UINT32_MAX;
     for (uint64_t i = 0; error == TN_OK && i < count; i++) {
         error = load_client(state, from, &after);
     }
@@ -344,6 +369,10 @@ uint64_t tn__system_state_digest(const struct tn__system_state *state)
         digest = tn__random_next(&digest) ^ ((uint64_t)one->voters << 32 | one->learners);
         digest = tn__random_next(&digest) ^ ((uint64_t)one->version << 32 | one->window_slots);
         digest = tn__random_next(&digest) ^ ((uint64_t)one->mode << 32 | one->mode_number);
+    }
+    for (uint64_t i = 0; i < state->versions.count; i++) {
+        digest = tn__random_next(&digest) ^ state->versions.list[i].machine;
+        digest = tn__random_next(&digest) ^ state->versions.list[i].slot;
     }
     return digest;
 }

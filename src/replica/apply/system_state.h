@@ -22,6 +22,7 @@
 #include "base/feature_level.h"
 #include "log/log_configuration.h"
 #include "replica/apply/log_once.h"
+#include "replica/apply/machine_versions.h"
 
 /* S1: the leader by the log. The owner of the group's lease leads, and proposes such a record in
  * each of its tenures. The record counts if its token is higher than that of the record before, so
@@ -40,6 +41,7 @@ struct tn__system_state {
     struct tn_log_configurations configurations;
     struct tn__leader_record leader;
     struct tn__once once;
+    struct tn__machine_versions versions;
 };
 
 /* Begin with an empty log, whose options name the first configuration. The table of clients takes

@@ -68,7 +68,7 @@ static void apply(struct tn__log_judge *judge, const struct tn__sight *sight,
     struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     struct tn__log_operation *operation = &judge->operations[slot->name - 1];
     slot->answer = tn__registers_execute(&group->state, &operation->command);
-    slot->effect = number;
+    slot->effect = group->changed_in = number;
     if (operation->slot != 0) {
         BROKEN("inv.P5", COMMAND " has its effect in slot %" PRIu64 " and in %" PRIu64, slot->name,
                operation->slot, number);
@@ -85,6 +85,20 @@ static bool is_led(const struct tn__judged_group *group, struct tn__judged_slot 
         envelope->leader_version == 0 || envelope->leader_version == group->leader_version;
     slot->told = is_led ? slot->told : TN__LOG_ANSWER_NOT_LEADER;
     return is_led;
+}
+
+/* N7: false: it has a conflict. */
+static bool is_current(struct tn__judged_group *group, struct tn__judged_slot *slot,
+                       const struct tn__log_envelope *envelope)
+{
+    if (envelope->prepared_for == 0) {
+        return true;
+    }
+    group->first_prepared = group->first_prepared != 0 ? group->first_prepared : group->replayed;
+    bool is_current = envelope->prepared_for > group->changed_in &&
+                      envelope->prepared_for >= group->first_prepared;
+    slot->told = is_current ? slot->told : TN__LOG_ANSWER_CONFLICT;
+    return is_current;
 }
 
 /* N4: an id has its effect once. */
@@ -109,7 +123,7 @@ static void apply_once(struct tn__log_judge *judge, const struct tn__sight *sigh
         slot->told = known->has_result ? TN__LOG_ANSWER_REPEATED : TN__LOG_ANSWER_NO_RESULT;
         slot->answer = known->answer;
         slot->effect = known->effect;
-    } else if (is_led(group, slot, envelope)) {
+    } else if (is_led(group, slot, envelope) && is_current(group, slot, envelope)) {
         apply(judge, sight, slot, number);
         if (known == NULL) {
             known = add_client(
@@ -133,8 +147,10 @@ static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *si
         return false;
     }
     const struct tn__log_operation *operation = &judge->operations[command->name - 1];
+    struct tn__log_command original = *command;
+    original.seen = 0; /* N7: the machine judges this field */
     if (operation->group != sight->group || operation->kind != TN_LOG_OPERATION_COMMAND ||
-        memcmp(&operation->command, command, sizeof(*command)) != 0) {
+        memcmp(&operation->command, &original, sizeof(original)) != 0) {
         BROKEN("inv.P5", SLOT " is not what client command %" PRIu64 " said", number,
                command->name);
         return false;
@@ -272,7 +288,7 @@ void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight
             slot->name = command.name;
             if (envelope.client != 0) {
                 apply_once(judge, sight, slot, number, &envelope);
-            } else if (is_led(group, slot, &envelope)) {
+            } else if (is_led(group, slot, &envelope) && is_current(group, slot, &envelope)) {
                 apply(judge, sight, slot, number);
             }
             judge->operations[slot->name - 1].is_refused |= slot->told == TN__LOG_ANSWER_EVICTED ||
@@ -368,6 +384,20 @@ static void see_registered(struct tn__log_judge *judge, const struct tn__sight *
     }
 }
 
+/* N7: a call gives up only after the stated number of conflicts. */
+static void see_conflict(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
+    uint32_t conflicts = 0;
+    for (uint64_t number = 1; number <= group->replayed; number++) {
+        const struct tn__judged_slot *slot = &group->slots[number];
+        conflicts += slot->name == sight->word && slot->told == TN__LOG_ANSWER_CONFLICT;
+    }
+    if (conflicts < TN_CONFLICTS_MAX) {
+        BROKEN("N7", COMMAND " has ended after only %u conflicts", sight->word, conflicts);
+    }
+}
+
 void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     int error = sight->outcome->error;
@@ -376,6 +406,9 @@ void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
     struct tn__log_operation *operation = tn__log_judge_operation(judge, sight->word);
     if (error == TN_ERROR_UNKNOWN) {
         return; /* the outcome stays open */
+    }
+    if (error == TN_ERROR_CONFLICT) {
+        see_conflict(judge, sight);
     }
     if (operation->kind == TN_LOG_OPERATION_REGISTER) {
         see_registered(judge, sight, operation);

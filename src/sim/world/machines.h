@@ -37,7 +37,7 @@ struct tn__log_command {
     uint64_t expected;
     uint8_t kind; /* enum tn__log_command_kind */
     uint8_t key;  /* below TN_REGISTERS */
-    uint16_t reserved;
+    uint16_t seen;    /* N7: names the state that it was prepared on; 0: it was not prepared */
     uint32_t padding; /* so many more bytes follow the command */
 };
 

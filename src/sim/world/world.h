@@ -99,6 +99,7 @@ struct tn__world_options {
     uint32_t varies;    /* 1: each opening of a group draws its own options (world_options.c) */
     uint32_t covers;    /* 1: the registers have durable state of their own, and covered() */
     uint32_t has_files; /* 1: and commit(), and files that they hand over (world_files.c) */
+    uint32_t prepares;  /* a bit for each process whose registers have prepare_value() (N7) */
     uint32_t has_witnesses;   /* 1: with `changes`; newcomers may be witnesses */
     uint32_t witnesses_count; /* so many of the first members are, the last ones */
     uint64_t witness_bytes;   /* X5: the bound of their logs; 0: it is never reached */

@@ -20,6 +20,31 @@
 
 /* ---- The machine of registers ---------------------------------------------------------------- */
 
+/* For `seen` of a command. */
+static uint16_t state_name(const struct tn__world_group *group)
+{
+    bool is_staged = group->process->world->options.has_files != 0;
+    return (uint16_t)(1 + (is_staged ? group->staged : group->registers).executions % UINT16_MAX);
+}
+
+static int prepare_value(void *data, const struct tn_preparation *preparation)
+{
+    const struct tn__world_group *group = data;
+    struct tn__log_command command;
+    if (!tn__log_command_read(&command, preparation->bytes, preparation->bytes_count) ||
+        command.seen != 0 || group->executor->run.machines != 0) {
+        tn__world_object(group->process->world, group->process->index, "N7",
+                         "a value is prepared within a run, or not from its original bytes");
+        return TN_ERROR_INVALID;
+    }
+    command.seen = state_name(group);
+    uint8_t *bytes = tn__world_zeroed(preparation->bytes_count);
+    int error =
+        tn_preparation_set_value(preparation, bytes, tn__log_command_write(&command, bytes));
+    free(bytes);
+    return error;
+}
+
 static int execute(void *data, const struct tn_execution *execution)
 {
     struct tn__world_group *group = data;
@@ -30,6 +55,10 @@ static int execute(void *data, const struct tn_execution *execution)
         return TN_EXECUTE_RETRY;
     }
     if (tn__log_command_read(&command, execution->bytes, execution->bytes_count)) {
+        if (command.seen != 0 && command.seen != state_name(group)) {
+            tn__world_object(world, group->process->index, "N7",
+                             "a value is executed on another state than it was prepared on");
+        }
         command.argument += tn__world_unsafe(world, TN_UNSAFE_WRONG_STATE) &&
                             group->process->index == 0 && tn__random_below(&world->random, 10) == 0;
         tn__put_u64(answer, tn__registers_execute(world->options.has_files != 0 ? &group->staged
@@ -284,6 +313,8 @@ static void make_machine(struct tn__world_group *group, struct tn__checkpoint_pl
         machine->pin = pins ? pin : NULL;
         machine->unpin = pins ? unpin : NULL;
         machine->covered = options->covers != 0 ? covered : NULL;
+        machine->prepare_value =
+            (options->prepares >> process->index & 1U) != 0 ? prepare_value : NULL;
         select_database(&process->data, group->index, group->key);
         group->registers = process->data.databases[group->index].registers;
         group->covered = process->data.databases[group->index].slot;

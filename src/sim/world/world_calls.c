@@ -68,6 +68,11 @@ struct tn__call *tn__sim_call_new(struct tn__world_process *process, size_t stru
     return call;
 }
 
+static uint32_t prepared_bytes_max(const struct tn__world_group *group)
+{
+    return group->machine.prepare_value != NULL ? TN_VALUE_BYTES_DEFAULT : 0;
+}
+
 /* `command` NULL: the registration of a client. */
 static void submit(struct tn__world_group *group, const struct tn__log_command *command,
                    uint64_t name, const struct tn__world_proposal *proposal)
@@ -82,6 +87,7 @@ static void submit(struct tn__world_group *group, const struct tn__log_command *
     call->call.context = group;
     if (command != NULL) {
         (void)tn__log_command_write(command, value);
+        call->call.prepared_bytes_max = prepared_bytes_max(group);
     }
     tn__replica_propose(group->process->replica, group->key, &call->call);
 }
@@ -115,6 +121,7 @@ void tn__world_propose_bytes(struct tn__world *world, uint32_t process, struct t
     call->group = group;
     call->name = 0;
     call->call.ended = on_call_ended;
+    call->call.prepared_bytes_max = prepared_bytes_max(group);
     memcpy(bytes, value.at, value.count);
     tn__replica_propose(group->process->replica, 0, &call->call);
     tn__sim_turn_end(group->process);

@@ -1,0 +1,50 @@
+/* See node_group_cause.h. */
+#define _GNU_SOURCE
+#include "node/group/node_group_cause.h"
+
+#include <stdio.h>
+
+#include "base/text.h"
+
+void tn__group_record_stall(struct tn_group *group)
+{
+    char why[sizeof(group->stall)];
+    bool is_stalled = tn__executor_describe_stall(group->executor, why, sizeof(why));
+    if (is_stalled || group->was_stalled) {
+        group->was_stalled = is_stalled;
+        pthread_mutex_lock(&group->stall_mutex);
+        (void)snprintf(group->stall, sizeof(group->stall), "%s", is_stalled ? why : "");
+        pthread_mutex_unlock(&group->stall_mutex);
+    }
+}
+
+void tn__group_explain(struct tn_group *group, const struct tn__call *call,
+                       struct tn_proposal_result *result)
+{
+    struct tn__text text;
+    int error = result->error;
+    tn__text_init(&text, result->why, sizeof(result->why));
+    if (result->cause == TN_ERROR_DISK_FULL) {
+        tn__text_add(&text, "the disk of this member is full: free space, or use another member");
+    } else if (result->cause == TN_ERROR_IO) {
+        tn__text_add(&text,
+                     "this member cannot write its log: check its disk, or use another member");
+    } else if (call->conflicts == TN_CONFLICTS_MAX) {
+        tn__text_add(&text,
+                     "other values for state machine %u came first %u times: try again, or propose "
+                     "at the leader",
+                     call->envelope.machine, TN_CONFLICTS_MAX);
+    } else if (error == TN_ERROR_VERSION && call->prepared_bytes_max != 0 &&
+               tn_node_feature_level(group->node) < TN_FEATURE_PREPARED_VALUES) {
+        tn__text_add(&text,
+                     "prepare_value() needs feature level %u: start all members with this "
+                     "version of tenure",
+                     TN_FEATURE_PREPARED_VALUES);
+    } else if (error == TN_ERROR_UNKNOWN || error == TN_ERROR_TIMEOUT ||
+               error == TN_ERROR_NO_QUORUM) {
+        pthread_mutex_lock(&group->stall_mutex);
+        tn__text_add(&text, "%s", group->stall);
+        pthread_mutex_unlock(&group->stall_mutex);
+        result->cause = text.length > 0 ? TN_ERROR_STALLED : TN_OK;
+    }
+}

@@ -1,0 +1,17 @@
+/* Fills in `cause` and `why` of a failed proposal (tenure/group.h).
+ *
+ * Only the applier may call a state machine, but the loop ends a proposal at its deadline. So the
+ * applier stores the description of a stall after each run, under the group's `stall_mutex`. */
+#ifndef TN_NODE_GROUP_CAUSE_H
+#define TN_NODE_GROUP_CAUSE_H
+
+#include "node/group/node_groups.h"
+
+/* Store or clear the description of the stall [applier]. */
+void tn__group_record_stall(struct tn_group *group);
+
+/* Complete the result of a call that has failed [any]. */
+void tn__group_explain(struct tn_group *group, const struct tn__call *call,
+                       struct tn_proposal_result *result);
+
+#endif
