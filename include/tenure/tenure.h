@@ -10,6 +10,7 @@
 #ifndef TENURE_TENURE_H
 #define TENURE_TENURE_H
 
+#include <tenure/backup.h>
 #include <tenure/changes.h>
 #include <tenure/error.h>
 #include <tenure/group.h>

@@ -7,7 +7,6 @@
 
 #include <tenure/error.h>
 
-#include "base/assert.h"
 #include "base/bytes.h"
 #include "os/entropy.h"
 #include "os/file_posix.h"
@@ -59,15 +58,13 @@ static struct tn__span make_head(struct tn__backup *backup)
     return (struct tn__span){backup->piece, TN_BACKUP_HEAD_BYTES};
 }
 
-/* Zeros, then the length of the state, so that the file up to here has whole units. */
-static struct tn__span make_padding(struct tn__backup *backup)
+size_t tn__backup_padding(uint8_t *bytes, uint64_t state_bytes)
 {
-    size_t over = (size_t)((backup->state_bytes + TN_BACKUP_LENGTH_BYTES) % TN_BACKUP_ALIGNMENT);
+    size_t over = (size_t)((state_bytes + TN_BACKUP_LENGTH_BYTES) % TN_BACKUP_ALIGNMENT);
     size_t count = TN_BACKUP_LENGTH_BYTES + (over == 0 ? 0 : TN_BACKUP_ALIGNMENT - over);
-    tn_assert(count <= sizeof(backup->piece));
-    memset(backup->piece, 0, count);
-    tn__put_u64(backup->piece + count - TN_BACKUP_LENGTH_BYTES, backup->state_bytes);
-    return (struct tn__span){backup->piece, count};
+    memset(bytes, 0, count);
+    tn__put_u64(bytes + count - TN_BACKUP_LENGTH_BYTES, state_bytes);
+    return count;
 }
 
 bool tn__backup_next(struct tn__backup *backup, struct tn__span *piece)
@@ -88,7 +85,8 @@ bool tn__backup_next(struct tn__backup *backup, struct tn__span *piece)
         backup->state_bytes += piece->count;
         break;
     case TN_BACKUP_PADDING:
-        *piece = make_padding(backup);
+        *piece = (struct tn__span){backup->piece,
+                                   tn__backup_padding(backup->piece, backup->state_bytes)};
         backup->next = TN_BACKUP_DIGEST;
         break;
     case TN_BACKUP_DIGEST:

@@ -31,6 +31,7 @@
 
 #define TN_BACKUP_HEAD_BYTES 512U
 #define TN_BACKUP_MAGIC "tnbackup"
+#define TN_BACKUP_GROUP_MAGIC "tngroupb" /* group_backup.h */
 #define TN_BACKUP_FORMAT 1U
 #define TN_BACKUP_ALIGNMENT 512U /* of all but the digest, as clients of etcd want it */
 #define TN_BACKUP_LENGTH_BYTES 8U
@@ -39,8 +40,11 @@
 #define TN_BACKUP_UNFINISHED ".unfinished"
 
 struct tn__backup_head {
-    int64_t revision;
+    int64_t revision; /* of a group: its slot */
     uint64_t ceiling; /* F1: the fencing tokens of the cluster are below it */
+    uint64_t state_bytes;
+    uint8_t digest[TN_BACKUP_DIGEST_BYTES];
+    bool is_of_group;
 };
 
 /* ---- Making ---------------------------------------------------------------------------------- */
@@ -73,6 +77,10 @@ bool tn__backup_begin_snapshot(struct tn__backup *backup, struct tn__kv *kv, uin
 /* The next piece, valid until the next call. It is empty if a step has found nothing to save.
  * False: it was the last one, which is never empty. */
 bool tn__backup_next(struct tn__backup *backup, struct tn__span *piece);
+
+/* Write zeros, then the length of the state, so that the file up to there has whole units. Returns
+ * their length, which is below TN_BACKUP_ALIGNMENT + TN_BACKUP_LENGTH_BYTES. */
+size_t tn__backup_padding(uint8_t *bytes, uint64_t state_bytes);
 
 /* Also before the last piece. */
 void tn__backup_end(struct tn__backup *backup);
@@ -128,7 +136,7 @@ void tn__backup_check_end(struct tn__backup_check *check);
 
 /* ---- Reading: backup_read.c ------------------------------------------------------------------ */
 
-/* Called from time to time. */
+/* Called from time to time. NULL in its place shows nothing. */
 struct tn__backup_progress {
     void (*show)(void *context, uint64_t done, uint64_t all); /* bytes */
     void *context;
@@ -152,6 +160,9 @@ struct tn__backup_reader {
     size_t count;
     uint8_t bytes[1U << 16];
 };
+
+/* Is this a regular file that begins like the backup of a group? */
+bool tn__backup_is_of_group(const char *path);
 
 /* Open a file, a pipe or a device; "-" is standard input. Every byte of a regular file is checked
  * at once. So is a snapshot from a pipe, which is kept in memory until the close. Errors:

@@ -66,6 +66,16 @@ static const char *unpacker_of(const struct tn__backup_check *check)
                                                              : NULL;
 }
 
+static bool is_of_group(const struct tn__backup_check *check)
+{
+    return memcmp(check->head, TN_BACKUP_GROUP_MAGIC, strlen(TN_BACKUP_GROUP_MAGIC)) == 0;
+}
+
+static bool is_of_tenure(const struct tn__backup_check *check)
+{
+    return is_of_group(check) || memcmp(check->head, TN_BACKUP_MAGIC, strlen(TN_BACKUP_MAGIC)) == 0;
+}
+
 static int judge_head(const struct tn__backup_check *check, struct tn__text *why)
 {
     if (check->bytes == 0) {
@@ -81,7 +91,7 @@ static int judge_head(const struct tn__backup_check *check, struct tn__text *why
                      unpacker, unpacker);
         return TN_ERROR_DAMAGED;
     }
-    if (memcmp(check->head, TN_BACKUP_MAGIC, strlen(TN_BACKUP_MAGIC)) != 0) {
+    if (!is_of_tenure(check)) {
         tn__text_add(why,
                      "this is no backup of tenure, and no snapshot of etcd. Choose a file that "
                      "tenure backup or etcdctl snapshot save has made");
@@ -124,7 +134,10 @@ int tn__backup_check_finish(struct tn__backup_check *check, struct tn__backup_he
         return TN_ERROR_VERSION;
     }
     *head = (struct tn__backup_head){.revision = (int64_t)tn__get_u64(check->head + 16),
-                                     .ceiling = tn__get_u64(check->head + 24)};
+                                     .ceiling = tn__get_u64(check->head + 24),
+                                     .state_bytes = tn__get_u64(check->end),
+                                     .is_of_group = is_of_group(check)};
+    memcpy(head->digest, check->end + TN_BACKUP_LENGTH_BYTES, sizeof(head->digest));
     return TN_OK;
 }
 
@@ -138,8 +151,7 @@ void tn__backup_check_end(struct tn__backup_check *check)
 
 static bool is_snapshot(const struct tn__backup_check *check)
 {
-    return memcmp(check->head, TN_BACKUP_MAGIC, strlen(TN_BACKUP_MAGIC)) != 0 &&
-           tn__get_u32(check->head + TN_BOLT_META_MAGIC) == TN_BOLT_MAGIC;
+    return !is_of_tenure(check) && tn__get_u32(check->head + TN_BOLT_META_MAGIC) == TN_BOLT_MAGIC;
 }
 
 /* Verify the SHA-256 of an etcd snapshot, and derive the secret for auth tokens. Members that
@@ -181,6 +193,20 @@ static int finish_snapshot(struct tn__backup_reader *reader)
 }
 
 /* ---- Reading --------------------------------------------------------------------------------- */
+
+bool tn__backup_is_of_group(const char *path)
+{
+    struct tn__backup_check check = {0};
+    struct stat found;
+    bool is_regular = strcmp(path, "-") != 0 && stat(path, &found) == 0 && S_ISREG(found.st_mode);
+    int file = is_regular ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    if (file < 0) {
+        return false;
+    }
+    bool has_magic = read(file, check.head, sizeof(check.head)) > 0 && is_of_group(&check);
+    close(file);
+    return has_magic;
+}
 
 static int fail_to_read(struct tn__backup_reader *reader)
 {
@@ -245,7 +271,7 @@ static int check_ahead(struct tn__backup_reader *reader, off_t begin, uint64_t b
 {
     uint64_t shown = 0;
     while (has_more(reader)) {
-        if (reader->check.bytes > shown) {
+        if (progress != NULL && reader->check.bytes > shown) {
             shown = reader->check.bytes;
             progress->show(progress->context, shown, bytes);
         }
@@ -424,7 +450,8 @@ static int load_snapshot(struct tn__backup_reader *reader, struct tn__kv *kv)
     int error = tn__kv_snapshot_load(kv, &source, reader->secret, &found, &reader->why);
     if (error == TN_OK) {
         tn__kv_status(kv, &status);
-        reader->head = (struct tn__backup_head){status.revision, found.ceiling};
+        reader->head =
+            (struct tn__backup_head){.revision = status.revision, .ceiling = found.ceiling};
         reader->orphans = found.orphans;
     } else if (error == TN_ERROR_DAMAGED) {
         tn__text_add(&reader->why, ". Take a snapshot of another member, or use an older one");
@@ -436,6 +463,11 @@ int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv)
 {
     if (reader->is_snapshot) {
         return load_snapshot(reader, kv);
+    }
+    if (is_of_group(&reader->check)) {
+        tn__text_add(&reader->why, "it is the backup of a program's group, and has no keys. To "
+                                   "check or restore it, name it as a regular file");
+        return TN_ERROR_INVALID;
     }
     const struct tn__kv_source source = {.context = reader, .read = read_state};
     int error = tn__kv_load(kv, &source);

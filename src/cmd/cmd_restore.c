@@ -3,25 +3,16 @@
 #include "cmd/cmd_restore.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "backup/backup.h"
 #include "flags/flags.h"
-#include "node/disk/node_found.h"
 #include "node/node_internal.h"
 #include "os/clock.h"
 #include "os/entropy.h"
-#include "os/file_posix.h"
 #include "replica/durable/checkpoints.h"
-#include "start/founding.h"
-
-#define UNFINISHED TN_NODE_FILE_PREPARED
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
@@ -66,23 +57,7 @@ struct tn__kv *tn__restore_store(void)
     return tn__kv_new(&host);
 }
 
-/* ---- The directory --------------------------------------------------------------------------- */
-
-struct tn__recovery_ceiling tn__restore_raise(uint64_t known)
-{
-    struct timespec date = {0};
-    clock_gettime(CLOCK_REALTIME, &date);
-    return tn__recovery_ceiling(known, (uint64_t)date.tv_sec * TN_SECOND + (uint64_t)date.tv_nsec);
-}
-
-/* Make the node whose metadata is in `file` the only member of a new cluster, with a random cluster
- * id (G4). */
-int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from)
-{
-    uint8_t cluster_id[16];
-    int error = tn__entropy_draw(cluster_id, sizeof(cluster_id));
-    return error == TN_OK ? tn__founding_go_alone(file, from, cluster_id) : error;
-}
+/* ---- Its checkpoint -------------------------------------------------------------------------- */
 
 int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
                       struct tn__system_state *state)
@@ -134,7 +109,7 @@ static int write_parts(struct tn_checkpoint *to, const struct tn__system_state *
  * and a joining member may derive that slot from the cluster's membership history. So the
  * checkpoint must be above slot 1. The term that etcd clients see is a log slot, so starting the
  * log at the revision keeps that term from falling. */
-static int write_checkpoint(const struct tn__node_file *file, struct tn__kv *kv)
+int tn__restore_write_store(const struct tn__node_file *file, void *kv)
 {
     struct tn__kv_status status;
     struct tn__system_state state;
@@ -155,157 +130,5 @@ static int write_checkpoint(const struct tn__node_file *file, struct tn__kv *kv)
     error = error == TN_OK ? write_parts(to, &state, kv) : error;
     tn__checkpoint_close(to);
     tn__system_state_free(&state);
-    return error;
-}
-
-/* Create the complete new data directory at `path`: the node's metadata file and the checkpoint. */
-static int make_directory(const struct tn__restore *restore, const char *path, struct tn__kv *kv,
-                          char *why, size_t why_size)
-{
-    const struct tn__files files = tn__file_posix();
-    int error = tn__node_found(restore->name, restore->cluster, path, why, why_size);
-    struct tn__node_file *file = error == TN_OK ? calloc(1, sizeof(*file)) : NULL;
-    if (file == NULL) {
-        return error == TN_OK ? TN_ERROR_NO_MEMORY : error;
-    }
-    error = tn__node_file_look(file, &files, path, why, why_size);
-    if (error == TN_OK) {
-        error = tn__restore_alone(file, &restore->from);
-        tn__node_file_close(file);
-    }
-    error = error == TN_OK ? tn__node_file_look(file, &files, path, why, why_size) : error;
-    if (error == TN_OK) {
-        error = write_checkpoint(file, kv);
-        tn__node_file_close(file);
-    }
-    free(file);
-    return error;
-}
-
-/* ---- Moving the directory into place --------------------------------------------------------- */
-
-struct names {
-    int directory;
-
-    bool is_used;
-};
-
-/* Set `is_used` if this directory entry is a data file of tenure. Files of other programs may
- * stay. */
-static bool look_at(void *visitor, const char *name)
-{
-    struct names *names = visitor;
-    names->is_used = names->is_used || tn__node_file_is_data(name);
-    return true;
-}
-
-static bool remove_name(void *visitor, const char *name)
-{
-    const struct names *names = visitor;
-    (void)unlinkat(names->directory, name, 0);
-    return true;
-}
-
-void tn__restore_clean_up(tn__file opened)
-{
-    int directory = (int)opened;
-    const struct tn__files files = tn__file_posix();
-    struct names names = {.directory = openat(directory, UNFINISHED, O_DIRECTORY | O_CLOEXEC)};
-    if (names.directory >= 0) {
-        (void)files.operations->list(files.context, names.directory, remove_name, &names);
-        close(names.directory);
-        (void)unlinkat(directory, UNFINISHED, AT_REMOVEDIR);
-    }
-}
-
-struct gift {
-    int directory;
-    struct stat owner;
-};
-
-static bool give(void *visitor, const char *name)
-{
-    const struct gift *gift = visitor;
-    if (strcmp(name, "lost+found") == 0) {
-        return true;
-    }
-    return fchownat(gift->directory, name, gift->owner.st_uid, gift->owner.st_gid,
-                    AT_SYMLINK_NOFOLLOW) == 0;
-}
-
-void tn__restore_give(tn__file directory, tn__file of_owner)
-{
-    const struct tn__files files = tn__file_posix();
-    struct gift gift = {.directory = (int)directory};
-    if (geteuid() == 0 && fstat((int)of_owner, &gift.owner) == 0) {
-        (void)files.operations->list(files.context, directory, give, &gift);
-    }
-}
-
-int tn__restore_prepare(const struct tn__restore *restore, tn__file directory, struct tn__kv *kv,
-                        char *why, size_t why_size)
-{
-    char path[4096];
-    int length = snprintf(path, sizeof(path), "%s/" UNFINISHED, restore->data_dir);
-    if ((size_t)length >= sizeof(path)) {
-        snprintf(why, why_size, "the name of the data directory is too long");
-        return TN_ERROR_INVALID;
-    }
-    tn__restore_clean_up(directory);
-    return make_directory(restore, path, kv, why, why_size);
-}
-
-int tn__restore_move(tn__file opened)
-{
-    int directory = (int)opened;
-    int unfinished = openat(directory, UNFINISHED, O_DIRECTORY | O_CLOEXEC);
-    if (unfinished < 0) {
-        return errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
-    }
-    tn__restore_give(unfinished, directory);
-    close(unfinished);
-    char checkpoint[TN_CHECKPOINT_NAME_BYTES];
-    tn__checkpoint_name(checkpoint, TN_STORE_GROUP, "");
-    const char *const names[] = {checkpoint, "words.1", "words.0"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        char from[64];
-        snprintf(from, sizeof(from), UNFINISHED "/%s", names[i]);
-        bool is_moved = renameat(directory, from, directory, names[i]) == 0 || errno == ENOENT;
-        if (!is_moved || fsync(directory) != 0) {
-            return tn__file_posix_error(errno);
-        }
-    }
-    tn__restore_clean_up(directory);
-    return TN_OK;
-}
-
-int tn__restore_directory(const struct tn__restore *restore, struct tn__kv *kv, char *why,
-                          size_t why_size)
-{
-    const struct tn__files files = tn__file_posix();
-    struct names names = {0};
-    tn__file directory;
-    why[0] = '\0';
-    int error =
-        files.operations->open_directory(files.context, restore->data_dir, true, &directory);
-    if (error != TN_OK) {
-        snprintf(why, why_size, "data directory %s can't be used: %s", restore->data_dir,
-                 tn__backup_file_error(error));
-        return error;
-    }
-    error = files.operations->list(files.context, directory, look_at, &names);
-    if (error == TN_OK && names.is_used) {
-        snprintf(why, why_size,
-                 "data directory %s is not empty. Name another one, or move it aside. Keep the "
-                 "old data until the new cluster works",
-                 restore->data_dir);
-        error = TN_ERROR_NOT_EMPTY;
-    }
-    if (error == TN_OK) {
-        error = tn__restore_prepare(restore, directory, kv, why, why_size);
-        error = error == TN_OK ? tn__restore_move(directory) : error;
-        tn__restore_clean_up(directory);
-    }
-    files.operations->close(files.context, directory);
     return error;
 }

@@ -606,6 +606,9 @@ int tn__replica_saved(struct tn__replica *replica, uint32_t group, tn_time now, 
  * Errors: TN_ERROR_NOT_FOUND: the group makes none; TN_ERROR_CLOSED. */
 int tn__replica_checkpoint(struct tn__replica *replica, uint32_t group, tn_time now,
                            uint64_t random, uint64_t *slot);
+/* A backup of the group is about to begin. Errors: as tn__replica_checkpoint(). */
+int tn__replica_prepare_backup(struct tn__replica *replica, uint32_t group, tn_time now,
+                               uint64_t random);
 /* The state of the group has about so many bytes. A checkpoint follows if it has shrunk. */
 void tn__replica_sized(struct tn__replica *replica, uint32_t group, uint64_t bytes, tn_time now,
                        uint64_t random);

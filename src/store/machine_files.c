@@ -277,6 +277,27 @@ static int open_inbox(const struct tn__open_directory *parent,
         parent->files.context, parent->handle, name_of_inbox(head, machine).text, create, inbox);
 }
 
+static bool note_any_name(void *is_empty, const char *name)
+{
+    (void)name;
+    *(bool *)is_empty = false;
+    return false;
+}
+
+bool tn__files_inbox_is_empty(const struct tn__checkpoint_place *place,
+                              const struct tn__checkpoint_head *head, uint32_t machine)
+{
+    const struct tn__files *disk = &place->machines.files;
+    bool is_empty = true;
+    tn__file inbox;
+    int error = open_inbox(&place->machines, head, machine, false, &inbox);
+    if (error == TN_OK) {
+        error = disk->operations->list(disk->context, inbox, note_any_name, &is_empty);
+    }
+    close_if_open(disk, &inbox);
+    return error == TN_OK ? is_empty : error == TN_ERROR_NOT_FOUND;
+}
+
 int tn__files_find_inbox(const struct tn__checkpoint_place *place,
                          const struct tn__checkpoint_head *head, uint32_t machine,
                          char path[TN_FILES_PATH_BYTES])

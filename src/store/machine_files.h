@@ -86,6 +86,10 @@ int tn__files_find_inbox(const struct tn__checkpoint_place *place,
                          const struct tn__checkpoint_head *head, uint32_t machine,
                          char path[TN_FILES_PATH_BYTES]);
 
+/* True if a machine's inbox is missing or has no file. False also if it can't be read. */
+bool tn__files_inbox_is_empty(const struct tn__checkpoint_place *place,
+                              const struct tn__checkpoint_head *head, uint32_t machine);
+
 /* These three only free space. What they can't remove, the next start tries again. */
 
 void tn__files_remove_inbox(const struct tn__checkpoint_place *place,

@@ -79,6 +79,7 @@ ROUTES = [
     own("POST /v1/groups/cancel", ROOT, OPERATE, {"group": 65534}),
     own("POST /v1/groups/found", ROOT, OPERATE, {"group": 65534, "members": "n1"}),
     own("POST /v1/groups/change", ROOT, OPERATE, {"group": 65534, "add": "n1"}),
+    own("POST /v1/groups/backup", ROOT, OPERATE, {"group": 7}),
     own("POST /v1/groups/dissolve", ROOT, OPERATE, {"group": 65534}),
     etcd("grpc.health.v1.Health/Check", None, PUBLIC),
     etcd("grpc.health.v1.Health/Watch", None, PUBLIC),

@@ -29,6 +29,7 @@
  *        |------- remove a member, wait ----> WAITING ---- it is gone ----> READING
  *        |------- acquire, session ----> SESSION ---- holding over ----> READING
  *        |------- watch ----> WATCHING
+ *        |------- back up a group ----> BACKUP ---- sent ----> READING
  *        |------- a call of etcd's API ----> ETCD ---- answered ----> READING
  *        |------- its right depends on the user ----> ETCD ----> AUTHORIZED ---- served as above
  *     READING ---- the first bytes are those of HTTP/2 ----> GRPC
@@ -213,6 +214,7 @@ enum tn__api_state {
     TN_API_WAITING,
     TN_API_SESSION,
     TN_API_WATCHING,
+    TN_API_BACKUP,
     TN_API_ETCD,
     TN_API_AUTHORIZED, /* its request has passed api_login.c, and waits for its turn */
     TN_API_GRPC,
@@ -297,6 +299,7 @@ struct tn__api {
     size_t clients_bytes;                  /* of its mapping */
     struct tn__etcd_store *store;          /* NULL: etcd's API is not served */
     struct tn__audit_file *audit;          /* NULL: there is no audit log */
+    struct tn__api_backup *backup;         /* NULL: no backup of a group is being sent */
     struct tn__connection **connections;   /* by slot */
     uint32_t *free_slots;                  /* below `slots_count` */
     uint32_t free_slots_count;

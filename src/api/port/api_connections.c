@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "api/port/api_exchange.h"
+#include "api/v1/api_group_backup.h"
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "os/clock.h"
@@ -122,6 +123,8 @@ static void forget(struct tn__connection *connection)
     (void)tn__api_hold(connection, &connection->blocks, 0);
     if (connection->state == TN_API_WATCHING) {
         tn__api_watch_gone(connection);
+    } else if (connection->state == TN_API_BACKUP) {
+        tn__api_backup_gone(api);
     }
     tn__api_audit_end(connection, TN_AUDIT_UNKNOWN, "the client has gone");
     tn__etcd_gone(connection);
@@ -387,6 +390,7 @@ static void look_at_limits(struct tn__connection *connection, tn_time now)
             tn__api_line(connection, json_pack("{s:s}", "event", "alive"));
         }
         return;
+    case TN_API_BACKUP:
     case TN_API_ETCD:
     case TN_API_AUTHORIZED:
         if (tn__stream_has_ended(connection->stream)) {

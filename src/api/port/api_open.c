@@ -13,6 +13,7 @@
 #include "api/port/audit_file.h"
 #include "api/port/permissions.h"
 #include "api/v3/etcd_host.h"
+#include "api/v1/api_group_backup.h"
 #include "base/assert.h"
 #include "base/sizes.h"
 #include "node/node_lobby.h"
@@ -196,6 +197,7 @@ static void front_free(void *context)
     struct tn__api *api = context;
     struct tn_node *node = api->node;
     tn__api_bury(api);
+    tn__api_backup_free(api);
     tn__etcd_store_free(api->store);
     tn__audit_file_close(api->audit);
     tn__memory_unmap(api->clients, api->clients_bytes);

@@ -26,6 +26,7 @@
 
 #include "api/port/api.h"
 #include "api/port/api_exchange.h"
+#include "api/v1/api_group_backup.h"
 #include "base/assert.h"
 #include "http/grpc.h"
 #include "os/clock.h"
@@ -314,6 +315,8 @@ static void go_on(struct tn__connection *connection)
     }
     if (connection->state == TN_API_WATCHING) {
         tn__api_watch_go_on(connection, tn__clock_now());
+    } else if (connection->state == TN_API_BACKUP) {
+        tn__api_backup_go_on(api);
     } else if (connection->state == TN_API_ETCD) {
         tn__etcd_go_on(connection);
     } else if (connection->state == TN_API_AUTHORIZED) {

@@ -1,5 +1,7 @@
 /* backup FILE: the whole key-value store at one revision, in one file (backup/backup.h).
  *
+ * With --group it is the state of a program's group instead (backup/group_backup.h).
+ *
  * A server sends it by etcd's call Snapshot. With --data-dir it is made of the files of a member
  * that does not run, which is the way out when its log is damaged. tool_backup_output.h has the
  * places that it can go to. With --verify the file is read as by a restore, and nothing is written.
@@ -8,9 +10,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "backup/backup.h"
 #include "base/base64.h"
+#include "base/group_keys.h"
+#include "base/numbers.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/tool_backup_output.h"
 #include "cmd/tenure/tool_restore.h"
@@ -19,8 +24,39 @@
 #include "os/clock.h"
 
 #define SNAPSHOT_PATH "/v3/maintenance/snapshot"
+#define GROUP_PATH "/v1/groups/backup"
 
 /* ---- From a server --------------------------------------------------------------------------- */
+
+static bool is_for_group(const struct tn__tool *tool)
+{
+    return tn__flag_given(&tool->options, "group") &&
+           tn__flag_number(&tool->options, "group") != TN_STORE_GROUP;
+}
+
+/* The member gives up before this command does, so that its reason arrives. */
+static int request_group(const struct tn__tool *tool, struct tn__http *node, tn_time until,
+                         struct tn__http_answer *head)
+{
+    char body[80];
+    tn_time wait = tn__smaller(tool->timeout, 3600 * TN_SECOND) / 10 * 9;
+    snprintf(body, sizeof(body), "{\"group\":%u,\"wait_ms\":%u}",
+             (unsigned)tn__flag_number(&tool->options, "group"),
+             (unsigned)(wait / TN_MILLISECOND + 1));
+    return tn__http_begin(node, "POST", GROUP_PATH, body, until, head);
+}
+
+/* Report the error in a response or in one of its lines. Takes the JSON. */
+static int report_refusal(struct tn__tool *tool, json_t *answer)
+{
+    if (is_for_group(tool)) {
+        return tn__tool_refused(tool, &(struct tn__tool_answer){.json = answer});
+    }
+    json_t *inner = json_object_get(answer, "error");
+    json_t *object = json_incref(json_is_object(inner) ? inner : answer);
+    json_decref(answer);
+    return tn__tool_store_refused(tool, object);
+}
 
 /* Ask the endpoints in turn until one begins to send. The other answers are errors, of which the
  * last is told. */
@@ -31,7 +67,9 @@ static int begin(struct tn__tool *tool, struct tn__http **from)
         struct tn__http *node = &tool->nodes[tool->current];
         struct tn__http_answer head;
         tn_time until = tn__clock_now() + tool->timeout;
-        int result = tn__http_begin(node, "POST", SNAPSHOT_PATH, "{}", until, &head);
+        int result = is_for_group(tool)
+                         ? request_group(tool, node, until, &head)
+                         : tn__http_begin(node, "POST", SNAPSHOT_PATH, "{}", until, &head);
         if (result == TN_OK && head.status == 200) {
             *from = node;
             return TN_CMD_DONE;
@@ -43,10 +81,7 @@ static int begin(struct tn__tool *tool, struct tn__http **from)
         } else if (result == TN_OK) {
             json_t *error = json_loadb(head.body, head.body_bytes, 0, NULL);
             free(head.body);
-            json_t *inner = json_object_get(error, "error");
-            json_t *object = json_incref(json_is_object(inner) ? inner : error);
-            json_decref(error);
-            status = tn__tool_store_refused(tool, object);
+            status = report_refusal(tool, error);
         } else {
             bool late = result == TN_ERROR_TIMEOUT;
             status = tn__tool_fail(tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
@@ -74,10 +109,12 @@ static int take_line(struct tn__tool *tool, const struct tn__backup_sink *sink, 
     struct tn__span bytes = {(uint8_t *)line, 0};
     if (blob == NULL) {
         json_t *answer = json_loads(line, 0, NULL);
-        json_t *error = json_incref(json_object_get(answer, "error"));
-        bool is_empty_piece = error == NULL && json_is_object(json_object_get(answer, "result"));
+        if (json_object_get(answer, "error") != NULL ||
+            !json_is_object(json_object_get(answer, "result"))) {
+            return report_refusal(tool, answer);
+        }
         json_decref(answer);
-        return is_empty_piece ? TN_CMD_DONE : tn__tool_store_refused(tool, error);
+        return TN_CMD_DONE; /* an empty piece */
     }
     uint64_t left_bytes = left != NULL ? strtoull(left, NULL, 10) : 0;
     /* What is wrong with it is found when the file is checked. */
@@ -183,6 +220,22 @@ static int read_directory(struct tn__tool *tool, struct tn__output *output, cons
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
+static void print_saved(const struct tn__tool *tool, const char *path, const char *name,
+                        const struct tn__backup_head *head, uint64_t bytes)
+{
+    const char *position = head->is_of_group ? "slot" : "revision";
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:I, s:I}", "file", path, position,
+                                 (json_int_t)head->revision, "bytes", (json_int_t)bytes));
+    } else {
+        char size[32];
+        tn__progress_bytes(size, sizeof(size), bytes);
+        tn__cmd_print(stdout, "%s has %s at %s %lld, %s\n", name,
+                      head->is_of_group ? "the state of a group" : "the key-value store", position,
+                      (long long)head->revision, size);
+    }
+}
+
 static int finish(struct tn__tool *tool, struct tn__output *output, const char *path)
 {
     struct tn__backup_head head;
@@ -190,20 +243,27 @@ static int finish(struct tn__tool *tool, struct tn__output *output, const char *
     if (status != TN_CMD_DONE) {
         return status;
     }
-    if (tool->json) {
-        tn__tool_print(json_pack("{s:s, s:I, s:I}", "file", path, "revision",
-                                 (json_int_t)head.revision, "bytes", (json_int_t)output->bytes));
-    } else {
-        char bytes[32];
-        tn__progress_bytes(bytes, sizeof(bytes), output->bytes);
-        tn__cmd_print(stdout, "%s has the key-value store at revision %lld, %s\n", output->name,
-                      (long long)head.revision, bytes);
+    print_saved(tool, path, output->name, &head, output->bytes);
+    return TN_CMD_DONE;
+}
+
+static int verify_group(const struct tn__tool *tool, const char *path)
+{
+    char why[1024];
+    struct tn__backup_reader reader;
+    if (tn__backup_open(&reader, path, NULL, why, sizeof(why)) != TN_OK) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s", why);
     }
+    print_saved(tool, path, path, &reader.head, (uint64_t)lseek(reader.file, 0, SEEK_END));
+    tn__backup_close(&reader);
     return TN_CMD_DONE;
 }
 
 static int verify(struct tn__tool *tool, const char *path)
 {
+    if (tn__backup_is_of_group(path)) {
+        return verify_group(tool, path);
+    }
     struct tn__restore_file file;
     struct tn__kv_status found;
     struct tn__kv *kv = tn__restore_store();
@@ -237,6 +297,10 @@ int tn__tool_backup(struct tn__tool *tool)
         return directory == NULL ? verify(tool, path)
                                  : tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                                                  "--verify checks a file: leave out --data-dir");
+    }
+    if (directory != NULL && is_for_group(tool)) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "only the running program can save a group: leave out --data-dir");
     }
     struct tn__output output;
     int status = tn__output_open(&output, tool, path);

@@ -127,11 +127,13 @@ static const struct tn__flags_command command_table[] = {
                         .epilogue = "The file has all keys, revisions and leases as they were when "
                                     "the command\nbegan. With --data-dir the files of a member "
                                     "that does not run are read, and no\nserver is asked.\n\n"
+                                    "With --group the file has the state of that group of a "
+                                    "program that embeds\na member, with its files.\n\n"
                                     "FILE may be a named pipe, a device, or - for standard output. "
                                     "With --verify,\n- is standard input.\n"},
     [TN_TOOL_RESTORE] = {.name = "restore",
                          .arguments = "FILE --data-dir DIR",
-                         .help = "found a new cluster with the keys of a backup",
+                         .help = "found a new cluster with the data of a backup",
                          .arguments_min = 1,
                          .arguments_max = 1,
                          .epilogue =
@@ -470,8 +472,8 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "control",
             "write \"kill MEMBER\", \"restart\" there when the\nkeys k and r are pressed",
             .commands = ON(TN_TOOL_TOP)),
-    TN_FLAG(NUMBER, "group", "dump: only records of this group", .most = TN_GROUP_ID_MAX,
-            .commands = ON(TN_TOOL_LOG)),
+    TN_FLAG(NUMBER, "group", "only this group (replicated log)", .most = TN_GROUP_ID_MAX,
+            .commands = ON(TN_TOOL_LOG) | ON(TN_TOOL_BACKUP)),
     TN_FLAG(NUMBER, "from", "dump: only slots from this one on", .argument = "SLOT",
             .commands = ON(TN_TOOL_LOG)),
     TN_FLAG(TEXT, "user",

@@ -1,10 +1,10 @@
-/* restore FILE --data-dir DIR: a new cluster of one member, with the store of a backup. The
- * directory is made by cmd/cmd_restore.h. */
+/* restore FILE --data-dir DIR: a new cluster of one member, with the store or the group of a
+ * backup. The directory is made by backup/restore.h. */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <string.h>
 
-#include "backup/backup.h"
+#include "backup/group_backup.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/tool_restore.h"
 #include "os/journal.h"
@@ -98,7 +98,7 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     tn__kv_status(kv, &status);
     memcpy(restore->from.backup, file.digest, sizeof(restore->from.backup));
     restore->from.revision = (uint64_t)status.revision;
-    int error = tn__restore_directory(restore, kv, why, sizeof(why));
+    int error = tn__restore_directory(restore, tn__restore_write_store, kv, why, sizeof(why));
     if (error != TN_OK) {
         return tn__tool_fail(tool, error == TN_ERROR_INVALID ? TN_CMD_USAGE : TN_CMD_FAILED,
                              "failed", "%s", why[0] != '\0' ? why : tn__backup_file_error(error));
@@ -121,6 +121,33 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     return TN_CMD_DONE;
 }
 
+static int make_with_group(const struct tn__tool *tool, const struct tn__restore *restore)
+{
+    const char *path = tool->options.arguments[0];
+    char why[1024];
+    if (tn__flag_given(&tool->options, "bump-revision") ||
+        tn__flag_switch(&tool->options, "skip-hash-check")) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "%s is the backup of a group: leave out --bump-revision and "
+                             "--skip-hash-check",
+                             path);
+    }
+    if (tn_backup_restore(&path, 1, restore->data_dir, restore->name, restore->cluster, why,
+                          sizeof(why)) != TN_OK) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "%s", why);
+    }
+    if (tool->json) {
+        tn__tool_print(
+            json_pack("{s:s, s:s}", "name", restore->name, "data_dir", restore->data_dir));
+    } else {
+        tn__cmd_print(stdout,
+                      "%s has the state of the group. It founds a new cluster \"%s\": start your "
+                      "program there, and the other members with empty data directories\n",
+                      restore->data_dir, restore->cluster);
+    }
+    return TN_CMD_DONE;
+}
+
 int tn__tool_restore(struct tn__tool *tool)
 {
     const struct tn__flags *flags = &tool->options;
@@ -133,6 +160,9 @@ int tn__tool_restore(struct tn__tool *tool)
     if (restore.data_dir == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "write: tenure restore FILE --name NAME --data-dir DIR");
+    }
+    if (tn__backup_is_of_group(flags->arguments[0])) {
+        return make_with_group(tool, &restore);
     }
     struct tn__kv *kv = tn__restore_store();
     int status = make(tool, &restore, kv);

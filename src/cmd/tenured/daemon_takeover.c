@@ -96,7 +96,8 @@ static int restore_own(struct run *run)
     char why[512] = "";
     memcpy(restore.from.backup, job->fence.record.plan, sizeof(restore.from.backup));
     tn__kv_snapshot_set_secret(run->kv, job->statement.secret);
-    int error = tn__restore_prepare(&restore, run->directory, run->kv, why, sizeof(why));
+    int error = tn__restore_prepare(&restore, run->directory, tn__restore_write_store, run->kv, why,
+                                    sizeof(why));
     tn__text_add(run->why, "%s", error != TN_OK ? why : "");
     return error;
 }

@@ -64,6 +64,14 @@ static struct tn__wal_options options_of(struct tn__store *store,
     return options;
 }
 
+/* G4: does this node vote alone in a cluster that a restore or a recovery has made? */
+static bool is_sole_founder(struct tn_node *node)
+{
+    struct tn__roster roster;
+    tn__node_members_copy(node, &roster);
+    return roster.founded > 1 && roster.voters == 1U << node->config.self;
+}
+
 static int open_wal(struct tn__store *store, char *why, size_t why_size)
 {
     if (tn__memory_has_faulty_allocator()) {
@@ -93,6 +101,13 @@ static int open_wal(struct tn__store *store, char *why, size_t why_size)
     }
     tn__recovery_finish(&store->recovery, store->wal);
     tn__store_remove_checkpoints(store);
+    if (is_sole_founder(node)) {
+        error =
+            tn__recovery_find_restored(&store->recovery, &node_file->files, node_file->directory);
+    }
+    if (error != 0) {
+        return error;
+    }
     log_report(store, why);
     store->heal_at = tn__node_is_alone(node) ? tn__clock_now() + TN_HEAL_NS : 0;
     return tn__node_file_writer_log(node, store->report.segment); /* W3: its loss will be noticed */

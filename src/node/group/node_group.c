@@ -20,6 +20,7 @@
 #include "base/sizes.h"
 #include "node/group/node_group_covered.h"
 #include "node/group/node_group_delete.h"
+#include "node/group/node_group_export.h"
 #include "os/clock.h"
 #include "os/thread.h"
 #include "replica/members/replica_placements.h"
@@ -136,7 +137,7 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     group->data = options->data;
     group->executed.kind = TN_OP_EXECUTED;
     group->saved.kind = TN_OP_SAVED;
-    (void)sem_init(&group->ended, 0, 0); /* this does not fail on Linux */
+    (void)sem_init(&group->ended, 0, 0);                 /* this does not fail on Linux */
     (void)pthread_mutex_init(&group->stall_mutex, NULL); /* nor does this */
     tn__block_list_init(&group->held);
     return group;
@@ -230,6 +231,7 @@ static void end_machines(struct tn_group *group)
 static void remove_group(struct tn_group *group)
 {
     if (tn__node_call(group->node, close_on_loop, group, true) == 0) {
+        tn__group_await_release(group);
         tn__group_free(group);
     } else {
         await_stop(group->groups);

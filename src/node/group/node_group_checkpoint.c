@@ -19,6 +19,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 #include "node/group/group_name.h"
+#include "node/group/node_group_export.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 #include "os/memory.h"
@@ -48,7 +49,7 @@ static _Thread_local struct pace pace;
 
 /* ---- The saver ------------------------------------------------------------------------------- */
 
-static bool is_closing(const struct tn_group *group)
+bool tn__group_is_closing(const struct tn_group *group)
 {
     return atomic_load(&group->closed) || atomic_load(&group->node->stop_wanted);
 }
@@ -67,7 +68,7 @@ static void rest(struct tn_group *group)
     left = left > busy ? left : busy;
     left = left < REST_NS_MAX ? left : REST_NS_MAX;
     bool is_written = true;
-    while (left > 0 && is_written && !is_closing(group)) {
+    while (left > 0 && is_written && !tn__group_is_closing(group)) {
         uint64_t batches = atomic_load_explicit(&saver->log_batches, memory_order_relaxed);
         tn_time step = left < LOOK_NS ? left : LOOK_NS;
         const struct timespec time = {.tv_nsec = (long)step};
@@ -85,7 +86,7 @@ static bool is_cancelled(void *context)
     if (pace.rested_at != 0 && pace.blocks++ > 0) {
         rest(group);
     }
-    return is_closing(group);
+    return tn__group_is_closing(group);
 }
 
 struct tn__checkpoint_place tn__group_place(struct tn_group *group)
@@ -105,7 +106,7 @@ void tn__group_save(struct tn_group *group, struct tn__checkpoints *checkpoints)
     struct tn__saver *saver = &group->groups->saver;
     pthread_mutex_lock(&saver->worker.mutex);
     tn_assert(group->saving == NULL);
-    if (is_closing(group)) { /* the closing thread does not wait for the saver any more */
+    if (tn__group_is_closing(group)) { /* the closing thread does not wait for the saver any more */
         pthread_mutex_unlock(&saver->worker.mutex);
         tn__checkpoints_cancel(checkpoints);
         return;
@@ -295,7 +296,7 @@ static int await_saved(struct wish *wish, tn_time end)
     pthread_mutex_lock(&saver->worker.mutex);
     group->save_waiters += 1;
     while (error == 0 && group->saved_slot < wish->slot) {
-        if (is_closing(group)) {
+        if (tn__group_is_closing(group)) {
             error = TN_ERROR_CLOSED;
         } else if (group->saved_tries != wish->tries && group->saved_error != 0) {
             error = group->saved_error;

@@ -335,7 +335,7 @@ struct tn_group {
     tn_time execute_at;
 
     /* Of the thread that runs the group. */
-    bool is_slow; /* its last executions were */
+    bool is_slow;     /* its last executions were */
     bool was_stalled; /* `stall` is not empty */
     bool passed_over_told;
     bool halt_told;
@@ -353,6 +353,7 @@ struct tn_group {
     uint64_t saved_tries; /* that have ended; the loop writes it */
     int saved_error;      /* of the last of them */
     uint32_t save_waiters;
+    uint32_t backups; /* that retain the group (node_group_export.h) */
     struct tn__op saved;
 
     /* Loop. */

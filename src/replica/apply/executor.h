@@ -213,9 +213,17 @@ struct tn__executor_run {
                                           rollback */
 };
 
+/* Whether the pinned files belong to a backup. Only its reader stores DONE. */
+enum tn__backup_pin {
+    TN_BACKUP_PIN_NONE = 0,
+    TN_BACKUP_PIN_HELD, /* no member gets an export, and no checkpoint is loaded */
+    TN_BACKUP_PIN_DONE, /* the same, until the executor has unpinned the files */
+};
+
 /* K6: the executor's. */
 struct tn__executor_files {
     uint32_t pinned;                   /* a bit for the place of each machine with pinned files */
+    _Atomic uint32_t backup;           /* enum tn__backup_pin */
     uint64_t awaited[TN_MACHINES_MAX]; /* the slot that a checkpoint needs it to cover; 0: none */
     _Atomic uint64_t log_end;          /* the loop's: an export may be ahead up to this slot */
 };
@@ -537,6 +545,13 @@ tn_time tn__executor_poll_covered(struct tn__executor *executor, tn_time now);
 enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above);
 int tn__executor_export(void *context, uint64_t random, struct tn_files *files, tn__file *file);
 void tn__executor_unpin_files(void *context);
+/* Make an export for a backup, between two runs. Errors: TN_ERROR_BUSY (try again), those of
+ * tn__executor_export(). */
+int tn__executor_begin_backup(struct tn__executor *executor, uint64_t random,
+                              struct tn_files *files, tn__file *file);
+/* The backup has read the files [any]. Wake the executor, which then calls the second function. */
+void tn__executor_end_backup(struct tn__executor *executor);
+void tn__executor_unpin_backup(struct tn__executor *executor);
 
 /* executor_position.c: is one to be stored [any]? Store it [executor]. */
 bool tn__executor_has_position(const struct tn__executor *executor);

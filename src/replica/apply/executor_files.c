@@ -8,7 +8,8 @@
  *
  * When another member needs the state, the executor makes an *export* between two runs. It pins the
  * machines' files, and writes a checkpoint that lists them. That checkpoint has no name, and never
- * becomes the group's. transfer.h sends both.
+ * becomes the group's. transfer.h sends both. A backup gets an export, too. The files are pinned
+ * for only one of the two at a time.
  *
  * After a crash a machine may be ahead of the slots that the log knows as committed. Committing
  * them again may need the vote of the member that waits for the export. So the machine is sent as
@@ -53,6 +54,9 @@ tn_time tn__executor_poll_covered(struct tn__executor *executor, tn_time now)
 void tn__executor_unpin_files(void *context)
 {
     struct tn__executor *executor = context;
+    if (atomic_load(&executor->files.backup) != TN_BACKUP_PIN_NONE) {
+        return;
+    }
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
         const struct tn_state_machine *machine = &executor->machines[i];
         if ((executor->files.pinned >> i & 1U) != 0 && machine->unpin_files != NULL) {
@@ -84,6 +88,9 @@ enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above)
     if (executor->state.level < TN_FEATURE_MACHINE_FILES) {
         return TN_EXPORT_NOT_NEEDED;
     }
+    if (atomic_load(&executor->files.backup) != TN_BACKUP_PIN_NONE) {
+        return TN_EXPORT_IMPOSSIBLE;
+    }
     uint64_t log_end = tn__larger(executor->state.slot, atomic_load(&executor->files.log_end));
     bool is_whole = executor->run.machines == 0 && executor->ahead_upto <= log_end &&
                     tn__executor_passed_over(executor) == 0 &&
@@ -102,4 +109,33 @@ int tn__executor_export(void *context, uint64_t random, struct tn_files *files, 
                                         executor->machines, executor->options.machines_count,
                                         executor->given, files, file)
                : error;
+}
+
+int tn__executor_begin_backup(struct tn__executor *executor, uint64_t random,
+                              struct tn_files *files, tn__file *file)
+{
+    if (executor->files.pinned != 0 || executor->ahead_upto > executor->state.slot ||
+        tn__executor_may_export(executor, 0) != TN_EXPORT_POSSIBLE) {
+        return TN_ERROR_BUSY;
+    }
+    int error = tn__executor_export(executor, random, files, file);
+    if (error == TN_OK) {
+        atomic_store(&executor->files.backup, TN_BACKUP_PIN_HELD);
+    } else {
+        tn__files_clear(files);
+        tn__executor_unpin_files(executor);
+    }
+    return error;
+}
+
+void tn__executor_end_backup(struct tn__executor *executor)
+{
+    atomic_store(&executor->files.backup, TN_BACKUP_PIN_DONE);
+}
+
+void tn__executor_unpin_backup(struct tn__executor *executor)
+{
+    if (atomic_exchange(&executor->files.backup, TN_BACKUP_PIN_NONE) != TN_BACKUP_PIN_NONE) {
+        tn__executor_unpin_files(executor);
+    }
 }

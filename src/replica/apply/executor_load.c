@@ -138,18 +138,23 @@ static int load(struct tn__executor *executor, struct tn_checkpoint *from,
 static bool is_to_load(const struct tn__executor *executor)
 {
     return loading_job(executor) == TN_TRANSFER_GIVEN &&
+           atomic_load(&executor->files.backup) == TN_BACKUP_PIN_NONE &&
            tn__executor_halted(executor) == TN_HALT_NONE;
 }
 
 bool tn__executor_has_work(const struct tn__executor *executor)
 {
     return tn__transfer_has_work(&executor->transfer) || is_to_load(executor) ||
-           tn__executor_has_position(executor) || atomic_load(&executor->removes);
+           tn__executor_has_position(executor) || atomic_load(&executor->removes) ||
+           atomic_load(&executor->files.backup) == TN_BACKUP_PIN_DONE;
 }
 
 tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
 {
     struct tn__executor_loading *loading = &executor->loading;
+    if (atomic_load(&executor->files.backup) == TN_BACKUP_PIN_DONE) {
+        tn__executor_unpin_backup(executor);
+    }
     tn__transfer_work(&executor->transfer);
     if (tn__executor_has_position(executor)) {
         tn__executor_store_position(executor);

@@ -463,6 +463,7 @@ void tn__executor_close(struct tn__executor *executor)
     tn__executor_close_reads(executor);
     tn__checkpoints_close(&executor->checkpoints);
     tn__transfer_close(&executor->transfer);
+    tn__executor_unpin_backup(executor);
     executor->next = executor->last;
     executor->run.machines = 0;
     atomic_store(&executor->taken, executor->last.position);

@@ -70,6 +70,9 @@
 #include "replica/durable/log_tail.h"
 #include "store/machine_files.h"
 
+/* A restored group skips so many slots, which its old cluster may have used since the backup. */
+#define TN_RESTORE_SKIPPED_SLOTS (1ULL << 36)
+
 enum tn__checkpoints_state {
     TN_CHECKPOINTS_REST = 0,
     TN_CHECKPOINTS_WANTED,

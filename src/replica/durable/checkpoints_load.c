@@ -163,6 +163,16 @@ static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *
     return error;
 }
 
+/* A restored machine keeps the slot `last` of its former log until it executes a value. Then
+ * `covered` shows that it has the checkpoint's state only if it is that very slot, and not 0. A
+ * higher slot of the former log means data that the old cluster has left. */
+static bool may_lack_restored_state(const struct tn__checkpoint_head *head, uint64_t last,
+                                    uint64_t covered)
+{
+    return last + TN_RESTORE_SKIPPED_SLOTS <= head->slot && covered < head->slot &&
+           (covered != last || last == 0);
+}
+
 /* K6: if the machine's durable state is older than the slot `needed`, load the files that came with
  * the checkpoint. Values that the machine has executed but not stored do not count, because a
  * restart would begin from this checkpoint. */
@@ -170,7 +180,10 @@ static int load_files(struct tn__checkpoint_target *target, const struct tn__che
                       uint32_t place, uint64_t needed)
 {
     const struct tn_state_machine *machine = &target->machines[place];
-    if (machine->covered(machine->data, target->group) < needed) {
+    uint64_t covered = machine->covered(machine->data, target->group);
+    bool restores = may_lack_restored_state(head, needed, covered) &&
+                    !tn__files_inbox_is_empty(target->place, head, machine->id);
+    if (covered < needed || restores) {
         char path[TN_FILES_PATH_BYTES];
         int error = tn__files_find_inbox(target->place, head, machine->id, path);
         if (error != TN_OK) {
@@ -180,10 +193,11 @@ static int load_files(struct tn__checkpoint_target *target, const struct tn__che
         if (error != TN_OK) {
             return error;
         }
-        uint64_t covered = machine->covered(machine->data, target->group);
+        covered = machine->covered(machine->data, target->group);
         if (covered < needed || covered > tn__larger(head->slot, needed)) {
             return TN_ERROR_CONFLICT;
         }
+        target->given[place] = restores ? covered : target->given[place];
     }
     target->given[place] = tn__larger(target->given[place], needed);
     tn__files_remove_inbox(target->place, head, machine->id); /* inv. files 2 */
@@ -219,7 +233,8 @@ static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *t
         return TN_OK;
     }
     const struct tn_state_machine *machine = &target->machines[i];
-    if (machine->covered != NULL && target->given[i] != 0 && target->given[i] >= last[i]) {
+    if (machine->covered != NULL && target->given[i] != 0 && target->given[i] >= last[i] &&
+        !may_lack_restored_state(tn__checkpoint_head(from), last[i], target->given[i])) {
         return TN_OK;
     }
     int error = load_machine(from, target->group, machine);

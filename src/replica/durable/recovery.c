@@ -7,6 +7,7 @@
 #include <tenure/limits.h>
 
 #include "base/assert.h"
+#include "base/group_keys.h"
 #include "log/log_configuration.h"
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
@@ -99,7 +100,7 @@ bool tn__recovery_is_empty(const struct tn__recovery_group *group)
 {
     bool has_lost = group->is_proven && group->recovered.damaged != 0; /* V4: a promise, too */
     return group->highest == 0 && group->recovered.committed == 0 && !has_lost &&
-           tn_log_ballot_is_none(group->recovered.promise);
+           !group->is_restored && tn_log_ballot_is_none(group->recovered.promise);
 }
 
 static bool has_first_slot(const struct tn__recovery_group *group)
@@ -232,6 +233,33 @@ void tn__recovery_finish(struct tn__recovery *recovery, struct tn__wal *wal)
         }
     }
     tn__recovery_check(recovery);
+}
+
+struct restored_search {
+    struct tn__recovery *recovery;
+    int error;
+};
+
+static bool note_restored(void *visitor, const char *name)
+{
+    struct restored_search *search = visitor;
+    uint32_t key;
+    const char *suffix;
+    if (tn__checkpoint_is_name(name, &key, &suffix) && suffix[0] == '\0' && key < TN_STORE_GROUP) {
+        struct tn__recovery_group *group = find_group_of_key(search->recovery, key, &search->error);
+        if (group != NULL) {
+            group->is_restored = true;
+        }
+    }
+    return search->error == TN_OK;
+}
+
+int tn__recovery_find_restored(struct tn__recovery *recovery, const struct tn__files *files,
+                               tn__file directory)
+{
+    struct restored_search search = {.recovery = recovery};
+    int error = files->operations->list(files->context, directory, note_restored, &search);
+    return error == TN_OK ? search.error : error;
 }
 
 /* ---- Where a group begins -------------------------------------------------------------------- */

@@ -55,6 +55,7 @@ struct tn__recovery_group {
     uint64_t found_bytes;
     uint64_t unwritten; /* its last write, until that is durable and in the log's index */
     bool is_proven;     /* `recovered` was taken from the machine when the group was closed */
+    bool is_restored;   /* it has begun with a checkpoint here, so its log may be empty */
     enum tn__first_members first; /* of tn__recovery_first(); 0: not asked for yet */
     /* The log's values of kind CONFIGURATION in slot order, committed or not. */
     struct tn_log_entry *changes;
@@ -98,6 +99,11 @@ void tn__recovery_check(const struct tn__recovery *recovery);
 struct tn__wal_visitor tn__recovery_visitor(struct tn__recovery *recovery);
 /* After tn__wal_open(), before the first write. */
 void tn__recovery_finish(struct tn__recovery *recovery, struct tn__wal *wal);
+
+/* Then, at the founder of a restored cluster: find the program's groups by their checkpoints.
+ * Errors: TN_ERROR_NO_MEMORY, those of the files. */
+int tn__recovery_find_restored(struct tn__recovery *recovery, const struct tn__files *files,
+                               tn__file directory);
 
 /* Of an id; made if there is none. NULL: no memory. */
 struct tn__recovery_group *tn__recovery_group(struct tn__recovery *recovery, uint32_t id);

@@ -111,6 +111,24 @@ int tn__replica_saved(struct tn__replica *replica, uint32_t group, tn_time now, 
     return error;
 }
 
+int tn__replica_prepare_backup(struct tn__replica *replica, uint32_t group, tn_time now,
+                               uint64_t random)
+{
+    struct tn__replica_group *here = enter(replica, group, now, random);
+    if (here == NULL) {
+        return TN_ERROR_CLOSED;
+    }
+    struct tn__executor *executor = here->executor;
+    if (!tn__executor_saves_all(executor, false) || tn__executor_passed_over(executor) != 0) {
+        return TN_ERROR_NOT_FOUND;
+    }
+    if (tn__transfer_yield(&executor->transfer, replica->now)) {
+        tn__executor_ask(executor);
+        tn__replica_wake_executor(here, true);
+    }
+    return TN_OK;
+}
+
 int tn__replica_checkpoint(struct tn__replica *replica, uint32_t group, tn_time now,
                            uint64_t random, uint64_t *slot)
 {

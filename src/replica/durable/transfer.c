@@ -24,6 +24,9 @@
 /* No receiver has wanted anything for so long: the file is closed, and the log may go. */
 #define HOLD_NS (60 * TN_SECOND)
 
+/* The same for an export whose files a backup waits for. */
+#define YIELD_NS (2 * TN_SECOND)
+
 /* A sender may use its rate of so long a time ago. So the time for reading counts as waiting. */
 #define BURST_NS (4 * TN_MILLISECOND)
 
@@ -392,6 +395,18 @@ void tn__transfer_message(struct tn__transfer *transfer, const struct tn_log_mes
                job_of(&receiver->job) != TN_TRANSFER_GIVEN) {
         begin_anew(transfer, now, 0); /* it has no such file */
     }
+}
+
+bool tn__transfer_yield(struct tn__transfer *transfer, tn_time now)
+{
+    struct tn__sender *sender = &transfer->sender;
+    bool yields = sender->exports && job_of(&sender->job) == TN_TRANSFER_FREE &&
+                  sender->resume_at == TN_TIME_NEVER && now >= sender->heard + YIELD_NS;
+    if (yields) {
+        sender->job_count = 0; /* only the executor may unpin */
+        hand_on_job(&sender->job, TN_TRANSFER_GIVEN);
+    }
+    return yields;
 }
 
 void tn__transfer_heard(struct tn__transfer *transfer, tn_time now)

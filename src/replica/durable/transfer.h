@@ -231,6 +231,9 @@ void tn__transfer_message(struct tn__transfer *transfer, const struct tn_log_mes
 /* A member has asked for slots of the log, so it is still about. */
 void tn__transfer_heard(struct tn__transfer *transfer, tn_time now);
 
+/* A backup needs the files: end an export that is idle. True: the executor has work. */
+bool tn__transfer_yield(struct tn__transfer *transfer, tn_time now);
+
 /* How the log machine is now. If it does not need the checkpoint any more, the copy is given up. */
 void tn__transfer_follow(struct tn__transfer *transfer, bool is_needed, uint64_t committed,
                          tn_time now);

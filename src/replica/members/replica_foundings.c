@@ -166,19 +166,25 @@ static void name_groups(struct tn__replica *replica, const struct unnamed_groups
     (void)tn__replica_decide(replica, bytes, TN_ENVELOPE_BYTES_MIN + length);
 }
 
-bool tn__replica_name_recovered(struct tn__replica *replica)
+static bool has_begun_here(const struct tn__replica *replica,
+                           const struct tn__recovery_group *found)
+{
+    const struct tn__replica_group *group = tn__replica_here(replica, found->key);
+    return group != NULL ? is_founded(group) : tn__recovery_has_begun(found);
+}
+
+bool tn__replica_name_recovered(struct tn__replica *replica, bool admits)
 {
     const struct tn__replica_members *members = &replica->members;
     struct unnamed_groups unnamed = {.are_former = true};
-    if (members->roster.founded <= 1 || replica->recovery == NULL ||
-        !tn__replica_is_alone(replica)) {
+    if (members->roster.founded <= 1 || replica->recovery == NULL) {
         return false;
     }
+    bool names_all = admits && tn__replica_is_alone(replica);
     for (const struct tn__recovery_group *found = replica->recovery->first;
          found != NULL && unnamed.count < TN_CLUSTER_GROUPS_MAX; found = found->next) {
-        const struct tn__replica_group *group = tn__replica_here(replica, found->key);
-        bool has_begun = group != NULL ? is_founded(group) : tn__recovery_has_begun(found);
-        if (has_begun && found->key != members->group &&
+        if ((found->is_restored || (names_all && has_begun_here(replica, found))) &&
+            found->key != members->group &&
             tn__founding_of(members->placements, found->key) == NULL) {
             unnamed.keys[unnamed.count++] = found->key;
         }
@@ -221,13 +227,13 @@ bool tn__replica_found_groups(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
     struct unnamed_groups unnamed = {0};
-    bool all = true;
     bool has_proposed = false;
     struct tn__placement former;
     if (!tn__replica_knows_placements(replica)) {
         return false;
     }
     take_last_keys(replica);
+    bool all = !tn__replica_name_recovered(replica, false);
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         bool has_turn =

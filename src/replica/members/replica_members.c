@@ -347,7 +347,7 @@ int tn__replica_propose_members(struct tn__replica *replica, const struct tn__ro
         tn__replica_look_at_members(replica, replica->now + TN_MEMBERS_LOOK_NS);
         return TN_ERROR_BUSY;
     }
-    if (next->last_id != replica->members.roster.last_id && tn__replica_name_recovered(replica)) {
+    if (tn__replica_name_recovered(replica, next->last_id != replica->members.roster.last_id)) {
         return TN_ERROR_BUSY;
     }
     uint32_t length = tn__roster_write(bytes + TN_ENVELOPE_BYTES_MIN, next);

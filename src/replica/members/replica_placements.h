@@ -84,8 +84,9 @@ bool tn__replica_tidy_placements(struct tn__replica *replica);
 
 /* G4: the survivor of a recovery may have slots of a group whose founding is missing from its
  * cluster log. A new member would found that group a second time. So propose a value that lists
- * such groups. False: there is none. */
-bool tn__replica_name_recovered(struct tn__replica *replica);
+ * such groups before the survivor `admits` a member. Restored groups are listed at once, as their
+ * cluster may begin with learners. False: there is none. */
+bool tn__replica_name_recovered(struct tn__replica *replica, bool admits);
 
 /* Returns as tn__replica_decide(), or TN_ERROR_NO_QUORUM, or TN_ERROR_VERSION. */
 int tn__replica_propose_placement(struct tn__replica *replica,

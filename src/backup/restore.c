@@ -1,0 +1,269 @@
+/* See restore.h. */
+#define _GNU_SOURCE
+#include "backup/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "backup/backup.h"
+#include "node/disk/node_found.h"
+#include "os/entropy.h"
+#include "os/file_posix.h"
+#include "start/founding.h"
+#include "store/machine_files.h"
+
+#define UNFINISHED TN_NODE_FILE_PREPARED
+
+/* ---- The directory --------------------------------------------------------------------------- */
+
+struct tn__recovery_ceiling tn__restore_raise(uint64_t known)
+{
+    struct timespec date = {0};
+    clock_gettime(CLOCK_REALTIME, &date);
+    return tn__recovery_ceiling(known, (uint64_t)date.tv_sec * TN_SECOND + (uint64_t)date.tv_nsec);
+}
+
+/* Make the node whose metadata is in `file` the only member of a new cluster, with a random cluster
+ * id (G4). */
+int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from)
+{
+    uint8_t cluster_id[16];
+    int error = tn__entropy_draw(cluster_id, sizeof(cluster_id));
+    return error == TN_OK ? tn__founding_go_alone(file, from, cluster_id) : error;
+}
+
+/* Create the complete new data directory at `path`: the node's metadata file and the checkpoint. */
+static int make_directory(const struct tn__restore *restore, const char *path,
+                          tn__restore_fill *fill, void *context, char *why, size_t why_size)
+{
+    const struct tn__files files = tn__file_posix();
+    int error = tn__node_found(restore->name, restore->cluster, path, why, why_size);
+    struct tn__node_file *file = error == TN_OK ? calloc(1, sizeof(*file)) : NULL;
+    if (file == NULL) {
+        return error == TN_OK ? TN_ERROR_NO_MEMORY : error;
+    }
+    error = tn__node_file_look(file, &files, path, why, why_size);
+    if (error == TN_OK) {
+        error = tn__restore_alone(file, &restore->from);
+        tn__node_file_close(file);
+    }
+    error = error == TN_OK ? tn__node_file_look(file, &files, path, why, why_size) : error;
+    if (error == TN_OK) {
+        error = fill(file, context);
+        tn__node_file_close(file);
+    }
+    free(file);
+    return error;
+}
+
+/* ---- Moving the directory into place --------------------------------------------------------- */
+
+static bool is_checkpoint(const char *name)
+{
+    uint32_t key;
+    const char *suffix;
+    return tn__checkpoint_is_name(name, &key, &suffix);
+}
+
+/* What a data directory has of tenure. Files of other programs may stay. */
+struct contents {
+    bool has_staging;
+    bool has_checkpoints;
+    bool has_other_data;
+};
+
+static bool note_content(void *visitor, const char *name)
+{
+    struct contents *contents = visitor;
+    contents->has_staging |= strcmp(name, UNFINISHED) == 0;
+    contents->has_checkpoints |= is_checkpoint(name);
+    contents->has_other_data |= !is_checkpoint(name) && tn__node_file_is_data(name);
+    return true;
+}
+
+static int explain_unusable(const char *data_dir, int error, char *why, size_t why_size)
+{
+    snprintf(why, why_size, "data directory %s can't be used: %s", data_dir,
+             tn__backup_file_error(error));
+    return error;
+}
+
+int tn__restore_check_unused(const char *data_dir, char *why, size_t why_size)
+{
+    const struct tn__files files = tn__file_posix();
+    struct contents contents = {0};
+    tn__file directory;
+    int error = files.operations->open_directory(files.context, data_dir, false, &directory);
+    if (error == TN_OK) {
+        error = files.operations->list(files.context, directory, note_content, &contents);
+        files.operations->close(files.context, directory);
+    }
+    if (error != TN_OK && error != TN_ERROR_NOT_FOUND) {
+        return explain_unusable(data_dir, error, why, why_size);
+    }
+    /* Checkpoints next to the staging directory are from a move that was interrupted. */
+    if (contents.has_other_data || (contents.has_checkpoints && !contents.has_staging)) {
+        snprintf(why, why_size,
+                 "data directory %s is not empty. Name another one, or move it aside. Keep the "
+                 "old data until the new cluster works",
+                 data_dir);
+        return TN_ERROR_NOT_EMPTY;
+    }
+    return TN_OK;
+}
+
+static bool remove_name(void *visitor, const char *name)
+{
+    const struct tn__open_directory *parent = visitor;
+    if (unlinkat((int)parent->handle, name, 0) != 0) { /* an inbox is a directory */
+        tn__files_remove_directory(parent, name);
+    }
+    return true;
+}
+
+void tn__restore_clean_up(tn__file opened)
+{
+    const struct tn__files files = tn__file_posix();
+    struct tn__open_directory staging = {
+        .files = files, .handle = openat((int)opened, UNFINISHED, O_DIRECTORY | O_CLOEXEC)};
+    if (staging.handle >= 0) {
+        (void)files.operations->list(files.context, staging.handle, remove_name, &staging);
+        close((int)staging.handle);
+        (void)unlinkat((int)opened, UNFINISHED, AT_REMOVEDIR);
+    }
+}
+
+struct gift {
+    int directory;
+    struct stat owner;
+};
+
+static bool give(void *visitor, const char *name)
+{
+    const struct gift *gift = visitor;
+    if (strcmp(name, "lost+found") == 0) {
+        return true;
+    }
+    int flags = O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    struct gift inbox = {is_checkpoint(name) ? openat(gift->directory, name, flags) : -1,
+                         gift->owner};
+    if (inbox.directory >= 0) {
+        const struct tn__files files = tn__file_posix();
+        (void)files.operations->list(files.context, inbox.directory, give, &inbox);
+        close(inbox.directory);
+    }
+    return fchownat(gift->directory, name, gift->owner.st_uid, gift->owner.st_gid,
+                    AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+void tn__restore_give(tn__file directory, tn__file of_owner)
+{
+    const struct tn__files files = tn__file_posix();
+    struct gift gift = {.directory = (int)directory};
+    if (geteuid() == 0 && fstat((int)of_owner, &gift.owner) == 0) {
+        (void)files.operations->list(files.context, directory, give, &gift);
+    }
+}
+
+int tn__restore_prepare(const struct tn__restore *restore, tn__file directory,
+                        tn__restore_fill *fill, void *context, char *why, size_t why_size)
+{
+    char path[4096];
+    int length = snprintf(path, sizeof(path), "%s/" UNFINISHED, restore->data_dir);
+    if ((size_t)length >= sizeof(path)) {
+        snprintf(why, why_size, "the name of the data directory is too long");
+        return TN_ERROR_INVALID;
+    }
+    tn__restore_clean_up(directory);
+    return make_directory(restore, path, fill, context, why, why_size);
+}
+
+struct move {
+    int from;
+    int to;
+    int error;
+};
+
+/* A name that is missing was moved before a crash. */
+static void move_name(struct move *move, const char *name)
+{
+    if (move->error == TN_OK) {
+        bool is_moved = renameat(move->from, name, move->to, name) == 0 || errno == ENOENT;
+        move->error = is_moved && fsync(move->to) == 0 ? TN_OK : tn__file_posix_error(errno);
+    }
+}
+
+static bool move_if_checkpoint(void *move, const char *name)
+{
+    if (is_checkpoint(name)) {
+        move_name(move, name);
+    }
+    return true;
+}
+
+static void move_checkpoints(struct move *move)
+{
+    const struct tn__files files = tn__file_posix();
+    int error = files.operations->list(files.context, move->from, move_if_checkpoint, move);
+    move->error = move->error == TN_OK ? error : move->error;
+}
+
+int tn__restore_move(tn__file opened)
+{
+    struct move move = {.from = openat((int)opened, UNFINISHED, O_DIRECTORY | O_CLOEXEC),
+                        .to = (int)opened};
+    if (move.from < 0) {
+        return errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
+    }
+    tn__restore_give(move.from, opened);
+    move_checkpoints(&move);
+    move_name(&move, "words.1");
+    move_name(&move, "words.0");
+    close(move.from);
+    if (move.error == TN_OK) {
+        tn__restore_clean_up(opened);
+    }
+    return move.error;
+}
+
+/* Take back the checkpoints of an interrupted move, which may be those of other backups. */
+static int undo_move(tn__file opened)
+{
+    struct move move = {.from = (int)opened,
+                        .to = openat((int)opened, UNFINISHED, O_DIRECTORY | O_CLOEXEC)};
+    if (move.to < 0) {
+        return errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
+    }
+    move_checkpoints(&move);
+    close(move.to);
+    return move.error;
+}
+
+int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *fill, void *context,
+                          char *why, size_t why_size)
+{
+    const struct tn__files files = tn__file_posix();
+    tn__file directory;
+    why[0] = '\0';
+    int error =
+        files.operations->open_directory(files.context, restore->data_dir, true, &directory);
+    if (error != TN_OK) {
+        return explain_unusable(restore->data_dir, error, why, why_size);
+    }
+    error = tn__restore_check_unused(restore->data_dir, why, why_size);
+    error = error == TN_OK ? undo_move(directory) : error;
+    if (error == TN_OK) {
+        error = tn__restore_prepare(restore, directory, fill, context, why, why_size);
+        if (error != TN_OK) {
+            tn__restore_clean_up(directory);
+        }
+    }
+    error = error == TN_OK ? tn__restore_move(directory) : error;
+    files.operations->close(files.context, directory);
+    return error;
+}

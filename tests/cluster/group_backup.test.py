@@ -1,0 +1,374 @@
+#!/usr/bin/env python3
+"""Backups of a program's groups, and clusters that begin with data (tenure/backup.h)."""
+# needs: backup_member program_tenure
+# timeout: 240
+import hashlib
+import http.client
+import itertools
+import json
+import pathlib
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+import cluster  # noqa: E402
+import tap  # noqa: E402
+from cluster import wait_for  # noqa: E402
+
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="group-backup-"))
+BALLAST = random.Random(1).randbytes(150_000)
+serial = itertools.count()
+suite = tap.Suite()
+
+
+class Member:
+    def __init__(self, name="a", *flags):
+        self.home = SCRATCH / f"{next(serial)}{name}"
+        self.home.mkdir()
+        self.data = self.home / "data"
+        self.name, self.flags = name, flags
+        self.launch()
+
+    def launch(self):
+        with open(self.home / "log", "a") as log:
+            self.process = subprocess.Popen(
+                [cluster.BUILD / "tests" / "backup_member", "--name", self.name, "--data-dir",
+                 self.data, "--lease", "1s", *self.flags], cwd=self.home, text=True, stderr=log,
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=cluster.environment())
+        cluster.started.append(self.process)
+
+    def send(self, *words):
+        print(*words, file=self.process.stdin, flush=True)
+
+    def answer(self):
+        """The error's name and a text; "" if the process has ended."""
+        return self.process.stdout.readline().strip().removeprefix("TN_").removeprefix("ERROR_")
+
+    def ask(self, *words):
+        self.send(*words)
+        return self.answer()
+
+    def do(self, *words):
+        answer = self.ask(*words)
+        assert answer.startswith("OK"), (self.name, words, answer, (self.home / "log").read_text())
+        return [int(word) for word in answer.split()[1:]]
+
+    def counts(self, group=0):
+        return self.do("read", group, 30)
+
+    def has_ballast(self):
+        return (self.home / "ballast").read_bytes() == BALLAST
+
+    def stop(self):
+        self.process.stdin.close()
+        assert self.process.wait(cluster.PATIENCE) == 0, (self.home / "log").read_text()
+
+    def restart(self):
+        self.process.kill()
+        self.process.wait()
+        self.launch()
+
+    def endpoint(self):
+        return self.flags[self.flags.index("--listen-client") + 1]
+
+    def request(self, method, path, **body):
+        connection = http.client.HTTPConnection(self.endpoint(), timeout=cluster.PATIENCE)
+        connection.request(method, path, json.dumps(body) if body else None,
+                           {"Content-Type": "application/json"})
+        return connection.getresponse()
+
+    def token(self):
+        answer = self.request("POST", "/v1/acquire", name=f"lock{next(serial)}", wait_ms=20000)
+        return int(json.load(answer)["token"])
+
+    def all_vote(self):
+        members = json.load(self.request("GET", "/v1/members"))["members"]
+        return [(one["role"], one["may_stop"]) for one in members] == [("voter", True)] * 3
+
+
+def three(witness=""):
+    ports = cluster.free_ports(6)
+    peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abc", ports))
+    return [Member(name, "--peers", peers, "--listen-client", f"127.0.0.1:{port}",
+                   *["--witness"] * (name == witness)) for name, port in zip("abc", ports[3:])]
+
+
+def start(members, groups=(0,)):
+    for member in members:
+        member.send("start")
+    for member in members:
+        assert (answer := member.answer()) == "OK", answer
+    for member, group in itertools.product(members, groups):
+        member.do("open", group)
+
+
+def stop(members):
+    for member in members:
+        member.stop()
+
+
+def tool(*words):
+    status, said, complaint = cluster.run([cluster.BUILD / "bin" / "tenure", *words])
+    return status, said + complaint
+
+
+def expect(name, answer, *parts):
+    suite.check(name, all(part in str(answer) for part in parts), answer)
+
+
+def equal(name, seen, wanted):
+    suite.check(name, seen == wanted, f"{seen} instead of {wanted}")
+
+
+def packed(slot, ballast=BALLAST):
+    """A backup of files with the count 40."""
+    member = Member()
+    files = member.home / "files"
+    files.mkdir()
+    (files / "state").write_text(f"{slot} 40\n")
+    (files / "ballast").write_bytes(ballast)
+    member.do("pack", "backup", files, slot)
+    member.stop()
+    return member.home / "backup"
+
+
+def counts_in(path):
+    member = Member()
+    member.do("restore", path)
+    start([member])
+    counts = member.counts()
+    member.stop()
+    return counts
+
+
+def founding_from_files():
+    """Only c has the files, and opens the group last. The other two would be a majority."""
+    members = a, b, c = three()
+    c.do("restore", packed(0))
+    start(members, ())
+    wait_for(a.all_vote, 4)
+    a.do("open", 0)
+    b.do("open", 0)
+    expect("empty_members_found_no_empty_group", a.ask("read", 0, 3), "TIMEOUT")
+    c.do("open", 0)
+    equal("files_without_a_slot_reach_all", [m.counts()[0] for m in members], [40] * 3)
+    suite.check("all_come_to_vote", wait_for(a.all_vote))
+    expect("a_backup_ends_an_idle_export", c.ask("backup", 0, "early", 20), "OK")
+    equal("a_backup_before_the_first_value_has_the_files", counts_in(c.home / "early")[0], 40)
+    c.stop()
+    members[2] = c = Member("c", *c.flags)
+    start([c])
+    suite.check("a_replaced_founder_gets_the_files", c.counts()[0] == 40 and c.has_ballast())
+    assert wait_for(a.all_vote)
+    return members
+
+
+def under_load(a, b, c):
+    a.do("load")
+    taken = []
+    for member in a, b, c:
+        before, path = a.counts()[1], member.home / "loaded"
+        if member is c:
+            expect("the_command_saves_a_group", tool(
+                "backup", "--group", "0", path, "--endpoints", c.endpoint()), "(0,", "at slot")
+        else:
+            member.do("backup", 0, path, 30)
+        taken.append((before, path, a.counts()[1]))
+    a.do("load")
+    for number, (before, path, after) in enumerate(taken):
+        in_files, in_data, _ = counts_in(path)
+        suite.check(f"backup_{number}_under_load_is_of_one_recent_slot",
+                    before <= in_data <= after and in_files - 40 - in_data in (0, 1),
+                    (before, in_files, in_data, after))
+
+
+def second_cluster(old):
+    a = old[0]
+    for member in old:
+        member.do("open", 1)
+    client = a.do("add", 1, 0)[0]
+    a.do("add", 1, 3, client, 1)
+    a.do("add", 0, 1)
+    paths = [a.home / "0", a.home / "1"]
+    for group, path in enumerate(paths):
+        a.do("backup", group, path)
+    saved, late_client, token = a.counts(), a.do("add", 1, 0)[0], a.token()
+    a.do("add", 0, 1)
+    a.do("backup", 0, "later")
+    stop(old[1:])
+    expect("a_backup_needs_a_quorum", a.ask("backup", 1, "none", 1), "TIMEOUT", "quorum")
+    a.stop()
+
+    members = a, b, c = three()
+    for member in b, c:
+        shutil.copy(old[0].home / "state", member.home)
+        member.restart()
+    a.do("restore", *paths)
+    b.do("restore", *reversed(paths))
+    start(members, (0, 1))
+    equal("all_have_the_backup_despite_newer_files_of_the_old_cluster",
+          [m.counts(0)[:2] + m.counts(1)[2:] for m in members], [saved] * 3)
+    equal("a_request_stays_executed", c.do("add", 1, 3, client, 1)[1], 1)
+    suite.check("no_id_is_used_again", c.do("add", 1, 0)[0] > late_client + 10**9)
+    assert wait_for(a.all_vote)
+    suite.check("fencing_tokens_rise", b.token() > token)
+    b.do("add", 0, 1)
+    for member in members:
+        member.restart()
+    expect("a_restore_at_each_start_is_refused", a.ask("restore", "gone"), "NOT_EMPTY")
+    start(members, (0, 1))
+    equal("a_restart_keeps_later_values", [m.counts()[0] for m in members], [saved[0] + 1] * 3)
+    a.stop()
+    a = Member("a", *a.flags)
+    a.do("restore", *paths)
+    a.send("start")
+    suite.check("a_wiped_member_that_restores_founds_no_second_cluster", wait_for(
+        lambda: "move the restored one aside" in (a.home / "log").read_text()),
+        (a.home / "log").read_text())
+    a.process.kill()
+    stop([b, c])
+
+
+def with_witness():
+    members = a, b, c = three(witness="c")
+    path = packed(7000)
+    expect("the_command_verifies", tool("backup", "--verify", path), "(0,", "slot 7000")
+    expect("the_command_restores", tool("restore", path, "--data-dir", a.data), "(0,")
+    start(members, ())
+    b.do("open", 0, "a,b,c")
+    a.do("open", 0, "a,b,c")
+    suite.check("a_witness_comes_to_vote", wait_for(a.all_vote))
+    expect("a_witness_has_no_backup", tool("backup", "--group", "0", c.home / "none",
+                                           "--endpoints", c.endpoint()), "(1,")
+    a.stop()
+    b.counts()
+    b.do("add", 0, 1)
+    equal("files_of_a_former_log_outlive_the_founder", b.counts()[0], 41)
+    stop([b, c])
+
+
+def bad_input():
+    path, member = packed(5), Member()
+    whole = path.read_bytes()
+    suite.check("equal_files_give_equal_backups", packed(5).read_bytes() == whole)
+
+    def flipped(at):
+        return whole[:at] + bytes([whole[at] ^ 64]) + whole[at + 1:]
+
+    def sealed(content):
+        return content[:-32] + hashlib.sha256(content[:-32]).digest()
+
+    inner = (512, 515, 600, 4612, 4640, 9000, 150_000)
+    for name, contents in (("truncated", [whole[:at] for at in (0, 7, *inner, -32, -1)]),
+                           ("damaged", [flipped(at) for at in (0, 17, 25, *inner, -2)]),
+                           ("malformed", [sealed(flipped(at)) for at in inner])):
+        errors = set()
+        for content in contents:
+            (member.home / "bad").write_bytes(content)
+            errors.add(member.ask("restore", "bad").split()[0])
+        equal(f"a_{name}_backup_leaves_nothing", (errors, list(member.data.glob("*"))),
+              ({"DAMAGED"}, []))
+    (member.home / "nested" / "empty").mkdir(parents=True)
+    for words, *parts in ((["restore", path, path], "INVALID", "same group"),
+                          (["restore", "missing"], "NOT_FOUND", "missing"),
+                          (["restore"], "INVALID", "1 to 256"),
+                          (["pack", "out", "nested"], "INVALID", "no regular file"),
+                          (["pack", "out", "nested/empty"], "INVALID", "no files"),
+                          (["pack", "nested/empty/out", "nested/empty"], "INVALID", "itself"),
+                          (["pack", "out", "nested", 2**63], "INVALID", "covered")):
+        expect(f"refused: {parts[1]}", member.ask(*words), *parts)
+    start([member], (0, 2))
+    expect("a_machine_must_save", member.ask("backup", 2, "out"), "NOT_FOUND", "can't save")
+    expect("an_error_of_the_machine_is_reported", member.ask("backup", 0, "out"), "does not exist")
+    member.stop()
+
+
+def faults_in_a_founding(kind, failure):
+    """Each write and each rename fails in turn. The restore is repeated, as at the next start."""
+    path, wrong = packed(0), []
+    for call in range(1, 100):
+        member = Member()
+        member.do("fault", kind, call)
+        first = member.ask("restore", path).split(" ")[0]
+        was_spared = first == "OK" and member.do("fault", kind, 0) != [0]
+        member.restart()
+        member.ask("restore", path)
+        start([member])
+        if first not in ("OK", failure) or not member.has_ballast():
+            wrong.append((call, first))
+        member.stop()
+        if was_spared:
+            break
+    suite.check(f"a_founding_survives: {kind}", 10 < call < 99 and not wrong, (call, wrong))
+
+
+def faults_in_a_backup():
+    member = Member()
+    member.do("restore", packed(0))
+    for call in range(1, 100):
+        member.do("start")
+        member.do("fault", "kill", call)
+        if member.ask("open", 0) == "OK":
+            break
+        member.restart()
+    suite.check("a_load_survives_crashes", call > 2 and member.counts()[0] == 40)
+    out, errors = member.home / "out", set()
+    out.write_text("former")
+    member.do("fault", "kill", 5)
+    equal("a_crash_keeps_the_former_backup", (member.ask("backup", 0, out), out.read_text()),
+          ("", "former"))
+    member.restart()
+    start([member])
+    for call in range(1, 100):
+        member.do("fault", "full", call)
+        if (answer := member.ask("backup", 0, out)) == "OK":
+            break
+        errors.add((answer.split()[0], out.read_text(), len(list(member.home.glob("out*")))))
+    equal("a_full_disk_keeps_the_former_backup", errors, {("DISK_FULL", "former", 1)})
+    equal("the_next_backup_is_whole", counts_in(out)[0], 40)
+    member.do("fault", "full", 0)
+    member.stop()
+
+
+def stalled_clients():
+    member = Member("a", "--listen-client", f"127.0.0.1:{cluster.free_ports(1)[0]}")
+    member.do("restore", packed(1, bytes(30 << 20)))
+    start([member])
+
+    def request():
+        return member.request("POST", "/v1/groups/backup", group=0)
+
+    def stall():
+        return wait_for(lambda: (response := request()).status == 200 and response)
+
+    response = stall()
+    expect("values_go_on_during_a_backup", member.ask("add", 0, 1), "OK")
+    equal("the_port_sends_one_at_a_time", request().status, 503)
+    expect("a_second_backup_waits", member.ask("backup", 0, "out", 1), "TIMEOUT", "another backup")
+    response.close()
+    suite.check("a_client_that_leaves_unpins", wait_for(lambda: member.do("pinned") == [0]))
+    response = stall()
+    member.do("close", 0)
+    expect("closing_the_group_ends_a_backup", response.read()[-200:], "has closed the group")
+    equal("a_closed_group_has_no_backup", request().status, 404)
+    member.do("open", 0)
+    response = stall()
+    member.stop()
+
+
+def main():
+    bad_input()
+    faults_in_a_founding("kill", "")
+    faults_in_a_founding("full", "DISK_FULL")
+    faults_in_a_backup()
+    stalled_clients()
+    members = founding_from_files()
+    under_load(*members)
+    second_cluster(members)
+    with_witness()
+
+
+cluster.play(main, suite, SCRATCH)
