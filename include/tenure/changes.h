@@ -5,6 +5,7 @@
 #ifndef TENURE_CHANGES_H
 #define TENURE_CHANGES_H
 
+#include <tenure/group_members.h>
 #include <tenure/node.h>
 
 #ifdef __cplusplus
@@ -63,6 +64,15 @@ TN_EXPORT int tn_node_member_cancel(struct tn_node *node, const char *name, tn_t
  * group. */
 TN_EXPORT int tn_node_group_cancel(struct tn_node *node, uint32_t id, tn_time timeout_ns, char *why,
                                    size_t why_size);
+
+struct tn_group;
+
+/* A ready-made `on_members` for struct tn_group_options. It calls sem_post() on the options' `data`,
+ * a sem_t that must live until the group is closed. Your thread waits for the semaphore, then calls
+ * tn_node_group_members(). It is for languages such as Python, in which a callback would block the
+ * loop until the interpreter is free. */
+TN_EXPORT void tn_group_members_post(struct tn_group *group, const struct tn_group_members *members,
+                                     void *semaphore);
 
 #ifdef __cplusplus
 }

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "node/group/node_group_members.h"
 
+#include <semaphore.h>
 #include <string.h>
 
 #include "node/group/node_groups.h"
@@ -317,6 +318,14 @@ static void report_members(struct tn_group *group, const struct tn__seen *seen)
     }
     (void)fill_from(group->node, list_cluster(group->node, seen), seen, &placement, &members);
     group->on_members(group, &members, group->data);
+}
+
+void tn_group_members_post(struct tn_group *group, const struct tn_group_members *members,
+                           void *semaphore)
+{
+    (void)group;
+    (void)members;
+    (void)sem_post(semaphore); /* it fails only at the highest count, which wakes the waiter too */
 }
 
 void tn__node_group_placed(void *context, uint32_t key)
