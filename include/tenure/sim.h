@@ -6,6 +6,7 @@
  * value, load and restart, the member's digest must be the one that the others had at that slot.
  * That finds:
  *   - an execute() that depends on the clock, on its process or on the member;
+ *   - a prepare_value() that changes the state;
  *   - a save() that leaves something out, and a load() that adds to the old state;
  *   - a covered() that is ahead of what a crash keeps, and a slot that is stored apart from
  *     its state;

@@ -3,6 +3,7 @@
  *   harness.c            tn_sim_run(): the options, and one seed after the other
  *   harness_cluster.c    one seed: the world, its faults, and the proposals
  *   harness_member.c     the machine of one member: it calls the program's, and judges each call
+ *   harness_prepare.c    prepare_value(), which must not change the state
  *   harness_replay.c     the same values once more: later, and in another process
  *   harness_directory.c  the members' real directories
  *   harness_image.c      what a crash leaves of such a directory
@@ -28,6 +29,7 @@ struct tn__harness {
     int error; /* the first one; the report has its text */
     uint64_t seed;
     uint64_t last_digest;   /* of the replay */
+    bool has_last_digest;   /* the present pass of the replay has executed a value */
     bool has_changed;       /* a value of the replay has changed the digest */
     bool has_covered_risen; /* at any member, between two starts or loads */
     bool has_skipped_child; /* the replay in a child process has not come to its end */
@@ -116,6 +118,15 @@ void tn__harness_member_open(void *context, uint32_t process, struct tn_state_ma
 void tn__harness_member_close(void *context, uint32_t process);
 /* The member is down, and gets empty directories. */
 void tn__harness_member_reset(struct tn__harness_cluster *cluster, uint32_t process);
+
+/* ---- harness_prepare.c ----------------------------------------------------------------------- */
+
+/* prepare_value() of a member's machine. */
+int tn__harness_member_prepare(void *data, const struct tn_preparation *preparation);
+/* Prepare a value for the replay, on the state `data` after `slot`. `*bytes` is reallocated. False:
+ * the machine has refused the value. */
+bool tn__harness_prepare(struct tn__harness *harness, void *data, struct tn__executor *executor,
+                         uint64_t slot, uint8_t **bytes, size_t *count);
 
 /* ---- harness_replay.c ------------------------------------------------------------------------ */
 

@@ -511,6 +511,7 @@ void tn__harness_member_open(void *context, uint32_t process, struct tn_state_ma
                                          .pin_files = has_files ? pin_files : NULL,
                                          .unpin_files = has_files ? unpin_files : NULL,
                                          .load_files = has_files ? load_files : NULL};
+    machine->prepare_value = program->prepare_value != NULL ? tn__harness_member_prepare : NULL;
     member->inboxes = open(member->inboxes_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (member->inboxes < 0) {
         tn__harness_io_failed(cluster->harness, member->inboxes_path);

@@ -34,6 +34,7 @@ struct replayed_value {
     uint8_t *bytes; /* NULL: not drawn yet */
     size_t count;
     uint64_t outcome; /* a hash of the digest and the result */
+    bool is_refused;  /* by prepare_value(), so it is not executed */
 };
 
 struct tn__harness_replay {
@@ -41,6 +42,7 @@ struct tn__harness_replay {
     uint64_t ended_at; /* seconds of the calendar */
     tn_time took_ns;   /* the first execution of all values */
     uint32_t count;
+    uint32_t refused_count;
     struct replayed_value values[];
 };
 
@@ -77,8 +79,10 @@ static uint64_t execute_value(struct tn__harness *harness, void *data,
                            is_executed ? "" : " Return the error of a bad value as its result.");
     }
     uint64_t digest = tn__harness_digest(harness, data, slot);
-    harness->has_changed = harness->has_changed || (slot > 1 && digest != harness->last_digest);
+    harness->has_changed =
+        harness->has_changed || (harness->has_last_digest && digest != harness->last_digest);
     harness->last_digest = digest;
+    harness->has_last_digest = true;
     return tn_sim_hash(tn__harness_result(&execution), &digest, sizeof(digest));
 }
 
@@ -108,6 +112,7 @@ static void execute_all(struct tn__harness *harness, struct tn__harness_replay *
     tn_assert(executor != NULL);
     executor->options.memory = tn__memory_heap;
     void *data = tn__harness_open(harness, path, false);
+    harness->has_last_digest = false;
     uint64_t random = replay->seed;
     uint32_t differs = 0;
     for (uint32_t i = 0; i < replay->count && differs == 0 && harness->error == TN_OK; i++) {
@@ -115,6 +120,13 @@ static void execute_all(struct tn__harness *harness, struct tn__harness_replay *
         bool is_first = value->bytes == NULL;
         if (is_first) {
             draw_value(harness, data, &random, value);
+            value->is_refused =
+                harness->machine.prepare_value != NULL &&
+                !tn__harness_prepare(harness, data, executor, i, &value->bytes, &value->count);
+            replay->refused_count += value->is_refused;
+        }
+        if (value->is_refused) {
+            continue;
         }
         uint64_t outcome = execute_value(harness, data, executor, i + 1, value);
         differs = !is_first && outcome != value->outcome ? i + 1 : 0;
@@ -187,6 +199,10 @@ struct tn__harness_replay *tn__harness_replay_begin(struct tn__harness *harness)
     tn_time began_at = tn__clock_awake();
     execute_all(harness, replay, &differs);
     tn_assert(differs == 0);
+    if (replay->refused_count == count) {
+        tn__harness_object(
+            harness, 0, "prepare_value() has refused each value of draw(), so nothing is tested.");
+    }
     replay->took_ns = tn__clock_awake() - began_at;
     replay->ended_at = tn__clock_calendar();
     return replay;

@@ -44,7 +44,8 @@ struct outcome {
 };
 
 static struct cluster cluster;
-static struct counter counters[NODES];
+static struct counter counters[NODES]; /* machine 1 */
+static struct counter others[NODES];   /* machine 2 */
 static struct outcome outcomes[NODES][BATCH];
 static _Atomic uint32_t faults; /* lost updates, and requests that are not the original bytes */
 static struct tn_propose_options options;
@@ -93,14 +94,18 @@ static const char *stall_reason(void *data, uint32_t group)
 static void start_node(uint32_t index)
 {
     memset(&counters[index], 0, sizeof(counters[index]));
-    const struct tn_state_machine machine = {.id = 1,
-                                             .data = &counters[index],
-                                             .data_bytes = sizeof(counters[index].number),
-                                             .execute = execute,
-                                             .prepare_value = prepare_value,
-                                             .stall_reason = stall_reason};
+    memset(&others[index], 0, sizeof(others[index]));
+    struct tn_state_machine machines[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        machines[i] = (struct tn_state_machine){.id = 2 - i,
+                                                .data = i == 0 ? &others[index] : &counters[index],
+                                                .data_bytes = sizeof(counters[index].number),
+                                                .execute = execute,
+                                                .prepare_value = prepare_value,
+                                                .stall_reason = stall_reason};
+    }
     const struct tn_group_options group = {
-        .machines = &machine, .machines_count = 1, .value_bytes_max = VALUE_BYTES_MAX};
+        .machines = machines, .machines_count = 2, .value_bytes_max = VALUE_BYTES_MAX};
     cluster_start(&cluster, index);
     assert_int_equal(
         tn_group_open(cluster.nodes[index].node, &group, &counters[index].group, NULL, 0), TN_OK);
@@ -170,28 +175,32 @@ static int64_t outcome_of(uint32_t index, uint32_t which)
     return outcome->error == TN_OK ? (int64_t)outcome->number : outcome->error;
 }
 
-static void begin_batch(uint32_t index)
+static void begin_batch(uint32_t index, struct outcome *batch)
 {
     struct tn_propose_value values[BATCH];
     void *data[BATCH];
     for (uint32_t i = 0; i < BATCH; i++) {
         values[i] = (struct tn_propose_value){"n", 1};
-        data[i] = &outcomes[index][i];
+        data[i] = &batch[i];
     }
     assert_int_equal(
         tn_group_propose_batch(counters[index].group, values, BATCH, &options, on_done, data),
         TN_OK);
 }
 
-static void N7_a_batch_keeps_its_order_and_has_no_conflict(void **state)
+static void N7_batches_for_two_machines_keep_their_order_without_conflicts(void **state)
 {
     (void)state;
     start(1);
-    begin_batch(0);
+    begin_batch(0, outcomes[0]);
+    options.machine = 2;
+    begin_batch(0, outcomes[1]);
     for (uint32_t i = 0; i < BATCH; i++) {
         assert_int_equal(outcome_of(0, i), 2 + i);
+        assert_int_equal(outcome_of(1, i), 1 + i);
     }
     assert_int_equal(counters[0].preparations, BATCH);
+    assert_in_range(others[0].preparations, BATCH, BATCH + 1); /* its first value may conflict */
 }
 
 static void N7_members_that_race_lose_no_update(void **state)
@@ -199,7 +208,7 @@ static void N7_members_that_race_lose_no_update(void **state)
     (void)state;
     start(NODES);
     for (uint32_t i = 0; i < NODES; i++) {
-        begin_batch(i);
+        begin_batch(i, outcomes[i]);
     }
     int64_t executed = 1;
     for (uint32_t i = 0; i < NODES * BATCH; i++) {
@@ -298,7 +307,7 @@ static void N7_a_close_ends_each_call_with_its_true_outcome(void **state)
     (void)state;
     start(1);
     assert_int_equal(tn_group_checkpoint(counters[0].group, CLUSTER_PATIENCE_NS), TN_OK);
-    begin_batch(0);
+    begin_batch(0, outcomes[0]);
     AWAIT(counters[0].preparations > 0);
     assert_int_equal(tn_group_close(counters[0].group), TN_OK);
     uint32_t executed = 1;
@@ -366,7 +375,8 @@ static void a_proposer_gets_the_reason_of_a_stuck_machine(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(N7_a_batch_keeps_its_order_and_has_no_conflict, stop),
+        cmocka_unit_test_teardown(N7_batches_for_two_machines_keep_their_order_without_conflicts,
+                                  stop),
         cmocka_unit_test_teardown(N7_members_that_race_lose_no_update, stop),
         cmocka_unit_test_teardown(N7_conflicts_are_bounded_and_keep_the_once_only_id, stop),
         cmocka_unit_test_teardown(N7_a_value_is_kept_grown_or_refused, stop),

@@ -490,6 +490,24 @@ static void N4_a_first_request_waits_for_the_level_for_a_limited_time(void **sta
     assert_int_equal(patient->envelope.level, TN_FEATURE_CHOSEN_IDS);
 }
 
+/* Without an id, the first copy may have had its effect in a slot of a copied checkpoint. */
+static void N7_a_conflict_of_a_second_copy_is_certain_only_with_an_id(void **state)
+{
+    (void)state;
+    for (uint64_t client = 0; client <= 1; client++) {
+        struct tn__call *call = give(100, client);
+        notify(TN_LOG_NOTICE_ASSIGNED, 0, call->number, 10 * client + 1, 1);
+        notify(TN_LOG_NOTICE_ASSIGNED, 0, call->number, 10 * client + 2, 1);
+        assert_ptr_equal(commit(call, call->slot), call);
+        tn__call_answer(call, call->slot, TN__LOG_ANSWER_CONFLICT, NULL, 0);
+        tn__proposals_passed(&proposals, call);
+    }
+    expect(0, TN_ERROR_UNKNOWN);
+    assert_int_equal(proposals.lists[TN_CALL_WAITING].count, 1);
+    tn__proposals_timers(&proposals, 100);
+    expect(1, TN_ERROR_TIMEOUT);
+}
+
 static void a_closed_group_ends_each_call(void **state)
 {
     (void)state;
@@ -525,6 +543,7 @@ int main(void)
         PROPOSALS_TEST(a_call_does_not_end_while_a_machine_looks_at_its_context),
         PROPOSALS_TEST(N4_a_refused_id_is_final_unless_a_copy_may_be_under_way),
         PROPOSALS_TEST(N4_a_first_request_waits_for_the_level_for_a_limited_time),
+        PROPOSALS_TEST(N7_a_conflict_of_a_second_copy_is_certain_only_with_an_id),
         PROPOSALS_TEST(a_closed_group_ends_each_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

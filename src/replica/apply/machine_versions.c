@@ -2,7 +2,7 @@
 #include "replica/apply/machine_versions.h"
 
 /* Returns the index, or `count` if the machine is not in the table. */
-static uint64_t find_version(const struct tn__machine_versions *versions, uint32_t machine)
+static uint64_t find_machine_version(const struct tn__machine_versions *versions, uint32_t machine)
 {
     uint64_t index = 0;
     while (index < versions->count && versions->list[index].machine != machine) {
@@ -31,7 +31,7 @@ bool tn__machine_versions_allow(const struct tn__machine_versions *versions,
     if (envelope->prepared_for == 0) {
         return true;
     }
-    uint64_t index = find_version(versions, envelope->machine);
+    uint64_t index = find_machine_version(versions, envelope->machine);
     uint64_t version = index < versions->count ? versions->list[index].slot : slot - 1;
     return version < envelope->prepared_for && envelope->prepared_for <= slot;
 }
@@ -39,7 +39,7 @@ bool tn__machine_versions_allow(const struct tn__machine_versions *versions,
 void tn__machine_versions_executed(struct tn__machine_versions *versions,
                                    const struct tn__log_envelope *envelope, uint64_t slot)
 {
-    uint64_t index = find_version(versions, envelope->machine);
+    uint64_t index = find_machine_version(versions, envelope->machine);
     if (index < versions->count) {
         versions->list[index].slot = slot;
     } else if (envelope->prepared_for != 0) {
@@ -50,7 +50,7 @@ void tn__machine_versions_executed(struct tn__machine_versions *versions,
 void tn__machine_versions_refused(struct tn__machine_versions *versions,
                                   const struct tn__log_envelope *envelope, uint64_t slot)
 {
-    if (find_version(versions, envelope->machine) == versions->count) {
+    if (find_machine_version(versions, envelope->machine) == versions->count) {
         add_version(versions, envelope->machine, slot - 1);
     }
 }
