@@ -151,6 +151,10 @@ static int connect_one(struct tn__http *http, const struct addrinfo *target, tn_
         getsockopt(http->socket, SOL_SOCKET, SO_ERROR, &reason, &size);
     }
     if (reason == ECONNREFUSED) {
+        /* A member can't start without a usable cluster key, so report that first. */
+        if (http->tls.cluster_key_file != NULL && !tn__http_check(http)) {
+            return TN_ERROR_REFUSED;
+        }
         return fail(http, TN_ERROR_REFUSED, "%s cannot be reached: %s (is %s running there?)",
                     http->endpoint, strerror(reason),
                     http->server != NULL ? http->server : "tenured");

@@ -23,7 +23,14 @@ bool tn__cmd_keys_read(struct tn__derived_keys *keys, const char *file, enum tn_
     char second[PATH_MAX];
     bool has_next = find_sibling(second, file, TN_NEXT_KEY_NAME);
     int reason = access(file, R_OK) == 0 ? 0 : errno;
-    if (reason != 0 && !(reason == ENOENT && has_next)) {
+    if (reason == ENOENT && !has_next) {
+        (void)snprintf(why, why_size,
+                       "the cluster key %.160s is missing. Copy it from a member that has it: "
+                       "tenured can't start without it",
+                       file);
+        return false;
+    }
+    if (reason != 0 && reason != ENOENT) {
         (void)snprintf(why, why_size,
                        "this client has no certificate, and can't read the cluster key %.160s: %s. "
                        "Run it as root on a member, or give --ca, --cert and --key with the files "

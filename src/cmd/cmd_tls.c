@@ -192,8 +192,10 @@ static const char *find_derived_advice(const struct tn__http *http)
         return "asks for a certificate of this client: give --cert and --key. Root on a member "
                "makes them by: tenure cert NAME";
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-        return "refuses the certificate of this client, which is not of its cluster key. Root on a "
-               "member makes a new one by: tenure cert NAME";
+        return "refuses the certificate of this client: either this is the peer port, or the "
+               "certificate is not of its cluster key. Root on a member makes a new one by: tenure "
+               "cert NAME. While the key changes, first run tenure setup and restart the member "
+               "with next.key";
     default:
         return NULL;
     }

@@ -225,9 +225,10 @@ void tn__start_configured(struct tn__start *start, const struct tn__start_settin
 
 void tn__start_add_duplicate_advice(struct tn__text *why)
 {
-    tn__text_add(why, "This directory is from tenure init, and has no data. To join that cluster, "
-                      "empty this directory and start again, without tenure init. If that cluster "
-                      "has lost its quorum, run tenure recover at one of its members");
+    tn__text_add(why, "This directory is from tenure init or setup --first, and has no data. To "
+                      "join that cluster, empty this directory and start again, without tenure "
+                      "init. If that cluster has lost its quorum, run tenure recover at one of "
+                      "its members");
 }
 
 int tn__start_mark_duplicate(const struct tn__start *start)

@@ -237,7 +237,7 @@ static int refuse_other_list(const struct tn__start *start, const struct tn__hel
 
 static const char *name_origin(const struct tn__hello *hello)
 {
-    return hello->restored.revision == TN_RESTORED_FOUNDED ? "init" : "restore";
+    return hello->restored.revision == TN_RESTORED_FOUNDED ? "init or setup --first" : "restore";
 }
 
 /* Handle the HELLO of another starting node that has dialled this one. Returns TN_OK if this node

@@ -270,7 +270,7 @@ def looking(one):
 def alone_among_three():
     """Status says what a member lacks, and why the others are missing."""
     three = cluster.Cluster(3, scratch=tempfile.mkdtemp(prefix="alone-", dir=SCRATCH))
-    for index, reason in ((0, "it has not connected to this member yet"),
+    for index, reason in ((0, "it has not connected to this member yet: see its own status"),
                           (2, "connection refused")):
         three.start(index, "--bootstrap")
         at = ["--endpoints", three.endpoint(index)]

@@ -68,6 +68,7 @@ def first_machine(host):
 
 def other_machine(host):
     check("a missing key is explained", host, SETUP, 0, "The key is not here yet")
+    check("status names the missing key", host, "tenure status", 1, f"{KEY} is missing")
     check("it founds nothing", host, f"test ! -e {KEY}; test ! -e /var/lib/tenure")
     host.write(KEY, "0123456789abcdef" * 3, 0o600)
     changes_nothing("a truncated key is refused", host, SETUP, 2, "64 hexadecimal")
@@ -116,6 +117,8 @@ def refusals(host):
     check("no certificate", host, "tenure members --ca app/cluster-ca.pem", 1, "tenure cert NAME")
     check("another name", host, f"tenure members {AS_APP} --endpoints 127.0.0.9:2379", 1,
           "--cert-names")
+    check("the peer port", host, f"tenure members {AS_APP} --endpoints a:2380", 1, "peer port")
+    check("a backup needs a role", host, f"tenure backup denied {AS_APP}", 1, "the role root")
     host.write("other.key", "3" * 64, 0o600)
     check("another key", host, "tenure members --cluster-key-file other.key", 1, "another cluster")
     check("a certificate of another key", host,
@@ -129,6 +132,17 @@ def refusals(host):
     run(host, f"chmod 600 {KEY}")
 
 
+def key_change(host):
+    """The member is not restarted, so it never learns of the next key."""
+    check("setup shows one key", host, "tenure setup", 0, "trusts only cluster.key")
+    host.write("/etc/tenure/next.key", "4" * 64, 0o600)
+    check("setup shows the next key", host, "tenure setup", 0, "and next.key")
+    check("a certificate that comes too early", host, f"tenure cert app; tenure members {AS_APP}",
+          1, "restart the member with next.key")
+    check("setup shows the old key", host, "cd /etc/tenure; mv next.key old.key; tenure setup", 0,
+          "and old.key")
+
+
 def start(host, name, endpoint, *options):
     server = host.start([cluster.TENURED, "--name", name, "--data-dir", f"data-{name}", "--lease",
                          "1s", *options], log=f"{name}.log")
@@ -140,9 +154,11 @@ def start(host, name, endpoint, *options):
 
 
 def running_member(host):
+    check("a stopped member is reported", host, "tenure status", 1, "is tenured running")
     check("root's certificate needs no server", host, "tenure cert root")
     start(host, "a", "localhost:2379", "--derived-tls", "require", "--cluster-key-file", KEY,
-          "--listen-client", "0.0.0.0:2379")
+          "--listen-client", "0.0.0.0:2379", "--listen-peer", "a:2380", "--peers", "a=a:2380",
+          "--bootstrap")
     start(host, "plain", "127.0.0.1:12379", "--listen-client", "127.0.0.1:12379")
     check("another cluster is reached without TLS", host,
           "tenure del /a; tenure migrate --from 127.0.0.1:12379; tenure get /plain")
@@ -152,6 +168,7 @@ def running_member(host):
                     "bench put --count 3"):
         check(f"root needs no option for {command}", host, f"tenure {command}")
     refusals(host)
+    key_change(host)
 
 
 hosts.enter()

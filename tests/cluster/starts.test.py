@@ -127,6 +127,7 @@ def test_founder_set_up_again():
     init("a")
     suite.check("a_second_init_does_not_serve", start("a").wait(cluster.PATIENCE) == 1
                 and "would be a second cluster" in log("a"), log("a"))
+    suite.check("the_refusal_also_names_setup", "setup --first" in log("a"), log("a"))
     shutil.rmtree(folder / "a")
     start("a")
     early = wait_for(lambda: "learner" in ask("a", "/v3/kv/range", {"key": "a2V5"})[1])

@@ -201,8 +201,8 @@ static json_t *reason_of(const struct tn_node_status *status,
     }
     bool missing = member->state != TN_MEMBER_SELF && member->state != TN_MEMBER_CONNECTED;
     return missing && member->id > status->id
-               ? json_sprintf("it has not connected to this member yet: is it up, and can it "
-                              "reach %s?",
+               ? json_sprintf("it has not connected to this member yet: see its own status. Is it "
+                              "up, and can it reach %s?",
                               own)
                : NULL;
 }

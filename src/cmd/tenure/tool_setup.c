@@ -311,6 +311,11 @@ static void report(const struct setup *setup)
                       "The key is not here yet, and the member can't start without it. On "
                       "the first machine, run:\n"
                       "  scp -p " TN_CLUSTER_KEY_FILE " THIS_HOST:" TN_KEYS_DIRECTORY "/\n");
+    } else if (to == TN_STAGE_REQUIRE && setup->second_key != NULL) {
+        tn__cmd_print(stdout, "From its next start, the member trusts cluster.key and %s.\n",
+                      strrchr(setup->second_key, '/') + 1);
+    } else if (to == TN_STAGE_REQUIRE) {
+        tn__cmd_print(stdout, "From its next start, the member trusts only cluster.key.\n");
     }
     tn__cmd_print(stdout, "Then run here:\n  %s\n",
                   setup->has_data ? "systemctl daemon-reload && systemctl restart tenured"

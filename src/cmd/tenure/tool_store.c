@@ -49,7 +49,8 @@ int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
         {"user name is empty", "Authentication is on: give --user NAME", TN_CMD_FAILED},
         {"permission denied",
          "No role of the user allows it: see tenure user roles NAME, and tenure role show ROLE. "
-         "Root adds rights by tenure role grant, or tenure cert NAME --write PREFIX",
+         "Root adds rights by tenure role grant, or tenure cert NAME --write PREFIX. Backups and "
+         "changes of members or users need the role root",
          TN_CMD_FAILED},
         {"root user does not exist", "First: tenure user add root; tenure user grant root root",
          TN_CMD_FAILED},
