@@ -109,6 +109,8 @@ void tn__harness_show(char text[TN_HARNESS_SHOWN_BYTES], const void *bytes, size
 /* ---- harness_cluster.c ----------------------------------------------------------------------- */
 
 void tn__harness_run_seed(struct tn__harness *harness);
+/* Report a wrong covered() after load_files(), which only the executor can see. */
+void tn__harness_expect_loads(struct tn__harness_cluster *cluster);
 
 /* ---- harness_member.c ------------------------------------------------------------------------ */
 

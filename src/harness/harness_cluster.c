@@ -107,8 +107,7 @@ static void propose_burst(void *context, uint64_t unused)
     }
 }
 
-/* The one fault of the machine that only the executor can see. */
-static void expect_loads(struct tn__harness_cluster *cluster)
+void tn__harness_expect_loads(struct tn__harness_cluster *cluster)
 {
     for (uint32_t i = 0; i < cluster->world->nodes_count; i++) {
         const struct tn__executor *executor = cluster->world->processes[i].groups[0].executor;
@@ -128,7 +127,7 @@ static void expect_loads(struct tn__harness_cluster *cluster)
 static void pass_time(struct tn__harness_cluster *cluster)
 {
     tn__world_run(cluster->world, cluster->world->now + POLL_NS);
-    expect_loads(cluster);
+    tn__harness_expect_loads(cluster);
     if (cluster->world->violations.count > 0) {
         tn__harness_object(
             cluster->harness, 0, "tenure has broken its own rule %s: %s. Please report this.",

@@ -282,6 +282,7 @@ static void list_files(char *list, size_t size, const char *directory)
 static int load_files(void *data, uint32_t group, const char *directory)
 {
     struct tn__harness_member *member = data;
+    tn__harness_expect_loads(member->cluster); /* a repeated call would hide the first one */
     if (has_failed(member)) {
         return TN_ERROR_CANCELLED;
     }

@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/close_range.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -111,8 +110,9 @@ static long descriptor_of(tn__file file)
 static int private_open_path(void *context, const char *path, tn__file *file)
 {
     struct holders *holders = context;
-    const struct system_call call = {
-        SYS_openat, {AT_FDCWD, (long)path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_LARGEFILE}};
+    /* NOLINTNEXTLINE(misc-redundant-expression): O_LARGEFILE is 0 on 64-bit systems */
+    const long flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_LARGEFILE;
+    const struct system_call call = {SYS_openat, {AT_FDCWD, (long)path, flags}};
     long result = holders->count > 0 ? call_at(&holders->list[holders->count - 1], &call) : -EMFILE;
     if (result == -EMFILE && add_holder(holders)) {
         result = call_at(&holders->list[holders->count - 1], &call);

@@ -30,6 +30,7 @@ enum habit {
     OVERWRITES_AT_SYNC, /* covered() changes a pinned file */
     LOSES_STATE_AT_PIN,
     OPENS_ONLY_ONCE,
+    LOADS_WITHOUT_READING,
 };
 
 struct engine {
@@ -170,6 +171,17 @@ static void unpin_files(void *data, uint32_t group)
     }
 }
 
+static int load_files(void *data, uint32_t group, const char *directory)
+{
+    const struct engine *engine = data;
+    if (habit != LOADS_WITHOUT_READING) {
+        return inner.load_files(data, group, directory);
+    }
+    char path[1024];
+    snprintf(path, sizeof(path), "%s/ledger", directory);
+    return renameat(AT_FDCWD, path, engine->directory, "ledger") == 0 ? TN_OK : TN_ERROR_IO;
+}
+
 static size_t draw(void *context, uint64_t random, void *value, size_t capacity)
 {
     (void)context;
@@ -195,6 +207,7 @@ static void assert_report(enum habit chosen, uint32_t seeds_count, int expected,
     machine.covered = covered;
     machine.pin_files = pin_files;
     machine.unpin_files = unpin_files;
+    machine.load_files = load_files;
     const struct tn_sim_options options = {.machine = &machine,
                                            .open = open_engine,
                                            .close = close_engine,
@@ -254,6 +267,7 @@ static void a_report_names_the_function_at_fault(void **state)
     (void)state;
     assert_report(OVERWRITES_AT_SYNC, 20, TN_ERROR_MACHINE, "covered() or a thread");
     assert_report(LOSES_STATE_AT_PIN, 20, TN_ERROR_MACHINE, "has changed in pin_files()");
+    assert_report(LOADS_WITHOUT_READING, 20, TN_ERROR_MACHINE, "and read them");
     assert_report(OPENS_ONLY_ONCE, 20, TN_ERROR_MACHINE, "open() has failed after a crash");
 }
 
