@@ -184,17 +184,23 @@ int tn__restore_prepare(const struct tn__restore *restore, tn__file directory,
 }
 
 struct move {
-    int from;
-    int to;
+    int directory;
+    const char *from; /* folders in it, each with its slash */
+    const char *to;
     int error;
 };
 
 /* A name that is missing was moved before a crash. */
 static void move_name(struct move *move, const char *name)
 {
+    char from[sizeof(UNFINISHED "/") + TN_FILE_NAME_BYTES_MAX];
+    char to[sizeof(from)];
+    snprintf(from, sizeof(from), "%s%s", move->from, name);
+    snprintf(to, sizeof(to), "%s%s", move->to, name);
     if (move->error == TN_OK) {
-        bool is_moved = renameat(move->from, name, move->to, name) == 0 || errno == ENOENT;
-        move->error = is_moved && fsync(move->to) == 0 ? TN_OK : tn__file_posix_error(errno);
+        bool is_moved =
+            renameat(move->directory, from, move->directory, to) == 0 || errno == ENOENT;
+        move->error = is_moved && fsync(move->directory) == 0 ? TN_OK : tn__file_posix_error(errno);
     }
 }
 
@@ -206,25 +212,25 @@ static bool move_if_checkpoint(void *move, const char *name)
     return true;
 }
 
-static void move_checkpoints(struct move *move)
+static void move_checkpoints(struct move *move, tn__file from)
 {
     const struct tn__files files = tn__file_posix();
-    int error = files.operations->list(files.context, move->from, move_if_checkpoint, move);
+    int error = files.operations->list(files.context, from, move_if_checkpoint, move);
     move->error = move->error == TN_OK ? error : move->error;
 }
 
 int tn__restore_move(tn__file opened)
 {
-    struct move move = {.from = openat((int)opened, UNFINISHED, O_DIRECTORY | O_CLOEXEC),
-                        .to = (int)opened};
-    if (move.from < 0) {
+    struct move move = {.directory = (int)opened, .from = UNFINISHED "/", .to = ""};
+    int staging = openat(move.directory, UNFINISHED, O_DIRECTORY | O_CLOEXEC);
+    if (staging < 0) {
         return errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
     }
-    tn__restore_give(move.from, opened);
-    move_checkpoints(&move);
+    tn__restore_give(staging, opened);
+    move_checkpoints(&move, staging);
     move_name(&move, "words.1");
     move_name(&move, "words.0");
-    close(move.from);
+    close(staging);
     if (move.error == TN_OK) {
         tn__restore_clean_up(opened);
     }
@@ -234,13 +240,8 @@ int tn__restore_move(tn__file opened)
 /* Take back the checkpoints of an interrupted move, which may be those of other backups. */
 static int undo_move(tn__file opened)
 {
-    struct move move = {.from = (int)opened,
-                        .to = openat((int)opened, UNFINISHED, O_DIRECTORY | O_CLOEXEC)};
-    if (move.to < 0) {
-        return errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
-    }
-    move_checkpoints(&move);
-    close(move.to);
+    struct move move = {.directory = (int)opened, .from = "", .to = UNFINISHED "/"};
+    move_checkpoints(&move, opened);
     return move.error;
 }
 

@@ -250,6 +250,16 @@ def with_witness():
     stop([b, c])
 
 
+def with_join():
+    first, second = (f"127.0.0.1:{port}" for port in cluster.free_ports(2))
+    a = Member("a", "--listen-peer", first)
+    b = Member("b", "--listen-peer", second, "--join", first)
+    a.do("restore", packed(0))
+    start([b, a])
+    equal("a_member_that_joins_gets_the_files", b.counts()[0], 40)
+    stop([a, b])
+
+
 def bad_input():
     path, member = packed(5), Member()
     whole = path.read_bytes()
@@ -369,6 +379,7 @@ def main():
     under_load(*members)
     second_cluster(members)
     with_witness()
+    with_join()
 
 
 cluster.play(main, suite, SCRATCH)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/port/api.h"
 #include "api/port/api_audit.h"
 #include "backup/group_backup.h"
 #include "base/numbers.h"

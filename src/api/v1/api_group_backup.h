@@ -3,7 +3,8 @@
 #ifndef TN_API_API_GROUP_BACKUP_H
 #define TN_API_API_GROUP_BACKUP_H
 
-#include "api/port/api.h"
+struct tn__api;
+struct tn__api_call;
 
 void tn__api_group_backup(struct tn__api_call *call);
 
