@@ -9,10 +9,14 @@
 
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "os/clock.h"
 
 #define CLIENTS_MAX 64
+#define VALUE_BYTES_MAX 2048
 #define PATIENCE_NS (600 * TN_SECOND)
 
 static const char insert[] = "INSERT INTO rows (text) VALUES ('a row with a text of forty bytes')";
@@ -29,15 +33,25 @@ static void expect(bool holds, const char *text)
     }
 }
 
+static size_t encode(const char *sql, char value[VALUE_BYTES_MAX])
+{
+    struct request request = request_make(sql);
+    expect(request_size(&request) <= VALUE_BYTES_MAX, "a statement is too long");
+    request_encode(&request, value);
+    return request_size(&request);
+}
+
 static uint64_t propose(const char *sql, struct tn_propose_options options)
 {
     struct tn_proposal_result result;
     char reply[256] = "";
+    char value[VALUE_BYTES_MAX] = "";
+    size_t size = options.register_client ? 0 : encode(sql, value);
     options.timeout_ns = PATIENCE_NS;
-    int error = tn_group_propose_wait(the_group, sql, strlen(sql), &options, reply,
-                                      sizeof(reply) - 1, &result);
+    int error =
+        tn_group_propose_wait(the_group, value, size, &options, reply, sizeof(reply) - 1, &result);
     expect(error == TN_OK, tn_strerror(error));
-    expect(strncmp(reply, "error", 5) != 0, reply);
+    expect(reply[0] != REPLY_ERROR, reply + 1);
     return result.slot;
 }
 
@@ -45,7 +59,7 @@ static uint64_t propose(const char *sql, struct tn_propose_options options)
 static void on_answer(void *data, const struct tn_proposal_result *result)
 {
     struct tn_propose_options *once = data;
-    expect(result == NULL || (result->error == TN_OK && result->bytes_count == 0),
+    expect(result == NULL || (result->error == TN_OK && result->bytes_count == 1),
            "an insert has failed");
     inserts += result != NULL;
     once->sequence += 1;
@@ -53,7 +67,9 @@ static void on_answer(void *data, const struct tn_proposal_result *result)
         sem_post(&has_ended);
         return;
     }
-    int error = tn_group_propose(the_group, insert, strlen(insert), once, on_answer, once, NULL);
+    char value[VALUE_BYTES_MAX];
+    size_t size = encode(insert, value);
+    int error = tn_group_propose(the_group, value, size, once, on_answer, once, NULL);
     expect(error == TN_OK, tn_strerror(error));
 }
 
@@ -66,7 +82,7 @@ static long run_load(const char *arguments)
     for (long i = 0; i < count; i++) {
         if (clients[i].client == 0) {
             clients[i].client = propose("", (struct tn_propose_options){.register_client = 1});
-            clients[i].machine = 1;
+            clients[i].machine = DATABASE_MACHINE;
         }
     }
     inserts = 0;
@@ -91,46 +107,45 @@ static long answer(const char *line)
     } else if (strcmp(line, "read\n") == 0) {
         error = tn_group_read_wait(the_group, TN_READ_LATEST, PATIENCE_NS, NULL);
     } else {
-        propose(line, (struct tn_propose_options){.machine = 1});
+        propose(line, (struct tn_propose_options){.machine = DATABASE_MACHINE});
     }
     expect(error == TN_OK, tn_strerror(error));
     return 0;
 }
 
 /* SQLite has one writer at a time, so one client is its best case. */
-static int run_alone(struct database *db, double seconds)
+static int run_alone(struct database *db, const char *directory, double seconds)
 {
-    expect(open_database(db) && exec(db, "PRAGMA synchronous = FULL;"
-                                         "CREATE TABLE IF NOT EXISTS rows (text)"),
-           "the database can't be opened");
+    const char *setup = "PRAGMA synchronous = FULL; CREATE TABLE IF NOT EXISTS rows (text)";
+    expect(database_open(db, directory), db->failure);
+    expect(sandbox_exec(&db->sandbox, setup) == SQLITE_OK, "the table can't be created");
     for (until = tn__clock_now() + (tn_time)(seconds * TN_SECOND); tn__clock_now() < until;) {
-        expect(exec(db, insert), "an insert has failed");
+        expect(sandbox_exec(&db->sandbox, insert) == SQLITE_OK, "an insert has failed");
         inserts += 1;
     }
     printf("%ld\n", inserts);
-    return sqlite3_close(db->sql) != SQLITE_OK;
+    return !database_close(db);
 }
 
 int main(int argc, char **argv)
 {
     static struct database db;
+    expect(sandbox_init_process() == SQLITE_OK, "SQLite can't be configured");
     if (argc == 4 && strcmp(argv[1], "alone") == 0) {
-        snprintf(db.directory, sizeof(db.directory), "%s", argv[2]);
-        return run_alone(&db, strtod(argv[3], NULL));
+        return run_alone(&db, argv[2], strtod(argv[3], NULL));
     }
     struct tn_node_options options = {.admission_wait_ns = PATIENCE_NS,
                                       .catch_up_bytes_per_second = 64ULL << 30};
-    machine.data = &db;
+    struct tn_state_machine machine = database_machine(&db);
     struct tn_group_options group = {.machines = &machine, .machines_count = 1};
     struct tn_node *node;
     char why[512];
     expect(tn_node_options_parse(&options, &argc, argv, why, sizeof(why)) == TN_OK, why);
     expect(tn_node_open(&node, &options, why, sizeof(why)) == TN_OK, why);
-    snprintf(db.directory, sizeof(db.directory), "%s", options.data_dir);
-    expect(open_database(&db), "the database can't be opened");
+    expect(database_open(&db, options.data_dir), db.failure);
     expect(tn_group_open(node, &group, &the_group, why, sizeof(why)) == TN_OK, why);
     for (char line[1024]; fgets(line, sizeof(line), stdin) != NULL; fflush(stdout)) {
         printf("%ld\n", answer(line));
     }
-    return tn_node_close(node) != TN_OK || sqlite3_close(db.sql) != SQLITE_OK;
+    return tn_node_close(node) != TN_OK || !database_close(&db);
 }

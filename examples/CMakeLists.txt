@@ -9,11 +9,12 @@ foreach(source IN LISTS example_sources)
 endforeach()
 
 # examples/sqlite: build/bin/examples/sqlite, and its test in the simulator.
-pkg_check_modules(TN_SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.35) # RETURNING
-add_library(example_database INTERFACE)
-target_compile_options(example_database INTERFACE -Wno-unused-parameter)
-target_link_libraries(example_database INTERFACE tenure_static PkgConfig::TN_SQLITE)
-add_executable(example_sqlite sqlite/shell.c)
+pkg_check_modules(TN_SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.37) # PRAGMA table_list
+add_library(example_database STATIC sqlite/database.c sqlite/functions.c sqlite/lexer.c
+    sqlite/query.c sqlite/request.c sqlite/sandbox.c sqlite/slot.c sqlite/vfs.c)
+target_compile_options(example_database PUBLIC -Wno-unused-parameter)
+target_link_libraries(example_database PUBLIC tenure_static PkgConfig::TN_SQLITE)
+add_executable(example_sqlite sqlite/client.c sqlite/import.c sqlite/main.c sqlite/shell.c)
 add_executable(example_sqlite_test sqlite/test.c)
 set_target_properties(example_sqlite PROPERTIES OUTPUT_NAME sqlite)
 set_target_properties(example_sqlite_test PROPERTIES OUTPUT_NAME sqlite_test)

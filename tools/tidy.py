@@ -257,7 +257,8 @@ def check_outside_headers(tree):
                 yield path, number, f"a public header does not need <{header}>"
     for path in tree.below("examples"):
         for number, quote, header in includes(tree, path):
-            if quote != "<" and header not in ("tenure_core.h", "database.h"):  # their own
+            is_own = path.parent / header in tree.files
+            if quote != "<" and header != "tenure_core.h" and not is_own:
                 yield path, number, f'an example uses what is installed, not "{header}"'
 
 

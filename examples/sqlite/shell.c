@@ -1,66 +1,144 @@
-/* A member of a replicated SQLite database. Each line of input is one transaction in SQL. */
-#include "database.h"
+#define _GNU_SOURCE
+#include "shell.h"
 
-#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
-static struct database db;
-static char *line, reply[TN_RESULT_BYTES_MAX];
-static struct tn_group *group;
-static sem_t has_read;
+#include "lexer.h"
 
-/* It runs between two runs of values, when the database has all that were committed before. */
-static void on_read(void *data, const struct tn_read_result *result)
+struct shell {
+    struct client *client;
+    char *text;             /* the input that is not executed yet, with a terminating zero */
+    size_t length;          /* of the text */
+    size_t complete;        /* the length of the whole statements at its start */
+    size_t scanned;         /* the lexer's offset in the statement after these */
+    bool is_in_transaction; /* the whole statements leave a BEGIN open */
+    bool has_write;         /* one of them is known to write, so no read needs to be tried */
+    bool has_failed;
+};
+
+static bool append(struct shell *shell, const char *line, size_t length)
 {
-    char *rows = result->error == TN_OK ? run(&db, READ, line, &(int){0}) : NULL;
-    printf("%s%s\n", rows != NULL ? rows : "", result->error ? tn_strerror(result->error) : "done");
-    sqlite3_free(rows);
-    sem_post(&has_read);
+    char *text = realloc(shell->text, shell->length + length + 1);
+    if (text == NULL) {
+        return false;
+    }
+    memcpy(text + shell->length, line, length + 1);
+    shell->text = text;
+    shell->length += length;
+    return true;
 }
 
-static void query(void)
+static void find_statements(struct shell *shell)
 {
-    int error = tn_group_read(group, TN_READ_LATEST, 0, on_read, NULL);
-    (void)(error == TN_OK ? sem_wait(&has_read) : puts(tn_strerror(error)));
+    for (;;) {
+        char *statement = shell->text + shell->complete;
+        size_t length = lexer_statement_length(statement, &shell->scanned);
+        if (length == 0) {
+            return;
+        }
+        enum statement_kind kind = lexer_kind(statement);
+        if (kind == STATEMENT_BEGIN) {
+            shell->is_in_transaction = true;
+        } else if (kind == STATEMENT_COMMIT || kind == STATEMENT_ROLLBACK) {
+            shell->is_in_transaction = false;
+        } else if (kind == STATEMENT_WRITE) {
+            shell->has_write = true;
+        }
+        shell->complete += length;
+        shell->scanned = 0;
+    }
 }
 
-/* With a once-only id, a statement whose outcome is unknown can be proposed again. */
-static void change(void)
+/* Execute the first `length` bytes of the text as one request, and remove them. */
+static void submit(struct shell *shell, size_t length)
 {
-    static struct tn_propose_options once = {.machine = 1}, first = {.register_client = 1};
-    struct tn_proposal_result result = {0};
-    int error = once.client ? TN_OK : tn_group_propose_wait(group, "", 0, &first, NULL, 0, &result);
-    once.client = once.client ? once.client : error ? 0 : result.slot;
-    once.sequence += 1;
-    for (bool tries = error == TN_OK; tries;
-         tries = error == TN_ERROR_UNKNOWN || error == TN_ERROR_NO_QUORUM) {
-        error =
-            tn_group_propose_wait(group, line, strlen(line), &once, reply, sizeof(reply), &result);
-    }
-    once.client = error == TN_ERROR_EVICTED ? 0 : once.client;
-    printf("%.*s%s\n", error ? 0 : (int)result.bytes_count, reply,
-           error ? tn_strerror(error) : "done");
+    char next = shell->text[length];
+    shell->text[length] = '\0';
+    bool is_done = shell->has_write ? client_write(shell->client, shell->text)
+                                    : client_query(shell->client, shell->text);
+    shell->has_failed |= !is_done;
+    shell->text[length] = next;
+
+    shell->length -= length;
+    memmove(shell->text, shell->text + length, shell->length + 1);
+    shell->complete = 0;
+    shell->has_write = false;
 }
 
-int main(int argc, char **argv)
+static bool has_statement(const struct shell *shell)
 {
-    struct tn_node_options options = {.cluster = "sqlite", .admission_wait_ns = TN_TIME_NEVER};
-    struct tn_group_options group_options = {.machines = &machine, .machines_count = 1};
-    struct tn_node *node = NULL;
-    char why[512] = "Usage: sqlite [OPTION...]";
-    if (tn_node_options_parse(&options, &argc, argv, why, sizeof(why)) || argc > 1 ||
-        tn_node_open(&node, &options, why, sizeof(why))) {
-        fprintf(stderr, "%s\n%s", why, argc > 1 ? tn_node_options_help() : "");
-        return 2;
+    return shell->text != NULL && lexer_kind(shell->text + shell->complete) != STATEMENT_NONE;
+}
+
+static bool is_between_statements(const struct shell *shell)
+{
+    bool is_in_token = shell->complete + shell->scanned < shell->length;
+    return !is_in_token && !has_statement(shell);
+}
+
+static bool run_command(struct shell *shell, char *line)
+{
+    const char *backup = ".backup ";
+    if (strncmp(line, backup, strlen(backup)) != 0) {
+        return client_refuse("the only command is .backup FILE");
     }
-    machine.data = &db;
-    snprintf(db.directory, sizeof(db.directory), "%s", options.data_dir);
-    if (!open_database(&db) || tn_group_open(node, &group_options, &group, why, sizeof(why))) {
-        fprintf(stderr, "sqlite: %s\n", why[0] ? why : sqlite3_errmsg(db.sql));
-        return 1;
+    if (shell->is_in_transaction) {
+        return client_refuse(".backup within a transaction");
     }
-    sem_init(&has_read, 0, 0);
-    for (size_t size = 0; getline(&line, &size, stdin) > 0; fflush(stdout)) {
-        (strncasecmp(line, "select", 6) == 0 ? query : change)();
+    line[strcspn(line, "\r\n")] = '\0';
+    return client_backup(shell->client, line + strlen(backup));
+}
+
+/* Returns false if the line is lost. The shell must then end: the SQL would mean something else. */
+static bool handle_line(struct shell *shell, char *line, size_t length)
+{
+    if (strlen(line) != length) {
+        return client_refuse("the input has a zero byte: the rest is not executed");
     }
-    return tn_node_close(node) != TN_OK || sqlite3_close(db.sql) != SQLITE_OK;
+    if (line[0] == '.' && is_between_statements(shell)) {
+        shell->has_failed |= !run_command(shell, line);
+        return true;
+    }
+    if (!append(shell, line, length)) {
+        return client_refuse("out of memory: the rest is not executed");
+    }
+    find_statements(shell);
+    if (shell->complete > 0 && !shell->is_in_transaction) {
+        submit(shell, shell->complete);
+    }
+    return true;
+}
+
+/* Returns true if the whole input was read. */
+static bool read_lines(struct shell *shell)
+{
+    char *line = NULL;
+    size_t capacity = 0;
+    ssize_t length = getline(&line, &capacity, stdin);
+    while (length > 0 && handle_line(shell, line, (size_t)length)) {
+        fflush(stdout);
+        length = getline(&line, &capacity, stdin);
+    }
+    free(line);
+    if (length < 0 && !feof(stdin)) {
+        return client_refuse("the input can't be read");
+    }
+    return length < 0;
+}
+
+bool shell_run(struct client *client)
+{
+    struct shell shell = {.client = client};
+    bool is_read = read_lines(&shell);
+    if (is_read && (shell.is_in_transaction || has_statement(&shell))) {
+        submit(&shell, shell.length);
+    }
+    free(shell.text);
+    if (fflush(stdout) != 0 || ferror(stdout)) {
+        fputs("sqlite: the output can't be written\n", stderr);
+        return false;
+    }
+    return is_read && !shell.has_failed;
 }

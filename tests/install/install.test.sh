@@ -166,8 +166,9 @@ pkg_config_version_is_the_header_s() {
 
 simulator_by_pkg_config() {
     # shellcheck disable=SC2046
-    cc "$TN_SOURCE_DIR/examples/sqlite/test.c" -o "$TMPDIR/test" \
-        $(pkg-config --cflags --libs tenure-sim sqlite3) &&
+    (cd "$TN_SOURCE_DIR/examples/sqlite" &&
+        cc test.c database.c functions.c lexer.c query.c request.c sandbox.c slot.c vfs.c \
+            -o "$TMPDIR/test" $(pkg-config --cflags --libs tenure-sim sqlite3)) &&
         LD_LIBRARY_PATH=$prefix/$libdir "$TMPDIR/test" 2
 }
 

@@ -1,0 +1,175 @@
+#include "client.h"
+
+#include <errno.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+bool client_refuse(const char *message)
+{
+    printf("error: %s\ndone\n", message);
+    return false;
+}
+
+static bool print_reply(const char *reply, size_t count)
+{
+    if (reply[0] == REPLY_ERROR) {
+        printf("error: %.*s\n", (int)count - 1, reply + 1);
+    } else {
+        fwrite(reply + 1, 1, count - 1, stdout);
+    }
+    puts("done");
+    return reply[0] != REPLY_ERROR;
+}
+
+static bool print_failure(int error, const char *why)
+{
+    printf("%s%s%s\n", tn_strerror(error), why[0] != '\0' ? ": " : "", why);
+    return false;
+}
+
+/* ---- Writes ---------------------------------------------------------------------------------- */
+
+/* Propose a value until its outcome is known. Its once-only id makes that safe. */
+static int propose(struct client *client, const void *value, size_t size,
+                   const struct tn_propose_options *options, struct tn_proposal_result *result)
+{
+    static char reply[TN_RESULT_BYTES_MAX];
+    bool may_be_committed = false;
+    for (;;) {
+        *result = (struct tn_proposal_result){0};
+        int error = tn_group_propose_wait(client->group, value, size, options, reply, sizeof(reply),
+                                          result);
+        if (error == TN_OK) {
+            return TN_OK;
+        }
+        if (error == TN_ERROR_UNKNOWN) {
+            may_be_committed = true;
+        } else if (error != TN_ERROR_NO_QUORUM) {
+            return may_be_committed ? TN_ERROR_UNKNOWN : error;
+        }
+        fprintf(stderr, "sqlite: trying again: %s\n",
+                result->why[0] != '\0' ? result->why : tn_strerror(error));
+    }
+}
+
+static bool register_client(struct client *client)
+{
+    struct tn_propose_options options = {.register_client = 1};
+    struct tn_proposal_result result = {0};
+    int error = tn_group_propose_wait(client->group, "", 0, &options, NULL, 0, &result);
+    if (error != TN_OK) {
+        return print_failure(error, result.why);
+    }
+    client->id = result.slot;
+    client->sequence = 0;
+    return true;
+}
+
+static bool write_value(struct client *client, const void *value, size_t size)
+{
+    if (client->id == 0 && !register_client(client)) {
+        return false;
+    }
+    client->sequence += 1;
+    struct tn_propose_options options = {
+        .machine = DATABASE_MACHINE,
+        .client = client->id,
+        .sequence = client->sequence,
+    };
+    struct tn_proposal_result result;
+    int error = propose(client, value, size, &options, &result);
+    if (error != TN_OK) {
+        client->id = 0; /* the group may have evicted it */
+        return print_failure(error, result.why);
+    }
+    if (result.bytes_count == 0) { /* see `repeated` in group.h */
+        puts("the SQL was executed, but its rows or its error are lost");
+        return false;
+    }
+    return print_reply(result.bytes, result.bytes_count);
+}
+
+bool client_write(struct client *client, const char *sql)
+{
+    struct request request = request_make(sql);
+    size_t size = request_size(&request);
+    if (size > TN_VALUE_BYTES_DEFAULT) {
+        return client_refuse("a write may have at most 10 MiB of SQL");
+    }
+    void *value = malloc(size);
+    if (value == NULL) {
+        return print_failure(TN_ERROR_NO_MEMORY, "");
+    }
+    request_encode(&request, value);
+    bool is_done = write_value(client, value, size);
+    free(value);
+    return is_done;
+}
+
+/* ---- Reads ----------------------------------------------------------------------------------- */
+
+struct read {
+    struct database *db;
+    const char *sql;
+    sqlite3_str *reply;
+    enum query_outcome outcome;
+    int error;
+    sem_t has_ended;
+};
+
+/* This runs between two runs of values, when the database has all that were committed before. */
+static void on_read(void *data, const struct tn_read_result *result)
+{
+    struct read *read = data;
+    read->error = result->error;
+    if (result->error == TN_OK) {
+        struct request request = request_make(read->sql);
+        read->outcome = database_read(read->db, &request, read->reply);
+    }
+    if (sqlite3_str_errcode(read->reply) != SQLITE_OK) {
+        read->error = TN_ERROR_NO_MEMORY;
+    }
+    sem_post(&read->has_ended);
+}
+
+static int read_and_wait(struct tn_group *group, struct read *read)
+{
+    sem_init(&read->has_ended, 0, 0);
+    int error = tn_group_read(group, TN_READ_LATEST, 0, on_read, read);
+    if (error == TN_OK) {
+        while (sem_wait(&read->has_ended) != 0 && errno == EINTR) {
+            /* A signal has interrupted the wait. */
+        }
+        error = read->error;
+    }
+    sem_destroy(&read->has_ended);
+    return error;
+}
+
+bool client_query(struct client *client, const char *sql)
+{
+    struct read read = {.db = client->db, .sql = sql, .reply = sqlite3_str_new(NULL)};
+    int error = read_and_wait(client->group, &read);
+    bool is_done;
+    if (error != TN_OK) {
+        is_done = print_failure(error, "");
+    } else if (read.outcome == QUERY_WRITES) {
+        is_done = client_write(client, sql);
+    } else {
+        is_done =
+            print_reply(sqlite3_str_value(read.reply), (size_t)sqlite3_str_length(read.reply));
+    }
+    sqlite3_free(sqlite3_str_finish(read.reply));
+    return is_done;
+}
+
+bool client_backup(struct client *client, const char *path)
+{
+    char why[512];
+    if (tn_group_backup(client->group, path, 0, NULL, why, sizeof(why)) != TN_OK) {
+        return client_refuse(why);
+    }
+    puts("done");
+    return true;
+}

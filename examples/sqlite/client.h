@@ -1,0 +1,28 @@
+/* Sends requests to the group, one at a time, and prints the answers.
+ *
+ * An answer is the rows or a line "error: ...", and then "done". If the group gives no answer, one
+ * line with the reason is printed instead. The functions return false after any error. */
+#ifndef CLIENT_H
+#define CLIENT_H
+
+#include "database.h"
+
+struct client {
+    struct tn_group *group;
+    struct database *db;
+    uint64_t id;       /* the once-only id; 0: not registered */
+    uint64_t sequence; /* of the last write */
+};
+
+/* Propose the SQL as one value. */
+bool client_write(struct client *client, const char *sql);
+
+/* Run the SQL as a linearizable read. If it turns out to write, propose it. */
+bool client_query(struct client *client, const char *sql);
+
+bool client_backup(struct client *client, const char *path);
+
+/* Print an answer with this error. */
+bool client_refuse(const char *message);
+
+#endif
