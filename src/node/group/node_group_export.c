@@ -6,6 +6,7 @@
 
 #include "base/numbers.h"
 #include "base/random.h"
+#include "base/sizes.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 
@@ -172,7 +173,7 @@ int tn__group_export_open(struct tn_group *group, tn_time timeout_ns,
     struct attempt attempt = {.group = group, .state = state};
     timeout_ns = timeout_ns == 0 ? TIMEOUT_NS_DEFAULT : tn__smaller(timeout_ns, TN_TIME_NEVER / 4);
     tn_time deadline = tn__clock_awake() + timeout_ns;
-    int error = tn_group_read_wait(group, TN_READ_LATEST, timeout_ns, NULL);
+    int error = tn__own_group_read_wait(group, TN_READ_LATEST, timeout_ns, NULL);
     if (error != TN_OK) {
         tn__text_add(why, "the latest state can't be read: %s%s", tn_strerror(error),
                      error == TN_ERROR_TIMEOUT ? ". Check that the group has a quorum" : "");
