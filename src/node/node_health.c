@@ -6,6 +6,7 @@
 #include "base/lasting.h"
 #include "base/random.h"
 #include "node/group/node_group_halt.h"
+#include "node/group/node_group_members.h"
 #include "node/node_internal.h"
 #include "node/disk/node_store_fault.h"
 
@@ -88,6 +89,7 @@ void tn__node_health_tick(void *owner)
     if (node->stopping) {
         return;
     }
+    tn__node_group_members_tick(node);
     tn__node_health_report(node);
     tn__node_log_troubles(node, &node->health.log);
     node->greeting.hello.last_write = (struct tn__last_write){

@@ -336,6 +336,18 @@ void tn__node_group_placed(void *context, uint32_t key)
     node->members.has_placements = true;
 }
 
+void tn__node_group_members_tick(struct tn_node *node)
+{
+    if (node->groups == NULL || node->groups->stopped) {
+        return;
+    }
+    for (const struct tn_group *group = node->groups->first; group != NULL; group = group->next) {
+        if (group->on_members != NULL) {
+            tn__node_group_placed(node, group->key);
+        }
+    }
+}
+
 void tn__node_group_members_turn_end(struct tn_node *node)
 {
     struct tn__seen seen;

@@ -41,6 +41,10 @@ void tn__node_group_failure(const struct tn_node *node, const struct tn__member_
 void tn__node_group_placed(void *context, uint32_t key);
 void tn__node_group_unfounded(void *context, uint32_t key, int error);
 
+/* Have this turn check each group that has `on_members`. Its `is_settled` also depends on the
+ * connections and the health of its members, for which the replica has no callback. */
+void tn__node_group_members_tick(struct tn_node *node);
+
 /* Report changes of the members of open groups, to the log and to the program. */
 void tn__node_group_members_turn_end(struct tn_node *node);
 
