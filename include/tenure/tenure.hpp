@@ -22,7 +22,9 @@
 #include <exception>
 #include <functional>
 #include <future>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -36,6 +38,10 @@
 
 namespace tenure
 {
+
+/* The longest wait of a call. Every std::chrono duration converts to it without overflow. From
+ * nanoseconds::max() on, the wait has no limit. */
+using Timeout = std::chrono::duration<double, std::nano>;
 
 /* ---- Errors ---------------------------------------------------------------------------------- */
 
@@ -58,10 +64,37 @@ class [[nodiscard]] Error
     {
         return why_.empty() ? tn_strerror(code_) : why_.c_str();
     }
+    /* Of a proposal: the fault of this member that has held it up, such as TN_ERROR_STALLED or
+     * TN_ERROR_DISK_FULL; else TN_OK. The outcome is in code(): see struct tn_proposal_result. */
+    int cause() const noexcept
+    {
+        return cause_;
+    }
+    /* Of a proposal with TN_ERROR_TOO_LARGE: true if the result was too long, not the value. The
+     * value has had its effect, so do not propose it again. */
+    bool was_executed() const noexcept
+    {
+        return was_executed_;
+    }
 
   private:
+    friend class Group;
+    friend class Client;
+
+    static Error of_proposal(int code, int cause, const std::string &details)
+    {
+        bool needs_outcome = code == TN_ERROR_UNKNOWN && !details.empty();
+        Error error(code, needs_outcome ? tn_strerror(code) + (": " + details) : details);
+        error.cause_ = cause;
+        error.details_ = details;
+        return error;
+    }
+
     int code_;
     std::string why_;
+    int cause_ = TN_OK;
+    std::string details_; /* `why` of the proposal's result */
+    bool was_executed_ = false;
 };
 
 /* A value or an error. It converts to true if it has a value. Using a value that is not there
@@ -111,6 +144,13 @@ struct UnknownValue {
 struct RolledBack {
 };
 
+class Machine;
+
+namespace detail
+{
+inline std::string &stall_reason_of(Machine &machine, uint32_t group);
+}
+
 /* The base of all state machines. Derive from MemoryMachine or FileMachine. Otherwise the log can
  * never be compacted. */
 class Machine
@@ -129,13 +169,34 @@ class Machine
         return id_;
     }
 
-    /* Execute a value, and return its result: at most TN_RESULT_BYTES_MAX bytes. After an exception
-     * the same value is tried again until it succeeds. So throw before the state is changed, and
-     * return the error of a bad value as its result. */
+    /* Execute a value, and return its result. If that has more than TN_RESULT_BYTES_MAX bytes, the
+     * proposer gets an error: see Error::was_executed().
+     *
+     * After an exception the same value is tried again until it succeeds. So throw before the state
+     * is changed, and return the error of a bad value as its result. A proposal that times out at
+     * this member meanwhile has the exception's what() in its message. That also holds for
+     * commit(), load() and load_files(). */
     virtual std::string execute(std::string_view value, const tn_execution &execution) = 0;
 
   private:
+    friend std::string &detail::stall_reason_of(Machine &machine, uint32_t group);
+
     uint32_t id_;
+    std::mutex stall_reasons_mutex_;                /* several groups may share a machine */
+    std::map<uint32_t, std::string> stall_reasons_; /* by group: what() of the last failure */
+};
+
+/* A second, public base for a machine that computes its values from its current state. */
+class ValuePreparer
+{
+  public:
+    virtual ~ValuePreparer() = default;
+    /* Return the value to propose in place of `value`, and leave the state as it is. It may run
+     * several times for one proposal: see prepare_value() in state_machine.h. An Error ends the
+     * proposal without effect, and the proposer gets its code, but not its message. An exception
+     * counts as TN_ERROR_INVALID. */
+    virtual Result<std::string> prepare_value(std::string_view value,
+                                              const tn_preparation &preparation) = 0;
 };
 
 /* A machine whose state is in memory, and is copied into checkpoints. */
@@ -200,13 +261,54 @@ template <class M> M &as(void *data)
     return static_cast<M &>(*static_cast<Machine *>(data));
 }
 
+/* The mutex protects only the map. Each text is used by one thread at a time: its group's. */
+inline std::string &stall_reason_of(Machine &machine, uint32_t group)
+{
+    std::lock_guard<std::mutex> lock(machine.stall_reasons_mutex_);
+    return machine.stall_reasons_[group];
+}
+
+inline const char *stall_reason(void *data, uint32_t group) noexcept
+{
+    return guard<const char *>("stall_reason()", nullptr,
+                               [&] { return stall_reason_of(as<Machine>(data), group).c_str(); });
+}
+
+/* As guard(), for a function that the group retries. It records the reason of a failure. */
+template <class F>
+int guard_retried(void *data, uint32_t group, const char *name, int otherwise,
+                  F &&function) noexcept
+{
+    return guard(name, otherwise, [&] {
+        try {
+            int result = function();
+            if (result != TN_OK) {
+                stall_reason_of(as<Machine>(data), group).clear(); /* the library describes it */
+            }
+            return result;
+        } catch (const std::exception &exception) {
+            stall_reason_of(as<Machine>(data), group) = exception.what();
+            throw;
+        } catch (...) {
+            stall_reason_of(as<Machine>(data), group) = "it throws an exception";
+            throw;
+        }
+    });
+}
+
+/* Replaces a result that the library has refused. The group stores it like any result, so a
+ * repeated request gets the error too, at any member. The random bytes keep it apart from real
+ * results. Checkpoints contain it, so it must never change. */
+inline constexpr std::string_view dropped_result =
+    "tenure: dropped result \xff\x9c\x41\xe7\x0b\xd2\x86\x5a\xf3\x1e\xb8\x67\xc4\x2d\x90\xfe";
+
 /* For simulate(): a result was too long. */
 inline thread_local bool has_dropped_result = false;
 
 inline int execute(void *data, const tn_execution *execution) noexcept
 {
     const char *name = execution->retries == 0 ? "execute(), which is tried again," : nullptr;
-    return guard(name, TN_EXECUTE_RETRY, [&] {
+    return guard_retried(data, execution->group, name, TN_EXECUTE_RETRY, [&] {
         std::string result;
         try {
             result = as<Machine>(data).execute(
@@ -218,8 +320,22 @@ inline int execute(void *data, const tn_execution *execution) noexcept
             std::fprintf(stderr, "tenure: a result of %zu bytes is dropped: %s\n", result.size(),
                          tn_strerror(error));
             has_dropped_result = true;
+            /* This fails only without any memory. The message above is then the only report. */
+            (void)tn_execution_reply(execution, dropped_result.data(), dropped_result.size());
         }
         return TN_EXECUTED;
+    });
+}
+
+inline int prepare_value(void *data, const tn_preparation *preparation) noexcept
+{
+    return guard<int>("prepare_value()", TN_ERROR_INVALID, [&] {
+        auto &preparer = dynamic_cast<ValuePreparer &>(as<Machine>(data));
+        Result<std::string> value = preparer.prepare_value(
+            {static_cast<const char *>(preparation->bytes), preparation->bytes_count},
+            *preparation);
+        return value ? tn_preparation_set_value(preparation, value->data(), value->size())
+                     : value.error().code();
     });
 }
 
@@ -231,9 +347,9 @@ inline int save(void *data, void *, tn_checkpoint *to) noexcept
     });
 }
 
-inline int load(void *data, uint32_t, tn_checkpoint *from) noexcept
+inline int load(void *data, uint32_t group, tn_checkpoint *from) noexcept
 {
-    return guard<int>("load()", TN_ERROR_IO, [&]() -> int {
+    return guard_retried(data, group, "load()", TN_ERROR_IO, [&]() -> int {
         std::string state;
         char piece[16384];
         for (size_t count = 1; count > 0; state.append(piece, count)) {
@@ -246,9 +362,9 @@ inline int load(void *data, uint32_t, tn_checkpoint *from) noexcept
     });
 }
 
-inline int commit(void *data, uint32_t, uint64_t slot) noexcept
+inline int commit(void *data, uint32_t group, uint64_t slot) noexcept
 {
-    return guard<int>("commit()", TN_ERROR_IO, [&]() -> int {
+    return guard_retried(data, group, "commit()", TN_ERROR_IO, [&]() -> int {
         try {
             as<FileMachine>(data).commit(slot);
         } catch (const RolledBack &) {
@@ -286,19 +402,23 @@ inline void unpin_files(void *data, uint32_t) noexcept
     });
 }
 
-inline int load_files(void *data, uint32_t, const char *directory) noexcept
+inline int load_files(void *data, uint32_t group, const char *directory) noexcept
 {
-    return guard<int>("load_files()", TN_ERROR_IO, [&] {
+    return guard_retried(data, group, "load_files()", TN_ERROR_IO, [&] {
         as<FileMachine>(data).load_files(directory);
         return TN_OK;
     });
 }
 
-inline tn_state_machine functions(uint32_t id, bool is_in_memory, bool has_files)
+inline tn_state_machine functions(uint32_t id, bool is_in_memory, bool has_files, bool prepares)
 {
     tn_state_machine machine{};
     machine.id = id;
     machine.execute = execute;
+    machine.stall_reason = stall_reason;
+    if (prepares) {
+        machine.prepare_value = prepare_value;
+    }
     if (is_in_memory) {
         machine.save = save;
         machine.load = load;
@@ -314,9 +434,20 @@ inline tn_state_machine functions(uint32_t id, bool is_in_memory, bool has_files
 }
 
 /* Convert a timeout to at least 1 ns, because 0 means the default in the C library. */
-inline tn_time nanoseconds(std::chrono::nanoseconds timeout)
+inline tn_time nanoseconds(Timeout timeout)
 {
-    return static_cast<tn_time>(std::max<std::chrono::nanoseconds::rep>(timeout.count(), 1));
+    if (timeout.count() >= Timeout(std::chrono::nanoseconds::max()).count()) {
+        return TN_TIME_NEVER;
+    }
+    return static_cast<tn_time>(std::max(1.0, timeout.count()));
+}
+
+/* Call a C function whose last parameters are `why` and `why_size`. */
+template <class F, class... Arguments> Error call_with_why(F function, Arguments... arguments)
+{
+    char why[1024] = "";
+    int error = function(arguments..., why, sizeof(why));
+    return Error(error, why);
 }
 
 } // namespace detail
@@ -353,6 +484,33 @@ class Node
         int error = tn_node_members(get(), &list);
         return error != TN_OK ? Result<tn_members>(Error(error)) : list;
     }
+    /* As tn_node_member_add_why(). */
+    Error add_member(const std::string &name, const std::string &peer_address,
+                     Timeout timeout = std::chrono::seconds(10)) const
+    {
+        return detail::call_with_why(tn_node_member_add_why, get(), name.c_str(),
+                                     peer_address.c_str(), detail::nanoseconds(timeout));
+    }
+    /* As tn_node_member_remove_why(). */
+    Error remove_member(const std::string &name, Timeout timeout = std::chrono::seconds(10),
+                        uint32_t version = 0) const
+    {
+        return detail::call_with_why(tn_node_member_remove_why, get(), name.c_str(), version,
+                                     detail::nanoseconds(timeout));
+    }
+    /* As tn_node_member_cancel(). */
+    Error cancel_member(const std::string &name, Timeout timeout = std::chrono::seconds(10)) const
+    {
+        return detail::call_with_why(tn_node_member_cancel, get(), name.c_str(),
+                                     detail::nanoseconds(timeout));
+    }
+    /* As tn_node_member_obstacle(). */
+    Result<tn_obstacle> member_obstacle(const std::string &name) const
+    {
+        tn_obstacle obstacle;
+        int error = tn_node_member_obstacle(get(), name.c_str(), &obstacle);
+        return error != TN_OK ? Result<tn_obstacle>(Error(error)) : obstacle;
+    }
     /* As tn_node_group_members(). */
     Result<tn_group_members> group_members(uint32_t id) const
     {
@@ -360,14 +518,42 @@ class Node
         int error = tn_node_group_members(get(), id, &list);
         return error != TN_OK ? Result<tn_group_members>(Error(error)) : list;
     }
+    /* As tn_node_group_found(). */
+    Error found_group(uint32_t id, const std::string &names,
+                      Timeout timeout = std::chrono::seconds(10)) const
+    {
+        return detail::call_with_why(tn_node_group_found, get(), id, names.c_str(),
+                                     detail::nanoseconds(timeout));
+    }
     /* As tn_node_group_change(). Either list may be empty. */
     Error change_group(uint32_t id, const std::string &added, const std::string &removed,
-                       std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
+                       Timeout timeout = std::chrono::seconds(10)) const
     {
-        char why[1024] = "";
-        int error = tn_node_group_change(get(), id, added.c_str(), removed.c_str(),
-                                         detail::nanoseconds(timeout), why, sizeof(why));
-        return Error(error, why);
+        return detail::call_with_why(tn_node_group_change, get(), id, added.c_str(),
+                                     removed.c_str(), detail::nanoseconds(timeout));
+    }
+    /* As tn_node_group_cancel(). */
+    Error cancel_group(uint32_t id, Timeout timeout = std::chrono::seconds(10)) const
+    {
+        return detail::call_with_why(tn_node_group_cancel, get(), id, detail::nanoseconds(timeout));
+    }
+    /* As tn_node_group_obstacle(). */
+    Result<tn_obstacle> group_obstacle(uint32_t id) const
+    {
+        tn_obstacle obstacle;
+        int error = tn_node_group_obstacle(get(), id, &obstacle);
+        return error != TN_OK ? Result<tn_obstacle>(Error(error)) : obstacle;
+    }
+    /* As tn_node_group_dissolve(). */
+    Error dissolve_group(uint32_t id, Timeout timeout = std::chrono::seconds(10)) const
+    {
+        return detail::call_with_why(tn_node_group_dissolve, get(), id,
+                                     detail::nanoseconds(timeout));
+    }
+    /* As tn_group_delete(). First destroy all copies of the Group, and its Clients. */
+    Error delete_group(uint32_t id) const
+    {
+        return detail::call_with_why(tn_group_delete, get(), id);
     }
     tn_node *get() const noexcept
     {
@@ -397,10 +583,9 @@ class Lease
         return Lease(node, lease);
     }
     /* Wait until this node owns the name. */
-    Error wait(std::chrono::nanoseconds timeout = std::chrono::nanoseconds::max()) const
+    Error wait(Timeout timeout = Timeout::max()) const
     {
-        return tn_node_lease_wait(get(), timeout == timeout.max() ? TN_TIME_NEVER
-                                                                  : detail::nanoseconds(timeout));
+        return tn_node_lease_wait(get(), detail::nanoseconds(timeout));
     }
     /* The fencing token, if this node owns the name now. Call it before each action. */
     std::optional<uint64_t> owned() const noexcept
@@ -446,7 +631,8 @@ class Group
             }
             list.push_back(detail::functions(
                 machine->id(), dynamic_cast<MemoryMachine *>(machine.get()) != nullptr,
-                dynamic_cast<FileMachine *>(machine.get()) != nullptr));
+                dynamic_cast<FileMachine *>(machine.get()) != nullptr,
+                dynamic_cast<ValuePreparer *>(machine.get()) != nullptr));
             list.back().data = machine.get();
         }
         options.machines = list.data();
@@ -501,8 +687,7 @@ class Group
 
     /* Call `done` exactly once with an Error. If that is TN_OK, the machines have all values that
      * were committed before this call, and execute none until `done` returns. */
-    template <class F>
-    void read_then(F done, std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
+    template <class F> void read_then(F done, Timeout timeout = std::chrono::seconds(10)) const
     {
         tn_read_callback call = [](void *data, const tn_read_result *result) noexcept {
             std::unique_ptr<F> function(static_cast<F *>(data));
@@ -521,8 +706,7 @@ class Group
     }
 
     /* A linearizable read. The future gets the result of `query`, or its exception. */
-    template <class F>
-    auto read(F query, std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
+    template <class F> auto read(F query, Timeout timeout = std::chrono::seconds(10)) const
     {
         static_assert(!std::is_void_v<std::invoke_result_t<F>>,
                       "return a value, or use read_then()");
@@ -551,6 +735,22 @@ class Group
     Error hand_over(const std::string &member = "") const
     {
         return tn_group_hand_over(get(), member.empty() ? nullptr : member.c_str());
+    }
+    /* As tn_group_checkpoint(). */
+    Error checkpoint(Timeout timeout = std::chrono::seconds(10)) const
+    {
+        return tn_group_checkpoint(get(), detail::nanoseconds(timeout));
+    }
+    /* As tn_group_backup(). Returns the slot of the backup. */
+    Result<uint64_t> backup(const std::string &path,
+                            Timeout timeout = std::chrono::seconds(10)) const
+    {
+        uint64_t slot = 0;
+        if (Error error = detail::call_with_why(tn_group_backup, get(), path.c_str(),
+                                                detail::nanoseconds(timeout), &slot)) {
+            return error;
+        }
+        return slot;
     }
     /* As tn_group_status(). That function hides the struct of the same name, so declare the result
      * with `struct` or `auto`. */
@@ -591,9 +791,16 @@ class Group
     static Result<Reply> reply_of(const tn_proposal_result &result)
     {
         if (result.error != TN_OK) {
-            return Error(result.error);
+            return Error::of_proposal(result.error, result.cause, result.why);
         }
         std::string_view bytes(static_cast<const char *>(result.bytes), result.bytes_count);
+        if (bytes == detail::dropped_result) {
+            Error error(TN_ERROR_TOO_LARGE,
+                        "the value was executed, but its result exceeds TN_RESULT_BYTES_MAX or the "
+                        "free memory: get long results with read()");
+            error.was_executed_ = true;
+            return error;
+        }
         return Reply{std::string(bytes), result.slot, result.repeated};
     }
     std::shared_ptr<State> state_;
@@ -613,8 +820,7 @@ class Client
      * once. TN_ERROR_UNKNOWN: it may have been executed, or may be yet. The first call registers a
      * client id with the group. From then on, programs may no longer choose their own ids
      * (group.h). */
-    Result<Reply> propose(std::string_view value,
-                          std::chrono::nanoseconds timeout = std::chrono::seconds(10),
+    Result<Reply> propose(std::string_view value, Timeout timeout = std::chrono::seconds(10),
                           uint32_t machine = TN_MACHINE_NONE)
     {
         const auto begun_at = std::chrono::steady_clock::now();
@@ -632,7 +838,7 @@ class Client
             }
             Result<Reply> reply = group_.propose(id_ != 0 ? value : "", options).get();
             int error = reply.error().code();
-            if (reply && id_ != 0) {
+            if ((reply && id_ != 0) || reply.error().was_executed()) {
                 return reply;
             }
             may_be_executed = may_be_executed || (id_ != 0 && error == TN_ERROR_UNKNOWN);
@@ -640,9 +846,10 @@ class Client
             bool goes_on = error == TN_ERROR_UNKNOWN || error == TN_ERROR_NO_QUORUM ||
                            (error == TN_ERROR_EVICTED && !may_be_executed);
             if (!reply && (!goes_on || std::chrono::steady_clock::now() - begun_at >= timeout)) {
-                return Error(may_be_executed             ? TN_ERROR_UNKNOWN
-                             : error == TN_ERROR_UNKNOWN ? TN_ERROR_NO_QUORUM
-                                                         : error);
+                int outcome = may_be_executed             ? TN_ERROR_UNKNOWN
+                              : error == TN_ERROR_UNKNOWN ? TN_ERROR_NO_QUORUM
+                                                          : error;
+                return Error::of_proposal(outcome, reply.error().cause_, reply.error().details_);
             }
         }
     }
@@ -652,6 +859,28 @@ class Client
     uint64_t id_ = 0; /* 0: not registered */
     uint64_t sequence_ = 0;
 };
+
+/* ---- Backups --------------------------------------------------------------------------------- */
+
+/* As tn_backup_from_files(). */
+inline Error backup_from_files(const std::string &path, uint32_t group, uint32_t machine,
+                               const std::string &directory, uint64_t covered)
+{
+    return detail::call_with_why(tn_backup_from_files, path.c_str(), group, machine,
+                                 directory.c_str(), covered);
+}
+
+/* As tn_backup_restore(). Then call Node::open() with the same options. */
+inline Error restore_backups(const std::vector<std::string> &paths, const tn_node_options &options)
+{
+    std::vector<const char *> list;
+    list.reserve(paths.size());
+    for (const std::string &path : paths) {
+        list.push_back(path.c_str());
+    }
+    return detail::call_with_why(tn_backup_restore, list.data(), static_cast<uint32_t>(list.size()),
+                                 options.data_dir, options.name, options.cluster);
+}
 
 /* ---- The simulator --------------------------------------------------------------------------- */
 
@@ -730,8 +959,9 @@ template <class M> Result<tn_sim_report> simulate(const Simulation<M> &simulatio
         return Error(TN_ERROR_INVALID, "set `open`, `draw` and `digest` of the Simulation");
     }
     Run run{simulation, ""};
-    const tn_state_machine machine = detail::functions(1, std::is_base_of_v<MemoryMachine, M>,
-                                                       std::is_base_of_v<FileMachine, M>);
+    const tn_state_machine machine =
+        detail::functions(1, std::is_base_of_v<MemoryMachine, M>, std::is_base_of_v<FileMachine, M>,
+                          std::is_base_of_v<ValuePreparer, M>);
     tn_sim_options options = simulation.options;
     tn_sim_report report{};
     options.machine = &machine;

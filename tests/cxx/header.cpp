@@ -7,6 +7,7 @@
 #include <cstdarg>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 #include <unistd.h>
 
 extern "C" {
@@ -54,6 +55,7 @@ struct Length : tenure::FileMachine {
     uint64_t length = 0;
     uint64_t slot = 0;
     std::atomic<int> rollbacks{0};
+    std::atomic<bool> is_broken{false};
 
     explicit Length(const std::string &directory) : path(directory + "/length")
     {
@@ -70,6 +72,9 @@ struct Length : tenure::FileMachine {
     }
     void commit(uint64_t last) override
     {
+        if (is_broken) {
+            throw std::runtime_error("the volume is gone");
+        }
         if (rollbacks > 0) {
             rollbacks--;
             read();
@@ -94,6 +99,26 @@ struct Length : tenure::FileMachine {
     }
 };
 
+/* Proposes the length of its text in place of each value. */
+struct Numbered : Text, tenure::ValuePreparer {
+    tenure::Result<std::string> prepare_value(std::string_view value,
+                                              const tn_preparation &) override
+    {
+        if (value == "refused") {
+            return tenure::Error(TN_ERROR_HELD);
+        }
+        return value == "thrown" ? throw 1 : std::to_string(text.size());
+    }
+};
+
+void assert_error(const tenure::Error &error, int code, const char *words)
+{
+    assert_int_equal(error.code(), code);
+    if (std::string_view(error.message()).find(words) == std::string_view::npos) {
+        fail_msg("\"%s\" lacks \"%s\"", error.message(), words);
+    }
+}
+
 std::string directory;
 
 int make_directory(void **)
@@ -108,13 +133,13 @@ int remove_directory(void **)
     return 0;
 }
 
-tenure::Result<tenure::Node> open_node()
+tenure::Result<tenure::Node> open_node(const std::string &data_dir = directory)
 {
     tn_node_table table{};
     table.name = "leader";
     table.options.proposer_ns = TN_SECOND / 2;
     tn_node_options options{};
-    options.data_dir = directory.c_str();
+    options.data_dir = data_dir.c_str();
     options.tables = &table;
     options.tables_count = 1;
     return tenure::Node::open(options);
@@ -125,7 +150,7 @@ void owners_close_in_any_order_and_errors_are_values(void **)
     {
         tenure::Group group = *tenure::Group::open(*open_node(), {std::make_shared<Text>()});
         assert_string_equal(tenure::Client(group).propose("a", patience)->bytes.c_str(), "a");
-        assert_int_equal(tn_group_checkpoint(group.get(), 0), TN_OK);
+        assert_int_equal(group.checkpoint().code(), TN_OK);
         tenure::Result<tenure::Node> second = open_node();
         assert_false(static_cast<bool>(second));
         assert_int_equal(second.error().code(), TN_ERROR_LOCKED);
@@ -167,7 +192,7 @@ void no_exception_reaches_the_library(void **)
     machine->throws = 2;
     assert_string_equal(group.propose("a").get()->bytes.c_str(), "a");
     machine->throws = 1;
-    assert_int_equal(tn_group_checkpoint(group.get(), 0), TN_ERROR_IO);
+    assert_int_equal(group.checkpoint().code(), TN_ERROR_IO);
     group.propose("b", [](const tenure::Result<tenure::Reply> &) { throw 1; });
     group.read_then([](const tenure::Error &) { throw 2; });
     int thrown = 0;
@@ -192,6 +217,139 @@ void a_machine_with_files_rolls_back_and_restarts(void **)
         assert_string_equal(client.propose("abc", patience)->bytes.c_str(), expected);
         assert_int_equal(machine->rollbacks, 0);
     }
+}
+
+void the_longest_timeouts_do_not_expire(void **)
+{
+    using namespace std::chrono;
+    assert_int_equal(tenure::detail::nanoseconds(hours::max()), TN_TIME_NEVER);
+    assert_int_equal(tenure::detail::nanoseconds(nanoseconds::max()), TN_TIME_NEVER);
+    assert_int_equal(tenure::detail::nanoseconds(hours::min()), 1);
+    assert_int_equal(tenure::detail::nanoseconds(1500ms), 1500 * TN_MILLISECOND);
+    tenure::Node node = *open_node();
+    assert_int_equal(tenure::Lease::open(node, "x")->wait(seconds::max()).code(), TN_OK);
+    assert_int_equal(node.found_group(0, "default", minutes::max()).code(), TN_OK);
+    tenure::Group group = *tenure::Group::open(node, {std::make_shared<Numbered>()});
+    assert_int_equal(group.read([] { return 1; }, hours::max()).get().error().code(), TN_OK);
+    assert_int_equal(tenure::Client(group).propose("a", seconds::max()).error().code(), TN_OK);
+    assert_int_equal(group.checkpoint(milliseconds::max()).code(), TN_OK);
+    assert_int_equal(group.backup(directory + "/backup", seconds::max()).error().code(), TN_OK);
+}
+
+void a_result_that_is_too_long_is_an_error(void **)
+{
+    auto machine = std::make_shared<Text>();
+    machine->text.resize(TN_RESULT_BYTES_MAX - 1);
+    tenure::Group group = *tenure::Group::open(*open_node(), {machine});
+    assert_int_equal(group.propose("a").get()->bytes.size(), TN_RESULT_BYTES_MAX);
+    tn_propose_options once{};
+    once.client = 77;
+    once.sequence = 1;
+    for (const auto &reply : {group.propose("b", once).get(), group.propose("b", once).get(),
+                              tenure::Client(group).propose("c", patience)}) {
+        assert_error(reply.error(), TN_ERROR_TOO_LARGE, "was executed");
+        assert_true(reply.error().was_executed());
+    }
+    assert_int_equal(*group.read([&] { return machine->text.size(); }).get(),
+                     TN_RESULT_BYTES_MAX + 2);
+    std::string huge(TN_VALUE_BYTES_MAX + 1, 'x');
+    assert_false(group.propose(huge).get().error().was_executed());
+}
+
+void the_proposer_learns_why_execute_fails(void **)
+{
+    auto machine = std::make_shared<Text>();
+    tenure::Group group = *tenure::Group::open(*open_node(), {machine});
+    tenure::Client client(group);
+    assert_int_equal(client.propose("a", patience).error().code(), TN_OK);
+    machine->throws = 1000000;
+    tenure::Error error = client.propose("b", 2s).error();
+    assert_error(error, TN_ERROR_UNKNOWN, "not yet");
+    assert_error(error, TN_ERROR_UNKNOWN, tn_strerror(TN_ERROR_UNKNOWN));
+    assert_int_equal(error.cause(), TN_ERROR_STALLED);
+    assert_error(tenure::Client(group).propose("unsent", 100ms).error(), TN_ERROR_NO_QUORUM,
+                 "not yet");
+}
+
+void the_proposer_learns_why_commit_fails(void **)
+{
+    tenure::Node node = *open_node();
+    auto machine = std::make_shared<Length>(directory);
+    tenure::Client client(*tenure::Group::open(node, {machine}));
+    assert_int_equal(client.propose("a", patience).error().code(), TN_OK);
+    machine->is_broken = true;
+    assert_error(client.propose("b", 2s).error(), TN_ERROR_UNKNOWN, "the volume is gone");
+}
+
+void values_are_prepared_on_the_current_state(void **)
+{
+    tenure::Group group = *tenure::Group::open(*open_node(), {std::make_shared<Numbered>()});
+    tenure::Client client(group);
+    assert_int_equal(client.propose("refused", patience).error().code(), TN_ERROR_HELD);
+    assert_int_equal(client.propose("thrown", patience).error().code(), TN_ERROR_INVALID);
+    group.propose("a");
+    group.propose("b");
+    assert_string_equal(client.propose("c", patience)->bytes.c_str(), "012");
+}
+
+void a_group_is_founded_dissolved_and_deleted(void **)
+{
+    tenure::Node node = *open_node();
+    assert_error(node.found_group(0, "stranger", patience), TN_ERROR_NOT_FOUND, "stranger");
+    assert_int_equal(node.group_obstacle(0).error().code(), TN_ERROR_NOT_FOUND);
+    for (int founding = 0; founding < 2; founding++) {
+        assert_int_equal(node.found_group(0, "default", patience).code(), TN_OK);
+        {
+            tenure::Client client(*tenure::Group::open(node, {std::make_shared<Text>()}));
+            assert_string_equal(client.propose("a", patience)->bytes.c_str(), "a");
+            assert_int_equal(node.group_obstacle(0).error().code(), TN_OK);
+            assert_int_equal(node.cancel_group(0).code(), TN_ERROR_CONFLICT);
+            assert_int_equal(node.delete_group(0).code(), TN_ERROR_BUSY);
+        }
+        for (int i = 0; i < 6000 && node.group_members(0)->leader != 0; i++) {
+            std::this_thread::sleep_for(10ms); /* a group with a leader is not dissolved */
+        }
+        assert_int_equal(node.dissolve_group(0, patience).code(), TN_OK);
+        assert_int_equal(node.group_members(0)->count, 0);
+        assert_int_equal(node.delete_group(0).code(), TN_OK);
+    }
+}
+
+void refused_changes_of_members_have_reasons(void **)
+{
+    tenure::Node node = *open_node();
+    assert_string_equal(node.member_obstacle("default")->name, "");
+    assert_int_equal(node.member_obstacle("stranger").error().code(), TN_ERROR_NOT_FOUND);
+    assert_error(node.add_member("b", "no port"), TN_ERROR_INVALID, "address");
+    assert_int_equal(node.remove_member("default").code(), TN_ERROR_LAST_VOTER);
+    assert_error(node.cancel_member("default"), TN_ERROR_CONFLICT, "default");
+}
+
+void a_cluster_begins_with_a_backup_and_with_files(void **)
+{
+    const std::vector<std::string> paths = {directory + "/0.backup", directory + "/7.backup"};
+    tenure::Group old =
+        *tenure::Group::open(*open_node(directory + "/old"), {std::make_shared<Text>()});
+    uint64_t slot = tenure::Client(old).propose("a", patience)->slot;
+    assert_true(*old.backup(paths[0], patience) >= slot);
+    assert_error(old.backup(directory + "/missing/backup").error(), TN_ERROR_NOT_FOUND, "missing");
+    fs::create_directory(directory + "/files");
+    std::ofstream(directory + "/files/length") << "5 41";
+    assert_int_equal(tenure::backup_from_files(paths[1], 7, 1, directory + "/files", 5).code(),
+                     TN_OK);
+
+    const std::string data_dir = directory + "/new";
+    tn_node_options options{};
+    options.data_dir = data_dir.c_str();
+    assert_int_equal(tenure::restore_backups(paths, options).code(), TN_OK);
+    tenure::Node node = *open_node(data_dir);
+    tenure::Client text(*tenure::Group::open(node, {std::make_shared<Text>()}));
+    assert_string_equal(text.propose("b", patience)->bytes.c_str(), "ab");
+    tn_group_options seventh{};
+    seventh.id = 7;
+    tenure::Client length(
+        *tenure::Group::open(node, {std::make_shared<Length>(data_dir)}, seventh));
+    assert_string_equal(length.propose("b", patience)->bytes.c_str(), "42");
 }
 
 std::string draw(uint64_t random)
@@ -226,6 +384,19 @@ void the_simulator_judges_both_kinds_of_machines(void **)
     assert_true(report.find("TN_RESULT_BYTES_MAX") != std::string::npos);
 }
 
+void the_simulator_prepares_values(void **)
+{
+    tenure::Simulation<Numbered> test;
+    test.open = [](const std::string &) { return std::make_unique<Numbered>(); };
+    test.draw = draw;
+    test.digest = [](Numbered &machine) { return machine.text; };
+    test.invariant = [](Numbered &machine) {
+        return machine.text.find('x') == std::string::npos ? "" : "a value was not prepared";
+    };
+    test.options.seeds_count = 3;
+    assert_true(tenure::simulate(test)->executions > 0);
+}
+
 } // namespace
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_directory, remove_directory)
@@ -237,7 +408,16 @@ int main()
         TEST(futures_and_callbacks_get_each_outcome),
         TEST(no_exception_reaches_the_library),
         TEST(a_machine_with_files_rolls_back_and_restarts),
+        TEST(the_longest_timeouts_do_not_expire),
+        TEST(a_result_that_is_too_long_is_an_error),
+        TEST(the_proposer_learns_why_execute_fails),
+        TEST(the_proposer_learns_why_commit_fails),
+        TEST(values_are_prepared_on_the_current_state),
+        TEST(a_group_is_founded_dissolved_and_deleted),
+        TEST(refused_changes_of_members_have_reasons),
+        TEST(a_cluster_begins_with_a_backup_and_with_files),
         TEST(the_simulator_judges_both_kinds_of_machines),
+        TEST(the_simulator_prepares_values),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
