@@ -1,19 +1,57 @@
-"""A replicated dict: `dictionary.py NAME PEERS`. Type KEY=VALUE to set a key, or KEY to get it."""
+"""A dict that several processes share. Type KEY=VALUE to set a key, or KEY to get it.
+
+    PYTHONPATH=python python3 examples/dictionary.py NAME PEERS
+
+It needs libtenure.so: make install. For example, in three terminals, with a, b and c as NAME, and
+a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103 as PEERS.
+"""
 import json
+import math
 import sys
+
 import tenure_node
+from tenure import Error
 
 
-class Dictionary(dict[str, str]):
-    def execute(self, value: bytes) -> None: self.update([value.decode().partition("=")[::2]])
-    def save(self) -> bytes: return json.dumps(self).encode()
+class Dictionary:
+    """Every member executes every assignment, in the same order. So all have the same entries."""
+
+    def __init__(self) -> None:
+        self.entries: dict[str, str] = {}
+
+    def execute(self, assignment: bytes) -> None:
+        key, _, value = assignment.decode().partition("=")
+        self.entries[key] = value
+
+    def save(self) -> bytes:
+        return json.dumps(self.entries).encode()
 
     def load(self, state: bytes) -> None:
-        self.clear()
-        self.update(json.loads(state))
+        self.entries = json.loads(state)
 
 
-with tenure_node.Node(name=sys.argv[1], peers=sys.argv[2], admission_wait=600) as node:
-    group = node.group(keys := Dictionary())
-    for line in map(str.strip, sys.stdin):
-        print(group.propose(line.encode()) if "=" in line else group.read(lambda: keys.get(line)))
+def run_command(group: tenure_node.Group, dictionary: Dictionary, command: str) -> None:
+    if "=" in command:
+        group.propose(command.encode())
+        print("done", flush=True)
+    else:
+        value = group.read(lambda: dictionary.entries.get(command))
+        print(value, flush=True)
+
+
+def main() -> None:
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    name, peers = sys.argv[1:]
+    with tenure_node.Node(name=name, peers=peers, admission_wait=math.inf) as node:
+        dictionary = Dictionary()
+        group = node.group(dictionary)
+        for line in sys.stdin:
+            try:
+                run_command(group, dictionary, line.strip())
+            except Error as error:
+                print(error, file=sys.stderr)
+
+
+if __name__ == "__main__":
+    main()

@@ -94,6 +94,7 @@ def _check_seconds(option: str, value: object) -> None:
 
 class Error(Exception):
     """`code` is the error's name, as in docs/api.md; "unreachable" if no server has answered."""
+    cause: str | None = None  # see tenure_node.Group.propose()
 
     def __init__(self, code, message):
         super().__init__(message)

@@ -27,15 +27,18 @@ import logging
 import mmap
 import os
 import queue
+import re
 import sys
 import threading
 import time
+import traceback
 from typing import Any, Callable, Iterator, NamedTuple, Sequence
 
 from tenure import (_WAIT_MAX, Error, Holding, LockTaken, _Claim, _ended, _exiting, _Latch, _Thread,
                     now)
 
-__all__ = ["Group", "GroupMembers", "Member", "Node", "NodeLock", "Obstacle", "RolledBack"]
+__all__ = ["Group", "GroupMembers", "Member", "Node", "NodeLock", "Obstacle", "RolledBack",
+           "backup_from_files", "restore_backups"]
 
 _log = logging.getLogger("tenure")
 
@@ -45,6 +48,7 @@ _RESULT_BYTES_MAX = 1 << 20
 _MACHINE = 1           # the id of the state machine in its group
 _RETRY = 1
 _ROLLED_BACK = 1
+_INVALID = -1
 _BUSY = -3
 _CLOSED = -4
 _TIMEOUT = -5
@@ -66,9 +70,6 @@ _OWN_IDS = 0x7465_6E75 << 32
 
 # So many calls of one group wait at once for the tasks of asyncio. Further ones queue.
 _ASYNC_THREADS = 64
-
-# Between two checks for on_members. A callback of the library would stop its loop for the GIL.
-_MEMBERS_SECONDS = 0.05
 
 # When the wait for a lock is over and no owner is known, the members get so long for their vote.
 _VOTE_SECONDS = 2.0
@@ -99,10 +100,15 @@ _COVERED = ctypes.CFUNCTYPE(_u64, _pointer, _u32)
 _COMMIT = ctypes.CFUNCTYPE(_int, _pointer, _u32, _u64)
 _UNPIN_FILES = ctypes.CFUNCTYPE(None, _pointer, _u32)
 _LOAD_FILES = ctypes.CFUNCTYPE(_int, _pointer, _u32, _text)
+_Preparation = _struct("tn_preparation", group=_u32, machine=_u32, bytes=_pointer,
+                       bytes_count=_size, conflicts=_u64, owner=_pointer)
+_PREPARE_VALUE = ctypes.CFUNCTYPE(_int, _pointer, ctypes.POINTER(_Preparation))
+_STALL_REASON = ctypes.CFUNCTYPE(_pointer, _pointer, _u32)
 _Machine = _struct("tn_state_machine", id=_u32, data_bytes=_u32, data=_pointer, execute=_EXECUTE,
                    before_propose=_pointer, covered=_COVERED, pin=_pointer, save=_SAVE,
                    unpin=_pointer, load=_LOAD, commit=_COMMIT, pin_files=_LOAD,
-                   unpin_files=_UNPIN_FILES, load_files=_LOAD_FILES)
+                   unpin_files=_UNPIN_FILES, load_files=_LOAD_FILES, prepare_value=_PREPARE_VALUE,
+                   stall_reason=_STALL_REASON)
 _GroupOptions = _struct("tn_group_options", id=_u32, mode=_u32, lease_table=_text,
                         machines=ctypes.POINTER(_Machine), machines_count=_u32, window_slots=_u32,
                         value_bytes_max=_u64, waiting_max=_u32, priority=_u32, log_keep_slots=_u64,
@@ -112,7 +118,8 @@ _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u
                           timeout_ns=_u64, client=_u64, sequence=_u64, leader_version=_u64,
                           context=_pointer)
 _ProposalResult = _struct("tn_proposal_result", error=_int, repeated=_u32, slot=_u64,
-                          bytes=_pointer, bytes_count=_size)
+                          bytes=_pointer, bytes_count=_size, cause=_int, reserved=_u32,
+                          why=ctypes.c_char * 256)
 _Member = _struct("tn_member", id=_u16, role=_u16, connected=_u8, may_stop=_u8, leaving=_u8,
                   reserved=_u8, name=ctypes.c_char * 64, address=ctypes.c_char * 262)
 _Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, list=_Member * 15,
@@ -135,6 +142,7 @@ _SIZES = {
     "tn_execution": (24, ctypes.sizeof(_Execution)),
     "tn_state_machine": (25, ctypes.sizeof(_Machine)),
     "tn_group_options": (26, ctypes.sizeof(_GroupOptions)),
+    "tn_preparation": (28, ctypes.sizeof(_Preparation)),
     "tn_lease_view": (1, ctypes.sizeof(_View)),
     "tn_members": (14, ctypes.sizeof(_Members)),
     "tn_lease_table_options": (4, 512),
@@ -159,6 +167,7 @@ _FUNCTIONS = {
     "tn_strerror": (_text, _int),
     "tn_err_name": (_text, _int),
     "tn_node_options_parse_sized": (_int, _pointer, _pointer, _pointer, _pointer, _size),
+    "tn_node_options_help": (_text,),
     "tn_node_open_sized": (_int, _pointer, _pointer, _pointer, _size),
     "tn_node_stop": (None, _pointer),
     "tn_node_close": (_int, _pointer),
@@ -189,6 +198,10 @@ _FUNCTIONS = {
                                     _pointer),
     "tn_group_read_wait_sized": (_int, _pointer, _int, _u64, _pointer),
     "tn_group_checkpoint": (_int, _pointer, _u64),
+    "tn_group_backup": (_int, _pointer, _text, _u64, _pointer, _pointer, _size),
+    "tn_backup_from_files": (_int, _text, _u32, _u32, _text, _u64, _pointer, _size),
+    "tn_backup_restore": (_int, _pointer, _u32, _text, _text, _text, _pointer, _size),
+    "tn_preparation_set_value": (_int, _pointer, _text, _size),
     "tn_execution_reply": (_int, _pointer, _text, _size),
     "tn_checkpoint_write": (_int, _pointer, _text, _size),
     "tn_checkpoint_read": (_int, _pointer, _pointer, _size, _pointer),
@@ -238,6 +251,25 @@ def _c_string(text: str) -> bytes:
     if "\0" in text:
         raise ValueError(f"{text!r} has a zero byte: leave it out")
     return text.encode(errors="surrogateescape")
+
+
+def _c_path(path: str | os.PathLike) -> bytes:
+    return _c_string(os.fsdecode(path))
+
+
+def _describe(fault: BaseException) -> str:
+    return "".join(traceback.format_exception_only(type(fault), fault)).strip()
+
+
+def _unknown_option(word: str) -> ValueError:
+    """The library takes only some of tenured's flags. Call this with `_parsing` held."""
+    flag = word.partition("=")[0]
+    if flag == "--election-timeout":
+        return ValueError(f"{flag} is only for tenured. A Node's election timeout is the lease "
+                          'time of its last table: write table=["names=10s", "leader=2s"]')
+    flags = re.findall(r"^ {1,6}--([a-z-]+)", _library().tn_node_options_help().decode(), re.M)
+    return ValueError(f"{flag}: a Node has no such option. It has admission_wait, reporter, " +
+                      ", ".join(flags).replace("-", "_"))
 
 
 def _names(members: str | Sequence[str]) -> bytes:
@@ -381,6 +413,23 @@ class _Handle:
         return pointer
 
 
+class _Semaphore:
+    """A POSIX semaphore. The library's loop posts it without the GIL. A callback in Python would
+    make the loop wait for the GIL, and leases would expire meanwhile."""
+    _libc = ctypes.CDLL(None)
+
+    def __init__(self) -> None:
+        self.memory = (_u64 * 16)()  # more than any sem_t needs
+        self._libc.sem_init(self.memory, 0, 0)  # this does not fail on Linux
+
+    def post(self) -> None:
+        self._libc.sem_post(self.memory)
+
+    def wait(self) -> None:
+        while self._libc.sem_wait(self.memory) != 0:  # a signal came
+            pass
+
+
 class Member(NamedTuple):
     """A member of the cluster, as one node knows it: see struct tn_member in tenure/node.h."""
     id: int
@@ -421,10 +470,13 @@ def _members_of(members: Any) -> list[Member]:
 
 
 class Node:
-    """A member of a cluster inside this program. Its options are the flags of tenured(8), written
+    """A member of a cluster inside this program. Its options are flags of tenured(8), written
     as names: Node(name="a", peers="a=db1:2380,b=db2:2380", data_dir="a.tenure"). True stands for
     a flag without a value, and None for a flag that is not given. All threads may use the node.
     Child processes that are made by os.fork() or multiprocessing's "fork" cannot.
+
+    A Node lacks the options of etcd, and some others of the server. The ValueError for an unknown
+    option lists those that it has. `table` may be a list.
 
     Two options are no flags. `admission_wait`: a node with an empty data directory waits at least
     so many seconds for the other members. `reporter`: the path of tenured, which then reports a
@@ -439,7 +491,9 @@ class Node:
         for name, value in flags.items():
             flag = "--" + name.replace("_", "-")
             value = os.fsdecode(value) if isinstance(value, (bytes, os.PathLike)) else value
-            if value is not None:
+            if name == "table" and isinstance(value, (list, tuple)):
+                words += [_c_string(f"{flag}={table}") for table in value]
+            elif value is not None:
                 words.append(_c_string(flag if value is True else f"{flag}={value}"))
         self._words.append(words)
         self._handle = _Handle("node")
@@ -607,8 +661,8 @@ class Node:
             with _parsing:
                 _expect(_library().tn_node_options_parse(options, ctypes.byref(count), argv, why,
                                                          len(why)), why.value)
-            if count.value > 1:
-                raise ValueError(f"{argv[1].decode()}: tenured has no such option")
+                if count.value > 1:
+                    raise _unknown_option(os.fsdecode(argv[1]))
             fields = _NodeOptions.from_buffer(options)
             fields.reporter = self._reporter
             self._name = (fields.name or b"default").decode()
@@ -798,6 +852,28 @@ class RolledBack(Exception):
     executed again."""
 
 
+class _Proposal:
+    """One call of Group.propose()."""
+
+    def __init__(self, value: bytes) -> None:
+        self.value = value
+        self.result = _ProposalResult()  # of the last try
+        self.refusal: BaseException | None = None  # what prepare_value() has raised for this value
+
+    def raise_details(self, error: int, fault: BaseException | None) -> None:
+        """Raise the error if more than its code is known. `fault` is the machine's exception."""
+        if error == _INVALID and self.refusal is not None:
+            raise Error("TN_ERROR_INVALID", "the value has no effect, because prepare_value() has "
+                                            f"failed: {_describe(self.refusal)}") from self.refusal
+        if self.result.why:
+            outcome = _library().tn_strerror(error) + b": " if error == _UNKNOWN else b""
+            failure = Error(_library().tn_err_name(error).decode(),
+                            (outcome + self.result.why).decode(errors="replace"))
+            if self.result.cause != 0:
+                failure.cause = _library().tn_err_name(self.result.cause).decode()
+            raise failure from fault
+
+
 class _Adapter:
     """A machine as the library calls it, on threads of its own. An exception must not leave these
     methods: ctypes would drop it, and return 0, as after a success."""
@@ -807,6 +883,8 @@ class _Adapter:
         self.mutex = threading.RLock()
         self.fault: BaseException | None = None  # the last exception, until the machine goes on
         self.bad_results: dict[tuple[int, int], str] = {}  # for propose(): see _key_of_result()
+        self.proposals: set[_Proposal] = set()  # under way at this member
+        self._stall_reason = ctypes.create_string_buffer(b"")  # the library reads it after the call
         self._node = node
         self._covered = self._ask_covered() if hasattr(machine, "pin_files") else 0
 
@@ -860,6 +938,30 @@ class _Adapter:
                              f"{_RESULT_BYTES_MAX}: get long results with read()")
         _expect(_library().tn_execution_reply(execution, reply, len(reply)))
 
+    def prepare_value(self, preparation: Any) -> int:
+        entry, value = preparation.contents, None
+        _executing.node = self._node
+        try:
+            value = ctypes.string_at(entry.bytes, entry.bytes_count)
+            with self.mutex:
+                prepared = _prepared(self.machine, value)
+            return _library().tn_preparation_set_value(preparation, prepared, len(prepared))
+        except BaseException as fault:  # pylint: disable=broad-exception-caught
+            self.prepare_failed(value, fault)
+            return _INVALID
+
+    def prepare_failed(self, value: bytes | None, fault: BaseException) -> None:
+        """The library does not identify the proposal, so each one of this value gets the exception.
+        Only the one that fails reads it."""
+        for proposal in self.proposals.copy():
+            if proposal.value == value:
+                proposal.refusal = fault
+
+    def stall_reason(self, _group: int) -> int:
+        reason = "" if self.fault is None else _describe(self.fault)
+        self._stall_reason = ctypes.create_string_buffer(reason.encode(errors="replace"))
+        return ctypes.addressof(self._stall_reason)
+
     def save(self, _pinned: None, checkpoint: int) -> int:
         def write() -> int:
             state = _as_bytes(self.machine.save(), "the state")  # no value is executed meanwhile
@@ -886,7 +988,8 @@ class _Adapter:
                 self.machine.commit(slot)
             self.fault = None
             return 0
-        except RolledBack:
+        except RolledBack as fault:
+            self.fault = fault
             return _ROLLED_BACK
         except BaseException as fault:  # pylint: disable=broad-exception-caught
             self.failed(f"slot {slot} can't be committed; trying again", fault, self.fault is None)
@@ -933,6 +1036,11 @@ class _Adapter:
         return self._guarded("the files can't be loaded", call)
 
 
+def _prepared(machine: Any, value: bytes) -> bytes:
+    prepared = machine.prepare_value(value)
+    return value if prepared is None else _as_bytes(prepared, "the prepared value")
+
+
 def _key_of_result(client: int, sequence: int, slot: int) -> tuple[int, int]:
     """A request that is repeated has several slots."""
     return (client, sequence if client else slot)
@@ -952,6 +1060,7 @@ def _machine_struct(machine: Any, adapter_of: Callable[[Any], _Adapter]) -> Any:
         if missing := [f"{name}()" for name in names if not hasattr(machine, name)]:
             raise TypeError(f"a machine with files also needs {', '.join(missing)}")
         names += [name for name in ("unpin_files", "load") if hasattr(machine, name)]
+    names += ["stall_reason", *(["prepare_value"] if hasattr(machine, "prepare_value") else [])]
     kinds = dict(_Machine._fields_)
     return _Machine(id=_MACHINE,
                     **{name: kinds[name](functools.partial(forward, name)) for name in names})
@@ -1014,7 +1123,7 @@ class _Proposer:
                       result: Any) -> int:
         may_be_executed = False
         while True:
-            error = 0 if options.sequence else self._number(options, until)
+            error = 0 if options.sequence else self._number(options, until, result)
             if error == 0:
                 options.client = session.id
                 error = self._call(value, options, until, reply, result)
@@ -1023,7 +1132,7 @@ class _Proposer:
                     return 0
             # A registered id may have been removed after the value was executed.
             if error == _EVICTED and not (may_be_executed and session.is_registered):
-                error = self._introduce(session, until)
+                error = self._introduce(session, until, result)
             if error == _FULL:  # other programs have chosen all ids that the group keeps
                 options.client = options.sequence = 0
                 return self._call(value, options, until, reply, result)
@@ -1032,12 +1141,11 @@ class _Proposer:
                 unsent = _NO_QUORUM if error in (0, _UNKNOWN) else error
                 return _UNKNOWN if may_be_executed else unsent
 
-    def _number(self, options: Any, until: float) -> int:
+    def _number(self, options: Any, until: float, result: Any) -> int:
         """Sets the request's number."""
         with self._mutex:
             options.sequence = next(self._sequences, 0)
         if options.sequence == 0:
-            result = _ProposalResult()
             if error := self._call(b"", _ProposeOptions(), until, None, result):
                 return error
             with self._mutex:
@@ -1045,15 +1153,14 @@ class _Proposer:
                 if first > self._last:  # else another thread has a later slot
                     self._last = first + self._NUMBERS_PER_SLOT - 1
                     self._sequences = iter(range(first, self._last + 1))
-            return self._number(options, until)
+            return self._number(options, until, result)
         return 0
 
-    def _introduce(self, session: _Session, until: float) -> int:
+    def _introduce(self, session: _Session, until: float, result: Any) -> int:
         """The group does not know the session's id. A chosen one begins with request 1."""
         error = _EVICTED if session.is_registered else self._call(
-            b"", _ProposeOptions(client=session.id, sequence=1), until)
+            b"", _ProposeOptions(client=session.id, sequence=1), until, None, result)
         if error == _EVICTED:
-            result = _ProposalResult()
             error = self._call(b"", _ProposeOptions(register_client=1), until, None, result)
             if error == 0:
                 session.id, session.is_registered = result.slot, True
@@ -1076,6 +1183,12 @@ class Group:
     the slot that is stored, or 0. pin_files() returns the paths of the files with the whole state.
     unpin_files() is optional. load_files(directory) takes over the files of another member, which
     lie there under their own names.
+
+    With prepare_value(value), the proposing member computes each value from its current state,
+    which the method must not change. It returns the bytes to propose, or None to keep the value.
+    The value is executed on exactly that state. If another one comes first, the method runs again.
+    After 32 such conflicts propose() raises TN_ERROR_CONFLICT. After an exception of the method it
+    raises TN_ERROR_INVALID, with that exception in `__cause__`. In both cases nothing is executed.
     """
 
     def __init__(self, node, machine, number, members=None, on_members=None):
@@ -1089,11 +1202,13 @@ class Group:
         self._pool = concurrent.futures.ThreadPoolExecutor(_ASYNC_THREADS)  # it has no thread yet
         self._number = _group_number(number)
         self._founders = None if members is None else _names(members)
+        self._members_changed = None if on_members is None else _Semaphore()
         self._expect_not_executing()
         try:
             _in_thread(self._open)
             if on_members is not None:
-                _Thread(functools.partial(self._follow_members, on_members)).start()
+                _Thread(functools.partial(self._follow_members, self._members_changed,
+                                          on_members)).start()
         except BaseException:
             self.close()
             raise
@@ -1102,28 +1217,37 @@ class Group:
         """Have a value executed at all members, at most once. Returns the result of this member's
         machine. The value is proposed again until its outcome is known, or the time is over. An
         Error with the code TN_ERROR_UNKNOWN means that it may have been executed, or may be yet.
-        With the code "bad_result" it was executed, and only the result can't be returned."""
+        With the code "bad_result" it was executed, and only the result can't be returned.
+
+        The Error's `cause` names a fault of this member that has held the proposal up, or is None:
+        "TN_ERROR_DISK_FULL", "TN_ERROR_IO", or "TN_ERROR_STALLED" for a machine that raises."""
         value = _as_bytes(value, "the value")
         until = now() + timeout
         pages = mmap.mmap(-1, _RESULT_BYTES_MAX, mmap.MAP_PRIVATE)  # only those in use cost time
         reply = (ctypes.c_char * _RESULT_BYTES_MAX).from_buffer(pages)
-        result = _ProposalResult()
+        proposal = _Proposal(value)
+        result = proposal.result
         faults = []
 
         def call(_group: Any) -> int:
-            error, options = self._proposer.propose(value, until, reply, result)
+            self._adapter.proposals.add(proposal)
+            try:
+                error, options = self._proposer.propose(value, until, reply, result)
+            finally:
+                self._adapter.proposals.remove(proposal)
             key = _key_of_result(options.client, options.sequence, result.slot)
             faults.append(self._adapter.bad_results.pop(key, None))
             return error
 
-        self._wait_for(call)
+        self._wait_for(call, proposal=proposal)
         fault = "its result was lost" if result.repeated == _RESULT_LOST else faults[0]
         if fault is not None:
             raise Error("bad_result", f"the value was executed, but {fault}")
         return ctypes.string_at(reply, result.bytes_count)
 
     async def propose_async(self, value: Any, timeout: float = 10.0) -> bytes:
-        """As propose(), for asyncio. If the task is cancelled, the value may still be executed."""
+        """As propose(), for asyncio. If the task is cancelled, the value may still be executed.
+        Concurrent calls, such as those of asyncio.gather(), are executed in any order."""
         return await self._in_pool(self.propose, _as_bytes(value, "the value"), timeout)
 
     async def read_async(self, function: Callable[[], Any], timeout: float = 10.0) -> Any:
@@ -1159,21 +1283,39 @@ class Group:
         """Save the state to the disk now. The group also does it by itself."""
         self._wait_for(_library().tn_group_checkpoint, _nanoseconds(timeout))
 
+    def backup(self, path: str | os.PathLike, timeout: float = 10.0) -> int:
+        """Write the state, with the machine's files, to one file, and return its slot. It has all
+        values that were committed before: see tn_group_backup() in tenure/backup.h."""
+        slot, why = _u64(), ctypes.create_string_buffer(1024)
+        self._wait_for(_library().tn_group_backup, _c_path(path), _nanoseconds(timeout),
+                       ctypes.byref(slot), why, len(why), why=why)
+        return slot.value
+
     def close(self):
         """Close the group. Its log stays on the disk. This waits for the calls of other threads."""
         if self._handle.is_here() and not sys.is_finalizing():
             self._handle.closed.set()
             _in_thread(self._free, self._node._can_wait())
 
-    def _follow_members(self, on_members: Callable[[GroupMembers], Any]) -> None:
+    def _await_members(self, changed: _Semaphore) -> GroupMembers | None:
+        """Sleep until the library reports a change. None: the group or its node is closed."""
+        with self._handle.closed.calling(changed.post):
+            while True:
+                changed.wait()
+                if self._handle.closed.is_set:
+                    return None
+                try:
+                    return self._node.group_members(self._number)
+                except Error as error:
+                    if error.code == "TN_ERROR_BUSY":  # the call has waited already: repeat it
+                        changed.post()
+                    elif error.code not in ("TN_ERROR_NOT_FOUND", "TN_ERROR_CLOSED"):
+                        raise
+
+    def _follow_members(self, changed: _Semaphore,
+                        on_members: Callable[[GroupMembers], Any]) -> None:
         reported = None
-        while not self._handle.closed.wait(_MEMBERS_SECONDS):
-            try:
-                found = self._node.group_members(self._number)
-            except Error as error:
-                if error.code not in ("TN_ERROR_NOT_FOUND", "TN_ERROR_BUSY", "TN_ERROR_CLOSED"):
-                    raise
-                continue
+        while found := self._await_members(changed):
             state = ([(one.id, one.role, one.leaving) for one in found.members], found[2:])
             if state != reported:
                 reported = state
@@ -1185,6 +1327,9 @@ class Group:
     def _open(self) -> None:
         options = _GroupOptions(id=self._number, machines=ctypes.pointer(self._callbacks),
                                 machines_count=1, members=self._founders)
+        if self._members_changed is not None:
+            options.on_members = ctypes.cast(_library().tn_group_members_post, _pointer)
+            options.data = ctypes.addressof(self._members_changed.memory)
         why = ctypes.create_string_buffer(512)
         with self._node._changing:
             self._handle.expect_open()
@@ -1212,8 +1357,10 @@ class Group:
             raise Error("TN_ERROR_WRONG_THREAD", "a state machine, or the function of read(), "
                                                  "can't wait for the group: call this afterwards")
 
-    def _wait_for(self, function: Callable[..., int], *arguments: Any) -> None:
-        """Call a function of the library that waits for the group, and raise its error."""
+    def _wait_for(self, function: Callable[..., int], *arguments: Any, why: Any = None,
+                  proposal: _Proposal | None = None) -> None:
+        """Call a function of the library that waits for the group, and raise its error. The
+        function leaves the details in the buffer `why`, or in `proposal`."""
         def call() -> int:
             with self._handle.use() as group:
                 return function(group, *arguments)
@@ -1226,8 +1373,10 @@ class Group:
             raise Error("TN_ERROR_UNKNOWN" if error == _UNKNOWN else _REMOVED[0], _REMOVED[1])
         if error == _UNKNOWN and self._node._handle.closed.is_set:
             raise _ended("TN_ERROR_UNKNOWN", "the node is closed; the value may yet be committed")
-        _expect(error, self._unknown_founders() if error == _NO_QUORUM else b"",
-                self._adapter.fault)
+        if error != 0 and proposal is not None:
+            proposal.raise_details(error, self._adapter.fault)
+        reason = self._unknown_founders() if error == _NO_QUORUM else b""
+        _expect(error, reason if why is None else why.value, self._adapter.fault)
 
     def _unknown_founders(self) -> bytes:
         """The reason, if the group may wait to be founded on a name that no member has."""
@@ -1246,3 +1395,33 @@ class Group:
             return self._node.removed()
         except Error:  # the node is closed
             return False
+
+
+# ---- Clusters that begin with data ------------------------------------------------------------
+
+def _call_with_why(function: Callable[..., int], *arguments: Any) -> None:
+    why = ctypes.create_string_buffer(1024)
+    error = _in_thread(lambda: function(*arguments, why, len(why)))
+    _expect(error, why.value)
+
+
+def backup_from_files(path: str | os.PathLike, directory: str | os.PathLike, *, covered: int,
+                      number: int = 0) -> None:
+    """Write a backup of group `number`, whose machine gets all files of `directory` by
+    load_files(). `covered` is what its covered() returns then. See tenure/backup.h."""
+    if not 0 <= covered < 1 << 64:
+        raise ValueError(f"covered={covered} is no slot: give what covered() returns")
+    _call_with_why(_library().tn_backup_from_files, _c_path(path), _group_number(number), _MACHINE,
+                   _c_path(directory), covered)
+
+
+def restore_backups(paths: Sequence[str | os.PathLike], data_dir: str | os.PathLike, *,
+                    name: str | None = None, cluster: str | None = None) -> None:
+    """Make the data directory of a new cluster from backups, one for each group. Then open a Node
+    with the same `data_dir`, `name` and `cluster`. The other members start empty. The error
+    TN_ERROR_NOT_EMPTY means that the directory is a member's already. See tenure/backup.h."""
+    if isinstance(paths, (str, bytes, os.PathLike)):
+        raise TypeError("`paths` is one path: make it a list")
+    _call_with_why(_library().tn_backup_restore, (_text * len(paths))(*map(_c_path, paths)),
+                   len(paths), _c_path(data_dir), None if name is None else _c_string(name),
+                   None if cluster is None else _c_string(cluster))

@@ -108,11 +108,33 @@ def _close(machine: Any) -> None:
         machine.close()
 
 
+def _execute(machine: Any, value: bytes, slot: int) -> Any:
+    result = machine.execute(value)
+    if hasattr(machine, "commit"):
+        with contextlib.suppress(tenure_node.RolledBack):
+            machine.commit(slot)
+    return result
+
+
 @dataclasses.dataclass
 class _Program:
     """The caller's functions that a child process needs, too."""
     make: Callable[[str], Any]
     digest: Callable[[Any], Any]
+
+    def prepared(self, values: list[bytes]) -> list[bytes]:
+        """Returns the log that results if a new machine prepares and executes these values."""
+        log: list[bytes] = []
+        with tempfile.TemporaryDirectory() as directory:
+            machine = self.make(directory)
+            for value in values:
+                try:
+                    log.append(tenure_node._prepared(machine, value))
+                except Exception:  # the machine refuses the value
+                    continue
+                _execute(machine, log[-1], len(log))
+            _close(machine)
+        return log
 
     def outcomes(self, values: list[bytes]) -> list[int]:
         """Executes the values in a new machine. Returns a hash of each result and state."""
@@ -120,10 +142,7 @@ class _Program:
         with tempfile.TemporaryDirectory() as directory:
             machine = self.make(directory)
             for slot, value in enumerate(values, 1):
-                result = machine.execute(value)
-                if hasattr(machine, "commit"):
-                    with contextlib.suppress(tenure_node.RolledBack):
-                        machine.commit(slot)
+                result = _execute(machine, value, slot)
                 is_bytes = not isinstance(result, (str, type(None)))
                 found.append(_hash((bytes(result) if is_bytes else result, self.digest(machine))))
             _close(machine)
@@ -176,6 +195,12 @@ class _Member(tenure_node._Adapter):
     def reply_failed(self, execution: Any, fault: Exception) -> None:
         self._simulation.fail(f"slot {execution.slot} has a bad result", fault)
 
+    def prepare_failed(self, value: bytes | None, fault: BaseException) -> None:
+        """An ordinary exception only refuses the value."""
+        self._simulation.refusal = fault
+        if not isinstance(fault, Exception):
+            self._simulation.fail("prepare_value() was interrupted", fault)
+
 
 class _Simulation:
     """The functions of struct tn_sim_options. A member's `data` is its key in `members`."""
@@ -184,6 +209,7 @@ class _Simulation:
                  invariant: Callable[[Any], Any] | None) -> None:
         self.members: dict[int, _Member] = {}
         self.fault: BaseException | None = None
+        self.refusal: BaseException | None = None  # the last exception of prepare_value()
         self.failure = ""
         self._program = program
         self._draw = draw
@@ -296,7 +322,11 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
         raise Fault(f"Seed {report.seed}, near slot {report.slot}: {simulation.failure}",
                     report.seed, report.slot) from simulation.fault
     if error == _MACHINE_FAULT:
-        raise Fault(report.text.decode(errors="replace"), report.seed, report.slot)
+        cause = simulation.refusal if b"prepare_value() has refused" in report.text else None
+        raise Fault(report.text.decode(errors="replace"), report.seed, report.slot) from cause
     tenure_node._expect(error, report.text)
-    _compare_processes(program, [simulation.value(seed * values + i) for i in range(values)], seed)
+    log = [simulation.value(seed * values + i) for i in range(values)]
+    if hasattr(sample, "prepare_value"):
+        log = program.prepared(log)
+    _compare_processes(program, log, seed)
     return Report(*(getattr(report, field.name) for field in dataclasses.fields(Report)))

@@ -137,6 +137,17 @@ def a_group_is_founded_anew():
     suite.check("on_members_may_close_the_group", closed.wait(PATIENCE))
 
 
+def on_members_follows_the_quorum():
+    def is_reported(is_settled):
+        return wait_for(lambda: reports["d"][-1].is_settled == is_settled)
+
+    suite.check("on_members_reports_the_end_of_a_change", is_reported(True))
+    nodes["a"].close()
+    suite.check("on_members_reports_the_loss_of_a_quorum", is_reported(False))
+    start("a")
+    suite.check("on_members_reports_its_return", is_reported(True))
+
+
 def the_only_member_of_a_group_stays():
     expect("an_operator_founds_a_group", tool("groups", "found", "2", "c"), 0, " c\n")
     expect("its_member_can_not_be_removed", tool("members", "remove", "c"), 1,
@@ -165,6 +176,7 @@ def the_survivor_goes_on_with_its_groups():
     nodes["b"].close()
     suite.check("a_group_without_a_majority_is_shown_so",
                 wait_for(lambda: "no quorum" in tool("groups", "3", at="a")[1]))
+    on_members_follows_the_quorum()
     for node in nodes.values():
         node.close()
     expect("recover_names_what_is_lost", run([TENURE, "recover", str(SCRATCH / "a"), "--yes"]), 0,

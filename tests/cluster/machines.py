@@ -1,4 +1,4 @@
-"""Machines for python_machines.test.py: two sound ones, and some with a planted fault."""
+"""Machines for the tests of tenure_node: sound ones, and some with a planted fault."""
 import json
 import os
 import pathlib
@@ -65,6 +65,31 @@ class CountsInFile:
         os.replace(os.path.join(directory, self.path.name), self.path)
         self.loads += 1
         self.read()
+
+
+class Balance:
+    """Proposes the new balance, "=N", in place of an amount. It refuses an overdraft."""
+
+    def __init__(self, _directory):
+        self.balance = 0
+
+    def prepare_value(self, value):
+        if value.startswith(b"="):
+            return None
+        if self.balance + int(value) < 0:
+            raise ValueError(f"the balance is only {self.balance}")
+        return b"=%d" % (self.balance + int(value))
+
+    def execute(self, value):
+        assert value.startswith(b"="), "the value was not prepared"
+        self.load(value[1:])
+        return self.save()
+
+    def save(self):
+        return b"%d" % self.balance
+
+    def load(self, state):
+        self.balance = int(state)
 
 
 class Clock(Counts):

@@ -26,7 +26,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
 import tenure  # noqa: E402
 import tenure_node  # noqa: E402
 import tenure_sim  # noqa: E402
-from machines import Counts, CountsInFile, FAULTY, draw  # noqa: E402
+from machines import Balance, Counts, CountsInFile, FAULTY, draw  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-machines-"))
 suite = tap.Suite()
@@ -47,6 +47,10 @@ def simulator():
     suite.check("a_sound_machine_passes", report.loads > 0 and report.newcomers > 0, report)
     report = tenure_sim.run(CountsInFile, draw, lambda machine: machine.counts, seeds=10)
     suite.check("so_does_one_with_files", report.loads > 0 and report.checkpoints == 0, report)
+    report = tenure_sim.run(Balance, lambda random: b"%d" % random.randint(-9, 9), seeds=5)
+    suite.check("and_one_that_prepares_and_refuses_values", report.executions > 0, report)
+    fault = raised(tenure_sim.Fault, lambda: tenure_sim.run(Balance, lambda random: b"-1", seeds=1))
+    suite.check("but_not_if_it_refuses_all", "the balance is only 0" in str(fault.__cause__), fault)
     for kind, words in FAULTY:
         fault = raised(tenure_sim.Fault, lambda: tenure_sim.run(kind, draw, kind.digest, seeds=20))
         suite.check(f"it_finds_{kind.__name__}", words in str(fault) and fault.seed > 0, fault)
@@ -225,8 +229,8 @@ def dictionary():
     answers = [cluster.run([sys.executable, source, "d", f"d=127.0.0.1:{port}"], typed=typed,
                            cwd=SCRATCH, env=cluster.environment(PYTHONPATH=str(SOURCE / "python")))
                for typed in ("a=ä=1\n", "a\nb\n")]
-    suite.check("a_replicated_dict_has_20_lines", len(source.read_text().splitlines()) <= 20 and
-                answers[1][:2] == (0, "ä=1\nNone\n"), answers)
+    suite.check("the_replicated_dict_outlives_a_restart",
+                [answer[:2] for answer in answers] == [(0, "done\n"), (0, "ä=1\nNone\n")], answers)
 
 
 def main():

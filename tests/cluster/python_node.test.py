@@ -58,6 +58,7 @@ def layouts():
     compare(f"offsetof(struct tn_node_options, reporter) + {more_room}",
             tenure_node._NodeOptions.reporter.offset)
     for constant, value in (("TN_ROLLED_BACK", tenure_node._ROLLED_BACK),
+                            ("TN_ERROR_INVALID", tenure_node._INVALID),
                             ("TN_ERROR_FULL", tenure_node._FULL),
                             ("TN_ERROR_NO_QUORUM", tenure_node._NO_QUORUM),
                             ("TN_ERROR_EVICTED", tenure_node._EVICTED),
