@@ -67,7 +67,7 @@ TN_EXPORT int tn_node_group_cancel(struct tn_node *node, uint32_t id, tn_time ti
 
 struct tn_group;
 
-/* A ready-made `on_members` for struct tn_group_options. It calls sem_post() on the options' `data`,
+/* A ready-made `on_members` for struct tn_group_options. It calls sem_post() on their `data`,
  * a sem_t that must live until the group is closed. Your thread waits for the semaphore, then calls
  * tn_node_group_members(). It is for languages such as Python, in which a callback would block the
  * loop until the interpreter is free. */
