@@ -115,6 +115,21 @@ static void close_database(struct counters *counters)
     }
 }
 
+/* Keys without a slot are in no log, so other members would lack them. */
+static bool is_replicated(const struct counters *counters)
+{
+    leveldb_iterator_t *keys = leveldb_create_iterator(counters->database, counters->reading);
+    leveldb_iter_seek_to_first(keys);
+    bool has_keys = leveldb_iter_valid(keys) != 0;
+    leveldb_iter_destroy(keys);
+    if (has_keys && counters->slot == 0) {
+        fprintf(stderr, "%s has no slot: store slot 1, and import it by tn_backup_from_files()\n",
+                counters->path);
+        return false;
+    }
+    return true;
+}
+
 /* The database's name is synced before covered() can show its slot. */
 static bool open_database(struct counters *counters)
 {
@@ -124,7 +139,7 @@ static bool open_database(struct counters *counters)
     char *error = NULL;
     counters->database = leveldb_open(counters->options, counters->path, &error);
     if (!has_succeeded(error) || !sync_directory(counters->directory) ||
-        !read_number(counters, SLOT_KEY, 0, &counters->slot)) {
+        !read_number(counters, SLOT_KEY, 0, &counters->slot) || !is_replicated(counters)) {
         close_database(counters);
         return false;
     }

@@ -1,10 +1,15 @@
 /* A sound machine on LevelDB passes tenure/sim.h, although a thread compacts its files. */
+#define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
+#include <leveldb/c.h>
 
 #include <tenure/sim.h>
 
@@ -57,8 +62,35 @@ static void a_sound_machine_on_leveldb_passes(void **state)
     assert_true(report.crashes >= 300 && report.loads >= 100);
 }
 
+static void a_database_that_was_put_in_place_is_refused(void **state)
+{
+    (void)state;
+    char directory[] = "/tmp/leveldb-test-XXXXXX";
+    char path[64];
+    assert_non_null(mkdtemp(directory));
+    (void)snprintf(path, sizeof(path), "%s/counters", directory);
+    counters_close(counters_open(directory));
+
+    char *error = NULL;
+    leveldb_options_t *options = leveldb_options_create();
+    leveldb_writeoptions_t *writing = leveldb_writeoptions_create();
+    leveldb_t *database = leveldb_open(options, path, &error);
+    leveldb_put(database, writing, "a", 1, "12345678", 8, &error);
+    leveldb_close(database);
+    assert_null(counters_open(directory));
+
+    leveldb_destroy_db(options, path, &error);
+    assert_null(error);
+    assert_int_equal(rmdir(directory), 0);
+    leveldb_writeoptions_destroy(writing);
+    leveldb_options_destroy(options);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_sound_machine_on_leveldb_passes)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_sound_machine_on_leveldb_passes),
+        cmocka_unit_test(a_database_that_was_put_in_place_is_refused),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
