@@ -125,8 +125,8 @@ struct tn_group_options {
      * 3. A group that exists keeps its members. So give the option at each node that may be the
      * first to open the group. [all members, now and later] */
     const char *members;
-    /* Called on the loop when the group's members are known, and then when they or their roles have
-     * changed. Several changes may come as one. [none] */
+    /* Called on the loop when the group's members are known, and then when they, their roles or
+     * `is_settled` have changed. Several changes may come as one. [none] */
     void (*on_members)(struct tn_group *group, const struct tn_group_members *members, void *data);
 };
 
