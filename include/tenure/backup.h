@@ -43,6 +43,7 @@ TN_EXPORT int tn_group_backup(struct tn_group *group, const char *path, tn_time 
  * `covered` is what covered() returns for these files: a slot of a former log, or 0. Prefer to
  * store the slot 1 in files that have none. With 0, until the machine's first value, the group does
  * not notice a loss of the files, and a crash repeats load_files() while its directory has a file.
+ * Nor does it notice that load_files() expects other names: the cluster then begins empty.
  *
  * Errors: TN_ERROR_INVALID (an id or `covered` is out of range; the directory is empty, or contains
  * a folder or `path`); TN_ERROR_TOO_LARGE (more than TN_FILES_MAX files); those of files. */
@@ -52,7 +53,9 @@ TN_EXPORT int tn_backup_from_files(const char *path, uint32_t group, uint32_t ma
 
 /* Make the data directory of a new cluster from 1 to 256 backups, one for each group [any]. Then
  * call tn_node_open() with the same `data_dir`, `name` and `cluster` (NULL: the defaults).
- * tn_group_open() loads the machines. After a crash, call this function again.
+ * tn_group_open() loads the machines. It fails with TN_ERROR_NOT_FOUND if all of them have other
+ * ids than the backup's. Another group id opens a new, empty group. After a crash, call this
+ * function again.
  *
  * Start the other members with empty directories and without `bootstrap`: they copy the state.
  * Members with a list (`members`) may also each restore the same files. A

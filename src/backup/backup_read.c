@@ -94,7 +94,8 @@ static int judge_head(const struct tn__backup_check *check, struct tn__text *why
     if (!is_of_tenure(check)) {
         tn__text_add(why,
                      "this is no backup of tenure, and no snapshot of etcd. Choose a file that "
-                     "tenure backup or etcdctl snapshot save has made");
+                     "tenure backup or etcdctl snapshot save has made. A program's own database "
+                     "needs tn_backup_from_files() first");
         return TN_ERROR_DAMAGED;
     }
     if (check->bytes >= HEAD_USED_BYTES && tn__get_u64(check->head + 8) != TN_BACKUP_FORMAT) {

@@ -247,10 +247,11 @@ static int backup(void)
                            sizeof(text));
 }
 
-/* pack PATH DIRECTORY COVERED */
+/* pack PATH DIRECTORY COVERED [MACHINE] */
 static int pack(void)
 {
-    return tn_backup_from_files(words[1], 0, 1, words[2], number(3), text, sizeof(text));
+    uint32_t machine = words_count > 4 ? (uint32_t)number(4) : 1;
+    return tn_backup_from_files(words[1], 0, machine, words[2], number(3), text, sizeof(text));
 }
 
 static int restore(void)

@@ -296,6 +296,21 @@ def bad_input():
     member.stop()
 
 
+def mistakes_in_an_import():
+    files = packed(0).parent / "files"
+    for name, covered, machine, *parts in (
+            ("machine", 0, 9, "NOT_FOUND", "state machine 9", "not registered"),
+            ("slot", 5, 1, "CONFLICT", "tn_backup_from_files()")):
+        member = Member()
+        member.do("pack", "backup", files, covered, machine)
+        member.do("restore", "backup")
+        member.do("start")
+        expect(f"an_import_with_a_wrong_{name}_does_not_open", member.ask("open", 0), *parts)
+        member.stop()
+    expect("a_plain_file_needs_an_import", tool("backup", "--verify", files / "ballast"),
+           "(1,", "tn_backup_from_files()")
+
+
 def faults_in_a_founding(kind, failure):
     """Each write and each rename fails in turn. The restore is repeated, as at the next start."""
     path, wrong = packed(0), []
@@ -347,6 +362,8 @@ def stalled_clients():
     member = Member("a", "--listen-client", f"127.0.0.1:{cluster.free_ports(1)[0]}")
     member.do("restore", packed(1, bytes(30 << 20)))
     start([member])
+    expect("the_command_asks_for_the_group", tool(
+        "backup", member.home / "none", "--endpoints", member.endpoint()), "(1,", "--group")
 
     def request():
         return member.request("POST", "/v1/groups/backup", group=0)
@@ -371,6 +388,7 @@ def stalled_clients():
 
 def main():
     bad_input()
+    mistakes_in_an_import()
     faults_in_a_founding("kill", "")
     faults_in_a_founding("full", "DISK_FULL")
     faults_in_a_backup()

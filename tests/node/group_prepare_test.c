@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include <stdatomic.h>
+#include <tenure/backup.h>
 #include <tenure/error.h>
 #include <tenure/group.h>
 
@@ -360,6 +361,11 @@ static void a_proposer_gets_the_reason_of_a_stuck_machine(void **state)
     assert_int_equal(result.cause, TN_ERROR_STALLED);
     assert_non_null(strstr(result.why, "state machine 1 is stuck"));
     assert_non_null(strstr(result.why, "the tape is jammed"));
+    char why[512];
+    assert_int_equal(tn_group_backup(counters[0].group, TN_BINARY_DIR "/stuck.backup",
+                                     options.timeout_ns, NULL, why, sizeof(why)),
+                     TN_ERROR_TIMEOUT);
+    assert_non_null(strstr(why, "the tape is jammed"));
 
     counters[0].is_stuck = false;
     options = (struct tn_propose_options){.machine = 1, .timeout_ns = CLUSTER_PATIENCE_NS};

@@ -63,6 +63,7 @@ static void a_machine_that_keeps_failing_is_stuck_and_a_slow_one_is_not(void **s
 
     AWAIT(answers(FAILING, "/readyz", NULL, 503, "group 3 is stuck: a state machine has failed"));
     cluster_await_log(&cluster.cluster, FAILING, "group 3 is stuck");
+    cluster_await_log(&cluster.cluster, FAILING, "it returns TN_EXECUTE_RETRY");
     AWAIT(may_stop() == 1U << FAILING);
     assert_true(answers(SOUND, "/v1/status", NULL, 200, "has a state machine that keeps failing"));
     assert_true(answers(FAILING, "/livez", NULL, 200, "ok"));
@@ -75,6 +76,7 @@ static void a_machine_that_keeps_failing_is_stuck_and_a_slow_one_is_not(void **s
     atomic_store(&cluster.counters[SLOW].held, false);
     group_cluster_await_equal(&cluster, 2);
     assert_int_equal(cluster_count_log(&cluster.cluster, SLOW, "is stuck"), 0);
+    assert_int_equal(cluster_count_log(&cluster.cluster, FAILING, "TN_EXECUTE_RETRY"), 1);
     group_cluster_end(&cluster);
 }
 

@@ -62,6 +62,9 @@ int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
         {"not supported for learner",
          "This member is new, and does not vote yet. Ask another one, or wait for its /readyz",
          TN_CMD_FAILED},
+        {"there is no such path",
+         "This member may have no key-value store. The backup of a program's group needs --group N",
+         TN_CMD_FAILED},
         {"too many operations",
          "Split the transaction, or start all members with a higher --max-txn-ops", TN_CMD_FAILED},
     };

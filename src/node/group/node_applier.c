@@ -148,6 +148,7 @@ static tn_time run_group(struct tn_group *group, tn_time now)
 {
     uint64_t executed = tn__executor_executed(group->executor);
     uint32_t failures = group->executor->run.failures;
+    bool was_stuck = tn__executor_is_stuck(group->executor);
     tn_time begun_at = tn__clock_now();
     tn_time due = tn__executor_run(group->executor, now, ENTRIES_AT_ONCE);
     executed = tn__executor_executed(group->executor) - executed;
@@ -158,7 +159,7 @@ static tn_time run_group(struct tn_group *group, tn_time now)
     }
     report_passed_over(group);
     report_failed_commit(group, failures);
-    tn__group_record_stall(group);
+    tn__group_record_stall(group, was_stuck);
     tn__group_report_covered(group);
     tn__group_report_halt(group);
     if (tn__executor_tells(group->executor) && !atomic_exchange(&group->told, true)) {

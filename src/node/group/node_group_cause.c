@@ -4,9 +4,10 @@
 
 #include <stdio.h>
 
-#include "base/text.h"
+#include "node/group/group_name.h"
+#include "node/group/node_groups.h"
 
-void tn__group_record_stall(struct tn_group *group)
+void tn__group_record_stall(struct tn_group *group, bool was_stuck)
 {
     char why[sizeof(group->stall)];
     bool is_stalled = tn__executor_describe_stall(group->executor, why, sizeof(why));
@@ -16,6 +17,18 @@ void tn__group_record_stall(struct tn_group *group)
         (void)snprintf(group->stall, sizeof(group->stall), "%s", is_stalled ? why : "");
         pthread_mutex_unlock(&group->stall_mutex);
     }
+    if (is_stalled && !was_stuck && tn__executor_is_stuck(group->executor)) {
+        tn__node_log(group->node, TN_LEVEL_ERROR, "%s: %s", tn__group_name(group->id).text, why);
+    }
+}
+
+bool tn__group_describe_stall(struct tn_group *group, struct tn__text *text)
+{
+    pthread_mutex_lock(&group->stall_mutex);
+    bool is_stalled = group->stall[0] != '\0';
+    tn__text_add(text, "%s", group->stall);
+    pthread_mutex_unlock(&group->stall_mutex);
+    return is_stalled;
 }
 
 void tn__group_explain(struct tn_group *group, const struct tn__call *call,
@@ -42,9 +55,6 @@ void tn__group_explain(struct tn_group *group, const struct tn__call *call,
                      TN_FEATURE_PREPARED_VALUES);
     } else if (error == TN_ERROR_UNKNOWN || error == TN_ERROR_TIMEOUT ||
                error == TN_ERROR_NO_QUORUM) {
-        pthread_mutex_lock(&group->stall_mutex);
-        tn__text_add(&text, "%s", group->stall);
-        pthread_mutex_unlock(&group->stall_mutex);
-        result->cause = text.length > 0 ? TN_ERROR_STALLED : TN_OK;
+        result->cause = tn__group_describe_stall(group, &text) ? TN_ERROR_STALLED : TN_OK;
     }
 }

@@ -5,10 +5,18 @@
 #ifndef TN_NODE_GROUP_CAUSE_H
 #define TN_NODE_GROUP_CAUSE_H
 
-#include "node/group/node_groups.h"
+#include <tenure/group.h>
 
-/* Store or clear the description of the stall [applier]. */
-void tn__group_record_stall(struct tn_group *group);
+#include "base/text.h"
+
+struct tn__call;
+
+/* Store or clear the description of the stall after a run, and log it if the machine has become
+ * stuck in that run [applier]. */
+void tn__group_record_stall(struct tn_group *group, bool was_stuck);
+
+/* Append the description of the stall to `text` [any]. False: there is no stall. */
+bool tn__group_describe_stall(struct tn_group *group, struct tn__text *text);
 
 /* Complete the result of a call that has failed [any]. */
 void tn__group_explain(struct tn_group *group, const struct tn__call *call,

@@ -7,6 +7,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "base/sizes.h"
+#include "node/group/node_group_cause.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 
@@ -175,8 +176,12 @@ int tn__group_export_open(struct tn_group *group, tn_time timeout_ns,
     tn_time deadline = tn__clock_awake() + timeout_ns;
     int error = tn__own_group_read_wait(group, TN_READ_LATEST, timeout_ns, NULL);
     if (error != TN_OK) {
-        tn__text_add(why, "the latest state can't be read: %s%s", tn_strerror(error),
-                     error == TN_ERROR_TIMEOUT ? ". Check that the group has a quorum" : "");
+        tn__text_add(why, "the latest state can't be read: ");
+        if (error != TN_ERROR_TIMEOUT) {
+            tn__text_add(why, "%s", tn_strerror(error));
+        } else if (!tn__group_describe_stall(group, why)) {
+            tn__text_add(why, "%s. Check that the group has a quorum", tn_strerror(error));
+        }
         return error;
     }
     tn__files_init(&state->files, &options->place, options->block_bytes);

@@ -18,7 +18,9 @@ void tn__group_why_not_loaded(const struct tn_group *group, uint32_t machine, in
 {
     uint32_t data_bytes = 0;
     bool has_files = false;
+    bool is_registered = false;
     for (uint32_t i = 0; i < group->machines_count; i++) {
+        is_registered = is_registered || group->machines[i].id == machine;
         has_files =
             group->machines[i].id == machine ? group->machines[i].load_files != NULL : has_files;
         data_bytes = group->machines[i].id == machine ? group->machines[i].data_bytes : data_bytes;
@@ -28,12 +30,16 @@ void tn__group_why_not_loaded(const struct tn_group *group, uint32_t machine, in
     tn__text_add(&text, "state machine %u could not load its state from %s: ", machine, checkpoint);
     if (error == TN_ERROR_VERSION) {
         tn__text_add(&text, "it " TN_WRITTEN_LATER);
+    } else if (error == TN_ERROR_NOT_FOUND && !is_registered) {
+        tn__text_add(&text, "it is not registered here. Open a restored group with the machine ids "
+                            "of its backup");
     } else if (error == TN_ERROR_OUT_OF_DATE && has_files) {
         tn__text_add(&text, "its files are older than the log. Check their path. If they are lost, "
                             "start this member with an empty data directory");
     } else if (error == TN_ERROR_CONFLICT && has_files) {
         tn__text_add(&text, "after load_files(), covered() does not return the slot that the files "
-                            "had at pin_files(). Test the machine with tenure/sim.h");
+                            "had at pin_files() or tn_backup_from_files(). Check their names and "
+                            "slot. Test the machine with tenure/sim.h");
     } else if (error == TN_ERROR_OUT_OF_DATE) {
         tn__text_add(&text, "the log was truncated above the slot that the machine covers. Give it "
                             "a copy of another member's state, and open the group again");

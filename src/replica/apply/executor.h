@@ -310,7 +310,8 @@ typedef bool tn__is_brief(void *data, const void *bytes, size_t count);
 int tn__executor_new(struct tn__executor **executor, const struct tn__executor_options *options);
 
 /* Load the machines from the rest of the checkpoint that `state` came from. Before any other call.
- * Errors: as tn__checkpoints_load(). */
+ * Errors: as tn__checkpoints_load(); TN_ERROR_NOT_FOUND: the group was restored from a backup, and
+ * its checkpoint has only other machines, such as `machine`. */
 int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from, uint32_t *machine);
 
 /* The loop's functions get this context, from here on. */

@@ -181,6 +181,13 @@ int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from,
             note_covered(executor, i, executor->given[i]);
         }
     }
+    /* With wrong ids after a restore, empty machines would serve in place of the backup's. */
+    bool is_restored = executor->state.slot >= TN_RESTORE_SKIPPED_SLOTS;
+    if (error == TN_OK && is_restored && target.machines_count > 0 && target.is_foreign &&
+        !target.has_registered) {
+        *machine = target.foreign_machine;
+        return TN_ERROR_NOT_FOUND;
+    }
     return error;
 }
 

@@ -299,7 +299,9 @@ struct tn__checkpoint_target {
     /* Results. */
     bool is_foreign;  /* the checkpoint has the state of a machine that is not registered here */
     uint32_t machine; /* the id of the machine that has failed, or 0 */
-    tn_member_set holders; /* of a witness's position */
+    uint32_t foreign_machine; /* with `is_foreign`: the id of one such machine */
+    bool has_registered;      /* the checkpoint has a machine that is registered here */
+    tn_member_set holders;    /* of a witness's position */
 };
 
 /* Load the machines from the rest of the checkpoint. One with covered() that has all its values

@@ -131,12 +131,19 @@ static int load_machine(struct tn_checkpoint *from, uint32_t group,
     return error == TN_OK && !tn__checkpoint_part_is_read(from) ? TN_ERROR_INVALID : error;
 }
 
-/* The index of the machine with this id; `machines_count`: there is none. */
-static uint32_t place_of_machine(const struct tn__checkpoint_target *target, uint64_t id)
+/* The index of the machine with this id; `machines_count`: there is none. The target's results
+ * record which of the two it was. */
+static uint32_t match_machine(struct tn__checkpoint_target *target, uint64_t id)
 {
     uint32_t place = 0;
     while (place < target->machines_count && target->machines[place].id != id) {
         place++;
+    }
+    if (place < target->machines_count) {
+        target->has_registered = true;
+    } else {
+        target->is_foreign = true;
+        target->foreign_machine = (uint32_t)id;
     }
     return place;
 }
@@ -153,11 +160,9 @@ static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *
         error = TN_ERROR_MALFORMED;
     }
     for (size_t pair = 0; error == TN_OK && pair < bytes / sizeof(pairs[0]); pair++) {
-        uint32_t i = place_of_machine(target, pairs[pair][0]);
+        uint32_t i = match_machine(target, pairs[pair][0]);
         if (i < target->machines_count) {
             slots[i] = pairs[pair][1];
-        } else {
-            target->is_foreign = true;
         }
     }
     return error;
@@ -227,9 +232,8 @@ static int load_covered(struct tn_checkpoint *from, struct tn__checkpoint_target
 static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *target, uint32_t id,
                      const uint64_t *last)
 {
-    uint32_t i = place_of_machine(target, id);
+    uint32_t i = match_machine(target, id);
     if (i == target->machines_count) {
-        target->is_foreign = true;
         return TN_OK;
     }
     const struct tn_state_machine *machine = &target->machines[i];
@@ -260,6 +264,7 @@ int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_targe
     uint64_t last[TN_MACHINES_MAX];
     uint32_t part = 0;
     target->is_foreign = false;
+    target->has_registered = false;
     target->machine = 0;
     for (uint32_t i = 0; i < TN_MACHINES_MAX; i++) {
         last[i] = tn__checkpoint_head(from)->slot;
