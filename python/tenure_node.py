@@ -1408,7 +1408,7 @@ def _call_with_why(function: Callable[..., int], *arguments: Any) -> None:
 def backup_from_files(path: str | os.PathLike, directory: str | os.PathLike, *, covered: int,
                       number: int = 0) -> None:
     """Write a backup of group `number`, whose machine gets all files of `directory` by
-    load_files(). `covered` is what its covered() returns then. See tenure/backup.h."""
+    load_files(). `covered` is what its covered() returns then, at least 1: see backup.h."""
     if not 0 <= covered < 1 << 64:
         raise ValueError(f"covered={covered} is no slot: give what covered() returns")
     _call_with_why(_library().tn_backup_from_files, _c_path(path), _group_number(number), _MACHINE,

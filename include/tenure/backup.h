@@ -40,10 +40,9 @@ TN_EXPORT int tn_group_backup(struct tn_group *group, const char *path, tn_time 
  * files must not change meanwhile, and have the names that load_files() expects. Equal files give
  * equal backups. The group has the default `mode` and `window_slots`.
  *
- * `covered` is what covered() returns for these files: a slot of a former log, or 0. Prefer to
- * store the slot 1 in files that have none. With 0, until the machine's first value, the group does
- * not notice a loss of the files, and a crash repeats load_files() while its directory has a file.
- * Nor does it notice that load_files() expects other names: the cluster then begins empty.
+ * `covered` is what covered() returns for these files, at least 1. In files that have no slot of a
+ * former log, store the slot 1 first. The slot lets the group check that load_files() has loaded
+ * them.
  *
  * Errors: TN_ERROR_INVALID (an id or `covered` is out of range; the directory is empty, or contains
  * a folder or `path`); TN_ERROR_TOO_LARGE (more than TN_FILES_MAX files); those of files. */

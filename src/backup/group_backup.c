@@ -294,6 +294,7 @@ int tn_backup_from_files(const char *path, uint32_t group, uint32_t machine, con
     const char *fault = group >= TN_STORE_GROUP        ? "group: at most 65533"
                         : !is_machine                  ? "machine: the id is 0 or reserved"
                         : directory == NULL            ? "directory: name the one with the files"
+                        : covered == 0                 ? "covered: store the slot 1 in the files"
                         : covered > TN_BACKUP_SLOT_MAX ? "covered: at most 2^47"
                                                        : NULL;
     if (fault != NULL) {

@@ -37,7 +37,7 @@ int tn__restored_group_export(const struct tn_files *files, uint32_t group, uint
                               uint64_t covered, tn__file *file)
 {
     const struct tn__checkpoint_head head = {
-        .group = group, .block_bytes = files->piece_bytes, .slot = covered > 0 ? covered : 1};
+        .group = group, .block_bytes = files->piece_bytes, .slot = covered};
     const uint64_t pair[2] = {machine, covered};
     struct tn__system_state state;
     struct tn_checkpoint *to = NULL;

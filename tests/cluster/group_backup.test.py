@@ -135,6 +135,18 @@ def packed(slot, ballast=BALLAST):
     return member.home / "backup"
 
 
+def saved_before_any_value():
+    """The backup of a running machine whose files have the count 40, and no slot yet."""
+    member = Member()
+    (member.home / "state").write_text("0 40\n")
+    (member.home / "ballast").write_bytes(BALLAST)
+    member.restart()
+    start([member])
+    member.do("backup", 0, "backup", 30)
+    member.stop()
+    return member.home / "backup"
+
+
 def counts_in(path):
     member = Member()
     member.do("restore", path)
@@ -147,7 +159,7 @@ def counts_in(path):
 def founding_from_files():
     """Only c has the files, and opens the group last. The other two would be a majority."""
     members = a, b, c = three()
-    c.do("restore", packed(0))
+    c.do("restore", saved_before_any_value())
     start(members, ())
     wait_for(a.all_vote, 4)
     a.do("open", 0)
@@ -254,7 +266,7 @@ def with_join():
     first, second = (f"127.0.0.1:{port}" for port in cluster.free_ports(2))
     a = Member("a", "--listen-peer", first)
     b = Member("b", "--listen-peer", second, "--join", first)
-    a.do("restore", packed(0))
+    a.do("restore", packed(1))
     start([b, a])
     equal("a_member_that_joins_gets_the_files", b.counts()[0], 40)
     stop([a, b])
@@ -285,9 +297,10 @@ def bad_input():
     for words, *parts in ((["restore", path, path], "INVALID", "same group"),
                           (["restore", "missing"], "NOT_FOUND", "missing"),
                           (["restore"], "INVALID", "1 to 256"),
-                          (["pack", "out", "nested"], "INVALID", "no regular file"),
-                          (["pack", "out", "nested/empty"], "INVALID", "no files"),
-                          (["pack", "nested/empty/out", "nested/empty"], "INVALID", "itself"),
+                          (["pack", "out", "nested", 1], "INVALID", "no regular file"),
+                          (["pack", "out", "nested/empty", 1], "INVALID", "no files"),
+                          (["pack", "nested/empty/out", "nested/empty", 1], "INVALID", "itself"),
+                          (["pack", "out", path.parent / "files", 0], "INVALID", "the slot 1"),
                           (["pack", "out", "nested", 2**63], "INVALID", "covered")):
         expect(f"refused: {parts[1]}", member.ask(*words), *parts)
     start([member], (0, 2))
@@ -297,9 +310,9 @@ def bad_input():
 
 
 def mistakes_in_an_import():
-    files = packed(0).parent / "files"
+    files = packed(1).parent / "files"
     for name, covered, machine, *parts in (
-            ("machine", 0, 9, "NOT_FOUND", "state machine 9", "not registered"),
+            ("machine", 1, 9, "NOT_FOUND", "state machine 9", "not registered"),
             ("slot", 5, 1, "CONFLICT", "tn_backup_from_files()")):
         member = Member()
         member.do("pack", "backup", files, covered, machine)
@@ -307,13 +320,20 @@ def mistakes_in_an_import():
         member.do("start")
         expect(f"an_import_with_a_wrong_{name}_does_not_open", member.ask("open", 0), *parts)
         member.stop()
+    (files / "state").rename(files / "other")
+    member = Member()
+    member.do("pack", "backup", files, 1)
+    member.do("restore", "backup")
+    member.do("start")
+    expect("an_import_with_a_wrong_name_does_not_open", member.ask("open", 0), "their names")
+    member.stop()
     expect("a_plain_file_needs_an_import", tool("backup", "--verify", files / "ballast"),
            "(1,", "tn_backup_from_files()")
 
 
 def faults_in_a_founding(kind, failure):
     """Each write and each rename fails in turn. The restore is repeated, as at the next start."""
-    path, wrong = packed(0), []
+    path, wrong = packed(1), []
     for call in range(1, 100):
         member = Member()
         member.do("fault", kind, call)
@@ -332,7 +352,7 @@ def faults_in_a_founding(kind, failure):
 
 def faults_in_a_backup():
     member = Member()
-    member.do("restore", packed(0))
+    member.do("restore", packed(1))
     for call in range(1, 100):
         member.do("start")
         member.do("fault", "kill", call)
