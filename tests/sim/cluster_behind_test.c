@@ -30,10 +30,10 @@ static bool is_catch_up(const struct story *story, const struct tn__world_frame 
 static void frame_sent(void *context, struct tn__world_frame *frame)
 {
     const struct story *story = context;
-    bool is_lost = frame->of_lease ? are_leases_stuck && frame->kind == TN_MESSAGE_PREPARE
-                                   : (deaf >> frame->to & 1U) != 0 ||
-                                         (mute >> frame->from & 1U) != 0 ||
-                                         (are_logs_stuck && is_catch_up(story, frame));
+    bool is_lost = frame->of_lease
+                       ? are_leases_stuck && frame->kind == TN_MESSAGE_PREPARE
+                       : (deaf >> frame->to & 1U) != 0 || (mute >> frame->from & 1U) != 0 ||
+                             (are_logs_stuck && is_catch_up(story, frame));
     if (!frame->of_lease && frame->kind == TN_LOG_CHECKPOINT_ASK) {
         asked_for_checkpoint |= 1U << frame->to;
     }
