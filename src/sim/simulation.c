@@ -480,10 +480,18 @@ static void execute_slowly(struct tn__simulation *simulation, uint32_t process)
         set_stepping(world, i, true);
     }
     run_for(simulation, 2 * TN_SECOND);
+    /* A stalled executor retries within a second. The steps must go on until then: a real command
+     * is executed with its last step, and a leader without progress gives way. */
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        struct tn__world_service *host = tn__world_service(world, i);
+        if (host != NULL) {
+            host->is_stalled = i == process;
+        }
+    }
+    run_for(simulation, TN_SECOND);
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         set_stepping(world, i, i == process);
     }
-    run_for(simulation, TN_SECOND);
     tn__service_clients_rest(simulation->callers, true);
     run_for(simulation, span);
     set_stepping(world, process, false);
