@@ -223,7 +223,8 @@ void tn__wal_keep(struct tn__wal *wal, uint32_t group, uint64_t end);
  * are removed, and not kept to be used again. Without this call all are kept [any thread]. */
 void tn__wal_expect(struct tn__wal *wal, uint64_t bytes);
 
-/* The group is gone from this node: nothing of it is needed. Its writes have ended. */
+/* The group is gone from this node, and its writes have ended. Its entries are not needed. Its
+ * promise is kept unless the log has a record under a later key. */
 void tn__wal_drop(struct tn__wal *wal, uint32_t group);
 
 /* Segments go from the oldest on. If a slot of a quiet group holds many that others do not need any

@@ -85,10 +85,21 @@ void tn__wal_states_doubt(struct tn__wal_states *states, uint64_t last)
     }
 }
 
+static bool has_later_key(const struct tn__wal_states *states, uint64_t at)
+{
+    uint32_t id = states->items[at].group & TN_GROUP_ID_MAX;
+    for (uint64_t i = at + 1; i < states->count; i++) {
+        if ((states->items[i].group & TN_GROUP_ID_MAX) == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void tn__wal_states_drop(struct tn__wal_states *states, uint32_t group)
 {
     uint64_t at = lower_bound(states, group);
-    if (at < states->count && states->items[at].group == group) {
+    if (at < states->count && states->items[at].group == group && has_later_key(states, at)) {
         states->count--;
         memmove(&states->items[at], &states->items[at + 1],
                 (states->count - at) * sizeof(states->items[0]));

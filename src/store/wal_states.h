@@ -41,6 +41,8 @@ int tn__wal_states_apply(struct tn__wal_states *states, const struct tn__wal_rec
 /* Make sure that the next apply for this record cannot fail. Errors: TN_ERROR_NO_MEMORY. */
 int tn__wal_states_reserve(struct tn__wal_states *states, const struct tn__wal_record *record);
 
+/* Forget a key, unless it is the highest of its group. V4: a start opens the group under the
+ * highest key that it finds, and must not vote there without its promise. */
 void tn__wal_states_drop(struct tn__wal_states *states, uint32_t group);
 
 #endif

@@ -149,6 +149,9 @@ static int show_state(void *context, const struct tn_log_record *record,
 {
     struct rig *rig = context;
     assert_int_equal(record->kind, TN_LOG_RECORD_STATE);
+    if (record->group == RIG_LATER_KEY) {
+        return TN_OK;
+    }
     assert_in_range(record->group, 0, RIG_GROUPS - 1);
     if (state->promise.attempt > rig->shown.groups[record->group].promise) {
         rig->shown.groups[record->group].promise = state->promise.attempt;

@@ -10,6 +10,9 @@
 #include "sim/world/sim_disk.h"
 #include "store/wal.h"
 
+/* The key of group 2 after a test has deleted it. The script writes nothing under it. */
+#define RIG_LATER_KEY (2 + TN_GROUP_ID_MAX + 1)
+
 enum {
     RIG_GROUPS = 3,
     RIG_SLOTS_MAX = 512,

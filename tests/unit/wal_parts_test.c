@@ -146,8 +146,6 @@ static void V3_a_promise_never_falls_and_a_learned_slot_touches_none(void **stat
     assert_int_equal(found->committed, 10);
     assert_int_equal(found->checksum, 30);
     assert_null(tn__wal_states_find(&states, 5));
-    tn__wal_states_drop(&states, 4);
-    assert_null(tn__wal_states_find(&states, 4));
     tn__wal_states_free(&states);
 }
 
@@ -270,6 +268,25 @@ static void W5_a_scan_of_an_empty_directory_finds_nothing_and_no_fault(void **st
     tn__sim_disk_free(disk);
 }
 
+/* Else the next start would open the group under its first key, as if it had never voted. */
+static void V4_a_promise_is_dropped_only_when_a_later_key_is_recorded(void **state)
+{
+    (void)state;
+    struct tn__wal_states states = {.memory = memory};
+    apply(&states, TN_LOG_RECORD_PROMISE, 0, 5, 10);
+    struct tn__wal_record record = {.group = 5 + TN_GROUP_ID_MAX + 1,
+                                    .kind = TN_LOG_RECORD_PROMISE};
+    assert_int_equal(tn__wal_states_apply(&states, &record), TN_OK);
+    tn__wal_states_drop(&states, 4);
+    assert_non_null(tn__wal_states_find(&states, 4));
+
+    record.group = 4 + 2 * (TN_GROUP_ID_MAX + 1);
+    assert_int_equal(tn__wal_states_apply(&states, &record), TN_OK);
+    tn__wal_states_drop(&states, 4);
+    assert_null(tn__wal_states_find(&states, 4));
+    tn__wal_states_free(&states);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +298,7 @@ int main(void)
         cmocka_unit_test(D6_a_window_gives_zeros_for_what_cannot_be_read_and_says_so),
         cmocka_unit_test(only_names_of_segments_are_numbers),
         cmocka_unit_test(W5_a_scan_of_an_empty_directory_finds_nothing_and_no_fault),
+        cmocka_unit_test(V4_a_promise_is_dropped_only_when_a_later_key_is_recorded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

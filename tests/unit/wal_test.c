@@ -481,6 +481,11 @@ static void a_group_that_is_gone_pins_nothing_and_is_restated_no_more(void **sta
     rig_init(&rig, 1);
     rig_must_recover(&rig);
     rig_write_many(&rig, 60);
+    const struct tn_log_record deletion = {.group = RIG_LATER_KEY, .kind = TN_LOG_RECORD_PROMISE};
+    tn__wal_batch_clear(rig.batch);
+    assert_int_equal(tn__wal_batch_add(rig.batch, &deletion, NULL, NULL, NULL), TN_OK);
+    assert_int_equal(tn__wal_write(rig.wal, rig.batch), TN_OK);
+    assert_int_equal(tn__wal_index(rig.wal, rig.batch), TN_OK);
     tn__wal_drop(rig.wal, 2);
     tn__wal_retain(rig.wal, 0, 500);
     tn__wal_retain(rig.wal, 1, 500);
