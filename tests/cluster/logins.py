@@ -120,7 +120,7 @@ class Caller:
             connection.request(method, path, None if body is None else json.dumps(body), headers)
             answer = connection.getresponse()
             return answer.status, answer.readline().decode(errors="replace")
-        except (ConnectionError, ssl.SSLEOFError) as error:  # the second is a reset under TLS
+        except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError) as error:
             return 0, str(error)
         finally:
             connection.close()
