@@ -122,7 +122,7 @@ static bool check_rows(sqlite3 *connection, const char *table, const char *forma
     return code == SQLITE_ABORT ? fail(table, reason) : check(connection, code);
 }
 
-/* A table must obey the rules that the sandbox enforces for new rows. */
+/* A table must follow the rules that the sandbox enforces for new rows. */
 static bool check_table(sqlite3 *connection, const char *table, const char *type, bool has_rowid)
 {
     if (strcmp(type, "virtual") == 0) {

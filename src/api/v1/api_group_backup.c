@@ -34,7 +34,7 @@ struct tn__api_backup {
     bool has_line;
     bool has_begun; /* the head of the response is sent */
 
-    /* The thread writes these before it queues an errand. */
+    /* The thread writes these before it queues a task for the loop. */
     int error;
     char why[TN_API_MESSAGE_BYTES_MAX];
     size_t line_bytes;
