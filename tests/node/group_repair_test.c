@@ -4,11 +4,13 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
 #include "node/group/node_groups.h"
 #include "node/disk/node_store_fault.h"
+#include "store/wal_internal.h"
 #include "support/group_cluster.h"
 #include "support/rot.h"
 
@@ -44,10 +46,22 @@ static void add_some(uint32_t count)
     }
 }
 
+/* Keep the second group out of later batches. Otherwise the rot of its records would reach the end
+ * of the log, and cost the other groups their promises too. */
 static int stop_restating(struct tn_node *node, void *argument)
 {
+    const struct tn__store *store = &node->groups->store;
+    struct tn__wal_states *states = &store->wal->states;
     (void)argument;
-    tn__store_drop(&node->groups->store, OTHER_ID);
+    if (store->writer.owner != TN_LOG_OWNER_NONE) {
+        return TN_ERROR_BUSY; /* a write is using the states */
+    }
+    struct tn__wal_state *other = tn__wal_states_find(states, OTHER_ID);
+    if (other == NULL) {
+        return TN_ERROR_NOT_FOUND;
+    }
+    states->count--;
+    memmove(other, other + 1, (size_t)(&states->items[states->count] - other) * sizeof(*other));
     return TN_OK;
 }
 
@@ -70,8 +84,8 @@ static void begin(bool restates)
         assert_int_equal(tn_group_close(others[i]), TN_OK);
     }
     add_some(5);
-    if (!restates) {
-        assert_int_equal(tn__node_call(node_at(HURT), stop_restating, NULL, true), TN_OK);
+    while (!restates && tn__node_call(node_at(HURT), stop_restating, NULL, true) != TN_OK) {
+        assert_true(cluster_patience(&since));
     }
     add_some(30);
     group_cluster_stop(&cluster, HURT);

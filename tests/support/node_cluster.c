@@ -200,8 +200,8 @@ void cluster_await_log(struct cluster *cluster, uint32_t index, const char *text
     tn_time since = 0;
     while (cluster_count_log(cluster, index, text) == 0) {
         if (!cluster_patience(&since)) {
-            fail_msg("node %s never said \"%s\"; it said:\n%s", cluster->nodes[index].name, text,
-                     cluster->nodes[index].log);
+            (void)fputs(cluster->nodes[index].log, stderr); /* fail_msg() cuts a long text */
+            fail_msg("node %s never said \"%s\"", cluster->nodes[index].name, text);
         }
     }
 }
