@@ -14,6 +14,16 @@ bool tn__log_needs_checkpoint(const struct tn_log *log)
     return log->checkpoint_asked != 0;
 }
 
+uint64_t tn__log_unresolved_slot(const struct tn_log *log, tn_member_set members)
+{
+    uint64_t next = tn__log_committed(log) + 1;
+    bool is_accepted = log->acceptor.highest >= next;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        is_accepted |= (members & tn__log_bit(i)) != 0 && log->peers[i].accepted >= next;
+    }
+    return is_accepted && tn__log_ahead(log) == 0 ? next : 0;
+}
+
 bool tn__log_is_able(const struct tn_log *log)
 {
     return tn__log_votes(log) && !tn__log_must_load_first(log);

@@ -34,6 +34,10 @@ tn_member_set tn__log_lacking(const struct tn_log *log);
  * is not among them, until its next message. */
 tn_member_set tn__log_ahead(const struct tn_log *log);
 
+/* The next slot, if this member or one of `members` has accepted that far, and no member is known
+ * to have committed it. Otherwise 0. */
+uint64_t tn__log_unresolved_slot(const struct tn_log *log, tn_member_set members);
+
 /* Could this log take part in a decision? It must be neither stopped nor damaged. If it needs a
  * checkpoint, a majority must lack the same slot (C2). */
 bool tn__log_is_able(const struct tn_log *log);

@@ -108,6 +108,29 @@ static void a_cancelled_change_is_not_reported(void **state)
     story_end(&story);
 }
 
+static void Z4_a_change_goes_on_if_only_a_dead_leader_knew_that_it_is_committed(void **state)
+{
+    (void)state;
+    tn_time end = story.world->now + STORY_PATIENCE_NS;
+    story_pass(&story, 5 * TN_SECOND);
+    const struct tn_log_status before = tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP);
+    uint32_t leader = (uint32_t)tn__roster_find(story_roster(&story), before.leader);
+    assert_int_equal(tn__world_remove(story.world, leader, story_roster(&story)->names[leader]),
+                     TN_ERROR_BUSY);
+    while (tn__world_log_status(story.world, leader, STORY_CLUSTER_GROUP).committed ==
+           before.committed) {
+        assert_true(tn__world_step(story.world, end));
+    }
+    tn__world_crash(story.world, leader, TN_SIM_DISK_LOSE_ALL, 0);
+    while (story.world->frames_count > 0) {
+        tn__world_drop_frame(story.world, story.world->frames[0]);
+    }
+    story_pass(&story, STORY_STEP_NS);
+    assert_int_equal(story_roster(&story)->leaving, 0);
+    story_await_voters(&story, 2);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -116,6 +139,8 @@ int main(void)
         cmocka_unit_test_setup(of_two_changes_at_once_the_second_is_proposed_again, begin),
         cmocka_unit_test_setup(a_proposed_change_without_a_quorum_ends_at_its_deadline, begin),
         cmocka_unit_test_setup(a_cancelled_change_is_not_reported, begin),
+        cmocka_unit_test_setup(Z4_a_change_goes_on_if_only_a_dead_leader_knew_that_it_is_committed,
+                               begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,7 +56,7 @@ bool tn__replica_is_changing(const struct tn__replica *replica);
 void tn__replica_step_changes(struct tn__replica *replica, const struct tn__seen *seen);
 
 /* replica_steps.c: call this regularly. A log without a leader asks all members for news while it
- * may lack a configuration. */
+ * may lack a configuration. The cluster log also completes what its last leader has left open. */
 void tn__replica_seek_configurations(struct tn__replica *replica);
 
 /* The coordinator is the full voter with the lowest member index that this node sees connected. The

@@ -204,6 +204,17 @@ static bool awaits_configuration(const struct tn__replica_group *group)
             (group->id == members->group && tn__plan_changing(&members->roster) != 0));
 }
 
+/* The cluster log's leader may have committed an order, and then failed. The log is in mode FREE,
+ * so it would elect the next leader only for the next order. */
+static void resolve_last_order(struct tn__replica_group *group, tn_member_set others)
+{
+    struct tn_log_event event = {.kind = TN_LOG_EVENT_RESOLVE,
+                                 .number = tn__log_unresolved_slot(group->log, others)};
+    if (event.number != 0) {
+        tn__replica_event(group->replica, group, &event);
+    }
+}
+
 /* A member that has missed its promotion does not campaign. If only a witness has the slots, the
  * group has no other candidate, and the log's own polls are too rare to find the witness soon. */
 void tn__replica_seek_configurations(struct tn__replica *replica)
@@ -214,12 +225,15 @@ void tn__replica_seek_configurations(struct tn__replica *replica)
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         if (group->presence != TN__GROUP_HERE || group->is_witnessed ||
-            (others & group->peers) == 0 || tn__replica_is_outside(group)) {
+            (others & group->peers) == 0 || tn__replica_is_outside(group) ||
+            !tn__log_misses_leader(group->log, replica->now)) {
             continue;
         }
-        if (tn__log_misses_leader(group->log, replica->now) && awaits_configuration(group)) {
+        if (awaits_configuration(group)) {
             tn__log_poll(group->log, others & group->peers);
             tn__replica_follow(replica, group);
+        } else if (group->id == replica->members.group) {
+            resolve_last_order(group, others);
         }
     }
 }
