@@ -144,6 +144,24 @@ static void test_only_a_value_from_phase_1_is_proposed_again(void **state)
                 "Node 2 asks the others to accept \"b\" in slot 1, under ballot 8.1.2.");
 }
 
+static void test_a_refused_forward_is_explained_at_both_nodes(void **state)
+{
+    (void)state;
+    static const char story[] = "cluster log=leased\nlead node=1 token=7\npropose node=3 value=a\n"
+                                "tenure node=1 end\ndeliver kind=forward\ndeliver kind=refused\n";
+    expect_step(story, "Node 1 refuses the proposal that node 3 has forwarded. (N4)");
+    expect_step(story, "Node 3 learns that node 1 has not proposed the forwarded value. (N4)");
+}
+
+static void test_a_list_of_members_is_explained(void **state)
+{
+    (void)state;
+    expect_step("cluster nodes=4 spare=0 group=a,b,c\nadvance 3s\ncrash node=4\n"
+                "place node=2 add=d\nadvance 10s\nmembers node=2\n",
+                "        Node 2 lists the members of the group: a, b, c, d (learner).\n"
+                "        Node 2 reports the obstacle: d is not connected.\n");
+}
+
 static void test_a_cut_has_a_direction(void **state)
 {
     (void)state;
@@ -241,6 +259,8 @@ int main(void)
         cmocka_unit_test(test_the_question_comes_first_and_the_answer_last),
         cmocka_unit_test(test_a_vote_without_a_commit_gets_its_reason),
         cmocka_unit_test(test_only_a_value_from_phase_1_is_proposed_again),
+        cmocka_unit_test(test_a_refused_forward_is_explained_at_both_nodes),
+        cmocka_unit_test(test_a_list_of_members_is_explained),
         cmocka_unit_test(test_a_cut_has_a_direction),
         cmocka_unit_test(test_nth_selects_one_of_equal_messages),
         cmocka_unit_test(test_a_message_to_a_paused_node_is_a_step),

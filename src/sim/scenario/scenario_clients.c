@@ -74,7 +74,7 @@ void tn__story_do_propose(struct tn__story *story)
     }
     uint32_t step = tn__story_has(story, "apart") ? 1 : count;
     for (uint32_t i = 0; i < count && !story->wrong; i += step) {
-        EXPLAIN(DETAIL, "N4", "get~ \"%s\" from a client, to propose it when that is possible",
+        EXPLAIN(DETAIL, "N4", "get~ \"%s\" from a client, and can't propose it now",
                 tn__story_value(story, "value", ""));
         tn__world_propose(story->world, story->node, 0, &commands[i], step, &proposal);
         tn__story_pass(story, 0);

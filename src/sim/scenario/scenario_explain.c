@@ -235,9 +235,11 @@ static void explain_lease_message(struct tn__story *story, const struct tn__worl
     case TN_MESSAGE_RELEASE:
         EXPLAIN(REQUEST, "P6", "ask~ the others to clear lease %s", ballot);
         break;
+    case TN_MESSAGE_LEARN:
+        EXPLAIN(DETAIL, "L1", "announce~ the owner of %s", lock);
+        break;
     default:
-        EXPLAIN(DETAIL, frame->kind == TN_MESSAGE_LEARN ? "L1" : "J5", "send~ \"%s %s\"",
-                tn__story_kind(frame), ballot);
+        EXPLAIN(DETAIL, "J5", "send~ \"%s %s\"", tn__story_kind(frame), ballot);
         break;
     }
 }
@@ -429,12 +431,18 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
     case TN_LOG_FORWARD:
         EXPLAIN(REQUEST, "N4", "forward~ a proposal to node %u, the leader", frame->to + 1);
         break;
+    case TN_LOG_REFUSED:
+        EXPLAIN(DETAIL, "N4", "refuse~ the proposal that node %u has forwarded", frame->to + 1);
+        break;
+    case TN_LOG_LEASE_ASK:
+        EXPLAIN(DETAIL, "R1", "ask~ the leader for a new read lease");
+        break;
     case TN_LOG_LEASE_GRANT:
         EXPLAIN(ANSWER, "R2", "grant~ node %u a read lease", frame->to + 1);
         break;
     default:
-        EXPLAIN(DETAIL, log.kind == TN_LOG_ASSIGNED || log.kind == TN_LOG_REFUSED ? "N4" : "R7",
-                "send~ \"%s\"", tn__sequence_label(story->sequence, frame->arrow - 1));
+        EXPLAIN(DETAIL, log.kind == TN_LOG_ASSIGNED ? "N4" : "R7", "send~ \"%s\"",
+                tn__sequence_label(story->sequence, frame->arrow - 1));
         break;
     }
 }
@@ -470,6 +478,11 @@ static void explain_end(struct tn__story *story, const struct tn__world_frame *f
         EXPLAIN(ARRIVAL, "P2", "count~ an answer, and still lack~ a majority");
     } else if (arrived && frame->of_lease && frame->kind == TN_MESSAGE_LEARN) {
         EXPLAIN(ARRIVAL, "L1", "learn~ that node %u has a new lease", frame->from + 1);
+    } else if (arrived && frame->of_lease && frame->kind == TN_MESSAGE_REJECTED) {
+        EXPLAIN(ARRIVAL, "P2", "learn~ that node %u requires a higher ballot", frame->from + 1);
+    } else if (arrived && !frame->of_lease && frame->kind == TN_LOG_REFUSED) {
+        EXPLAIN(ARRIVAL, "N4", "learn~ that node %u has not proposed the forwarded value",
+                frame->from + 1);
     } else if (arrived) {
         EXPLAIN(ARRIVAL, frame->of_lease ? "P2" : "N2", "get~ \"%s\", and send~ nothing", label);
     } else {
@@ -519,6 +532,9 @@ void tn__story_explain_sight(struct tn__story *story, const struct tn__sight *si
         if (sight->notice->kind == TN_LOG_NOTICE_READ) {
             EXPLAIN(ANSWER, "R7", "may answer a read%s",
                     strcmp(story->verb, "read") == 0 ? " at once, from local state" : "");
+        } else if (sight->notice->kind == TN_LOG_NOTICE_INCIDENT &&
+                   sight->notice->reason == TN_LOG_REASON_DIVERGED) {
+            EXPLAIN(DECISION, "C3", "stop~, because a majority has committed different values");
         }
         break;
     case TN_SIGHT_TURN_ENDED:

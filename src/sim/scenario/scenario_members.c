@@ -67,6 +67,7 @@ static void print_obstacle(struct tn__story *story, const char *before,
         tn__text_init(&text, bytes, sizeof(bytes));
         tn__obstacle_add_reason(&text, obstacle, tn__world_roster(story->world, story->node));
         PRINT("%s: %s", before, bytes);
+        NOTE("reports the obstacle: %s", bytes);
     }
 }
 
@@ -135,6 +136,7 @@ static void print_members(struct tn__story *story, const char *of,
                       (placement->leaving >> place & 1U) != 0 ? " (leaving)" : "");
     }
     PRINT("%s:%s", of, list);
+    NOTE("lists the members of the %s:%s", of, list);
 }
 
 void tn__story_do_members(struct tn__story *story)

@@ -33,7 +33,7 @@ void tn__story_note_owner(struct tn__story *story)
     if (view.owned != 0) {
         NOTE("is the owner until %s s, in epoch %llu", WHEN(view.deadline), NUMBER(view.epoch));
     } else if (view.node != 0) {
-        NOTE("takes node %u for the owner, for %s s more", view.node, SECONDS(view.remaining));
+        NOTE("regards node %u as the owner, for %s s more", view.node, SECONDS(view.remaining));
     } else {
         NOTE("knows no owner");
     }

@@ -311,7 +311,7 @@ static void tell_lease_counters(struct tn__story *story)
                 "give~ no answer during the restart wait, because a lease from "
                 "before the restart may still be valid");
     } else if (now.late > HERE->lease.late) {
-        EXPLAIN(DETAIL, "P2", "ignore~ an answer that is late or has come before");
+        EXPLAIN(DETAIL, "P2", "ignore~ a late or duplicate answer");
     }
     if (now.accepted > HERE->lease.accepted) { /* A2: by itself, if it knows of no owner */
         tn__story_bar(story, TN_SEQUENCE_EXCLUSION, owner != 0 ? owner - 1 : story->node,
