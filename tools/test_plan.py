@@ -48,7 +48,7 @@ def rows_of(path: pathlib.Path) -> list[list[str]]:
 
 
 def read_sets(source: pathlib.Path, names: list[str]) -> dict[str, str]:
-    """The set of each program: that of the first pattern that matches, else `test`."""
+    """Maps each program to its set. The first matching pattern wins; the default is `test`."""
     sets: dict[str, str] = {}
     for one, *patterns in rows_of(source / "tests/sets.txt"):
         if one == INPUTS:
@@ -64,7 +64,8 @@ def read_sets(source: pathlib.Path, names: list[str]) -> dict[str, str]:
 
 
 def read_inputs(source: pathlib.Path, sets: dict[str, str]) -> dict[str, list[str]]:
-    """For each program that has inputs: the patterns of these files, and of its own source."""
+    """Maps each program with an `inputs` line in tests/sets.txt to the glob patterns of the files
+    that it depends on. These include its own source."""
     inputs: dict[str, list[str]] = {}
     for row in rows_of(source / "tests/sets.txt"):
         if row[0] != INPUTS:
@@ -109,6 +110,7 @@ def write_costs(source: pathlib.Path, costs: dict[str, Cost]) -> None:
 
 
 def next_to_start(waiting: list[Cost], running: list[Cost], capacity: float) -> int | None:
-    """The index of the first waiting program that fits. One program always fits."""
+    """Returns the index of the first waiting program whose load fits into the free capacity.
+    If no program is running, the first one starts regardless of its load."""
     free = capacity - sum(cost.load for cost in running)
     return next((i for i, cost in enumerate(waiting) if not running or cost.load <= free), None)

@@ -15,8 +15,8 @@
 #define TN_OLD_KEY_NAME "old.key"
 
 enum tn__cmd_signer {
-    TN_SIGNER_CURRENT, /* all members trust it now */
-    TN_SIGNER_NEWEST,  /* it remains after the change */
+    TN_SIGNER_CURRENT, /* sign with the cluster key, which all members trust now */
+    TN_SIGNER_NEWEST,  /* sign with the key that remains after the key change */
 };
 
 /* Read the cluster key in `file`, and the second key if there is one. False: `why` has the reason.

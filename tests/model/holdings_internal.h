@@ -1,8 +1,8 @@
 /* Internals of holdings_model.h.
  *
- *   holdings_view.c      the state as it is, and as the planner sees it
+ *   holdings_view.c      queries of the model's state, and the planner's view of it
  *   holdings_model.c     the steps of members and logs, and the faults
- *   holdings_operator.c  orders, and remedies
+ *   holdings_operator.c  the operator's membership changes, and its reactions to obstacles
  *   holdings_judge.c     the invariants */
 #ifndef TN_TESTS_HOLDINGS_INTERNAL_H
 #define TN_TESTS_HOLDINGS_INTERNAL_H
@@ -50,8 +50,8 @@ bool holdings_has_leader(const struct holdings *state, uint32_t group);
 /* G1: the list that a member of this name is started with. */
 struct tn__listed holdings_list(const struct holdings *state, uint8_t name);
 
-/* What member `self` sees. It leads the cluster log if it can, and the group `led` if that is one.
- * seen->groups has each group at its index. */
+/* Return the planner's view at member `self`. That member leads the cluster log if it can, and also
+ * group `led` if that exists. seen->groups has each group at its index. */
 struct tn__seen *holdings_see(const struct holdings *state, uint32_t self, uint32_t led);
 
 /* ---- holdings_judge.c ------------------------------------------------------------------------ */

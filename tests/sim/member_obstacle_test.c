@@ -1,5 +1,6 @@
-/* What a node tells the planner about its logs (replica_seen.c), in simulated time: a log is
- * called lost if it is, and only then (Z4). planner_test.c has what the planner makes of that. */
+/* Tests the status of its logs that a node gives the planner (replica_seen.c), in simulated time. A
+ * log must be reported as lost if and only if it has no quorum (Z4). planner_test.c tests the
+ * planner's decisions. The members are named a, b, c and so on. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,11 +22,11 @@
 
 static struct story story;
 static uint32_t deaf;                   /* these members get no frame of group 0 */
-static uint32_t deaf_in_cluster;        /* these get none of the cluster log */
-static uint32_t starved;                /* these get only its heartbeats */
+static uint32_t deaf_in_cluster;        /* these members get no frame of the cluster log */
+static uint32_t starved;                /* these get only heartbeats of the cluster log */
 static uint32_t cut_off;                /* these get no probe, and no value of any log */
 static uint32_t cut_in_group;           /* these get no probe, and no value of group 0 */
-static struct tn_log_message heartbeat; /* the last one of that group */
+static struct tn_log_message heartbeat; /* the last heartbeat of group 0 */
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
 {
@@ -52,7 +53,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     }
 }
 
-/* `founders`: of group 0; "": all members. */
+/* Start `count` members. `founders` names the first members of group 0; "" means all. */
 static void begin(uint32_t count, const char *founders)
 {
     deaf = deaf_in_cluster = starved = cut_off = cut_in_group = 0;
@@ -158,7 +159,8 @@ static void Z4_the_founders_in_the_log_of_a_returning_member_do_not_make_it_lost
     story_end(&story);
 }
 
-/* The configuration without b is committed. The slots before its first one still need b. */
+/* The configuration without b is committed, but not yet in force. The slots until then need b's
+ * vote. */
 static void Z4_a_log_is_lost_without_the_voters_of_its_next_slot(void **state)
 {
     (void)state;
@@ -553,7 +555,7 @@ static void part_a_from_b(void)
     story_pass(&story, 5 * TN_SECOND);
 }
 
-/* The witness reaches both servers. Nothing is written meanwhile, so each of them has all. */
+/* The witness reaches both servers. Nothing is written meanwhile, so both have the whole log. */
 static void Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_copy(void **state)
 {
     (void)state;
@@ -570,7 +572,7 @@ static void Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_cop
     story_end(&story);
 }
 
-/* c reaches a and b, so it sees three sound members. */
+/* c reaches a and b, so all three members look healthy to c. */
 static void Z1_the_member_that_bridges_a_cut_is_not_removed(void **state)
 {
     (void)state;
@@ -645,7 +647,7 @@ static bool parts_the_first(void *context, uint32_t member, uint32_t other)
     return member == 0 || other == 0;
 }
 
-/* Have the address of c changed, and return the version that the roster gets by that. */
+/* Request a new address for c, and return the version of the resulting roster. */
 static uint32_t order_move(void)
 {
     struct tn__members_order move = {

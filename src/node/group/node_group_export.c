@@ -13,7 +13,7 @@
 
 #define TIMEOUT_NS_DEFAULT (10 * TN_SECOND)
 
-/* Between two attempts to pin files that are pinned already. */
+/* Delay before the next attempt to pin files that are pinned already. */
 #define RETRY_NS (50 * TN_MILLISECOND)
 
 struct tn_group *tn__group_find(const struct tn_node *node, uint32_t id)
@@ -85,7 +85,7 @@ static int prepare_on_loop(struct tn_node *node, void *argument)
     return error;
 }
 
-/* The callback of a linearizable read: it runs on the applier, between two runs. */
+/* The callback of a linearizable read. It runs on the applier, between two batches of entries. */
 static void export_on_applier(void *data, const struct tn_read_result *result)
 {
     struct attempt *attempt = data;
@@ -98,7 +98,7 @@ static void export_on_applier(void *data, const struct tn_read_result *result)
     (void)sem_post(&attempt->ended);
 }
 
-/* At least 1, because a timeout of 0 means the default. */
+/* Return the time until `deadline`, but at least 1 ns: a timeout of 0 selects the default. */
 static tn_time time_until(tn_time deadline)
 {
     tn_time now = tn__clock_awake();

@@ -17,12 +17,13 @@ bool tn__replica_drops_writes(const struct tn__replica *replica);
 /* What this member reports of its disk: enum tn__disk_flag. */
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica);
 
-/* The newest roster version that this member's disk has confirmed: no write of the cluster log was
- * pending after the one that the member began when it had learned that version. So a hanging disk
- * shows here before a step relies on that disk. */
+/* The newest roster version that this member's disk has confirmed. For each new roster, the member
+ * starts a test write. The version is confirmed once that write has ended and the cluster log has
+ * no write pending. So a hanging disk is noticed before a membership change relies on it. */
 uint32_t tn__replica_confirmed(const struct tn__replica *replica);
 
-/* Begin that write for a new roster. Send the reports now, if they differ from the last ones. */
+/* Start the disk's test write if the roster is new. Send this member's reports now if they have
+ * changed. */
 void tn__replica_report_news(struct tn__replica *replica);
 
 /* A health report or a group report has come from this member. False: it is malformed. */

@@ -2,7 +2,7 @@
  *
  * A machine can be lost at any time, also in the middle of a change. A group with members of its
  * own may lose its majority by that. Only the two predicates below limit the losses, including
- * disks that lose synced data. Each quotes the sentence of the manual that justifies it. Sets of
+ * disks that lose synced data. Each cites the page of the manual that justifies it. Sets of
  * members are bit masks by member id. */
 #include "sim/faults/faults_internal.h"
 
@@ -21,9 +21,9 @@ static uint32_t find_failed(const struct tn__faults *faults)
     return ~existing;
 }
 
-/* recovery.md: "If a majority is lost for good, continue with one survivor." The operator does that
- * only when the faults end, so until then the other voters must stay a majority. A node may be
- * proposing a step just now, so that holds after each next step, too. */
+/* Do the voters keep a majority without the members in `gone`? They must, because the operator runs
+ * `tenure recover` (recovery.md) only after fault injection. A change of voters may be in flight,
+ * so each possible next set of voters is checked, too. */
 static bool keeps_majority(const struct tn__faults *faults, uint32_t gone)
 {
     const struct tn__members_truth *truth = faults->op.truth;

@@ -1,5 +1,5 @@
-/* What the operator orders. It picks an order and its members at random, and does not check whether
- * it is safe: the cluster has to refuse what is unwise, or to wait. */
+/* The membership changes that the simulated operator requests. The operator picks a change and its
+ * members at random, without a safety check. The cluster must refuse or delay an unsafe change. */
 #include "sim/faults/faults_internal.h"
 
 #define SCRIPT_REPLACEMENTS 3U
@@ -222,7 +222,8 @@ static bool cancel_group(struct tn__faults *faults, uint32_t process)
            tn__operator_order_group(faults, process, TN_ORDER_CANCEL_GROUP, group, 0, 0);
 }
 
-/* An operator's founding names no window and no mode, so the programs must agree on these (G7). */
+/* Do all programs use the same window and mode? They must if the operator founds a group, because
+ * that request contains neither setting (G7). */
 static bool have_programs_one_setting(const struct tn__faults *faults)
 {
     return faults->shape->varies == 0;

@@ -1,9 +1,11 @@
-/* What the operator does when a change waits, or an order is refused: only what the remedy of the
- * obstacle names (replica/members/obstacle_text.c). Where that offers a choice, the operator picks
- * at random. It knows which machines it has stopped, and which are lost or stay faulty.
+/* How the simulated operator reacts when a membership change is blocked or refused. The cluster
+ * reports the cause (an *obstacle*) with advice for the user (its *remedy*, see
+ * replica/members/obstacle_text.c). The operator follows only that advice, and picks at random
+ * among alternatives. The operator knows which machines it has stopped, and which are lost or
+ * permanently faulty.
  *
- * Without an obstacle it only does what operations.md says of a member that is down ("Start it
- * again"), and of one that cannot come back ("Replace it, or use tenure members remove"). */
+ * If no obstacle is reported, the operator follows operations.md: it restarts a stopped member, and
+ * replaces or removes a lost one. Quotations below are from the remedies and the manual. */
 #include "base/feature_level.h"
 #include "replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"
@@ -12,7 +14,7 @@
  * part of that time. */
 #define PATIENCE_NS (4 * TN_SECOND)
 
-/* An obstacle, as the operator has read it at a process. */
+/* An obstacle that `process` has reported, with the context needed to apply its remedy. */
 struct notice {
     struct tn__faults *faults;
     uint32_t process;
@@ -42,7 +44,8 @@ static void order_for_group(const struct notice *notice, enum tn__order_kind kin
                                       0, 0));
 }
 
-/* One of these members leaves the group of the obstacle, or the cluster. */
+/* Request the removal of a random one of `members`, from the obstacle's group or from the
+ * cluster. */
 static void remove_one(const struct notice *notice, tn_member_set members)
 {
     int32_t place = tn__operator_pick(notice->faults, members);
@@ -54,7 +57,7 @@ static void remove_one(const struct notice *notice, tn_member_set members)
     }
 }
 
-/* The members of the group of the obstacle that stay, or those of the cluster. */
+/* Return the members that are not leaving, of the obstacle's group or of the cluster. */
 static tn_member_set find_staying(const struct notice *notice)
 {
     return notice->is_of_group
@@ -62,9 +65,8 @@ static tn_member_set find_staying(const struct notice *notice)
                : tn__roster_members(notice->roster) & ~notice->roster->leaving;
 }
 
-/* simulation.md: "Machines are limited". A user would get a new one. The operator starts one that
- * it has stopped instead, because the other remedies may need more sound voters. operations.md, of
- * a member that is down: "Start it again". */
+/* May the operator restart a stopped machine instead of adding a new one? The simulator can run out
+ * of machines (simulation.md), and the other remedies may need more healthy voters. */
 static bool may_start_instead(const struct tn__faults *faults)
 {
     return faults->is_calm && faults->op.stopped != 0;
@@ -94,10 +96,10 @@ static bool add_full_member(const struct notice *notice)
 
 /* ---- Bringing a member back ------------------------------------------------------------------ */
 
-/* Z1 keeps the cluster's quorum despite a permanent fault. So the operator repairs such a fault
- * only in two cases, in which the planner could not know of it. A disk that is full fails only when
- * a file has to grow, maybe after the step (recovery.md: "Free space on the file system"). And
- * a member confirms that its disk answers only "from feature level 4 on" (members.md). */
+/* Could this machine have a permanent fault that the planner did not know of? The operator repairs
+ * only such faults, because the planner must keep the quorum despite all others (Z1). There are two
+ * cases. A full disk shows only when a file has to grow, which may be after the membership change.
+ * And below feature level 4, members do not confirm that their disks work (members.md). */
 static bool may_have_failed_unnoticed(const struct tn__faults *faults, uint32_t machine)
 {
     return tn__faults_ails(faults, TN_FAULT_STAYS_FULL, machine) ||
@@ -126,8 +128,9 @@ static bool start_if_stopped(const struct notice *notice)
     return is_stopped;
 }
 
-/* "Bring that member back with its data." The obstacle names only one of the missing voters. A
- * group whose voters are lost for good is dissolved. */
+/* Apply the remedy "Bring that member back with its data". The obstacle names only one of the
+ * missing voters, so restart any stopped machine. If there is none, dissolve a group with members
+ * of its own, or else repair an unnoticed fault. */
 static void bring_back(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
@@ -170,16 +173,16 @@ static void keep_a_voter_in_group(const struct notice *notice)
     }
 }
 
-/* A user would add a machine, but the simulator may have none left. Below TN_FEATURE_CANCELLING the
- * removal can't be cancelled either. The operator then applies the remedy from before the removal:
- * "Repair it". simulation.md allows it to end "a fault below feature level 4". */
+/* May the operator repair a faulty voter to unblock a removal? That is the last resort when the
+ * simulator has no spare machine, and the feature level is too low to cancel the removal.
+ * simulation.md allows it for "a fault below feature level 4". */
 static bool may_repair_instead(const struct tn__faults *faults, bool may_cancel)
 {
     return faults->is_calm && !may_cancel;
 }
 
-/* No repair brings back a lost promise (V4), so only a new member helps. simulation.md: "Machines
- * are limited". The operator takes the machine of a member that does not vote. */
+/* Remove a non-voting member, so that a new member can use its machine. A voter that has lost its
+ * promise can only be replaced (V4), and the simulator has a fixed number of machines. */
 static void free_a_machine(const struct notice *notice)
 {
     remove_one(notice, find_staying(notice) & ~notice->roster->voters);
@@ -206,7 +209,8 @@ static void keep_a_voter_in_cluster(const struct notice *notice)
     }
 }
 
-/* "Check the firewalls and the MTU". Cuts end with the other faults. */
+/* Apply the remedy "Check the firewalls and the MTU" to one permanently bad link. Network
+ * partitions need no repair, because they end with fault injection. */
 static void repair_a_link(struct tn__faults *faults)
 {
     tn_member_set lasting = faults->world->bad_links & faults->world->lasting;
@@ -256,7 +260,7 @@ static void apply(const struct notice *notice)
         tn_maybe(tn__operator_order(faults, notice->process, TN_ORDER_CANCEL,
                                     notice->obstacle.member, false));
         break;
-    default: /* the remedy is to wait, or the order needs none */
+    default: /* the remedy is to wait, or there is no obstacle to remedy */
         return;
     }
     faults->world->counts.changes[TN_CHANGE_REMEDY]++;
@@ -282,8 +286,8 @@ static void apply_remedy(struct tn__faults *faults, uint32_t process, struct tn_
 
 /* ---- Which obstacle -------------------------------------------------------------------------- */
 
-/* A user would add a third machine. simulation.md: "Machines are limited, so a wait for a third
- * member may last." */
+/* Does the remedy need a third member, for which the simulator has no machine? Such an obstacle may
+ * remain at the end of a run (simulation.md). */
 static bool lacks_machine(const struct tn__faults *faults, uint32_t process,
                           struct tn__obstacle obstacle)
 {
@@ -316,9 +320,9 @@ bool tn__operator_take_advice(struct tn__faults *faults, uint32_t process)
     return obstacle.kind != TN_OBSTACLE_NONE;
 }
 
-/* members.md gives its promises "from feature level 4 on". Below that, the others don't know that a
- * leaving member can't write. Only its own status shows that (recovery.md: "Run `tenure status`
- * on each machine that is up"). */
+/* Return the leaving members whose disk is full or hangs, unknown to the other members. That
+ * happens only below feature level 4. A user finds them with `tenure status` on each machine
+ * (recovery.md). */
 static tn_member_set find_unreported_leavers(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;
@@ -354,9 +358,9 @@ static bool has_sound_server(const struct tn__world *world)
     return has;
 }
 
-/* Should the operator read the obstacles at this process? members.md: "A lagging or faulty member
- * may show an outdated obstacle." It is asked anyway if there is no other server, or below
- * TN_FEATURE_HEALTH, where only that member knows of its disk's fault. */
+/* Should the operator read the obstacles at this process? A faulty member may report outdated ones
+ * (members.md). So the operator queries a faulty member only if no healthy server is left, or below
+ * TN_FEATURE_HEALTH, where no other member knows of its disk's fault. */
 static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;
@@ -374,8 +378,8 @@ static bool has_cluster_quorum(const struct tn__faults *faults)
     return tn__truth_is_majority(~unsound, roster->voters);
 }
 
-/* members.md gives its promises "from feature level 4 on". These members have faulty disks of which
- * the others do not know at a lower level. Their own status shows the fault. */
+/* Return the members with a disk fault that the current feature level does not report to other
+ * members. Only their own status shows the fault. */
 static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint32_t process)
 {
     uint32_t level = tn__replica_level(faults->world->processes[process].replica);
@@ -383,10 +387,9 @@ static tn_member_set find_unreported_disks(const struct tn__faults *faults, uint
            (level < TN_FEATURE_GROUP_REPORTS ? faults->ailing[TN_FAULT_DISK_HANGS] : 0);
 }
 
-/* May a stopped member be needed for the quorum, although no obstacle says so? Below
- * TN_FEATURE_HEALTH no member knows that another one is damaged, either. And two members that are
- * alone can't tell whose links are bad (log.md, S4: "A bad link may go unnoticed without a sound
- * majority that has the data"). */
+/* Could the quorum need a stopped member, although no obstacle reports that? Three kinds of fault
+ * can be hidden: an unreported disk fault, a damaged log below TN_FEATURE_HEALTH, and a bad link
+ * while no healthy majority exists (log.md, S4). */
 static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t process)
 {
     uint32_t level = tn__replica_level(faults->world->processes[process].replica);
@@ -395,10 +398,11 @@ static bool may_miss_quorum_unnoticed(const struct tn__faults *faults, uint32_t 
                                        (unreported != 0 && !has_cluster_quorum(faults)));
 }
 
-/* The unreported disks to repair: those that have taken the quorum, those of members that do not
- * confirm a step ("If that lasts, check its disk"), and one that its own member names ("Repair
- * it"). That member can't store a newer roster, so it may be unable to order its removal.
- * simulation.md: "The operator ends a lasting fault only where the planner can't know of it". */
+/* Return the members whose unreported disk fault the operator must repair. These are the voters of
+ * a cluster without a quorum, and members that fail to confirm a step of a change. `process` is
+ * included if it reports its own disk: it can't store a newer roster, so it may be unable to
+ * request its own removal. simulation.md allows these repairs, because the planner can't know of
+ * the faults. */
 static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;
@@ -415,9 +419,9 @@ static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t
     return needed & find_unreported_disks(faults, process);
 }
 
-/* A trial of the leader makes all disks slow for a while (lead_judge.h), and the members may then
- * report that a group has no quorum. They come back by themselves, and embedding.md says to
- * dissolve it only "if a majority of a group is lost for good". */
+/* True while a leadership test slows down all disks (lead_judge.h). A group may then lose its
+ * quorum for a while. The operator must not dissolve it: embedding.md advises that only "if a
+ * majority of a group is lost for good". */
 static bool are_disks_slowed(const struct tn__faults *faults)
 {
     return faults->slow_write_ns != 0;
@@ -448,7 +452,7 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     }
 }
 
-/* A remedy needs a server to apply it at. */
+/* Returns false while no server is running that could accept the request. */
 bool tn__operator_has_advice(const struct tn__faults *faults)
 {
     const struct tn__world *world = faults->world;
