@@ -127,13 +127,25 @@ static tn_member_set keeping_up(const struct tn_log *log)
     return members;
 }
 
+/* The members that have stored each committed slot, even if they do not answer for later ones. */
+static tn_member_set having_stored_all(const struct tn_log *log)
+{
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        const struct tn__log_peer *peer = &log->peers[i];
+        bool is_present = peer->votes != 0 && peer->answered >= peer->silent_at;
+        members |= is_present && peer->stored >= tn__log_committed(log) ? tn__log_bit(i) : 0;
+    }
+    return members;
+}
+
 tn_member_set tn__log_holders(const struct tn_log *log)
 {
     if (!tn__log_leads(log)) {
         return log->witnessing.holders;
     }
     tn_member_set members = tn__log_others(log) | tn__log_bit(tn__log_self(log));
-    return keeping_up(log) & members & ~log->witnesses;
+    return (keeping_up(log) | having_stored_all(log)) & members & ~log->witnesses;
 }
 
 tn_member_set tn__log_may_get_vote(const struct tn_log *log)

@@ -71,7 +71,7 @@ struct tn__log_offer {
 struct tn__log_witnessing {
     tn_member_set leaving;
     tn_member_set never_lead;
-    tn_member_set holders; /* the full members that keep up, as the leader has last seen them */
+    tn_member_set holders; /* tn__log_holders(), as the leader has last computed it */
     uint32_t reserved;
     tn_time rest_at;               /* leader: the witnesses get values at least until then */
     tn_time offer_at;              /* leader: earliest time to advance `safe` and `last` */
@@ -89,8 +89,8 @@ struct tn__log_roles {
 /* Call this before the first step, and when the roster changes. A member's role never changes. */
 void tn__log_set_roles(struct tn_log *log, const struct tn__log_roles *roles);
 
-/* X5: the full members that keep up. Valid while the log has witnesses and a leader, and at each
- * leader. 0: the leader has not sent the set yet. */
+/* X5: the full members that keep up, or have stored each committed slot. Valid while the log has
+ * witnesses and a leader, and at each leader. 0: the leader has not sent the set yet. */
 tn_member_set tn__log_holders(const struct tn_log *log);
 
 /* The witnesses that get no values now (X4). A witness knows it only of itself. */

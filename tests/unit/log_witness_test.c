@@ -484,6 +484,32 @@ static void X6_a_member_that_learns_of_a_commit_late_stays_a_copy(void **state)
     cluster_free(cluster);
 }
 
+static bool drop_accepts(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                         const struct tn_log_message *message)
+{
+    (void)cluster;
+    return from == to || message->kind != TN_LOG_ACCEPT;
+}
+
+static void X6_a_member_that_misses_only_uncommitted_slots_stays_a_copy(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    propose(cluster, A, 3);
+    pass(cluster, 5 * TN_SECOND);
+    cluster->filter = drop_accepts;
+    propose(cluster, A, 1);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(cluster->committed, 3);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A) | BIT(B));
+    cluster->filter = NULL;
+    cluster->cut = BIT(B);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(cluster->committed, 4);
+    assert_int_equal(tn__log_holders(cluster->nodes[A].log), BIT(A));
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -510,6 +536,7 @@ int main(void)
         cmocka_unit_test(X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lags),
         cmocka_unit_test(X6_a_member_that_cannot_fetch_a_slot_is_no_copy_however_little_it_lags),
         cmocka_unit_test(X6_a_member_that_learns_of_a_commit_late_stays_a_copy),
+        cmocka_unit_test(X6_a_member_that_misses_only_uncommitted_slots_stays_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
