@@ -61,8 +61,8 @@ struct tn__log_position {
     uint32_t is_safe;      /* 1: safe (X3); 0: only one full voter may have it (X5) */
 };
 
-/* The leader's positions for witnesses. `ready` may be sent. `next` waits until the full members
- * have stored its slot. */
+/* Positions up to which witnesses may drop their log. The leader may send `ready`. `next` waits
+ * until the full members have stored its slot. */
 struct tn__log_offer {
     struct tn__log_position ready;
     struct tn__log_position next;
@@ -76,7 +76,7 @@ struct tn__log_witnessing {
     tn_time rest_at;               /* leader: the witnesses get values at least until then */
     tn_time offer_at;              /* leader: earliest time to advance `safe` and `last` */
     struct tn__log_offer safe;     /* leader: the safe positions (X3) */
-    struct tn__log_offer last;     /* leader: the positions that one full voter has (X5) */
+    struct tn__log_offer last;     /* leader: positions that at least one full voter has (X5) */
     struct tn__log_position given; /* witness: the newest position received */
 };
 

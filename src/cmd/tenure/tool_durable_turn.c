@@ -295,7 +295,7 @@ static enum tn__keeper_outcome take_line(struct tn__keeper *keeper, const struct
     return outcome;
 }
 
-/* GRANTED: the client still has its lease and its key. */
+/* Renew the waiter's lease. Returns TN_WAIT_GRANTED if its lease and its key still exist. */
 static enum tn__keeper_outcome renew_place(struct tn__keeper *keeper, tn_time answer_ns)
 {
     enum tn__keeper_state state;

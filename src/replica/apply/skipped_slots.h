@@ -54,7 +54,7 @@ bool tn__skipped_slots_copy(struct tn__skipped_slots *copy, const struct tn__ski
  * tn__checkpoint_begin_part(). Errors: as tn_checkpoint_write(). */
 int tn__skipped_slots_save(const struct tn__skipped_slots *skipped, struct tn_checkpoint *to);
 
-/* Load what tn__skipped_slots_save() wrote into an empty set. Errors: as tn_checkpoint_read();
+/* Fill an empty set from the output of tn__skipped_slots_save(). Errors: as tn_checkpoint_read();
  * TN_ERROR_NO_MEMORY; TN_ERROR_MALFORMED (the slots are not ascending, or exceed the checkpoint's
  * slot). */
 int tn__skipped_slots_load(struct tn__skipped_slots *skipped, const struct tn__memory *memory,

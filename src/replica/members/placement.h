@@ -25,7 +25,7 @@
 
 struct tn__placement {
     uint32_t key;          /* the group's key */
-    uint32_t version;      /* version of the roster decided with it; 0: on all members */
+    uint32_t version;      /* the roster version of this placement; 0: group on all members */
     tn_member_set members; /* 0: the group is dissolved */
     tn_member_set voters;
     tn_member_set leaving;

@@ -182,7 +182,7 @@ bool tn__plan_keeps_lists(const struct tn__seen *seen, const struct tn__roster *
 /* The learners of a placed group whose change is not DONE. */
 tn_member_set tn__plan_awaited(const struct tn__seen *seen, const struct tn__seen_group *group);
 
-/* J10, X6: are enough voters of the log sound to store its newest configuration? */
+/* Does the log have enough sound voters to store its newest configuration (J10, X6)? */
 bool tn__plan_can_store(const struct tn__seen *seen, const struct tn__seen_group *group);
 
 /* Z5: the members that may stop now. Without any one of them, the others can still commit in each

@@ -80,8 +80,8 @@ static void copy_group(const struct dry_run *run, const struct tn__seen *seen, b
     skip_learning(&run->seen, to);
 }
 
-/* Copy the node's view for a dry run. Groups other than the order's are copied only if one of their
- * members leaves the cluster. */
+/* Copy the node's view for a dry run: the group to be changed, and each group with a member that
+ * leaves the cluster. */
 static void begin_run(struct dry_run *run, const struct tn__seen *seen,
                       const struct tn__order_plan *plan, const struct tn__seen_group *group,
                       bool has_order, bool is_all_sound)

@@ -32,7 +32,7 @@ int tn__plan_await_reading(const struct tn__seen *seen, struct tn__order_plan *p
                : answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
 }
 
-/* The order is committed. It is complete when the planner has no step left for these members. */
+/* The change is committed. It is complete when the planner has no step left for `members`. */
 static int await_end(const struct tn__seen *seen, const struct tn__seen_group *group,
                      tn_member_set members, struct tn__order_plan *plan)
 {

@@ -49,7 +49,7 @@ enum tn__trouble {
     TN_TROUBLE_DISK_LOW = 1 << 10,     /* TN_SPACE_LOW */
     TN_TROUBLE_DISK_SMALL = 1 << 11,   /* TN_SPACE_SMALL */
     TN_TROUBLE_DROPS_WRITES = 1 << 12, /* X5: this witness has reached its bound */
-    TN_TROUBLE_ISOLATED = 1 << 13,     /* its long frames reach no majority (give_way.h) */
+    TN_TROUBLE_ISOLATED = 1 << 13,     /* its large messages reach no majority (give_way.h) */
     TN_TROUBLE_BAD_LINK = 1 << 14,     /* it has a majority, but one link loses long frames */
     TN_TROUBLES_END = 1 << 15,
 
