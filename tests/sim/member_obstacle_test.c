@@ -780,6 +780,22 @@ Z4_a_member_that_has_missed_its_promotion_counts_the_voters_that_are_reported(vo
     story_end(&story);
 }
 
+/* A witness that has never voted holds no slot that the voters lack. */
+static void Z4_a_dead_server_is_removed_although_a_new_witness_does_not_answer(void **state)
+{
+    (void)state;
+    begin(2, "");
+    story_join_witness(&story, "w");
+    story_await_voters(&story, 3);
+    deaf = deaf_in_cluster = 1U << 3;
+    assert_int_equal(story_join_witness(&story, "x"), 3);
+    story_pass(&story, 5 * TN_SECOND);
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    story_leave(&story, "b");
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -809,6 +825,7 @@ int main(void)
         cmocka_unit_test(Z4_a_member_learns_from_the_witness_that_it_has_become_a_voter),
         cmocka_unit_test(
             Z4_a_member_that_has_missed_its_promotion_counts_the_voters_that_are_reported),
+        cmocka_unit_test(Z4_a_dead_server_is_removed_although_a_new_witness_does_not_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,7 +103,7 @@ struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
 }
 
 /* Just after a start, this member may not know yet that it lacks slots. So it also needs the
- * positions of the witnesses (`unheard`). */
+ * positions of the witnesses that vote (`unheard`). */
 tn_member_set tn__replica_only_copies(const struct tn__replica_group *group, tn_member_set *unheard)
 {
     const struct tn__replica *replica = group->replica;
@@ -117,7 +117,10 @@ tn_member_set tn__replica_only_copies(const struct tn__replica_group *group, tn_
     tn_member_set away = roster->voters & ~tn__replica_view(replica).connected;
     if (copies.holders == tn__member_bit(replica->frames.options.self) || copies.cut_off != 0) {
         (void)tn__log_witnesses_ahead(group->log, unheard);
-        *unheard &= replica->frames.connected[TN_CHANNEL_CONTROL];
+        struct tn_log_status status;
+        tn_log_status(group->log, replica->now, &status);
+        *unheard &=
+            replica->frames.connected[TN_CHANNEL_CONTROL] & (roster->voters | status.voters);
     }
     tn_member_set only = (tn__members_in(known) == 1 ? known : 0) | (*unheard != 0 ? away : 0);
     return only & group->peers & ~roster->witnesses;
