@@ -363,6 +363,9 @@ bool tn__world_end_connection(struct tn__world *world, uint32_t index, uint32_t 
 {
     struct tn__world_process *process = &world->processes[index];
     if (!is_connected(process, peer)) {
+        /* A simulated frame can arrive before the greeting. A real one has a connection, whose end
+         * discards the sender's reports. */
+        tn__health_forget(&process->replica->health, peer);
         return false;
     }
     tn__sim_disconnect(process, peer);
