@@ -122,16 +122,20 @@ static int load_files(void *data, uint32_t group, const char *directory)
     return is_moved ? TN_OK : TN_ERROR_IO;
 }
 
+static char padding[150000]; /* gives the checkpoint several blocks */
+
 static int save(void *data, void *pinned, struct tn_checkpoint *to)
 {
     (void)pinned;
-    return tn_checkpoint_write(to, data, sizeof(counts[0]));
+    int error = tn_checkpoint_write(to, padding, sizeof(padding));
+    return error == TN_OK ? tn_checkpoint_write(to, data, sizeof(counts[0])) : error;
 }
 
 static int load(void *data, uint32_t group, struct tn_checkpoint *from)
 {
     (void)group;
-    return tn_checkpoint_read(from, data, sizeof(counts[0]), &(size_t){0});
+    int error = tn_checkpoint_read(from, padding, sizeof(padding), &(size_t){0});
+    return error == TN_OK ? tn_checkpoint_read(from, data, sizeof(counts[0]), &(size_t){0}) : error;
 }
 
 static const struct tn_state_machine machines[] = {

@@ -293,6 +293,10 @@ def bad_input():
             errors.add(member.ask("restore", "bad").split()[0])
         equal(f"a_{name}_backup_leaves_nothing", (errors, list(member.data.glob("*"))),
               ({"DAMAGED"}, []))
+    for at in 515, 600, 4612, 4640:
+        (member.home / "bad").write_bytes(sealed(flipped(at)))
+        expect(f"a_malformed_checkpoint_has_no_ids: {at}",
+               tool("backup", "--verify", member.home / "bad"), "(1,", "ids can")
     (member.home / "nested" / "empty").mkdir(parents=True)
     for words, *parts in ((["restore", path, path], "INVALID", "same group"),
                           (["restore", "missing"], "NOT_FOUND", "missing"),
@@ -307,6 +311,26 @@ def bad_input():
     expect("a_machine_must_save", member.ask("backup", 2, "out"), "NOT_FOUND", "can't save")
     expect("an_error_of_the_machine_is_reported", member.ask("backup", 0, "out"), "does not exist")
     member.stop()
+
+
+def ids_of_a_backup():
+    """Another group id would open an empty group, so the commands print the ids."""
+    member = Member()
+    member.do("restore", packed(1))
+    start([member], (0, 1))
+    for group, machines, text in (0, [1, 2], "machines 1, 2"), (1, [3], "machine 3"):
+        path = member.home / f"{group}.backup"
+        member.do("backup", group, path, 30)
+        slot = int.from_bytes(path.read_bytes()[16:24], "little")
+        for command in ["backup", "--verify"], ["restore", "--data-dir", member.home / "new"]:
+            expect(f"{command[0]}_prints_the_ids_of_group_{group}", tool(*command, path), "(0,",
+                   f"group {group} at slot {slot}, with state {text}")
+            shutil.rmtree(member.home / "new", ignore_errors=True)
+            shown = json.loads(tool(*command, path, "--json")[1])
+            equal(f"{command[0]}_has_the_ids_of_group_{group}_in_json",
+                  list(map(shown.get, ("group", "slot", "machines"))), [group, slot, machines])
+    member.stop()
+    expect("the_help_names_both_kinds", tool("backup", "--help"), "store, or a group")
 
 
 def mistakes_in_an_import():
@@ -408,6 +432,7 @@ def stalled_clients():
 
 def main():
     bad_input()
+    ids_of_a_backup()
     mistakes_in_an_import()
     faults_in_a_founding("kill", "")
     faults_in_a_founding("full", "DISK_FULL")

@@ -254,9 +254,10 @@ static int verify_group(const struct tn__tool *tool, const char *path)
     if (tn__backup_open(&reader, path, NULL, why, sizeof(why)) != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s", why);
     }
-    print_saved(tool, path, path, &reader.head, (uint64_t)lseek(reader.file, 0, SEEK_END));
+    json_int_t bytes = lseek(reader.file, 0, SEEK_END);
     tn__backup_close(&reader);
-    return TN_CMD_DONE;
+    return tn__restore_print_group(tool, path,
+                                   json_pack("{s:s, s:I}", "file", path, "bytes", bytes));
 }
 
 static int verify(struct tn__tool *tool, const char *path)

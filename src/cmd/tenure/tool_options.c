@@ -121,7 +121,7 @@ static const struct tn__flags_command command_table[] = {
                              "not run.\n\n" TOKENS_RISE},
     [TN_TOOL_BACKUP] = {.name = "backup",
                         .arguments = "FILE",
-                        .help = "save the key-value store to a file",
+                        .help = "save the key-value store, or a group, to a file",
                         .arguments_min = 1,
                         .arguments_max = 1,
                         .epilogue = "The file has all keys, revisions and leases as they were when "

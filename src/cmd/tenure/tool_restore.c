@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "backup/group_backup.h"
+#include "backup/group_summary.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/tool_restore.h"
 #include "os/journal.h"
@@ -121,6 +122,38 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     return TN_CMD_DONE;
 }
 
+int tn__restore_print_group(const struct tn__tool *tool, const char *path, json_t *fields)
+{
+    struct tn__group_summary summary;
+    int error = tn__group_summary_read(path, &summary);
+    if (error != TN_OK) {
+        json_decref(fields);
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s: its ids can't be read: %s",
+                             path, tn__backup_file_error(error));
+    }
+    if (tool->json) {
+        json_t *machines = json_array();
+        for (uint32_t i = 0; i < summary.machines_count; i++) {
+            json_array_append_new(machines, json_integer(summary.machines[i]));
+        }
+        json_object_set_new(fields, "group", json_integer(summary.group));
+        json_object_set_new(fields, "slot", json_integer((json_int_t)summary.slot));
+        json_object_set_new(fields, "machines", machines);
+        tn__tool_print(fields);
+        return TN_CMD_DONE;
+    }
+    json_decref(fields);
+    tn__cmd_print(stdout, "%s is a whole backup: group %u at slot %llu", path, summary.group,
+                  (unsigned long long)summary.slot);
+    const char *label =
+        summary.machines_count == 1 ? "with state machine " : "with state machines ";
+    for (uint32_t i = 0; i < summary.machines_count; i++) {
+        tn__cmd_print(stdout, ", %s%u", i == 0 ? label : "", summary.machines[i]);
+    }
+    tn__cmd_print(stdout, "\n");
+    return TN_CMD_DONE;
+}
+
 static int make_with_group(const struct tn__tool *tool, const struct tn__restore *restore)
 {
     const char *path = tool->options.arguments[0];
@@ -136,16 +169,16 @@ static int make_with_group(const struct tn__tool *tool, const struct tn__restore
                           sizeof(why)) != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "%s", why);
     }
-    if (tool->json) {
-        tn__tool_print(
-            json_pack("{s:s, s:s}", "name", restore->name, "data_dir", restore->data_dir));
-    } else {
+    int status = tn__restore_print_group(
+        tool, path, json_pack("{s:s, s:s}", "name", restore->name, "data_dir", restore->data_dir));
+    if (!tool->json) {
         tn__cmd_print(stdout,
                       "%s has the state of the group. It founds a new cluster \"%s\": start your "
-                      "program there, and the other members with empty data directories\n",
+                      "program there, and the other members with empty data directories. The "
+                      "program must use these ids: another group id opens an empty group\n",
                       restore->data_dir, restore->cluster);
     }
-    return TN_CMD_DONE;
+    return status;
 }
 
 int tn__tool_restore(struct tn__tool *tool)

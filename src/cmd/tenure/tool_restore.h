@@ -19,6 +19,10 @@ int tn__restore_load(struct tn__tool *tool, const char *path, struct tn__kv *kv,
 int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, struct tn__kv *kv,
                           struct tn__restore_file *file);
 
+/* Print the group, slot and machines of a group's backup. With --json they are added to `fields`,
+ * which this takes. Returns the command's status. */
+int tn__restore_print_group(const struct tn__tool *tool, const char *path, json_t *fields);
+
 /* The ceiling of a cluster that takes the place of one with the ceiling `known`. Warns if the date
  * does not fit. Returns the command's status. */
 int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling);
