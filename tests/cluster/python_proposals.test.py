@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Groups of one Python node: prepared values, the causes of failed proposals, and backups."""
-# needs: tenure_shared
+# needs: tenure_shared program_tenure
 # timeout: 120
 # build: plain
 import asyncio
@@ -27,6 +27,7 @@ from machines import Balance, Counts, CountsInFile  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-proposals-"))
 UNSHARE = ("unshare", "--user", "--map-root-user", "--mount")
+ENDPOINT = f"127.0.0.1:{cluster.free_ports(1)[0]}"
 suite = tap.Suite()
 
 
@@ -85,6 +86,8 @@ def stuck_machines(node):
     group = node.group(machine, 2)
     error = raised(group.propose, b"a", 2)
     suite.check("so_does_the_first_one_after_an_opening", "the volume is gone" in str(error), error)
+    shown = run([cluster.TENURE, "status", "--groups", "--endpoints", ENDPOINT])
+    suite.check("so_does_an_operator", "the volume is gone" in shown[1], shown)
     del machine.execute
     suite.check("the_group_goes_on", group.propose(b"b", PATIENCE) == b"1")
 
@@ -164,7 +167,7 @@ def a_full_disk():
 
 
 def main():
-    with open_node("one") as node:
+    with open_node("one", listen_client=ENDPOINT) as node:
         for step in (prepared_values, stuck_machines, on_members, backups):
             step(node)
     options_of_the_server()

@@ -4,6 +4,8 @@
 #include "api/port/api.h"
 #include "base/assert.h"
 #include "node/group/group_name.h"
+#include "node/group/node_group_cause.h"
+#include "node/group/node_group_export.h"
 
 #define LIMIT_DEFAULT 100U
 #define LIMIT_MAX 1000U
@@ -57,6 +59,17 @@ static json_t *number(uint64_t value)
     return json_integer((json_int_t)(value & INT64_MAX));
 }
 
+static void add_stall_reason(const struct tn__api *api, uint32_t id, json_t *shown)
+{
+    struct tn_group *group = tn__group_find(api->node, id);
+    char reason[TN_WHY_BYTES_MAX + 1];
+    struct tn__text text;
+    tn__text_init(&text, reason, sizeof(reason));
+    if (group != NULL && tn__group_describe_stall(group, &text)) {
+        json_object_set_new(shown, "stall_reason", tn__api_json_bytes(reason, text.length));
+    }
+}
+
 static json_t *group_of(struct tn__api *api, const struct tn_group_status *status)
 {
     tn__api_charge(api, TN_API_COST_SHOWN);
@@ -91,6 +104,7 @@ static json_t *group_of(struct tn__api *api, const struct tn_group_status *statu
                         json_sprintf("%016llx", (unsigned long long)log->checksum));
     json_object_set_new(group, "configuration", json_integer(log->configuration));
     json_object_set_new(group, "stalled", json_boolean(status->stalled != 0));
+    add_stall_reason(api, log->group, group);
     if (status->halt != TN_HALT_NONE) {
         json_object_set_new(group, "halt", json_string(halt_name(status->halt)));
     }

@@ -159,6 +159,10 @@ static void show_group(const json_t *group, bool is_witness)
                   json_object_get(group, "halt") != NULL ? ", halted: see the node's messages"
                   : tn__tool_flag(group, "stalled")      ? ", stalled: its machine asks for a retry"
                                                          : "");
+    const char *reason = tn__tool_text(group, "stall_reason", NULL);
+    if (reason != NULL) {
+        tn__cmd_print(stdout, "         %s\n", reason);
+    }
 }
 
 bool tn__tool_fetch_groups(const struct tn__tool *tool, struct tn__http *node, json_t *into)
