@@ -271,12 +271,13 @@ static void list_files(char *list, size_t size, const char *directory)
     tn__text_init(&text, list, size);
     for (int i = 0; i < count; i++) {
         if (entries[i]->d_type != DT_DIR) {
-            tn__text_add(&text, "%s\"%s\"", text.length > 0 ? ", " : "", entries[i]->d_name);
+            tn__text_add(&text, "%s\"%s\"", text.length > 0 ? ", " : "the files ",
+                         entries[i]->d_name);
         }
         free(entries[i]);
     }
     free((void *)entries);
-    tn__text_add(&text, "%s", text.length > 0 ? "" : "none");
+    tn__text_add(&text, "%s", text.length > 0 ? "" : "an empty directory");
 }
 
 static int load_files(void *data, uint32_t group, const char *directory)
@@ -296,7 +297,7 @@ static int load_files(void *data, uint32_t group, const char *directory)
                                    : program_of(member)->load_files(member->data, group, directory);
     if (error != TN_OK) {
         OBJECT(member, member->slot,
-               "load_files() has failed at member %c: %s. It had got these files: %s. Either it is "
+               "load_files() has failed at member %c: %s. It had got %s. Either it is "
                "wrong, or pin_files() has left out a file, or has listed them while a thread "
                "changed them.",
                NAME(member->index), tn_strerror(error), files);
@@ -307,8 +308,7 @@ static int load_files(void *data, uint32_t group, const char *directory)
         member->cluster->harness->report.loads += 1;
         member->was_loaded = true;
         snprintf(member->origin, sizeof(member->origin),
-                 "had got files by load_files() (%s), and covered() had returned %" PRIu64, files,
-                 slot);
+                 "had got %s in load_files(), and covered() had returned %" PRIu64, files, slot);
         expect_state(
             member, slot,
             "pin_files() must add the whole state, and load_files() must replace the whole state, "

@@ -31,6 +31,7 @@ enum habit {
     LOSES_STATE_AT_PIN,
     OPENS_ONLY_ONCE,
     LOADS_WITHOUT_READING,
+    PINS_NOTHING,
 };
 
 struct engine {
@@ -159,7 +160,7 @@ static int pin_files(void *data, uint32_t group, struct tn_files *files)
         snprintf(path, sizeof(path), "%s/a/file", engine->ledger.directory);
         assert_int_equal(tn_files_add(files, "file", path), TN_OK);
     }
-    return inner.pin_files(data, group, files);
+    return habit == PINS_NOTHING ? TN_OK : inner.pin_files(data, group, files);
 }
 
 static void unpin_files(void *data, uint32_t group)
@@ -268,6 +269,7 @@ static void a_report_names_the_function_at_fault(void **state)
     assert_report(OVERWRITES_AT_SYNC, 20, TN_ERROR_MACHINE, "covered() or a thread");
     assert_report(LOSES_STATE_AT_PIN, 20, TN_ERROR_MACHINE, "has changed in pin_files()");
     assert_report(LOADS_WITHOUT_READING, 20, TN_ERROR_MACHINE, "and read them");
+    assert_report(PINS_NOTHING, 20, TN_ERROR_MACHINE, "had got an empty directory");
     assert_report(OPENS_ONLY_ONCE, 20, TN_ERROR_MACHINE, "open() has failed after a crash");
 }
 
