@@ -2,6 +2,7 @@
 """Backups of a program's groups, and clusters that begin with data (tenure/backup.h)."""
 # needs: backup_member program_tenure
 # timeout: 240
+import base64
 import hashlib
 import http.client
 import itertools
@@ -298,7 +299,11 @@ def bad_input():
         expect(f"a_malformed_checkpoint_has_no_ids: {at}",
                tool("backup", "--verify", member.home / "bad"), "(1,", "ids can")
     (member.home / "nested" / "empty").mkdir(parents=True)
+    (member.home / "store").write_bytes(sealed(b"tnbackup" + whole[8:]))
+    expect("a_group_has_no_revision", tool("restore", path, "--data-dir", member.data,
+                                           "--bump-revision", "1"), "(2,", "leave out")
     for words, *parts in ((["restore", path, path], "INVALID", "same group"),
+                          (["restore", "store"], "INVALID", "key-value store"),
                           (["restore", "missing"], "NOT_FOUND", "missing"),
                           (["restore"], "INVALID", "1 to 256"),
                           (["pack", "out", "nested", 1], "INVALID", "no regular file"),
@@ -416,7 +421,13 @@ def stalled_clients():
         return wait_for(lambda: (response := request()).status == 200 and response)
 
     response = stall()
-    expect("values_go_on_during_a_backup", member.ask("add", 0, 1), "OK")
+    equal("values_go_on_during_a_backup",
+          [member.ask("add", 0, machine).split()[0] for machine in (1, 2)], ["OK"] * 2)
+    equal("its_files_stay_pinned", member.do("pinned"), [1])
+    slow = member.home / "slow"
+    slow.write_bytes(b"".join(base64.b64decode(json.loads(line)["blob"]) for line in response))
+    equal("it_has_none_of_these_values", counts_in(slow)[:2], [40, 0])
+    response = stall()
     equal("the_port_sends_one_at_a_time", request().status, 503)
     expect("a_second_backup_waits", member.ask("backup", 0, "out", 1), "TIMEOUT", "another backup")
     response.close()

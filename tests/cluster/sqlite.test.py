@@ -212,6 +212,8 @@ def existing_database():
         rows = db.execute("SELECT * FROM pragma_page_size, pragma_auto_vacuum, (SELECT count(*) "
                           "FROM sqlite_schema WHERE name GLOB 'sqlite_stat*')").fetchall()
     suite.check("an_import_has_the_usual_settings", rows == [(4096, 0, 0)], rows)
+    shutil.copy(path, member.directory)
+    check_refused("a_file_over_that_of_a_member_is_refused", "--import", *member.words[1:])
 
 
 def migration():

@@ -93,6 +93,11 @@ REFUSED = (
     (f"{COUNTING} INSERT INTO t SELECT zeroblob(10000) FROM n;", "adds more than 33554432"),
     (f"{COUNTING} INSERT INTO t SELECT zeroblob(10000) FROM n CROSS JOIN t;", "temporary files"),
     (f"{COUNTING} INSERT INTO t SELECT zeroblob(10000) FROM n ORDER BY -i;", "temporary files"),
+    # Any limit ends an endless statement. These three end by themselves, a little above the limit.
+    (f"{COUNTING} INSERT INTO t SELECT count(*) FROM (SELECT i FROM n LIMIT 4000000);", "steps"),
+    (f"{COUNTING} INSERT INTO t SELECT zeroblob(100000) FROM n LIMIT 340;", "adds more than"),
+    (f"{COUNTING} INSERT INTO t SELECT zeroblob(99999) FROM n CROSS JOIN t LIMIT 750;",
+     "temporary files"),
     (f"{PATHS} INSERT INTO t SELECT count(*) FROM n;", "at most 262144"),
     (f"{COUNTING} INSERT INTO t SELECT json_group_array(hex(zeroblob(999))) FROM n;", "262144"),
     ("INSERT INTO t VALUES (randomblob(1e12));", "at most 262144"),
