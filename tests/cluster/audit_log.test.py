@@ -234,6 +234,13 @@ def put_and_leave(client, key):
     client.http("GET", "/v1/status")
 
 
+def suspend(processes):
+    """Threads may run for a while after the signal was sent, so this waits for the stop."""
+    for process in processes:
+        process.send_signal(signal.SIGSTOP)
+        assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
+
+
 def clients_that_have_gone():
     file = SCRATCH / "gone.log"
     three = cluster.Cluster(3, scratch=SCRATCH)
@@ -247,8 +254,7 @@ def clients_that_have_gone():
         return [line["outcome"] for line in lines_of(file)
                 if line["keys"] == puts(key) and line["address"] == "127.0.0.1"]
 
-    for other in others:
-        other.send_signal(signal.SIGSTOP)
+    suspend(others)
     put_and_leave(client, "gone")
     for other in others:
         other.send_signal(signal.SIGCONT)
@@ -256,8 +262,7 @@ def clients_that_have_gone():
     is_there = "kvs" in client.must("kv/range", key=text("gone"))
     suite.check("the_write_of_a_client_that_has_gone_has_its_outcome",
                 found in (["unknown"], ["ok" if is_there else "failed"]), found)
-    for other in others:
-        other.send_signal(signal.SIGSTOP)
+    suspend(others)
     put_and_leave(client, "stopped")
     member.terminate()
     member.wait()
@@ -300,6 +305,12 @@ def a_full_disk():
     long_lines(store, 5)
     suite.check("lost_lines_are_counted", wait_for(
         lambda: (metric(store, "lines"), metric(store, "lost_lines")) == (1, 4)), store.log())
+
+    def noted():
+        return sum(line["count"] for line in lines_of(inside / "audit.log")
+                   if line["method"] == "LostLines")
+
+    assert wait_for(lambda: noted() == 4), store.log()  # then the member has no more to write
     suite.check("no_line_is_torn", (inside / "audit.log").read_bytes().endswith(b"}\n"))
     with contextlib.suppress(OSError), open(inside / "audit.log", "ab", 0) as file:
         file.write(b" " * (-file.tell() % 4096))  # not even a short line fits now
@@ -310,8 +321,7 @@ def a_full_disk():
         lambda: b"audit log loses lines" in store.tenure("status")[1]), store.tenure("status"))
     suite.check("the_log_names_the_reason", "No space left" in store.log(), store.log())
     (inside / "other").unlink()
-    suite.check("the_file_gets_their_number", wait_for(lambda: 5 == sum(
-        line["count"] for line in lines_of(inside / "audit.log") if line["method"] == "LostLines")))
+    suite.check("the_file_gets_their_number", wait_for(lambda: noted() == 5))
     suite.check("the_warning_ends", wait_for(
         lambda: b"audit log" not in store.tenure("status")[1]))
     store.stop()

@@ -80,7 +80,7 @@ static uint64_t covered(void *data, uint32_t group)
 {
     (void)data, (void)group;
     if (!is_pinned && stored_slot != last_slot) {
-        FILE *file = fopen("state", "w");
+        FILE *file = fopen("state", "r+"); /* after a truncation, a kill would leave it empty */
         tn_assert(file != NULL);
         fprintf(file, "%llu %llu\n", last_slot, counts[1]);
         fclose(file);

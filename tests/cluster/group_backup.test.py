@@ -429,7 +429,7 @@ def stalled_clients():
     equal("it_has_none_of_these_values", counts_in(slow)[:2], [40, 0])
     response = stall()
     equal("the_port_sends_one_at_a_time", request().status, 503)
-    expect("a_second_backup_waits", member.ask("backup", 0, "out", 1), "TIMEOUT", "another backup")
+    expect("a_second_backup_waits", member.ask("backup", 0, "out", 3), "TIMEOUT", "another backup")
     response.close()
     suite.check("a_client_that_leaves_unpins", wait_for(lambda: member.do("pinned") == [0]))
     response = stall()

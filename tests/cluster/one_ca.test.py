@@ -137,7 +137,8 @@ def only_known_nodes_join():
     expect_refusal("a_new_member_waits_for_its_announcement", "c")
     must(f"members add c {address('c')}")
     expect_members("an_announced_member_joins", "abc")
-    assert wait_for(lambda: all(one["role"] == "voter" for one in members())), members()
+    assert wait_for(lambda: [(one["role"], one["may_stop"]) for one in members()] ==
+                    [("voter", True)] * 3), members()
 
     stop("b")
     must(f"members add w {address('w')}")

@@ -357,13 +357,14 @@ static void a_proposer_gets_the_reason_of_a_stuck_machine(void **state)
     assert_int_equal(propose(0, 'n'), TN_ERROR_TIMEOUT);
     assert_int_equal(result.cause, TN_ERROR_STALLED);
     options.machine = TN_MACHINE_NONE;
+    options.timeout_ns = 2 * TN_SECOND; /* the value needs a slot by then, even after an election */
     assert_int_equal(propose(0, 'n'), TN_ERROR_UNKNOWN);
     assert_int_equal(result.cause, TN_ERROR_STALLED);
     assert_non_null(strstr(result.why, "state machine 1 is stuck"));
     assert_non_null(strstr(result.why, "the tape is jammed"));
     char why[512];
     assert_int_equal(tn_group_backup(counters[0].group, TN_BINARY_DIR "/stuck.backup",
-                                     options.timeout_ns, NULL, why, sizeof(why)),
+                                     200 * TN_MILLISECOND, NULL, why, sizeof(why)),
                      TN_ERROR_TIMEOUT);
     assert_non_null(strstr(why, "the tape is jammed"));
 
