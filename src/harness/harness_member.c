@@ -112,7 +112,7 @@ static void report_execution(const struct tn__harness_member *member,
     OBJECT(member, own->slot,
            "two members have different %s after slot %" PRIu64
            ", whose value is %s. Member %c %s%s. %s %c %s%s. Look for a use of the clock, "
-           "random numbers, addresses, global variables, threads or the directory's name%s%s.",
+           "random numbers, addresses, global variables, threads or the directory's name%s%s%s.",
            own->digest != first->digest ? "digests" : "results", own->slot, shown,
            NAME(own->member), own->origin, own->was_proposer ? proposer : "",
            earlier(member, first), NAME(first->member), first->origin,
@@ -120,6 +120,9 @@ static void report_execution(const struct tn__harness_member *member,
            own->was_proposer != first->was_proposer ? ", or of `proposed_here`" : "",
            own->was_loaded || first->was_loaded
                ? ". Or a part of the state is neither stored nor in the digest"
+               : "",
+           program_of(member)->commit != NULL
+               ? ". Or execute() does not see the values since the last commit()"
                : "");
 }
 
@@ -360,7 +363,8 @@ static void crash_member(void *context, uint64_t restart_word)
     }
 }
 
-/* The world's crashes fall between two runs, so some are made here. */
+/* The simulator crashes members only between runs. So this wrapper sometimes crashes one just
+ * before commit(). */
 static int commit(void *data, uint32_t group, uint64_t slot)
 {
     struct tn__harness_member *member = data;
