@@ -27,7 +27,7 @@ struct tn_lease; /* Opaque. */
 /* Which members know the owner of a name. */
 enum tn_observe {
     TN_OBSERVE_ONLINE = 0, /* all connected members (the default) */
-    TN_OBSERVE_OWNER,      /* the owner only; the others know that they do not own it */
+    TN_OBSERVE_OWNER,      /* no announcement: another member knows only its own vote */
     TN_OBSERVE_RETURNING,  /* all members; one that connects again is told at once */
 };
 

@@ -371,7 +371,7 @@ TN_EXPORT const char *tn_node_options_help(void);
  *   TN_ERROR_NOT_MEMBER      the data directory is empty, and no member has admitted this node yet
  *   TN_ERROR_DAMAGED         the node file is damaged or missing: this member must not vote again
  *   TN_ERROR_LOCKED          another process uses the data directory
- *   TN_ERROR_NOT_EMPTY       the directory belongs to another cluster or node, or holds other files
+ *   TN_ERROR_NOT_EMPTY       the directory belongs to another cluster or node
  *   TN_ERROR_WRONG_CONFIGURATION   the directory belongs to a cluster with other members
  *   TN_ERROR_VERSION         the version that wrote the directory is not supported
  *   TN_ERROR_DISK_FULL, TN_ERROR_READ_ONLY   the node file cannot be written
