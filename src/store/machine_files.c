@@ -453,6 +453,53 @@ static int load_list(struct tn_files *files, uint32_t key, const char *name)
     return error == TN_ERROR_NOT_FOUND || error == TN_ERROR_VERSION ? TN_OK : error;
 }
 
+struct inventory {
+    struct tn_files files;
+    uint32_t machine;
+    size_t found; /* listed files of that machine */
+};
+
+/* The machine's listed files with this name. NULL: with any name. */
+static size_t count_named(const struct inventory *inventory, const char *name)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < count_listed(&inventory->files); i++) {
+        const struct tn__machine_file *file = listed_file(&inventory->files, i);
+        count += file->machine == inventory->machine &&
+                 (name != NULL ? strcmp(file->name, name) == 0 : file->name[0] != '\0');
+    }
+    return count;
+}
+
+static bool note_listed_name(void *context, const char *name)
+{
+    struct inventory *inventory = context;
+    inventory->found += count_named(inventory, name);
+    return true;
+}
+
+/* No file is opened: it may be a hard link to one on which the engine has an fcntl() lock. */
+bool tn__files_inbox_is_whole(const struct tn__checkpoint_place *place,
+                              const struct tn__checkpoint_head *head, uint32_t machine)
+{
+    const struct tn__files *disk = &place->machines.files;
+    struct inventory inventory = {.machine = machine};
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__file inbox;
+    tn__checkpoint_name(name, head->group, "");
+    tn__files_init(&inventory.files, place, head->block_bytes);
+    int error = open_inbox(&place->machines, head, machine, false, &inbox);
+    error = error == TN_OK ? load_list(&inventory.files, head->group, name) : error;
+    if (error == TN_OK) {
+        error = disk->operations->list(disk->context, inbox, note_listed_name, &inventory);
+    }
+    bool is_whole =
+        error == TN_OK && inventory.found > 0 && inventory.found == count_named(&inventory, NULL);
+    close_if_open(disk, &inbox);
+    tn__files_clear(&inventory.files);
+    return is_whole;
+}
+
 /* Create an empty inbox, with the empty files that are listed from `first` on. */
 static int create_inbox(const struct tn_files *files, const struct tn__checkpoint_head *head,
                         size_t first)

@@ -90,6 +90,11 @@ int tn__files_find_inbox(const struct tn__checkpoint_place *place,
 bool tn__files_inbox_is_empty(const struct tn__checkpoint_place *place,
                               const struct tn__checkpoint_head *head, uint32_t machine);
 
+/* Does a machine's inbox still have each file that the group's checkpoint lists for it? False also
+ * if that lists none, or can't be read. */
+bool tn__files_inbox_is_whole(const struct tn__checkpoint_place *place,
+                              const struct tn__checkpoint_head *head, uint32_t machine);
+
 /* These three only free space. What they can't remove, the next start tries again. */
 
 void tn__files_remove_inbox(const struct tn__checkpoint_place *place,

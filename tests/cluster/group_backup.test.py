@@ -216,9 +216,8 @@ def second_cluster(old):
     a.stop()
 
     members = a, b, c = three()
-    for member in b, c:
-        shutil.copy(old[0].home / "state", member.home)
-        member.restart()
+    shutil.copy(old[0].home / "state", b.home)
+    b.restart()
     a.do("restore", *paths)
     b.do("restore", *reversed(paths))
     start(members, (0, 1))
@@ -267,10 +266,44 @@ def with_join():
     first, second = (f"127.0.0.1:{port}" for port in cluster.free_ports(2))
     a = Member("a", "--listen-peer", first)
     b = Member("b", "--listen-peer", second, "--join", first)
-    a.do("restore", packed(1))
+    a.do("restore", packed(5))
+    put_in_place(b, 9)
     start([b, a])
-    equal("a_member_that_joins_gets_the_files", b.counts()[0], 40)
+    equal("a_member_that_joins_gets_the_files_despite_newer_ones", b.counts()[0], 40)
     stop([a, b])
+
+
+def put_in_place(member, slot):
+    """Files with the count 7."""
+    (member.home / "state").write_text(f"{slot} 7\n")
+    member.restart()
+
+
+def files_in_place():
+    """Files of another import, or of another cluster from the same backup."""
+    path = packed(1)
+    member = Member()
+    put_in_place(member, 1)
+    member.do("restore", path)
+    start([member])
+    equal("a_restore_replaces_other_files_of_the_same_slot", member.counts()[0], 40)
+    member.stop()
+
+    members = a, b, c = three()
+    slots = 2**36 + 2, 2**36 + 2, 1
+    for member, slot in zip(members, slots):
+        put_in_place(member, slot)
+    a.do("restore", path)
+    start(members, ())
+    for member, slot in zip(members, slots):
+        expect(f"files_in_place_are_refused_at_{member.name}", member.ask("open", 0),
+               "NOT_EMPTY", f"slot {slot},", "Move them aside")
+    for member in members:
+        (member.home / "state").unlink()
+        member.restart()
+    start(members)
+    equal("without_them_all_get_the_backup", [m.counts()[0] for m in members], [40] * 3)
+    stop(members)
 
 
 def bad_input():
@@ -442,6 +475,7 @@ def stalled_clients():
 
 
 def main():
+    files_in_place()
     bad_input()
     ids_of_a_backup()
     mistakes_in_an_import()

@@ -174,8 +174,9 @@ static int make_with_group(const struct tn__tool *tool, const struct tn__restore
     if (!tool->json) {
         tn__cmd_print(stdout,
                       "%s has the state of the group. It founds a new cluster \"%s\": start your "
-                      "program there, and the other members with empty data directories. The "
-                      "program must use these ids: another group id opens an empty group\n",
+                      "program there, and the other members with empty data directories. All "
+                      "state machines must be empty. The program must use these ids: another group "
+                      "id opens an empty group\n",
                       restore->data_dir, restore->cluster);
     }
     return status;

@@ -150,7 +150,15 @@ static int recover(struct tn_group *group, struct tn__opening *opening, char *wh
     uint64_t *keep_slots = &opening->executor.checkpoints.keep_slots;
     *keep_slots = *keep_slots != 0 ? *keep_slots : opening->log.retain_slots;
     error = tn__opening_start(opening, &group->executor, &machine);
-    if (machine != 0) {
+    if (opening->stray_slot != 0) {
+        struct tn__text text;
+        tn__text_init(&text, why, why_size);
+        tn__text_add(&text,
+                     "state machine %u has files with the slot %llu, but this member is new in the "
+                     "group. Move them aside, and open it again. To begin with such files, use "
+                     "tn_backup_from_files()",
+                     machine, (unsigned long long)opening->stray_slot);
+    } else if (machine != 0) {
         tn__group_why_not_loaded(group, machine, error, "the checkpoint", why, why_size);
     } else if (error == TN_ERROR_VERSION) {
         tn__node_why(why, why_size, "the checkpoint " TN_WRITTEN_LATER);

@@ -168,14 +168,25 @@ static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *
     return error;
 }
 
-/* A restored machine keeps the slot `last` of its former log until it executes a value. Then
- * `covered` shows that it has the checkpoint's state only if it is that very slot, and not 0. A
- * higher slot of the former log means data that the old cluster has left. */
+/* A restored machine keeps the slot `last` of its former log until it executes a value. So far
+ * `covered` does not show whether it has the checkpoint's state, or data that was there before. */
 static bool may_lack_restored_state(const struct tn__checkpoint_head *head, uint64_t last,
                                     uint64_t covered)
 {
-    return last + TN_RESTORE_SKIPPED_SLOTS <= head->slot && covered < head->slot &&
-           (covered != last || last == 0);
+    return last + TN_RESTORE_SKIPPED_SLOTS <= head->slot && covered < head->slot;
+}
+
+/* A machine that has the slot `last` may have loaded the restored files just before a crash. Then
+ * the load can be repeated only if it has left all of them in the inbox. */
+static bool must_load_restored_files(const struct tn__checkpoint_target *target,
+                                     const struct tn__checkpoint_head *head, uint32_t machine,
+                                     uint64_t last, uint64_t covered)
+{
+    if (!may_lack_restored_state(head, last, covered)) {
+        return false;
+    }
+    return covered == last && last != 0 ? tn__files_inbox_is_whole(target->place, head, machine)
+                                        : !tn__files_inbox_is_empty(target->place, head, machine);
 }
 
 /* K6: if the machine's durable state is older than the slot `needed`, load the files that came with
@@ -186,8 +197,7 @@ static int load_files(struct tn__checkpoint_target *target, const struct tn__che
 {
     const struct tn_state_machine *machine = &target->machines[place];
     uint64_t covered = machine->covered(machine->data, target->group);
-    bool restores = may_lack_restored_state(head, needed, covered) &&
-                    !tn__files_inbox_is_empty(target->place, head, machine->id);
+    bool restores = must_load_restored_files(target, head, machine->id, needed, covered);
     if (covered < needed || restores) {
         char path[TN_FILES_PATH_BYTES];
         int error = tn__files_find_inbox(target->place, head, machine->id, path);
@@ -237,8 +247,11 @@ static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *t
         return TN_OK;
     }
     const struct tn_state_machine *machine = &target->machines[i];
+    bool is_of_former_log =
+        target->given[i] > last[i] &&
+        may_lack_restored_state(tn__checkpoint_head(from), last[i], target->given[i]);
     if (machine->covered != NULL && target->given[i] != 0 && target->given[i] >= last[i] &&
-        !may_lack_restored_state(tn__checkpoint_head(from), last[i], target->given[i])) {
+        !is_of_former_log) {
         return TN_OK;
     }
     int error = load_machine(from, target->group, machine);

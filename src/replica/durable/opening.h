@@ -30,6 +30,7 @@ struct tn__opening {
     struct tn__system_state state;
     bool has_state; /* the opening still owns `state`; later the executor does */
     struct tn_log_recovered recovered;
+    uint64_t stray_slot; /* covered() of a machine whose files were put in place; 0: none */
 };
 
 /* Read the checkpoint (K1). Errors: those of tn_log_options_complete() and of its file. */
@@ -39,7 +40,8 @@ int tn__opening_begin(struct tn__opening *opening, char *why, size_t why_size);
 size_t tn__opening_log_bytes(struct tn__opening *opening);
 /* Make the log machine in `memory`. Errors: as tn__recovery_begin() and tn__recovery_fill(). */
 int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now);
-/* Make the executor, and load its machines. Errors: as tn__executor_new() and _load(). */
+/* Make the executor, and load its machines. Errors: as tn__executor_new() and _load();
+ * TN_ERROR_NOT_EMPTY, with `stray_slot`. */
 int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor,
                       uint32_t *failed_machine);
 void tn__opening_end(struct tn__opening *opening);
