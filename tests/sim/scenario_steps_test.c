@@ -71,11 +71,12 @@ static void test_an_empty_promise_names_the_node_that_is_behind(void **state)
 {
     (void)state;
     expect_json(THIRD_IS_BEHIND "tenure node=3 token=8\ndeliver kind=prepare to=2\n",
-                "Node 2 promises ballot 8.1.3, but node 3 must first fetch committed slot 1.");
+                "Node 2 answers ballot 8.1.3 with Ignore for committed slot 1, which node 3 must "
+                "first fetch.");
     expect_json(THIRD_IS_BEHIND "tenure node=2 token=8\ndeliver kind=prepare to=3\n",
-                "Node 3 promises ballot 8.1.2, but must still catch up on slot 1.");
+                "Node 3 promises ballot 8.1.2 (Agree), but must still catch up on slot 1.");
     expect_json("cluster log=leased\ntenure node=1 token=7\ndeliver to=2\n",
-                "Node 2 promises ballot 7.1.1, and reports no uncommitted value.");
+                "Node 2 promises ballot 7.1.1 (Agree), and reports no uncommitted value.");
 }
 
 static void expect_step(const char *story, const char *step)
@@ -98,6 +99,13 @@ static void test_a_refusal_names_the_rule_that_refuses(void **state)
                 "8.1.3 is promised, which is higher. (V2)");
     expect_step("cluster\ncrash node=2\nrestart node=2\nadvance 3s\nacquire node=1\ndeliver to=2\n",
                 "because it may be below a promise from before the restart. (F2)");
+}
+
+static void test_a_late_answer_is_named(void **state)
+{
+    (void)state;
+    expect_step(ASKED "deliver\ndeliver from=2\ndeliver from=3\n",
+                "Node 1 ignores a late or duplicate answer, \"promise 1.1\". (P2)");
 }
 
 static void test_time_stops_at_the_last_step(void **state)
@@ -255,6 +263,7 @@ int main(void)
         cmocka_unit_test(test_settle_and_run_end_after_so_many_steps),
         cmocka_unit_test(test_an_empty_promise_names_the_node_that_is_behind),
         cmocka_unit_test(test_a_refusal_names_the_rule_that_refuses),
+        cmocka_unit_test(test_a_late_answer_is_named),
         cmocka_unit_test(test_time_stops_at_the_last_step),
         cmocka_unit_test(test_the_question_comes_first_and_the_answer_last),
         cmocka_unit_test(test_a_vote_without_a_commit_gets_its_reason),

@@ -79,6 +79,7 @@ void tn__story_do_propose(struct tn__story *story)
         tn__world_propose(story->world, story->node, 0, &commands[i], step, &proposal);
         tn__story_pass(story, 0);
     }
+    tn__story_note_window(story);
 }
 
 void tn__story_do_read(struct tn__story *story)
@@ -183,4 +184,5 @@ void tn__story_do_status(struct tn__story *story)
               tn__story_role(story, &log), NUMBER(log.committed), NUMBER(log.applied),
               NUMBER(log.proposed), BALLOT(log.promise), MEMBERS(log.voters));
     }
+    tn__story_note_status(story);
 }

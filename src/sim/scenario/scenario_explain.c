@@ -230,7 +230,8 @@ static void explain_lease_message(struct tn__story *story, const struct tn__worl
     case TN_MESSAGE_REFUSED:
         EXPLAIN(REFUSAL, "A2", "refuse~ to grant %s to node %u, because %s", lock, to,
                 tn_ballot_is_none(items[0].lease) ? "a higher ballot is promised"
-                                                  : "another lease is still valid");
+                                                  : PHRASE("the lease of node %u is still valid",
+                                                           tn_ballot_node(items[0].lease)));
         break;
     case TN_MESSAGE_RELEASE:
         EXPLAIN(REQUEST, "P6", "ask~ the others to clear lease %s", ballot);
@@ -316,13 +317,15 @@ static void explain_empty_promise(struct tn__story *story, const struct tn_log_m
                              ? tn__world_log_status(story->world, leader, 0).committed
                              : log->committed;
     if (log->committed > at_leader) {
-        EXPLAIN(ANSWER, "V1", "promise~ ballot %s, but node %u must first fetch committed %s",
-                ballot, leader + 1, slots_of(story, at_leader + 1, log->committed));
+        EXPLAIN(ANSWER, "V1",
+                "answer~ ballot %s with Ignore for committed %s, which node %u must first fetch",
+                ballot, slots_of(story, at_leader + 1, log->committed), leader + 1);
     } else if (log->committed < at_leader) {
-        EXPLAIN(ANSWER, "V1", "promise~ ballot %s, but must still catch up on %s", ballot,
+        EXPLAIN(ANSWER, "V1", "promise~ ballot %s (Agree), but must still catch up on %s", ballot,
                 slots_of(story, log->committed + 1, at_leader));
     } else {
-        EXPLAIN(ANSWER, "V1", "promise~ ballot %s, and report~ no uncommitted value", ballot);
+        EXPLAIN(ANSWER, "V1", "promise~ ballot %s (Agree), and report~ no uncommitted value",
+                ballot);
     }
 }
 
@@ -397,18 +400,18 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
         if (log.entries_count == 0) {
             explain_empty_promise(story, &log, frame->to);
         } else {
-            EXPLAIN(REQUEST, "V1", "promise~ ballot %s, and report~ %s", ballot, values);
+            EXPLAIN(REQUEST, "V1", "promise~ ballot %s (Agree), and report~ %s", ballot, values);
         }
         break;
     case TN_LOG_ABORT:
         EXPLAIN(REFUSAL, HERE->got_prepare ? "V1" : "V2",
-                "refuse~ ballot %s, because %s is promised, which is higher", ballot,
+                "refuse~ ballot %s (Abort), because %s is promised, which is higher", ballot,
                 BALLOT(log.promised));
         break;
     case TN_LOG_SUGGEST:
         EXPLAIN(REFUSAL, "V1",
-                "refuse~ ballot %s, because another run of node %u has used its number", ballot,
-                frame->to + 1);
+                "refuse~ ballot %s (Suggest), because another run of node %u has used its number",
+                ballot, frame->to + 1);
         break;
     case TN_LOG_ACCEPT:
         explain_accept(story, &log);
@@ -438,7 +441,8 @@ static void explain_log_message(struct tn__story *story, const struct tn__world_
         EXPLAIN(DETAIL, "R1", "ask~ the leader for a new read lease");
         break;
     case TN_LOG_LEASE_GRANT:
-        EXPLAIN(ANSWER, "R2", "grant~ node %u a read lease", frame->to + 1);
+        EXPLAIN(ANSWER, "R2", "grant~ node %u a read lease for %s s", frame->to + 1,
+                SECONDS(log.stamp));
         break;
     default:
         EXPLAIN(DETAIL, log.kind == TN_LOG_ASSIGNED ? "N4" : "R7", "send~ \"%s\"",
@@ -468,6 +472,9 @@ static void explain_end(struct tn__story *story, const struct tn__world_frame *f
     const char *label = tn__sequence_label(story->sequence, frame->arrow - 1);
     bool agrees = frame->kind == TN_MESSAGE_PROMISE || frame->kind == TN_MESSAGE_ACCEPTED;
     struct tn_log_message log;
+    if (arrived) {
+        HERE->arrived = frame->arrow;
+    }
     if (arrived && !frame->of_lease && frame->kind == TN_LOG_ACCEPTED &&
         tn__story_read(story, frame, &log)) {
         HERE->voted = log.slot_end - 1;
@@ -538,6 +545,7 @@ void tn__story_explain_sight(struct tn__story *story, const struct tn__sight *si
         }
         break;
     case TN_SIGHT_TURN_ENDED:
+        HERE->arrived = 0;
         if (HERE->voted != 0) {
             explain_vote(story, HERE->voted);
             HERE->voted = 0;

@@ -38,6 +38,7 @@ struct tn__story_node {
     bool disk_lies;      /* they are called durable, and are not */
     bool executor_waits; /* executions begin by a command of the story */
     bool got_prepare;    /* the last message of the log that it has received is a Prepare */
+    uint32_t arrived;    /* the `arrow` of the message that has arrived in this turn; 0: none */
     uint32_t state;      /* enum tn_log_state, as it was noted last */
     uint64_t voted;      /* the last slot of an Accepted that has arrived in this turn; 0: none */
     tn_time failed_at;   /* when its last attempt to get the lease failed; 0: one has begun since */
@@ -271,6 +272,10 @@ void tn__story_note(struct tn__story *story, const char *text);
 void tn__story_note_sight(struct tn__story *story, const struct tn__sight *sight);
 /* Note which owner of the lease story->node knows. */
 void tn__story_note_owner(struct tn__story *story);
+/* Note the timers of story->node's lease, and the state of its log. The node is up. */
+void tn__story_note_status(struct tn__story *story);
+/* Note if story->node leads, and its window is full. */
+void tn__story_note_window(struct tn__story *story);
 /* Move the notes into the result. */
 void tn__story_print_notes(struct tn__story *story);
 

@@ -121,7 +121,9 @@ void tn__story_do_place(struct tn__story *story)
         return;
     }
     give_order(story, &order);
-    NARRATE("C4", "An operator asks node %u to change the members of the group", story->node + 1);
+    NARRATE("C4", "An operator asks node %u to change the members of the group%s%s",
+            story->node + 1, order.added != NULL ? PHRASE(", adding %s", order.added) : "",
+            order.removed != NULL ? PHRASE(", removing %s", order.removed) : "");
 }
 
 static void print_members(struct tn__story *story, const char *of,

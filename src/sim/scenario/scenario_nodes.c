@@ -8,6 +8,7 @@
 #include "sim/scenario/scenario_internal.h"
 
 #define TENURE_NS (10 * TN_SECOND)
+#define SKEW_NS (1000 * TN_SECOND) /* between the clocks of a `skewed` cluster */
 #define SEGMENT_BYTES (8U << 20)
 #define ATTEMPTS_MAX 1000U
 #define ATTEMPT_NS (20 * TN_MILLISECOND)
@@ -89,10 +90,13 @@ static void connect(struct tn__story *story, uint32_t node)
 }
 
 /* All nodes start, and connect, before the story begins. */
-static void start_all(struct tn__story *story)
+static void start_all(struct tn__story *story, bool is_skewed)
 {
     story->muted = true;
     for (uint32_t i = 0; i < story->world->options.nodes_count; i++) {
+        if (is_skewed) {
+            tn__world_set_clock(story->world, i, (i + 1) * SKEW_NS);
+        }
         int error = tn__world_start(story->world, i);
         tn_assert(error == TN_OK);
     }
@@ -130,6 +134,7 @@ void tn__story_do_cluster(struct tn__story *story)
 {
     const char *log = tn__story_value(story, "log", NULL);
     bool has_spare = tn__story_value(story, "spare", NULL) != NULL;
+    bool is_skewed = tn__story_has(story, "skewed");
     uint32_t most = log != NULL || has_spare ? TN_WORLD_NODES_MAX : TN_MEMBERS_MAX;
     char why[256];
     if (story->nodes_count != 0) {
@@ -174,10 +179,12 @@ void tn__story_do_cluster(struct tn__story *story)
     story->lease_judge = story->has_leases ? tn__lease_judge_new(story->world) : NULL;
     story->zero = story->world->now + story->world->options.lease.tables[0].restart_wait_ns;
     begin_drawing(story);
-    start_all(story);
-    NARRATE(RULE("P4", "N2"),
-            "The cluster has %u nodes, and %s needs a majority of those that vote",
-            options.nodes_count, story->has_log ? "each value of its log" : "its lock");
+    start_all(story, is_skewed);
+    NARRATE(
+        RULE("P4", "N2"), "The cluster has %u nodes, and %s needs a majority of those that vote%s",
+        options.nodes_count, story->has_log ? "each value of its log" : "its lock",
+        options.modes[0] == TN_LOG_MODE_FREE && log != NULL ? "; any node may lead, without a lease"
+                                                            : "");
     tn__story_row(story);
 }
 

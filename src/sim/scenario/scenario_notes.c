@@ -1,10 +1,12 @@
 /* The notes of `tenure-sim play --explain`. A step has one sentence, which reports its most
  * important event. A note is an indented line after it, and reports a node's state. Notes are not
  * steps, so the playground does not show them. */
+#include <string.h>
+
 #include "log/log_machine.h"
 #include "sim/scenario/scenario_internal.h"
 
-#define FOUND_MAX 3U /* values that a note names */
+#define FOUND_MAX 3U /* uncommitted values that get a note each */
 
 void tn__story_note(struct tn__story *story, const char *text)
 {
@@ -39,6 +41,35 @@ void tn__story_note_owner(struct tn__story *story)
     }
 }
 
+static void note_timers(struct tn__story *story)
+{
+    tn_time local = tn__world_local(story->world, story->node);
+    const struct tn_lease_view view = tn__story_view(story, story->node);
+    const struct tn__lease_acceptor acceptor = tn__story_acceptor(story);
+    struct tn_lease_status status;
+    tn_lease_status(story->world->processes[story->node].lease, local, &status);
+    if (local < status.restart_wait_end) {
+        NOTE("votes on no lease for %s s: its restart wait ends at %s s",
+             SECONDS(status.restart_wait_end - local), WHEN(status.restart_wait_end));
+    }
+    if (view.owned != 0) {
+        NOTE("reads %s on its own clock, where its lease ends at %s", SECONDS(local),
+             SECONDS(view.deadline));
+    } else if (tn__lease_acceptor_is_live(&acceptor, local)) {
+        NOTE("reads %s on its own clock, where its grant ends at %s", SECONDS(local),
+             SECONDS(acceptor.deadline));
+    }
+}
+
+/* The step of `resume` has its own sentence, which would hide the node's votes. */
+static void note_vote(struct tn__story *story, const struct tn__world_frame *frame)
+{
+    bool is_vote = frame->kind == TN_MESSAGE_PROMISE || frame->kind == TN_MESSAGE_ACCEPTED;
+    if (is_vote && frame->arrow != 0) {
+        NOTE("answers at once with \"%s\"", tn__sequence_label(story->sequence, frame->arrow - 1));
+    }
+}
+
 static void note_failure(struct tn__story *story, const struct tn_notice *notice)
 {
     HERE->failed_at = story->world->now;
@@ -58,7 +89,7 @@ static void note_retry(struct tn__story *story)
 
 /* ---- Logs ------------------------------------------------------------------------------------ */
 
-/* A new leader's own acceptor reports its values too, but in no message. */
+/* The uncommitted values of story->node's own acceptor, which no message shows. */
 static void note_own_values(struct tn__story *story, uint64_t committed)
 {
     const struct tn_log *log = story->world->processes[story->node].groups[0].log;
@@ -67,9 +98,19 @@ static void note_own_values(struct tn__story *story, uint64_t committed)
     bool is_all;
     uint32_t count = tn__log_acceptor_report(&log->acceptor, tn__log_slots(log), committed + 1,
                                              committed, found, FOUND_MAX, &end, &is_all);
-    if (count > 0) {
-        NOTE("finds %s%s in its own log, accepted but not committed",
-             tn__story_values(story, found, count), is_all ? "" : " and more");
+    for (uint32_t i = 0; i < count; i++) {
+        NOTE("finds %s in its own log, accepted under ballot %s but not committed%s",
+             tn__story_values(story, &found[i], 1), BALLOT(found[i].ballot),
+             is_all || i + 1 < count ? "" : ", and more values");
+    }
+}
+
+void tn__story_note_window(struct tn__story *story)
+{
+    struct tn_log_status status = tn__world_log_status(story->world, story->node, 0);
+    uint32_t window = story->world->options.log.window_slots;
+    if (status.state == TN_LOG_STATE_UPDATING && status.proposed >= status.committed + window) {
+        NOTE("has %u values in flight, so its window is full", window);
     }
 }
 
@@ -97,6 +138,24 @@ static void note_state(struct tn__story *story)
 
 /* ---- What happens ---------------------------------------------------------------------------- */
 
+void tn__story_note_status(struct tn__story *story)
+{
+    if (story->has_changes) {
+        return; /* the node may have no part in the lease or the group */
+    }
+    if (story->has_leases) {
+        note_timers(story);
+    }
+    if (story->has_log) {
+        struct tn_log_status log = tn__world_log_status(story->world, story->node, 0);
+        NOTE("has promised %s, accepted up to slot %llu, and committed up to slot %llu",
+             tn_log_ballot_is_none(log.promise) ? "nothing"
+                                                : PHRASE("ballot %s", BALLOT(log.promise)),
+             NUMBER(log.proposed), NUMBER(log.committed));
+        note_own_values(story, log.committed);
+    }
+}
+
 void tn__story_note_sight(struct tn__story *story, const struct tn__sight *sight)
 {
     bool is_sent = sight->kind == TN_SIGHT_FRAME;
@@ -104,8 +163,13 @@ void tn__story_note_sight(struct tn__story *story, const struct tn__sight *sight
         HERE->failed_at = 0;
     } else if (sight->kind == TN_SIGHT_LEASE && sight->lease->kind == TN_NOTICE_FAILED) {
         note_failure(story, sight->lease);
+    } else if (sight->kind == TN_SIGHT_LEASE && sight->lease->kind == TN_NOTICE_OPENED &&
+               story->world->options.lease.tables[0].observe == TN_OBSERVE_OWNER) {
+        NOTE("sends no announcement, so no other node learns whether it has won");
     } else if (is_sent && sight->frame->of_lease && sight->frame->kind == TN_MESSAGE_PREPARE) {
         note_retry(story);
+    } else if (is_sent && sight->frame->of_lease && strcmp(story->verb, "resume") == 0) {
+        note_vote(story, sight->frame);
     } else if (story->has_log && (is_sent || sight->kind == TN_SIGHT_TURN_ENDED)) {
         note_state(story);
     }

@@ -299,6 +299,15 @@ static void tell_silences(struct tn__story *story, const char *const *words, siz
     }
 }
 
+/* The answer is named if the story has shown it. */
+static void explain_late_answer(struct tn__story *story, const char *rule)
+{
+    EXPLAIN(DETAIL, rule, "ignore~ a late or duplicate answer%s",
+            HERE->arrived == 0
+                ? ""
+                : PHRASE(", \"%s\"", tn__sequence_label(story->sequence, HERE->arrived - 1)));
+}
+
 static void tell_lease_counters(struct tn__story *story)
 {
     struct tn_lease_counters now;
@@ -311,7 +320,7 @@ static void tell_lease_counters(struct tn__story *story)
                 "give~ no answer during the restart wait, because a lease from "
                 "before the restart may still be valid");
     } else if (now.late > HERE->lease.late) {
-        EXPLAIN(DETAIL, "P2", "ignore~ a late or duplicate answer");
+        explain_late_answer(story, "P2");
     }
     if (now.accepted > HERE->lease.accepted) { /* A2: by itself, if it knows of no owner */
         tn__story_bar(story, TN_SEQUENCE_EXCLUSION, owner != 0 ? owner - 1 : story->node,
@@ -333,7 +342,7 @@ static void tell_turn(struct tn__story *story)
         tn_log_counters(story->world->processes[story->node].groups[0].log, &now);
         tell_silences(story, log_silences, COUNTERS(log), &now, &HERE->log);
         if (now.stale > HERE->log.stale) {
-            EXPLAIN(DETAIL, "N2", "ignore~ an answer that comes too late");
+            explain_late_answer(story, "N2");
         }
         HERE->log = now;
     }
