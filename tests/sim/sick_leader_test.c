@@ -372,12 +372,16 @@ static void E14_a_majority_that_cannot_catch_up_leads_without_the_sick_leader(vo
 static void try_laggards_that_stand_back(bool wins)
 {
     leave_followers_behind(&shapes[0], true);
+    const struct tn_log_event retain = {.kind = TN_LOG_EVENT_RETAIN,
+                                        .number = tn__world_log_status(world, 0, 0).retained};
     for (uint32_t i = 0; i < 3; i++) {
         tn__world_crash(world, i, TN_SIM_DISK_LOSE_ALL, 0);
         assert_int_equal(tn__world_start(world, i), TN_OK);
         tn__replica_here(world->processes[i].replica, 0)->stand_back_until =
             i == 0 && wins ? 0 : tn__world_local(world, i) + 3 * LEASE;
     }
+    /* A start finds the deleted slots again, as long as their segment exists. */
+    tn__world_log_event(world, 0, 0, retain);
     skip_link_tests();
     rest_for(LEASE / 4);
     for (uint32_t i = 1; i < 3; i++) {
