@@ -20,7 +20,8 @@
 /* What one machine at one node has executed. */
 struct record {
     _Atomic uint32_t count;
-    _Atomic uint64_t slot; /* this and the next two fields: of the last value */
+    _Atomic uint64_t slot; /* this and the next three fields: of the last value */
+    _Atomic uint32_t group;
     _Atomic char letter;
     _Atomic(void *) context;
     _Atomic uint32_t changes; /* calls of before_propose() */
@@ -34,6 +35,7 @@ static int execute(void *data, const struct tn_execution *execution)
 {
     struct record *record = data;
     record->slot = execution->slot;
+    record->group = execution->group;
     record->letter = *(const char *)execution->bytes;
     record->context = execution->context;
     record->count += 1;
@@ -106,6 +108,23 @@ static void a_value_goes_only_to_the_machine_of_its_id(void **state)
     }
 }
 
+static void one_machine_serves_several_groups(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    (void)propose(1, NULL);
+    assert_true(records[1][0].count == 1 && records[1][0].group == 0);
+    for (uint32_t i = 0; i < NODES; i++) {
+        const struct tn_state_machine same = {.id = 1, .data = &records[i][0], .execute = execute};
+        const struct tn_group_options options = {
+            .id = 7, .mode = TN_LOG_MODE_FREE, .machines = &same, .machines_count = 1};
+        assert_int_equal(tn_group_open(cluster.nodes[i].node, &options, &groups[i], NULL, 0),
+                         TN_OK);
+    }
+    (void)propose(1, NULL);
+    assert_true(records[1][0].count == 2 && records[1][0].group == 7);
+}
+
 static void a_value_for_id_0_gets_a_slot_and_no_machine(void **state)
 {
     (void)state;
@@ -152,6 +171,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_value_goes_only_to_the_machine_of_its_id, stop),
+        cmocka_unit_test_teardown(one_machine_serves_several_groups, stop),
         cmocka_unit_test_teardown(a_value_for_id_0_gets_a_slot_and_no_machine, stop),
         cmocka_unit_test_teardown(a_member_skips_the_values_of_a_machine_that_it_lacks, stop),
         cmocka_unit_test_teardown(only_the_proposer_gets_the_context, stop),
