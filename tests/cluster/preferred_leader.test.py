@@ -72,6 +72,10 @@ def returns_after(former_version):
 
 
 def a_move_is_undone_with_a_warning():
+    # The leader has restarted, and learns the priority of n1 when n1 competes for the lead.
+    before = version()
+    tool("leader", "move", "n1")
+    assert returns_after(before), logs()
     before = version()
     seen = tool("leader", "move", "n1")
     suite.check("the_tool_warns_that_a_move_will_not_last", seen[0] == 0 and WARNING in seen[2],
@@ -81,7 +85,7 @@ def a_move_is_undone_with_a_warning():
         suite.skip("the_log_has_the_warning_for_etcdctl", "etcdctl is not installed")
         return
     etcdctl = ["etcdctl", "--endpoints", three.endpoint(PREFERRED)]
-    target = re.search(r"(\w+), started, n2,", run([*etcdctl, "member", "list"])[1])[1]
+    target = re.search(r"(\w+), started, n1,", run([*etcdctl, "member", "list"])[1])[1]
     before, warnings = version(), three.log(PREFERRED).count(WARNING)
     seen = run([*etcdctl, "move-leader", target])
     suite.check("the_log_has_the_warning_for_etcdctl",
