@@ -25,9 +25,10 @@ configure = grep -qsx 'TN_ACROSS_FILES:BOOL=$1' build/CMakeCache.txt && test -f 
 FOR_TESTS := $(call configure,OFF)
 FOR_RELEASE := $(call configure,ON)
 TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
-# Without the unit tests that take minutes under ASan: `make asan` runs them.
+# Without the longest clusters, and without the unit tests that take minutes: `make asan` runs those.
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
-    ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test
+    ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
+    ^cluster/sick_ ^cluster/replacements ^cluster/derived_moves ^cluster/system_calls
 # What packaging/install.cmake installs, without tests, benchmarks and examples.
 INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared tenure_static \
     tenure_sim_shared
@@ -163,7 +164,7 @@ asan-runtime: setup ## the same without the simulator and the long tests
 	@cmake --preset asan --log-level=WARNING
 	@python3 tools/coverage.py --build build-asan --reset
 	@python3 tools/test.py --compile --build build-asan --set test --set ci --set ci-asan \
-		--only '$(RUNTIME_TESTS)'
+		--set long --only '$(RUNTIME_TESTS)'
 	@python3 tools/coverage.py --build build-asan --runtime
 
 asan-clusters: setup ## the set ci-asan under ASan and UBSan, without coverage, as .ci/run does it
