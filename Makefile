@@ -25,7 +25,7 @@ configure = grep -qsx 'TN_ACROSS_FILES:BOOL=$1' build/CMakeCache.txt && test -f 
 FOR_TESTS := $(call configure,OFF)
 FOR_RELEASE := $(call configure,ON)
 TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
-# Without the longest clusters, and without the unit tests that take minutes: `make asan` runs those.
+# Without the longest clusters and unit tests. `make asan` runs those unit tests.
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
     ^cluster/sick_ ^cluster/replacements ^cluster/derived_moves ^cluster/system_calls
