@@ -181,7 +181,9 @@ def watchdog():
                     all(is_pinged(cluster.PATIENCE) for _ in range(5)))
         waiting.leave()
         member = Member(env=variables)
-        wait_for(member.answers)
+        # The port answers earlier, but until the start has ended the pings ignore the loop.
+        manager.settimeout(cluster.PATIENCE)
+        assert any(manager.recv(1000) == b"READY=1\nSTATUS=" for _ in range(1000))
         tasks = pathlib.Path(f"/proc/{member.process.pid}/task")
         loop = wait_for(lambda: next((int(task.name) for task in tasks.iterdir()
                                       if "poll" in (task / "wchan").read_text()), 0), 2)
