@@ -91,9 +91,13 @@ def leaders(members):
                 [(name, "voter") for name in "abc"], a.node.members())
     first = wait_for(a.group.leader)
     second = next(name for name in members if name != first)
+    error = raised(tenure.Error, lambda: members[first].group.hand_over("nobody"))
+    suite.check("the_successor_must_be_a_member", error is not None, error)
     members[first].group.hand_over(second)
-    suite.check("the_leader_hands_over", wait_for(
-        lambda: members[second].group.leads() and a.group.leader() == second))
+    # lease.md, H1: "the successor has a head start, but another node can still win".
+    suite.check("the_leader_hands_over", wait_for(lambda: any(
+        one.group.leads() and a.group.leader() == name
+        for name, one in members.items() if name != first)), (first, a.group.leader()))
     error = raised(tenure.Error, members[first].group.hand_over)
     suite.check("no_other_member_can", error is not None, error)
 
