@@ -82,6 +82,7 @@ bool tn__story_step(struct tn__story *story)
 {
     const struct tn__violations *found = &story->world->violations;
     if (story->draft.weight == TN__STORY_NOTHING) {
+        tn__story_print_notes(story); /* they are older than the next step */
         return false;
     }
     uint32_t told = story->steps_count == 0 ? 0 : story->steps[story->steps_count - 1].violations;
@@ -275,6 +276,10 @@ static void explain_lease(struct tn__story *story, const struct tn_notice *notic
         EXPLAIN(DETAIL, "A3", "learn~ that %s is free", lock);
         break;
     case TN_NOTICE_FAILED:
+        if (notice->reason == TN_REASON_NO_QUORUM) {
+            EXPLAIN(REFUSAL, "P5", "give~ up the attempt, because no majority has agreed in time");
+            break;
+        }
         EXPLAIN(REFUSAL, "P5", "must wait and try again, because %s",
                 notice->reason == TN_REASON_OUTBID      ? "another ballot was higher"
                 : notice->reason == TN_REASON_CONTENDED ? "another lease is still valid"

@@ -46,6 +46,8 @@ struct tn__story_node {
     tn_time asked_at;              /* when that was first sent */
     struct tn_log_ballot prepared; /* of its last Prepare of the log */
     tn_time prepared_at;           /* when that was first sent */
+    struct tn_ballot expired;      /* the expired grant that it held before this lease event */
+    const char *occasion;          /* that event, in words; NULL: there is nothing to note */
 
     uint32_t bars[TN_SEQUENCE_BARS_END]; /* of the drawing, by kind: its number + 1; 0: none */
     char role[80];                       /* in the log, as it was printed last */

@@ -70,11 +70,36 @@ static void note_vote(struct tn__story *story, const struct tn__world_frame *fra
     }
 }
 
+/* Call it before a lease event. note_cleared() then reports what the event has done. */
+static void find_expired(struct tn__story *story, const struct tn_event *event)
+{
+    const struct tn__lease_acceptor acceptor = tn__story_acceptor(story);
+    if (acceptor.deadline == 0 || tn__lease_acceptor_is_live(&acceptor, event->now)) {
+        return;
+    }
+    uint32_t kind = event->items_count > 0 ? event->items[0].kind : 0;
+    HERE->expired = acceptor.accepted;
+    HERE->occasion = event->kind == TN_EVENT_TIMER ? "by its timer"
+                     : kind == TN_MESSAGE_PREPARE  ? "at a Prepare"
+                     : kind == TN_MESSAGE_ACCEPT   ? "at an Accept"
+                                                   : NULL;
+}
+
+static void note_cleared(struct tn__story *story)
+{
+    if (HERE->occasion != NULL && tn__world_runs(story->world, story->node) &&
+        !tn_ballot_equal(tn__story_acceptor(story).accepted, HERE->expired)) {
+        NOTE("has cleared the expired grant %s %s", BALLOT(HERE->expired), HERE->occasion);
+    }
+    HERE->occasion = NULL;
+}
+
+/* The step's sentence reports a timeout, unless a weightier event hides it. */
 static void note_failure(struct tn__story *story, const struct tn_notice *notice)
 {
     HERE->failed_at = story->world->now;
-    if (notice->reason == TN_REASON_NO_QUORUM) {
-        NOTE("gives up its attempt, because no majority has agreed in time");
+    if (notice->reason == TN_REASON_NO_QUORUM && story->draft.weight > TN__STORY_REFUSAL) {
+        NOTE("has given up its attempt, because no majority has agreed in time");
     }
 }
 
@@ -159,8 +184,11 @@ void tn__story_note_status(struct tn__story *story)
 void tn__story_note_sight(struct tn__story *story, const struct tn__sight *sight)
 {
     bool is_sent = sight->kind == TN_SIGHT_FRAME;
+    note_cleared(story);
     if (sight->kind == TN_SIGHT_STARTED) {
         HERE->failed_at = 0;
+    } else if (sight->kind == TN_SIGHT_LEASE_EVENT && story->has_leases) {
+        find_expired(story, sight->lease_event);
     } else if (sight->kind == TN_SIGHT_LEASE && sight->lease->kind == TN_NOTICE_FAILED) {
         note_failure(story, sight->lease);
     } else if (sight->kind == TN_SIGHT_LEASE && sight->lease->kind == TN_NOTICE_OPENED &&
