@@ -14,6 +14,7 @@
 #include "base/random.h"
 #include "node/node_internal.h"
 #include "support/group_cluster.h"
+#include "support/show.h"
 
 static struct group_cluster cluster;
 
@@ -68,6 +69,8 @@ static void K1_a_start_loads_the_checkpoint_and_executes_the_rest(void **state)
     group_cluster_start_all(&cluster);
     assert_int_equal(save(0), 0);
     add_many(200);
+    SHOW("the log has slots %" PRIu64 " to %" PRIu64, status_of(0).log.retained,
+         status_of(0).log.committed);
     assert_int_equal(save(0), 0);
     struct tn_group_status status = status_of(0);
     assert_true(status.checkpoint_slot >= 200);
@@ -75,6 +78,8 @@ static void K1_a_start_loads_the_checkpoint_and_executes_the_rest(void **state)
     assert_int_equal(status.log_bytes, 0);
     assert_int_equal(status.checkpoint_obstacle, TN_CHECKPOINT_NO_OBSTACLE);
     assert_int_equal(status.log.retained, status.checkpoint_slot + 1 - 10);
+    SHOW("after a checkpoint, it keeps %" PRIu64 " slots, from %" PRIu64 " on",
+         status.checkpoint_slot + 1 - status.log.retained, status.log.retained);
     assert_int_equal(save(0), 0); /* it is there already */
     assert_int_equal(atomic_load(&cluster.counters[0].saves), 1);
     char byte;
@@ -86,6 +91,8 @@ static void K1_a_start_loads_the_checkpoint_and_executes_the_rest(void **state)
     add_many(1);
     assert_int_equal(atomic_load(&cluster.counters[0].loads), 1);
     assert_int_equal(atomic_load(&cluster.counters[0].sums['x' - 'a']), 206);
+    SHOW("after a restart with %u load(), the state has all %" PRIu64 " values",
+         cluster.counters[0].loads, cluster.counters[0].sums['x' - 'a']);
     assert_int_equal(status_of(0).checkpoint_slot, status.checkpoint_slot);
     group_cluster_end(&cluster);
 }
@@ -127,6 +134,8 @@ static void K1_a_log_that_grows_gets_a_checkpoint_by_itself(void **state)
         assert_true(cluster_patience(&since));
     }
     assert_true(status_of(0).log_bytes < 2 * sizeof(value));
+    SHOW("with values of %zu MiB, the group makes a checkpoint by itself at slot %" PRIu64,
+         sizeof(value) >> 20, status_of(0).checkpoint_slot);
     group_cluster_end(&cluster);
 }
 

@@ -15,6 +15,7 @@
 #include <tenure/group.h>
 
 #include "support/node_cluster.h"
+#include "support/show.h"
 
 #define MEMBERS 3U
 
@@ -335,8 +336,13 @@ static void K1_a_truncation_deletes_only_what_the_machine_covers(void **state)
     assert_int_equal(reopen(0), TN_OK);
     await_equal();
     assert_int_equal(databases[0].executed, MANY);
+    SHOW("after a crash, covered() returns %" PRIu64 ": only the %" PRIu64
+         " later values are executed again",
+         durable, databases[0].executed);
 
     truncate_all_of(0);
+    SHOW("covered() returns %" PRIu64 ", and the truncated log begins at slot %" PRIu64,
+         databases[0].slot, status_of(0).log.retained);
     databases[0].slot -= 1;
     assert_int_equal(reopen(0), TN_ERROR_OUT_OF_DATE);
     assert_non_null(strstr(why, "the log was truncated"));

@@ -18,6 +18,7 @@
 
 #include "support/ledger.h"
 #include "support/node_cluster.h"
+#include "support/show.h"
 
 #define MEMBERS 3U
 #define KEEP_SLOTS 8U
@@ -286,11 +287,15 @@ static void K6_a_member_that_is_behind_gets_the_files(void **state)
 {
     (void)state;
     leave_behind();
+    SHOW("c has stopped with the balance %" PRIu64 "; the log of a now begins at slot %" PRIu64,
+         members[2].ledger.state.balances[1], status_of(0).log.retained);
     members[0].further_name = members[1].further_name = "a name with spaces, ä and \\";
     start(2);
     add(1);
     assert_int_equal(balance_at(2), MANY + 2);
     assert_int_equal(members[2].loads, 1);
+    SHOW("c returns, and runs on after %u load_files() with the balance %" PRIu64, members[2].loads,
+         balance_at(2));
     uint32_t sender = members[0].pins > 0 ? 0 : 1;
     cluster_await_log(&cluster, sender, "finished sending a snapshot to");
     cluster_await_log(&cluster, 2, "finished receiving a snapshot from");
@@ -303,6 +308,8 @@ static void K6_a_member_that_is_behind_gets_the_files(void **state)
     cluster_stop(&cluster, 1);
     assert_int_equal(members[0].pins + members[1].pins, 1);
     assert_int_equal(members[0].unpins + members[1].unpins, 1);
+    SHOW("%s has sent its files between %u pin_files() and %u unpin_files()",
+         cluster.nodes[sender].name, members[sender].pins, members[sender].unpins);
 }
 
 static void K6_a_start_finishes_an_interrupted_load_without_the_sender(void **state)
@@ -419,9 +426,12 @@ static void a_group_can_wait_for_a_machine_that_it_lacks(void **state)
     cluster_await_log(&cluster, 2, "Open the group with that machine");
     assert_int_equal(status_of(2).halt, TN_HALT_MACHINE);
     assert_true(status_of(2).executed + 3 <= status_of(0).executed);
+    SHOW("without machine 1, c waits at slot %" PRIu64 ", while a is at slot %" PRIu64,
+         status_of(2).executed, status_of(0).executed);
     assert_int_equal(tn_group_close(members[2].group), TN_OK);
     assert_int_equal(try_open(2, 1, true), TN_OK);
     assert_int_equal(balance_at(2), 3);
+    SHOW("reopened with machine 1, c executes the %" PRIu64 " values", balance_at(2));
 }
 
 static void *start_founder(void *unused)

@@ -11,6 +11,7 @@
 
 #include "node/group/node_groups.h"
 #include "support/group_cluster.h"
+#include "support/show.h"
 
 static struct group_cluster cluster; /* too large for a stack */
 
@@ -82,6 +83,8 @@ static void S1_all_members_know_the_leader_by_one_version_also_after_a_restart(v
     uint32_t leader = await_leader(&version);
     for (uint32_t i = 0; i < 3; i++) {
         struct tn_leader known = await_version(i, version);
+        SHOW("%s knows leader %s, version %" PRIu64, cluster.cluster.nodes[i].name, known.name,
+             known.version);
         assert_int_equal(known.version, version);
         assert_int_equal(known.node, cluster.cluster.nodes[leader].node->config.ids[leader]);
         assert_string_equal(known.name, cluster.cluster.nodes[leader].name);
@@ -90,7 +93,10 @@ static void S1_all_members_know_the_leader_by_one_version_also_after_a_restart(v
     uint32_t other = (leader + 1) % 3;
     group_cluster_stop(&cluster, other);
     group_cluster_start(&cluster, other);
-    assert_true(await_version(other, version).version >= version);
+    struct tn_leader kept = await_version(other, version);
+    assert_true(kept.version >= version);
+    SHOW("%s restarts, and knows leader %s, version %" PRIu64, cluster.cluster.nodes[other].name,
+         kept.name, kept.version);
     group_cluster_end(&cluster);
 }
 
@@ -180,6 +186,10 @@ static void S3_programs_hear_of_each_change_before_and_after_it(void **state)
                              k % 2 == 0 ? former : change[-1].former.version);
             assert_true(change->leader.version > change->former.version);
             assert_true(change->leader.name[0] != '\0');
+            SHOW("on_leader() at %c, %s the change from version %" PRIu64 " to %" PRIu64
+                 ": leader %s",
+                 (int)('a' + i), change->is_made ? "after" : "before", change->former.version,
+                 change->leader.version, change->leader.name);
         }
     }
 }

@@ -13,6 +13,7 @@
 #include <tenure/group.h>
 
 #include "support/node_cluster.h"
+#include "support/show.h"
 
 #define NODES 2U
 #define MACHINES 2U /* their ids are 1 and 2 */
@@ -71,6 +72,7 @@ static void start(uint32_t second_has)
                                                  .machines_count = i == 0 ? MACHINES : second_has};
         assert_int_equal(tn_group_open(cluster.nodes[i].node, &options, &groups[i], NULL, 0),
                          TN_OK);
+        SHOW("machines at %s: %u", cluster.nodes[i].name, options.machines_count);
     }
 }
 
@@ -81,6 +83,25 @@ static int stop(void **state)
     return 0;
 }
 
+static void show_slot(uint32_t node, uint64_t slot, const uint32_t counts_before[MACHINES])
+{
+    const char *name = cluster.nodes[node].name;
+    bool is_skipped = true;
+    for (uint32_t i = 0; i < MACHINES; i++) {
+        const struct record *record = &records[node][i];
+        if (record->count > counts_before[i]) {
+            SHOW("  %s: machine %u executes slot %" PRIu64
+                 " of group %u as its value %u, %s context",
+                 name, i + 1, record->slot, record->group, record->count,
+                 record->context != NULL ? "with the" : "without a");
+            is_skipped = false;
+        }
+    }
+    if (is_skipped) {
+        SHOW("  %s: no machine executes slot %" PRIu64, name, slot);
+    }
+}
+
 /* Propose "a" at node 0, and wait until node 1 has executed its slot too. Returns the slot. */
 static uint64_t propose(uint32_t machine, void *context)
 {
@@ -88,10 +109,16 @@ static uint64_t propose(uint32_t machine, void *context)
         .machine = machine, .timeout_ns = CLUSTER_PATIENCE_NS, .context = context};
     struct tn_proposal_result result;
     struct tn_group_status status = {0};
+    const uint32_t counts[NODES][MACHINES] = {{records[0][0].count, records[0][1].count},
+                                              {records[1][0].count, records[1][1].count}};
     assert_int_equal(tn_group_propose_wait(groups[0], "a", 1, &options, NULL, 0, &result), TN_OK);
     for (tn_time since = 0; status.executed < result.slot;) {
         assert_true(cluster_patience(&since));
         assert_int_equal(tn_group_status(groups[1], &status), TN_OK);
+    }
+    SHOW("a proposes a value for machine %u, and gets slot %" PRIu64, machine, result.slot);
+    for (uint32_t i = 0; i < NODES; i++) {
+        show_slot(i, result.slot, counts[i]);
     }
     return result.slot;
 }
@@ -167,6 +194,68 @@ static void before_propose_changes_the_value_once_for_all_members(void **state)
     assert_int_equal(records[1][1].changes, 0);
 }
 
+static uint32_t pinned_count;
+static _Atomic uint32_t saved_count;
+
+static void *pin(void *data, uint32_t group)
+{
+    (void)group;
+    pinned_count = ((struct record *)data)->count;
+    return &pinned_count;
+}
+
+static void unpin(void *data, void *pinned)
+{
+    (void)data;
+    (void)pinned;
+}
+
+/* Writes only after the machine has executed one more value. */
+static int save_late(void *data, void *pinned, struct tn_checkpoint *to)
+{
+    const struct record *record = data;
+    const struct tn_propose_options options = {.machine = 1, .timeout_ns = CLUSTER_PATIENCE_NS};
+    saved_count = *(const uint32_t *)pinned;
+    int error = tn_group_propose(groups[0], "a", 1, &options, NULL, NULL, NULL);
+    for (tn_time since = 0; error == TN_OK && record->count == saved_count;) {
+        error = cluster_patience(&since) ? TN_OK : TN_ERROR_TIMEOUT;
+    }
+    return error == TN_OK ? tn_checkpoint_write(to, pinned, sizeof(pinned_count)) : error;
+}
+
+static int load(void *data, uint32_t group, struct tn_checkpoint *from)
+{
+    uint32_t count = 0;
+    size_t bytes;
+    (void)group;
+    int error = tn_checkpoint_read(from, &count, sizeof(count), &bytes);
+    ((struct record *)data)->count = count;
+    return error;
+}
+
+static void values_are_executed_while_a_pinned_state_is_saved(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    struct record *record = &records[0][0];
+    const struct tn_state_machine machine = {.id = 1,
+                                             .data = record,
+                                             .execute = execute,
+                                             .pin = pin,
+                                             .unpin = unpin,
+                                             .save = save_late,
+                                             .load = load};
+    const struct tn_group_options options = {
+        .mode = TN_LOG_MODE_FREE, .machines = &machine, .machines_count = 1};
+    assert_int_equal(tn_group_close(groups[0]), TN_OK);
+    assert_int_equal(tn_group_open(cluster.nodes[0].node, &options, &groups[0], NULL, 0), TN_OK);
+    (void)propose(1, NULL);
+    assert_int_equal(tn_group_checkpoint(groups[0], CLUSTER_PATIENCE_NS), TN_OK);
+    SHOW("save() at a writes the state pinned after value %u; meanwhile value %u is executed",
+         saved_count, record->count);
+    assert_true(saved_count == 1 && record->count == 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +265,7 @@ int main(void)
         cmocka_unit_test_teardown(a_member_skips_the_values_of_a_machine_that_it_lacks, stop),
         cmocka_unit_test_teardown(only_the_proposer_gets_the_context, stop),
         cmocka_unit_test_teardown(before_propose_changes_the_value_once_for_all_members, stop),
+        cmocka_unit_test_teardown(values_are_executed_while_a_pinned_state_is_saved, stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,6 +15,7 @@
 #include "node/node_internal.h"
 #include "os/clock.h"
 #include "support/group_cluster.h"
+#include "support/show.h"
 
 enum { A, B, C, D };
 
@@ -146,6 +147,12 @@ static void count_reports(struct tn_group *group, const struct tn_group_members 
 {
     (void)data;
     struct tn_group_status status;
+    char names[TN_MEMBERS_MAX + 1];
+    write_names(members, names);
+    if (members->is_settled) {
+        SHOW("on_members() reports %s to a node %s the group", names,
+             members->is_member ? "in" : "outside");
+    }
     reports_of_leaving += members->has_left && tn_group_status(group, &status) == TN_OK &&
                           status.halt == TN_HALT_LEFT;
     reports_of_joining += members->is_member && members->count == 4 && members->is_settled;
@@ -558,6 +565,17 @@ static void a_program_cancels_the_changes_of_a_group_and_of_a_member(void **stat
     group_cluster_end(&cluster);
 }
 
+static struct tn_members show_members(uint32_t index, const char *when)
+{
+    const struct cluster_node *at = &cluster.cluster.nodes[index];
+    struct tn_members members;
+    assert_int_equal(tn_node_members(at->node, &members), TN_OK);
+    SHOW("%s %s knows %u members and the cluster id %02x%02x...; its options list %u", at->name,
+         when, members.count, members.cluster_id[0], members.cluster_id[1],
+         at->options.members_count);
+    return members;
+}
+
 static void a_program_adds_a_member_before_it_starts(void **state)
 {
     (void)state;
@@ -584,6 +602,15 @@ static void a_program_adds_a_member_before_it_starts(void **state)
     group_cluster_start(&cluster, D);
     await_members(D, "abd");
     assert_int_equal(group_cluster_add(&cluster, D, 'n', 1), 8);
+    const struct tn_members joined = show_members(D, "has joined, and");
+    for (uint32_t i = A; i <= D; i++) {
+        cluster_stop(&cluster.cluster, i);
+        cluster.groups[i] = NULL;
+    }
+    cluster_start(&cluster.cluster, A);
+    members = show_members(A, "restarts alone, and still");
+    assert_int_equal(members.count, 4);
+    assert_memory_equal(members.cluster_id, joined.cluster_id, sizeof(joined.cluster_id));
     group_cluster_end(&cluster);
 }
 

@@ -17,6 +17,7 @@
 #include <tenure/group.h>
 
 #include "support/node_cluster.h"
+#include "support/show.h"
 
 #define NODES 3U
 #define BATCH 100U
@@ -33,6 +34,7 @@ struct counter {
     _Atomic uint32_t preparations;
     _Atomic uint32_t held;      /* the preparation of this number waits; 0: none does */
     _Atomic uint64_t conflicts; /* of the last preparation */
+    _Atomic uint64_t seen;      /* `number` at the last preparation */
     _Atomic size_t bytes;       /* of the last value that was executed */
     _Atomic int error;          /* prepare_value() returns it */
     _Atomic bool is_stuck;
@@ -71,6 +73,7 @@ static int prepare_value(void *data, const struct tn_preparation *preparation)
     struct counter *counter = data;
     uint64_t value[VALUE_BYTES_MAX / 8 + 1] = {counter->number + 1};
     counter->conflicts = preparation->conflicts;
+    counter->seen = counter->number;
     uint32_t number = ++counter->preparations;
     for (tn_time since = 0; counter->held == number && cluster_patience(&since);) {
     }
@@ -217,7 +220,12 @@ static void N7_members_that_race_lose_no_update(void **state)
         assert_true(outcome > 0 || outcome == TN_ERROR_CONFLICT);
         executed += outcome > 0;
     }
-    assert_int_equal(propose(0, 'n'), executed + 1);
+    SHOW("%u members race for the next number: %" PRId64 " values executed, %u lost updates", NODES,
+         executed, faults);
+    int64_t next = propose(0, 'n');
+    assert_int_equal(next, executed + 1);
+    SHOW("prepare_value() reads the state %" PRIu64 ", and turns the request \"n\" into %" PRId64,
+         counters[0].seen, next);
 }
 
 /* Node 1 commits a value during each of the first `count` preparations of a call at node 0. */

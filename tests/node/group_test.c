@@ -15,6 +15,7 @@
 
 #include "os/clock.h"
 #include "support/group_cluster.h"
+#include "support/show.h"
 #include "support/slow_build.h"
 
 /* Proposals at once: more than memory keeps. */
@@ -74,6 +75,7 @@ struct flood {
      * it was proposed. On a slow machine only. */
     _Atomic uint32_t unknown;
     _Atomic uint32_t busy;
+    _Atomic uint64_t first_slot;
     _Atomic uint64_t last_slot;
     _Atomic bool disordered;
 };
@@ -87,6 +89,9 @@ static void on_flood(void *data, const struct tn_proposal_result *result)
         atomic_fetch_add(&flood->failed, 1);
     } else {
         uint64_t before = atomic_exchange(&flood->last_slot, result->slot);
+        if (before == 0) {
+            atomic_store(&flood->first_slot, result->slot);
+        }
         if (before >= result->slot) {
             atomic_store(&flood->disordered, true);
         }
@@ -158,6 +163,9 @@ static void N5_a_batch_gets_a_slot_and_a_result_each(void **state)
     assert_false(flood.disordered);
     group_cluster_await_equal(&cluster, 101 - flood.unknown);
     assert_true(cluster.counters[2].sums[1] >= 200 - 2 * flood.unknown);
+    SHOW("one batch of \"%s\" at b gets %u results, for slots %" PRIu64 " to %" PRIu64,
+         (const char *)values[0].bytes, flood.done, flood.first_slot, flood.last_slot);
+    SHOW("the machine at c has the sum %" PRIu64, cluster.counters[2].sums[1]);
     group_cluster_end(&cluster);
 }
 
@@ -454,6 +462,8 @@ static void several_groups_share_one_node_and_log(void **state)
         struct tn_proposal_result result;
         assert_int_equal(tn_group_propose_wait(more[g % 3][g], "x", 1, &options, NULL, 0, &result),
                          0);
+        SHOW("%s proposes in group %u: slot %" PRIu64 " of that group",
+             cluster.cluster.nodes[g % 3].name, 100 + g, result.slot);
     }
     (void)group_cluster_add(&cluster, 0, 'm', 1);
     group_cluster_end(&cluster); /* the node closes those that are open */

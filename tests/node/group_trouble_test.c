@@ -19,6 +19,7 @@
 #include "os/clock.h"
 #include "os/file_posix.h"
 #include "support/group_cluster.h"
+#include "support/show.h"
 
 static struct group_cluster cluster; /* too large for a stack */
 
@@ -176,6 +177,8 @@ static void a_machine_that_asks_for_a_retry_stalls_visibly_and_alone(void **stat
     assert_true(status.log.committed >= 50);
     assert_true(status.retries > 0);
     assert_true(status.executed < status.log.committed);
+    SHOW("execute() at b returns TN_EXECUTE_RETRY: b stays at slot %" PRIu64 " of %" PRIu64,
+         status.executed, status.log.committed);
     options.timeout_ns = 300 * TN_MILLISECOND; /* committed, not executed here: nobody can say */
     assert_int_equal(group_cluster_try(&cluster, 1, 'a', 1, &options, NULL), TN_ERROR_UNKNOWN);
     struct tn_read_result read;
@@ -186,6 +189,8 @@ static void a_machine_that_asks_for_a_retry_stalls_visibly_and_alone(void **stat
     group_cluster_await_equal(&cluster, 51);
     assert_int_equal(tn_group_status(cluster.groups[1], &status), 0);
     assert_int_equal(status.stalled, 0);
+    SHOW("after %" PRIu64 " retries it succeeds, and b reaches slot %" PRIu64, status.retries,
+         status.executed);
     assert_true(status.unknowns >= 1);
     group_cluster_end(&cluster);
 }

@@ -14,6 +14,7 @@
 
 #include "os/clock.h"
 #include "support/node_cluster.h"
+#include "support/show.h"
 
 /* What happened to a name at a node, as its callback saw it. */
 struct watched {
@@ -116,6 +117,11 @@ static void P4_three_nodes_elect_one_owner_and_renew_it(void **state)
     }
     uint32_t owner = await_owner(leases, 3);
     await(&watched[owner].renewed, 5);
+    for (uint32_t i = 0; i < 3; i++) {
+        SHOW("on_change() at %s, %s: %u OPENED, %u RENEWED, %u LOST", cluster.nodes[i].name,
+             i == owner ? "the owner" : "a contender", watched[i].opened, watched[i].renewed,
+             watched[i].lost);
+    }
     assert_int_equal(watched[owner].opened, 1);
     assert_int_equal(watched[owner].lost, 0);
     uint64_t token = 0;

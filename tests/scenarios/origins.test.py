@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-# needs: bin/tenure-sim tests/group_machines_test
-"""docs/origins.md is true. Its commands run, and each scenario prints the words that the page
-quotes. Its functions are defined in the linked files, and its test cases and public names exist."""
+# needs: bin/tenure-sim tests/lease_test tests/node_test tests/node_refusal_test tests/group_test
+# needs: tests/group_checkpoint_test tests/group_covered_test tests/group_files_test
+# needs: tests/group_leader_test tests/group_machines_test tests/group_members_test
+# needs: tests/group_prepare_test tests/group_trouble_test
+"""docs/origins.md is true. Its commands run, and each scenario and test case prints the words
+that the page quotes. Its functions are defined in the linked files, and its public names exist."""
 import functools
 import os
 import pathlib
@@ -17,10 +20,12 @@ BUILD = pathlib.Path(os.environ.get("TN_BUILD_DIR", SOURCE / "build"))
 DOCUMENTS = 5
 PLAY = "build/bin/tenure-sim play --explain "
 FUNCTION = r"\[`(\w+)\(\)`\]\(\.\./([^)]*)\)"
-SCENARIO = r'\[(\w+)\]\(\.\./(tests/scenarios/\w+\.txt)\)((?:,? "[^"]+")+)'
-CASE = r"\[(\w+)\]\(\.\./(tests/\w+/\w+_test\.c)\) `(\w+)`"
+QUOTES = r'((?:,? "[^"]+")+)'
+SCENARIO = r"\[(\w+)\]\(\.\./(tests/scenarios/\w+\.txt)\)" + QUOTES
+CASE = r"\[(\w+)\]\(\.\./(tests/\w+/\w+_test\.c)\) `(\w+)`" + QUOTES
 GOOD_CODE = "[`tell_returned()`](../src/lease/lease.c)"
 GOOD_RUN = '[log_write](../tests/scenarios/log_write.txt) "commits"'
+GOOD_CASE = "[lease_test](../tests/unit/lease_test.c) `H2_who_drops_stands_back_for_two_leases`"
 PLANTED = f"""
     {PLAY}tests/scenarios/gone.txt
     TN_TEST_ONLY=gone build/tests/group_machines_test
@@ -29,7 +34,9 @@ PLANTED = f"""
 | a declaration | b | [`tn_group_close()`](../include/tenure/group.h) | {GOOD_RUN} |
 | only in the question | b | {GOOD_CODE} | {GOOD_RUN}, "When is a value" |
 | another name | b | {GOOD_CODE} | [log_window](../tests/scenarios/log_write.txt) "commits" |
-| no case | b | {GOOD_CODE} | [group_test](../tests/node/group_test.c) `make` |
+| no case | b | {GOOD_CODE} | [group_test](../tests/node/group_test.c) `make` "slot" |
+| only in the name | b | {GOOD_CODE} | {GOOD_CASE} "owners", "stands_back" |
+| a silent case | b | {GOOD_CODE} | {GOOD_CASE} |
 | no link | b | `tell_returned()` | {GOOD_RUN} |
 | no words | b | {GOOD_CODE} | [log_write](../tests/scenarios/log_write.txt) |
 """
@@ -51,20 +58,26 @@ def contains(path, pattern):
     return (SOURCE / path).is_file() and re.search(pattern, (SOURCE / path).read_text())
 
 
+def missing_quotes(name, quotes, output):
+    return [f"{name} does not print: {words}" for words in re.findall(r'"([^"]+)"', quotes)
+            if words not in output]
+
+
 def faults_of_run(run):
-    for name, path, _ in re.findall(SCENARIO, run) + re.findall(CASE, run):
+    for name, path, *_ in re.findall(SCENARIO, run) + re.findall(CASE, run):
         if name != pathlib.Path(path).stem:
             yield f"{name} links to {path}"
     for name, path, quotes in re.findall(SCENARIO, run):
         if not contains(path, r"\n# question: .*\n# answer: "):
             yield f"{name} has no question and answer"
         steps = re.sub(r"(?m)^# .*$", "", output_of(PLAY + path))  # the file's own words go
-        for words in re.findall(r'"([^"]+)"', quotes):
-            if words not in steps:
-                yield f"{name} does not print: {words}"
-    for name, path, case in re.findall(CASE, run):
-        if not contains(path, rf"cmocka_unit_test\w*\(\s*{case}\b"):
-            yield f"{name} has no case {case}"
+        yield from missing_quotes(name, quotes, steps)
+    for name, _, case, quotes in re.findall(CASE, run):
+        output = output_of(f"TN_TEST_ONLY={case} build/tests/{name}")
+        if not output:
+            yield f"{name} fails or lacks the case {case}"
+            continue
+        yield from missing_quotes(case, quotes, "\n".join(re.findall(r"(?m)^# .*$", output)))
 
 
 def faults_of(page):
@@ -96,7 +109,9 @@ suite.check("origins_planted_faults_are_found", found == [
     "include/tenure/group.h does not define tn_group_close()",
     "no public name TN_GONE", "no public name gone_ns", "no public name tn_gone",
     "log_write does not print: When is a value",
-    "log_window links to tests/scenarios/log_write.txt", "group_test has no case make",
+    "log_window links to tests/scenarios/log_write.txt", "group_test fails or lacks the case make",
+    "H2_who_drops_stands_back_for_two_leases does not print: stands_back",
+    "no code or no run for: a silent case",
     "no code or no run for: no link", "no code or no run for: no words"], "\n".join(found))
 text = (SOURCE / "docs/origins.md").read_text()
 sections = re.split(r"(?m)^## ", text)[1:]

@@ -10,6 +10,7 @@
 
 #include "lease/lease_voters.h"
 #include "support/lease_world.h"
+#include "support/show.h"
 
 static const struct tn_lease_table_options table = {
     .proposer_ns = 10 * TN_SECOND, .names_max = 64, .observe = TN_OBSERVE_ONLINE};
@@ -126,9 +127,13 @@ static void H2_who_drops_stands_back_for_two_leases(void **state)
     world_request(world, 0, TN_REQUEST_ACQUIRE, NAME);
     world_run(world, world->now);
     world_request(world, 0, TN_REQUEST_DROP, NAME);
+    tn_time dropped = world->now;
+    SHOW("the only contender drops its lease of %llu s", table.proposer_ns / TN_SECOND);
     world_run(world, world->now + 19 * TN_SECOND);
+    SHOW("owners after %llu s: %u", (world->now - dropped) / TN_SECOND, owners(world));
     assert_int_equal(owners(world), 0);
     world_run(world, world->now + 2 * TN_SECOND);
+    SHOW("owners after %llu s: %u", (world->now - dropped) / TN_SECOND, owners(world));
     assert_true(world_owns(world, 0, NAME));
     world_free(world);
 }
