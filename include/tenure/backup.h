@@ -9,9 +9,8 @@
  * at a time.
  *
  * Never copy data into a machine's own place instead. At a member that is new in a group,
- * tn_group_open() refuses files with the slot 1 or with a slot of a restored group, unless a backup
- * replaces them. For other slots see covered() in state_machine.h. A machine whose covered() is 0
- * counts as empty, so let your program refuse data that has no slot.
+ * tn_group_open() refuses a machine with files whose covered() is not 0, unless a backup replaces
+ * them. The library can't look into the files, so let your program refuse data that has no slot.
  *
  * `why` (may be NULL) gets a text with the reason of an error. Errors of files: TN_ERROR_NOT_FOUND,
  * TN_ERROR_INVALID, TN_ERROR_READ_ONLY, TN_ERROR_DISK_FULL, TN_ERROR_FILE_LIMIT, TN_ERROR_IO,

@@ -105,7 +105,8 @@ struct tn_state_machine {
      * The slot must be one of this group's log. If the log ends before it, a single node does not
      * open the group. A member of a cluster reports an error when it learns where the log ends, and
      * executes nothing more, also after a restart. Then empty the machine's state, and open the
-     * group again. A state of another log is not noticed if this log has passed its slot before.
+     * group again. If this log has passed that slot before, a state of another log is noticed only
+     * in a machine with files, at a member that is new in the group.
      *
      * Limit at feature level 1, while a member of release afc5a8d9 may run: the last results of all
      * once-only ids (group.h) must together stay within 16 MiB. Beyond that the group removes ids,
@@ -148,9 +149,12 @@ struct tn_state_machine {
     /* State in files. A machine with covered(), pin_files() and load_files() needs no save(): its
      * state is never copied into a checkpoint. The group asks covered() between runs, and deletes
      * the log only up to that slot. So covered() must reach the slot of each executed value, sooner
-     * or later. At a start and after load_files() it must be exactly the slot of the state. All
-     * members must begin with the same state. This needs feature level 3. Below it, the group uses
-     * save() if there is one, and else keeps its log.
+     * or later. At a start and after load_files() it must be exactly the slot of the state. This
+     * needs feature level 3. Below it, the group uses save() if there is one, and else keeps its
+     * log.
+     *
+     * A member that is new in the group must begin with covered() 0, which means the same state at
+     * all members. To begin with data, see backup.h.
      *
      * The group calls the next three functions between two runs, never beside execute(). */
 

@@ -268,8 +268,13 @@ def with_join():
     b = Member("b", "--listen-peer", second, "--join", first)
     a.do("restore", packed(5))
     put_in_place(b, 9)
-    start([b, a])
-    equal("a_member_that_joins_gets_the_files_despite_newer_ones", b.counts()[0], 40)
+    start([b, a], ())
+    a.do("open", 0)
+    expect("a_member_that_joins_refuses_other_files", b.ask("open", 0), "DAMAGED", "slot 9,")
+    (b.home / "state").unlink()
+    b.restart()
+    start([b])
+    equal("a_member_that_joins_gets_the_files", b.counts()[0], 40)
     stop([a, b])
 
 
@@ -297,12 +302,31 @@ def files_in_place():
     start(members, ())
     for member, slot in zip(members, slots):
         expect(f"files_in_place_are_refused_at_{member.name}", member.ask("open", 0),
-               "NOT_EMPTY", f"slot {slot},", "Move them aside")
+               "DAMAGED", f"slot {slot},", "Move them aside")
     for member in members:
         (member.home / "state").unlink()
         member.restart()
     start(members)
     equal("without_them_all_get_the_backup", [m.counts()[0] for m in members], [40] * 3)
+    stop(members)
+
+
+def files_of_another_log():
+    """The cluster's log has passed their slot, so it would be executed on top of them."""
+    members = a, b, c = three()
+    put_in_place(c, 3)
+    start(members, ())
+    for member in (a, b):
+        member.do("open", 0)
+    for _ in range(5):
+        a.do("add", 0, 1)
+    answer = c.ask("open", 0)
+    expect("files_of_another_log_are_refused", answer, "DAMAGED", "slot 3,", "Move them aside")
+    if not answer.startswith("OK"):
+        (c.home / "state").unlink()
+        c.restart()
+        start([c])
+    equal("the_members_do_not_differ", [m.counts()[0] for m in members], [5] * 3)
     stop(members)
 
 
@@ -476,6 +500,7 @@ def stalled_clients():
 
 def main():
     files_in_place()
+    files_of_another_log()
     bad_input()
     ids_of_a_backup()
     mistakes_in_an_import()

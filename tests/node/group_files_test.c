@@ -266,6 +266,30 @@ static void K6_a_machine_that_has_lost_its_files_is_refused(void **state)
     assert_non_null(strstr(why, "its files are older than the log"));
 }
 
+/* Its log is empty again, but the files are its own. */
+static void K6_a_member_that_has_left_the_group_comes_back_with_its_files(void **state)
+{
+    (void)state;
+    make(MEMBERS);
+    struct tn_node *node = cluster.nodes[0].node;
+    const char *name = cluster.nodes[2].options.name;
+    add(1);
+    assert_int_equal(balance_at(2), 1);
+    assert_int_equal(tn_node_group_change(node, 0, NULL, name, CLUSTER_PATIENCE_NS, NULL, 0),
+                     TN_OK);
+    AWAIT(status_of(2).halt == TN_HALT_LEFT);
+    add(1);
+    for (uint32_t restarts = 0; restarts < 2; restarts++) {
+        assert_int_equal(tn_group_close(members[2].group), TN_OK);
+        assert_int_equal(try_open(2, 1, false), TN_OK);
+        cluster_stop(&cluster, 2);
+        start(2);
+    }
+    assert_int_equal(tn_node_group_change(node, 0, name, NULL, CLUSTER_PATIENCE_NS, NULL, 0),
+                     TN_OK);
+    assert_int_equal(balance_at(2), 2);
+}
+
 /* ---- Transfers ------------------------------------------------------------------------------- */
 
 /* Member 2 stops, and the others delete what it lacks. */
@@ -464,6 +488,8 @@ int main(void)
         cmocka_unit_test_teardown(K7_values_that_are_rolled_back_are_executed_again, end),
         cmocka_unit_test_teardown(K6_a_checkpoint_waits_for_covered_and_pins_nothing, end),
         cmocka_unit_test_teardown(K6_a_machine_that_has_lost_its_files_is_refused, end),
+        cmocka_unit_test_teardown(K6_a_member_that_has_left_the_group_comes_back_with_its_files,
+                                  end),
         cmocka_unit_test_teardown(K6_a_member_that_is_behind_gets_the_files, end),
         cmocka_unit_test_teardown(K6_a_start_finishes_an_interrupted_load_without_the_sender, end),
         cmocka_unit_test_teardown(K6_a_name_that_leaves_the_directory_is_refused, end),

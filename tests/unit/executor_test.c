@@ -724,6 +724,32 @@ static void an_end_in_the_midst_gives_everything_back(void **state)
     assert_int_equal(member.reads, 0);
 }
 
+static int load_no_files(void *data, uint32_t group, const char *directory)
+{
+    (void)data;
+    (void)group;
+    (void)directory;
+    return TN_ERROR_IO;
+}
+
+static void K6_a_machine_with_files_gets_no_value_before_the_log_has_stored_one(void **state)
+{
+    (void)state;
+    struct member member = {.log = plain_log()};
+    member_start(&member);
+    member.executor->machines[0].load_files = load_no_files; /* this test has no directory */
+    commit(&member, &member.log[1], 1);
+    tn__executor_turn(member.executor, member.now);
+    assert_int_equal(tn__executor_run(member.executor, member.now, 9), TN_TIME_NEVER);
+    assert_int_equal(tn__executor_executed(member.executor), 0);
+
+    tn__executor_written(member.executor, 1);
+    execute_until(&member, 1);
+    commit(&member, &member.log[2], 2); /* later values do not wait for this member's disk */
+    execute_until(&member, 2);
+    member_end(&member);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -739,6 +765,7 @@ int main(void)
         cmocka_unit_test(a_machine_is_stuck_after_ten_seconds_of_failures_at_one_slot),
         cmocka_unit_test(a_long_execution_is_not_stuck_also_if_it_fails_at_its_end),
         cmocka_unit_test(an_end_in_the_midst_gives_everything_back),
+        cmocka_unit_test(K6_a_machine_with_files_gets_no_value_before_the_log_has_stored_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

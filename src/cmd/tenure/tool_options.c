@@ -137,7 +137,7 @@ static const struct tn__flags_command command_table[] = {
                          .arguments_min = 1,
                          .arguments_max = 1,
                          .epilogue =
-                             "DIR is empty or missing. Start the new member with the same --name, "
+                             "DIR has no member's data. Start the new member with the same --name, "
                              "--cluster\nand --data-dir, and the others with empty data "
                              "directories. Members with a list\n"
                              "(--peers) may also each restore the same file. Without --name the "

@@ -35,7 +35,7 @@ void tn__group_why_not_loaded(const struct tn_group *group, uint32_t machine, in
                             "of its backup");
     } else if (error == TN_ERROR_OUT_OF_DATE && has_files) {
         tn__text_add(&text, "its files are older than the log. Check their path. If they are lost, "
-                            "start this member with an empty data directory");
+                            "start this member with an empty machine and data directory");
     } else if (error == TN_ERROR_CONFLICT && has_files) {
         tn__text_add(&text, "after load_files(), covered() does not return the slot that the files "
                             "had at pin_files() or tn_backup_from_files(). Check their names and "

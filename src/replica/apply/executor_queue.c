@@ -321,6 +321,18 @@ static void note_readable(struct tn__executor *executor)
     }
 }
 
+/* K6: a start refuses files that have a slot while the log has none (opening.c). So that no crash
+ * leaves such files, the first entries are executed only when the log has stored them. */
+static bool awaits_first_write(const struct tn__executor *executor)
+{
+    for (uint32_t i = 0; executor->readable == 0 && i < executor->options.machines_count; i++) {
+        if (executor->machines[i].load_files != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void tn__executor_commit(struct tn__executor *executor, const struct tn_log_entry *entries,
                          uint32_t count, uint64_t write)
 {
@@ -330,10 +342,11 @@ void tn__executor_commit(struct tn__executor *executor, const struct tn_log_entr
     executor->write = write;
     release_entries(executor, tn__executor_taken(executor));
     atomic_store_explicit(&executor->committed, committed + count, memory_order_release);
-    if (executor->queued == committed && !executor->loading.is_under_way) {
+    note_readable(executor);
+    if (executor->queued == committed && !executor->loading.is_under_way &&
+        !awaits_first_write(executor)) {
         queue_entries(executor, entries, count);
     }
-    note_readable(executor);
 }
 
 void tn__executor_written(struct tn__executor *executor, uint64_t write)

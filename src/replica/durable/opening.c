@@ -5,10 +5,6 @@
 
 #include "convert/former_groups.h"
 
-/* The slot that a program stores in files that it imports (tenure/backup.h). In a cluster that has
- * a roster, it is the record of a group's members, and so no value. */
-#define IMPORTED_SLOT 1U
-
 int tn__opening_begin(struct tn__opening *opening, char *why, size_t why_size)
 {
     const struct tn__roster *roster = opening->roster;
@@ -81,25 +77,24 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
                           : error;
 }
 
-/* Were the files of machine `i` put in place? That shows only while the log is empty, and only for
- * the slots of imports and restored groups. In another group, a new member may begin with a copy of
- * another member's files. */
+/* K6: were the files of machine `i` put in place? They were if they have a slot, although this
+ * member has never stored one. A restored backup replaces files that are older than it. */
 static bool has_stray_files(const struct tn__opening *opening, const struct tn__executor *executor,
                             uint32_t i)
 {
-    uint64_t covered = executor->covered[i];
-    bool has_roster = opening->roster != NULL && opening->roster->version != 0;
-    bool is_of_backup =
-        (covered == IMPORTED_SLOT && has_roster) || covered >= TN_RESTORE_SKIPPED_SLOTS;
+    const struct tn_state_machine *machine = &executor->machines[i];
+    bool has_files = machine->load_files != NULL && !executor->options.is_witness;
     bool is_new = opening->found->highest == 0 && opening->recovered.damaged == 0 &&
                   !opening->is_checkpoint_damaged;
-    if (executor->machines[i].load_files == NULL || !is_of_backup || !is_new) {
+    if (!has_files || !is_new || executor->covered[i] <= executor->state.slot) {
         return false;
     }
-    return opening->from == NULL ||
-           (covered > executor->state.slot &&
-            tn__files_inbox_is_whole(&opening->executor.checkpoints.place,
-                                     tn__checkpoint_head(opening->from), executor->machines[i].id));
+    if (opening->from == NULL) { /* the state has a slot if a loss of the log was accepted */
+        return executor->state.slot == 0 && !tn__recovery_has_begun(opening->found);
+    }
+    return opening->found->is_restored &&
+           tn__files_inbox_is_whole(&opening->executor.checkpoints.place,
+                                    tn__checkpoint_head(opening->from), machine->id);
 }
 
 int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor,
@@ -126,7 +121,7 @@ int tn__opening_start(struct tn__opening *opening, struct tn__executor **executo
         if (has_stray_files(opening, *executor, i)) {
             opening->stray_slot = (*executor)->covered[i];
             *failed_machine = (*executor)->machines[i].id;
-            error = TN_ERROR_NOT_EMPTY;
+            error = TN_ERROR_DAMAGED;
         }
     }
     return error == TN_OK && from != NULL ? tn__executor_load(*executor, from, failed_machine)
