@@ -119,6 +119,15 @@ static inline tn_member_set tn__unsound(const struct tn__seen_group *group)
     return soundness->absent | soundness->faulty | soundness->damaged | soundness->closed;
 }
 
+/* The obstacle names the first of `members`, if there is one. */
+static inline struct tn__obstacle tn__obstacle_of(const struct tn__seen *seen,
+                                                  enum tn__obstacle_kind kind, uint32_t key,
+                                                  tn_member_set members)
+{
+    tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
+    return (struct tn__obstacle){.kind = kind, .group = key, .member = id};
+}
+
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
 enum tn__step_kind {

@@ -198,8 +198,8 @@ struct tn__obstacle tn__plan_dead_end(const struct tn__seen *seen,
     tn_member_set added = plan->placement.members & ~group->placement.members;
     tn_member_set surplus =
         added & run.roster.witnesses & run.roster.voters & ~run.seen.groups[0].placement.voters;
-    return surplus != 0 ? (struct tn__obstacle){TN_OBSTACLE_WITNESS_MAJORITY, group->placement.key,
-                                                run.roster.ids[__builtin_ctz(surplus)], 0}
+    return surplus != 0 ? tn__obstacle_of(&run.seen, TN_OBSTACLE_WITNESS_MAJORITY,
+                                          group->placement.key, surplus)
                         : why;
 }
 

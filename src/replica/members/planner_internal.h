@@ -42,13 +42,11 @@ static inline const struct tn__seen_group *log_on_all(const struct tn__seen *see
     return !is_placed(group) && group->log.is_open ? group : NULL;
 }
 
-/* The obstacle names the first of `members`, if there is one. */
 static inline struct tn__step waiting(const struct tn__seen *seen, enum tn__obstacle_kind kind,
                                       uint32_t key, tn_member_set members)
 {
-    tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
     return (struct tn__step){.kind = TN_STEP_WAIT,
-                             .why = {.kind = kind, .group = key, .member = id}};
+                             .why = tn__obstacle_of(seen, kind, key, members)};
 }
 
 static inline struct tn__step step_if(bool is_actor, enum tn__step_kind kind,

@@ -16,11 +16,12 @@ static void begin_plan(const struct tn__seen *seen, struct tn__order_plan *plan)
     plan->why = (struct tn__obstacle){0};
 }
 
+/* Give the order this result and obstacle, and propose nothing. */
 static int answer_with(const struct tn__seen *seen, struct tn__order_plan *plan, int error,
                        enum tn__obstacle_kind kind, uint32_t key, tn_member_set members)
 {
-    tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
-    plan->why = (struct tn__obstacle){.kind = kind, .group = key, .member = id};
+    plan->proposes = TN_PROPOSE_NOTHING;
+    plan->why = tn__obstacle_of(seen, kind, key, members);
     return error;
 }
 
@@ -78,7 +79,8 @@ static int propose(const struct tn__seen *seen, const struct tn__seen_group *gro
         return error_of(plan->why, group != NULL);
     }
     plan->proposes = group != NULL ? TN_PROPOSE_PLACEMENT : TN_PROPOSE_ROSTER;
-    return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
+    plan->why = tn__obstacle_of(seen, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
+    return TN_ERROR_BUSY;
 }
 
 /* A sound voter keeps its copy until another one has it, even if it is leaving. So a learner can be
@@ -101,18 +103,15 @@ static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_me
         tn_member_set sole = is_sole ? replaced & full : 0;
         tn_member_set needed = sole != 0 ? sole : removed & find_only_copies(group, full);
         if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && sole == 0) {
-            plan->proposes = TN_PROPOSE_NOTHING;
             return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED,
                                group->placement.key, group->unheard);
         }
         if (needed != 0) {
-            plan->proposes = TN_PROPOSE_NOTHING;
             return answer_with(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY,
                                group->placement.key, needed);
         }
     }
     if ((removed & seen->cluster.only_copy) != 0) {
-        plan->proposes = TN_PROPOSE_NOTHING;
         return answer_with(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_CLOSED, seen->closed_group,
                            seen->own);
     }

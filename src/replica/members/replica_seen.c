@@ -377,12 +377,6 @@ void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *s
 
 /* ---- For people ------------------------------------------------------------------------------ */
 
-static struct tn__obstacle blame(const struct tn__seen *seen, enum tn__obstacle_kind kind,
-                                 uint32_t key, tn_member_set members)
-{
-    return (struct tn__obstacle){kind, key, seen->roster->ids[__builtin_ctz(members)], 0};
-}
-
 struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place)
 {
     tn_member_set member = tn__plan_changing(seen->roster) & tn__member_bit(place);
@@ -398,7 +392,8 @@ static struct tn__obstacle find_group_obstacle(const struct tn__replica *replica
         const struct tn__obstacle why = tn__plan_obstacle(seen, group, TN_ALL_MEMBERS);
         bool is_outdated = why.kind == TN_OBSTACLE_NONE && (placement->members & seen->own) != 0 &&
                            tn__replica_serves_former(replica, placement->key);
-        return is_outdated ? blame(seen, TN_OBSTACLE_CLOSED, placement->key, seen->own) : why;
+        return is_outdated ? tn__obstacle_of(seen, TN_OBSTACLE_CLOSED, placement->key, seen->own)
+                           : why;
     }
     struct tn__obstacle quorum = tn__plan_quorum(seen, group);
     const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
@@ -407,7 +402,7 @@ static struct tn__obstacle find_group_obstacle(const struct tn__replica *replica
     }
     tn_member_set deleters = group->soundness.deleted & ~placement->leaving;
     if (quorum.kind == TN_OBSTACLE_NONE && deleters != 0) {
-        return blame(seen, TN_OBSTACLE_DELETED, placement->key, deleters);
+        return tn__obstacle_of(seen, TN_OBSTACLE_DELETED, placement->key, deleters);
     }
     tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
     return quorum.kind != TN_OBSTACLE_NONE || changing == 0
@@ -431,7 +426,7 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     group.soundness.faulty |= silent;
     group.soundness.only_isolated &= ~silent;
     return tn__plan_quorum(seen, &group).kind != TN_OBSTACLE_NONE
-               ? blame(seen, TN_OBSTACLE_UNCONFIRMED, placement->key, silent)
+               ? tn__obstacle_of(seen, TN_OBSTACLE_UNCONFIRMED, placement->key, silent)
                : why;
 }
 
