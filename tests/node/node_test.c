@@ -22,6 +22,7 @@ struct watched {
     _Atomic uint32_t renewed;
     _Atomic uint32_t reopened;
     _Atomic uint32_t lost;
+    _Atomic uint32_t timed_out;
     _Atomic uint32_t released;
     _Atomic uint64_t token;
     _Atomic uint32_t successor; /* the node that the last release named */
@@ -49,6 +50,9 @@ static void on_change(struct tn_node_lease *lease, const struct tn_notice *notic
     case TN_NOTICE_LOST:
         assert_false(owned);
         watched->lost += 1;
+        break;
+    case TN_NOTICE_FAILED:
+        watched->timed_out += notice->reason == TN_REASON_NO_QUORUM;
         break;
     case TN_NOTICE_RELEASED:
         assert_false(owned);
@@ -138,6 +142,13 @@ static void P4_three_nodes_elect_one_owner_and_renew_it(void **state)
         assert_int_equal(view.node, owner + 1);
         assert_int_equal(view.certain, i == owner);
     }
+    watched[owner].timed_out = 0;
+    cluster_stop(&cluster, (owner + 1) % 3);
+    cluster_stop(&cluster, (owner + 2) % 3);
+    await(&watched[owner].lost, 1);
+    await(&watched[owner].timed_out, 1);
+    SHOW("the others stop, and the owner's timers run out: %u LOST, %u FAILED", watched[owner].lost,
+         watched[owner].timed_out);
     cluster_end(&cluster);
 }
 

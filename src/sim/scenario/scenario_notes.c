@@ -3,6 +3,7 @@
  * steps, so the playground does not show them. */
 #include <string.h>
 
+#include "lease/lease_machine.h"
 #include "log/log_machine.h"
 #include "sim/scenario/scenario_internal.h"
 
@@ -11,7 +12,8 @@
 void tn__story_note(struct tn__story *story, const char *text)
 {
     if (!story->muted && !story->wrong) {
-        tn__growing_add(&story->notes, "        Node %u %s.\n", story->node + 1, text);
+        tn__growing_add(&story->notes, "        %s Node %u %s.\n",
+                        SECONDS(story->world->now - story->zero), story->node + 1, text);
     }
 }
 
@@ -25,6 +27,17 @@ void tn__story_print_notes(struct tn__story *story)
 
 /* ---- Leases ---------------------------------------------------------------------------------- */
 
+/* Until when the owner's last announcement holds at story->node, which knows the name (L1). */
+static tn_time announced_until(const struct tn__story *story)
+{
+    const struct tn__lease_table *table =
+        tn__lease_table_at(story->world->processes[story->node].lease, 0);
+    uint32_t slot = tn__lease_table_find(
+        table, tn__lease_table_key(table, story->name, (uint32_t)strlen(story->name)));
+    const struct tn__lease_learner *learner = tn__lease_table_learner(table, slot);
+    return learner != NULL ? learner->until : 0;
+}
+
 void tn__story_note_owner(struct tn__story *story)
 {
     if (!tn__world_is_up(story->world, story->node)) {
@@ -34,10 +47,13 @@ void tn__story_note_owner(struct tn__story *story)
     struct tn_lease_view view = tn__story_view(story, story->node);
     if (view.owned != 0) {
         NOTE("is the owner until %s s, in epoch %llu", WHEN(view.deadline), NUMBER(view.epoch));
-    } else if (view.node != 0) {
-        NOTE("regards node %u as the owner, for %s s more", view.node, SECONDS(view.remaining));
-    } else {
+    } else if (view.node == 0) {
         NOTE("knows no owner");
+    } else if (tn__world_local(story->world, story->node) < announced_until(story)) {
+        NOTE("has learned that node %u is the owner, which expires at %s s", view.node,
+             WHEN(announced_until(story)));
+    } else {
+        NOTE("has no valid announcement, and only guesses that node %u is the owner", view.node);
     }
 }
 
