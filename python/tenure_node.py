@@ -1275,7 +1275,10 @@ class Group:
 
     def hand_over(self, member: str | None = None) -> None:
         """Let the member of this name lead, or any other one. Call it at the member that leads.
-        It returns before the change."""
+        It returns before the change. Another member leads if the named one cannot win a majority
+        within a twentieth of the lease time, for example because it has not opened the group.
+        A member that is trying to lead at that moment can win, too, mostly within one lease time
+        after an election or its restart wait."""
         _expect(self._handle.call(_library().tn_group_hand_over,
                                   None if member is None else _c_string(member)))
 

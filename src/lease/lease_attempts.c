@@ -399,6 +399,8 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
     case TN__LEASE_COUNTED:
         if (needs_silent_self(turn, message->table, contender)) {
             end_refused(turn, message->table, contender);
+        } else if (is_stuck(turn, message->table, &contender->proposer)) {
+            tn__lease_waits_shorten(turn, message->table, contender);
         }
         break;
     case TN__LEASE_PROPOSE: /* P3: broadcast Accept */
@@ -562,6 +564,9 @@ static void work_due(struct tn__lease_turn *turn, uint32_t table,
     if (is_stuck(turn, table, proposer)) {
         /* P5: to wait for the silent members until t_d would cost a whole lease if one is down. */
         end_refused(turn, table, contender);
+        if (tn__lease_successor_retry_at(turn, table, contender) != TN_TIME_NEVER) {
+            tn__lease_wait_until(turn, table, contender, turn->now); /* H1: that was its pause */
+        }
         return;
     }
     if (is_too_late(turn, table, proposer)) {

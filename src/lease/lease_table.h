@@ -82,7 +82,7 @@ struct tn__lease_contender {
     struct tn__lease_proposer proposer;
     tn_time wake;             /* key in its queue */
     tn_time retry_at;         /* P5, WAITING: when it starts if no message lets it start sooner */
-    tn_time retrying_since;   /* H7: the first failure of a series of retries; 0: there is none */
+    tn_time retrying_since;   /* H1, H7: when a series of retries began; 0: there is none */
     tn_time stand_back_until; /* H1, H2: no attempt before */
     tn_time handed_over;      /* H3: when it last yielded to a preferred node; 0: never */
     uint64_t passed_counter;  /* H1, with `passed_to`: of the lease that was handed over */

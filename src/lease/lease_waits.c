@@ -18,6 +18,10 @@
  * not advance. */
 #define RETRIES_MAX 16U
 
+/* The first pause of a refused successor is this part of a back-off. So it retries seven times at
+ * most. */
+#define FIRST_PAUSE_DIVISOR 64U
+
 static const struct tn_lease_table_options *wait_options(const struct tn__lease_turn *turn,
                                                          uint32_t table)
 {
@@ -47,6 +51,28 @@ tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
     tn_time window = tn__smaller(options->back_off_ns << widen, options->proposer_ns);
     return tn__random_below(&turn->lease->random, window) +
            contender->priority * options->back_off_ns; /* H3: a preferred node starts sooner */
+}
+
+tn_time tn__lease_successor_retry_at(const struct tn__lease_turn *turn, uint32_t table,
+                                     const struct tn__lease_contender *contender)
+{
+    tn_time head_start = wait_options(turn, table)->back_off_ns;
+    tn_time elapsed = turn->now - tn__smaller(contender->retrying_since, turn->now);
+    if (contender->turn != TN_TURN_NONE || contender->retrying_since == 0 ||
+        elapsed >= head_start) {
+        return TN_TIME_NEVER;
+    }
+    return turn->now + tn__larger(elapsed, head_start / FIRST_PAUSE_DIVISOR + 1);
+}
+
+void tn__lease_waits_shorten(struct tn__lease_turn *turn, uint32_t table,
+                             struct tn__lease_contender *contender)
+{
+    tn_time retry_at = tn__lease_successor_retry_at(turn, table, contender);
+    if (contender->place == TN__CONTENDER_WORKING && retry_at < contender->wake) {
+        tn__lease_table_place(tn__lease_table_at(turn->lease, table), contender,
+                              TN__CONTENDER_WORKING, retry_at);
+    }
 }
 
 tn_time tn__lease_vote_remaining(const struct tn__lease_turn *turn, uint32_t table,
@@ -79,6 +105,7 @@ static void wait_for_lease(struct tn__lease_turn *turn, uint32_t table,
     tn_time least = waits_for_messages(contender) ? wait_options(turn, table)->back_off_ns : 0;
     tn_time wake =
         turn->now + tn__larger(remaining, least) + tn__lease_back_off(turn, table, contender);
+    wake = tn__smaller(wake, tn__lease_successor_retry_at(turn, table, contender));
     tn__lease_wait_until(turn, table, contender,
                          contender->passed_to != 0 ? contender->retry_at : wake);
     tn__lease_waits_review(turn, table, contender);
@@ -264,8 +291,12 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
 {
     uint32_t table = release->table;
     contender->retries = 0;
-    contender->retrying_since = 0;
     bool is_named = release->successor == tn__lease_self(turn->lease);
+    if (contender->turn != TN_TURN_NONE) {
+        contender->retrying_since = 0;
+    } else if (release->successor != 0) { /* H1: a head start begins */
+        contender->retrying_since = is_named ? turn->now : 0;
+    }
     if (is_named) { /* the chosen successor skips the delay after its own release (H1, H2) */
         contender->is_successor = 1;
         contender->stand_back_until = 0;
@@ -283,6 +314,7 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
          * expires. */
         tn__lease_proposer_abandon(&contender->proposer);
     } else if (contender->place != TN__CONTENDER_WAITING) {
+        tn__lease_waits_shorten(turn, table, contender); /* its Accept may have been refused */
         return;
     }
     contender->refusals.attempt = 0; /* L2: refusals in flight may name the released lease */

@@ -23,7 +23,11 @@
  * way, or was lost. The contender retries at once. Before each further retry, it waits for as long
  * as the retries have taken so far. It falls back on the timer when that wait reaches one back-off.
  *
- * When the timer fires, the members that the contender has waited for count as absent. */
+ * When the timer fires, the members that the contender has waited for count as absent.
+ *
+ * A named successor that takes no turns retries after doubling pauses, too (H1). Its Prepare may
+ * overtake the Release on the way to a third member, or collide with an attempt that the Release
+ * aborts. If it waited as P5 says, its head start would be over. */
 #ifndef TN_LEASE_LEASE_WAITS_H
 #define TN_LEASE_LEASE_WAITS_H
 
@@ -32,6 +36,15 @@
 /* A random back-off before a retry. H3: a node with a worse priority waits longer. */
 tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
                            const struct tn__lease_contender *contender);
+
+/* H1: when a successor that takes no turns starts again, if it is refused now. TN_TIME_NEVER: the
+ * contender is no such successor, or its head start is over. */
+tn_time tn__lease_successor_retry_at(const struct tn__lease_turn *turn, uint32_t table,
+                                     const struct tn__lease_contender *contender);
+
+/* H1: let the attempt of such a successor wait for silent members only until that time. */
+void tn__lease_waits_shorten(struct tn__lease_turn *turn, uint32_t table,
+                             struct tn__lease_contender *contender);
 
 /* Set the timer of an idle contender to `wake`, or to the end of its stand-back if that is later. A
  * timer that is due already fires at the end of this step. */

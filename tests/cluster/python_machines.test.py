@@ -11,6 +11,7 @@ import shutil
 import sys
 import tempfile
 import threading
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
@@ -93,11 +94,11 @@ def leaders(members):
     second = next(name for name in members if name != first)
     error = raised(tenure.Error, lambda: members[first].group.hand_over("nobody"))
     suite.check("the_successor_must_be_a_member", error is not None, error)
+    time.sleep(1)  # one lease time: see hand_over() about the attempts of the first election
     members[first].group.hand_over(second)
-    # lease.md, H1: "the successor has a head start, but another node can still win".
-    suite.check("the_leader_hands_over", wait_for(lambda: any(
-        one.group.leads() and a.group.leader() == name
-        for name, one in members.items() if name != first)), (first, a.group.leader()))
+    suite.check("the_leader_hands_over", wait_for(
+        lambda: members[second].group.leads() and a.group.leader() == second),
+        (first, second, a.group.leader()))
     error = raised(tenure.Error, members[first].group.hand_over)
     suite.check("no_other_member_can", error is not None, error)
 

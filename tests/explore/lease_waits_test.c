@@ -6,7 +6,11 @@
  * an owner if any member wants it, and each try has its answer.
  *
  * A frame is not overtaken by more than RETRIES_MAX failed attempts of one member: later retries
- * would wait for the clock. */
+ * would wait for the clock.
+ *
+ * The search of H1 begins when member 1 hands over to member 2, which must be the next owner. These
+ * members take no turns, so their timers fire: when no frame is in flight, and also in the first
+ * DELAY_NS after the hand-over. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,7 +30,9 @@
 #define FRAME_ITEMS_MAX 4U
 #define OWN_ITEMS_MAX 64U
 #define RETRIES_MAX 2U
-#define NOW (100 * TN_SECOND)
+#define START (100 * TN_SECOND)
+#define BACK_OFF_NS (320 * TN_MILLISECOND)
+#define DELAY_NS (BACK_OFF_NS / 32)
 
 struct setting {
     uint32_t members_count;
@@ -34,6 +40,9 @@ struct setting {
     uint8_t turns[MEMBERS_MAX];    /* enum tn_turn */
     uint8_t give_ups;              /* how often a waiter gives up, in all */
     uint8_t releases;              /* how often an owner releases, in all */
+    bool hands_over;               /* the search of H1 */
+    bool has_rival;                /* member 3 has just sent a Prepare at the hand-over */
+    uint8_t silent;                /* the member that is in its restart wait; 0: none */
 };
 
 struct frame {
@@ -44,12 +53,14 @@ struct frame {
 
 /* Machines and frames are stored once each, and a state has their indexes. */
 struct state {
+    tn_time now;
     uint32_t machines[MEMBERS_MAX];
     uint16_t links[MEMBERS_MAX][MEMBERS_MAX][LINK_FRAMES_MAX]; /* index + 1; 0: the end */
     uint8_t requests[MEMBERS_MAX];                             /* requests that are left */
     uint8_t wants[MEMBERS_MAX];
     uint8_t give_ups;
     uint8_t releases;
+    uint8_t padding[4];
 };
 
 struct explorer {
@@ -59,6 +70,7 @@ struct explorer {
     struct search frames;
     struct tn_lease *lease; /* the machine that takes a step */
     struct tn_effects effects;
+    tn_time handed_over_at;
 };
 
 /* One member's reaction to one event, with all that follows from it at that member. */
@@ -89,7 +101,7 @@ static void load_machine(struct explorer *explorer, uint32_t index)
 static void step(struct reaction *reaction, struct tn_event event)
 {
     const struct tn_effects *effects = &reaction->explorer->effects;
-    event.now = NOW;
+    event.now = reaction->next.now;
     tn_lease_step(reaction->explorer->lease, &event, &reaction->explorer->effects);
     for (uint32_t i = 0; i < effects->messages_count; i++) {
         for (uint32_t to = 0; to < MEMBERS_MAX; to++) {
@@ -137,23 +149,25 @@ static void run_request(struct reaction *reaction, enum tn_request_kind kind)
     const struct tn_request request = {
         .kind = (uint8_t)kind,
         .name_bytes = 1,
+        .successor = kind == TN_REQUEST_DROP ? 2 : 0,
         .turn = acquires ? reaction->explorer->setting->turns[reaction->member] : TN_TURN_WAIT,
         .name = "n"};
     reaction->next.wants[reaction->member] = acquires;
     run_event(reaction, (struct tn_event){.kind = TN_EVENT_REQUEST, .request = &request});
 }
 
-static bool owns(const struct tn_lease *lease)
+static bool owns(const struct tn_lease *lease, tn_time now)
 {
     struct tn_lease_view view;
-    return tn_lease_who(lease, 0, "n", 1, NOW, &view) == 0 && view.owned != 0;
+    return tn_lease_who(lease, 0, "n", 1, now, &view) == 0 && view.owned != 0;
 }
 
 /* What the queue of lock clients does for a try (C10). */
 static void serve_try(struct reaction *reaction)
 {
     if (reaction->explorer->setting->turns[reaction->member] != TN_TURN_TRY ||
-        reaction->next.wants[reaction->member] == 0 || owns(reaction->explorer->lease)) {
+        reaction->next.wants[reaction->member] == 0 ||
+        owns(reaction->explorer->lease, reaction->next.now)) {
         return;
     }
     if (reaction->has_learned && !reaction->is_refused) {
@@ -221,14 +235,82 @@ static void request(struct explorer *explorer, const struct state *state, uint32
 {
     struct reaction reaction = begin(explorer, state, member);
     bool wants = state->wants[member] != 0;
-    uint8_t *left = !wants                  ? &reaction.next.requests[member]
-                    : owns(explorer->lease) ? &reaction.next.releases
-                                            : &reaction.next.give_ups;
+    uint8_t *left = !wants                              ? &reaction.next.requests[member]
+                    : owns(explorer->lease, state->now) ? &reaction.next.releases
+                                                        : &reaction.next.give_ups;
     if (*left > 0) {
         (*left)--;
         run_request(&reaction, wants ? TN_REQUEST_RELEASE : TN_REQUEST_ACQUIRE);
         finish(&reaction, (struct search_step){wants ? "release" : "acquire", index, member + 1});
     }
+}
+
+/* The first link with a frame, as from * MEMBERS_MAX + to; -1: no frame is in flight. */
+static int32_t busy_link(const struct state *state)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX * MEMBERS_MAX; i++) {
+        if (state->links[i / MEMBERS_MAX][i % MEMBERS_MAX][0] != 0) {
+            return (int32_t)i;
+        }
+    }
+    return -1;
+}
+
+/* Fire the first timer of all members, if it is due up to `until`. */
+static void fire(struct explorer *explorer, const struct state *state, uint32_t index,
+                 tn_time until)
+{
+    uint32_t first = 0;
+    tn_time due = TN_TIME_NEVER;
+    for (uint32_t i = 0; i < explorer->setting->members_count; i++) {
+        load_machine(explorer, state->machines[i]);
+        if (tn_lease_deadline(explorer->lease) < due) {
+            due = tn_lease_deadline(explorer->lease);
+            first = i;
+        }
+    }
+    if (due <= until) {
+        struct reaction reaction = begin(explorer, state, first);
+        reaction.next.now = tn__larger(state->now, due);
+        run_event(&reaction, (struct tn_event){.kind = TN_EVENT_TIMER});
+        finish(&reaction, (struct search_step){"timer", index, first + 1});
+    }
+}
+
+/* Follow one path, on which member 1 wins, the others compete, and member 1 hands over. */
+static void reach_hand_over(struct explorer *explorer)
+{
+    uint32_t asked = 0;
+    for (uint32_t index = 0; explorer->handed_over_at == 0; index++) {
+        assert_int_equal(explorer->states.count, index + 1);
+        const struct state state = *(const struct state *)search_state(&explorer->states, index);
+        int32_t link = busy_link(&state);
+        bool third_asks = state.links[2][0][0] != 0 && state.links[2][1][0] != 0;
+        if (asked == MEMBERS_MAX && (explorer->setting->has_rival ? third_asks : link < 0)) {
+            struct reaction reaction = begin(explorer, &state, 0);
+            assert_true(owns(explorer->lease, state.now));
+            run_request(&reaction, TN_REQUEST_DROP);
+            finish(&reaction, (struct search_step){"hand over", index, 1});
+            explorer->handed_over_at = state.now;
+        } else if (link >= 0) {
+            deliver(explorer, &state, index, (uint32_t)link / MEMBERS_MAX,
+                    (uint32_t)link % MEMBERS_MAX);
+        } else if (asked < MEMBERS_MAX) {
+            request(explorer, &state, index, asked++);
+        } else {
+            fire(explorer, &state, index, 2 * START);
+        }
+    }
+}
+
+static const char *judge_hand_over(struct explorer *explorer, const struct state *state)
+{
+    bool has_other = owns(search_state(&explorer->machines, state->machines[0]), state->now) ||
+                     owns(search_state(&explorer->machines, state->machines[2]), state->now);
+    bool is_late = state->now >= explorer->handed_over_at + BACK_OFF_NS;
+    return has_other ? "the owner is not the successor"
+           : is_late ? "the successor has lost its head start"
+                     : NULL;
 }
 
 /* Returns what is wrong with the state, or NULL. */
@@ -237,15 +319,12 @@ static const char *judge(struct explorer *explorer, const struct state *state)
     uint32_t owners = 0;
     bool is_wanted = false;
     bool is_tried = false;
-    bool is_quiet = true;
+    bool is_quiet = busy_link(state) < 0;
     for (uint32_t i = 0; i < explorer->setting->members_count; i++) {
-        bool is_owner = owns(search_state(&explorer->machines, state->machines[i]));
+        bool is_owner = owns(search_state(&explorer->machines, state->machines[i]), state->now);
         owners += is_owner;
         is_wanted |= state->wants[i] != 0;
         is_tried |= state->wants[i] != 0 && !is_owner && explorer->setting->turns[i] == TN_TURN_TRY;
-        for (uint32_t to = 0; to < MEMBERS_MAX; to++) {
-            is_quiet &= state->links[i][to][0] == 0;
-        }
     }
     return owners > 1                             ? "two owners"
            : is_quiet && is_wanted && owners == 0 ? "the name is free, and a member waits"
@@ -256,13 +335,14 @@ static const char *judge(struct explorer *explorer, const struct state *state)
 static void start(struct explorer *explorer)
 {
     const struct setting *setting = explorer->setting;
-    struct state first = {.give_ups = setting->give_ups, .releases = setting->releases};
+    struct state first = {
+        .now = START, .give_ups = setting->give_ups, .releases = setting->releases};
     memcpy(first.requests, setting->requests, sizeof(first.requests));
     struct tn_lease_options options = {.members = {1, 2, 3},
                                        .members_count = setting->members_count,
                                        .restart_word = 1,
                                        .diskless = 1,
-                                       .tables = {{.names_max = 1}}};
+                                       .tables = {{.names_max = 1, .back_off_ns = BACK_OFF_NS}}};
     assert_int_equal(tn_lease_options_complete(&options, NULL, 0), 0);
     size_t bytes = tn_lease_size(&options);
     explorer->lease = aligned_alloc(TN_CACHE_LINE_BYTES, bytes);
@@ -272,6 +352,7 @@ static void start(struct explorer *explorer)
     explorer->states = search_new(sizeof(struct state));
     for (options.self = 0; options.self < setting->members_count; options.self++) {
         memset(explorer->lease, 0, bytes);
+        options.former_restart_wait_ns[0] = options.self + 1 == setting->silent ? 2 * START : 0;
         (void)tn_lease_init(explorer->lease, &options, 0);
         for (uint32_t from = 0; from < setting->members_count; from++) {
             struct tn_event greeting = frame_event(from, NULL, 0);
@@ -286,13 +367,23 @@ static void explore(const struct setting *setting)
 {
     static struct explorer explorer;
     explorer.setting = setting;
+    explorer.handed_over_at = 0;
     start(&explorer);
-    for (uint32_t index = 0; index < explorer.states.count; index++) {
+    if (setting->hands_over) {
+        reach_hand_over(&explorer);
+    }
+    for (uint32_t index = explorer.states.count - 1; index < explorer.states.count; index++) {
         const struct state state = *(const struct state *)search_state(&explorer.states, index);
-        const char *wrong = judge(&explorer, &state);
+        const char *wrong =
+            setting->hands_over ? judge_hand_over(&explorer, &state) : judge(&explorer, &state);
         if (wrong != NULL) {
             search_print_trace(&explorer.states, index);
             fail_msg("%s", wrong);
+        }
+        if (setting->hands_over &&
+            !owns(search_state(&explorer.machines, state.machines[1]), state.now)) {
+            fire(&explorer, &state, index,
+                 busy_link(&state) < 0 ? TN_TIME_NEVER : explorer.handed_over_at + DELAY_NS);
         }
         for (uint32_t member = 0; member < setting->members_count; member++) {
             request(&explorer, &state, index, member);
@@ -333,12 +424,34 @@ static void H7_three_members_collide(void **state)
     explore(&(struct setting){3, {1, 1, 1}, {WAIT, WAIT, WAIT}, .releases = 0});
 }
 
+static void explore_hand_overs(bool has_rival)
+{
+    for (uint8_t silent = 0; silent <= MEMBERS_MAX; silent++) {
+        explore(&(struct setting){
+            3, {1, 1, 1}, .hands_over = true, .has_rival = has_rival, .silent = silent});
+    }
+}
+
+static void H1_the_successor_is_the_next_owner(void **state)
+{
+    (void)state;
+    explore_hand_overs(false);
+}
+
+static void H1_the_successor_wins_against_an_attempt_in_flight(void **state)
+{
+    (void)state;
+    explore_hand_overs(true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(H7_two_members_ask_release_and_give_up_in_any_order),
         cmocka_unit_test(H7_two_of_three_members_ask_and_release),
         cmocka_unit_test(H7_three_members_collide),
+        cmocka_unit_test(H1_the_successor_is_the_next_owner),
+        cmocka_unit_test(H1_the_successor_wins_against_an_attempt_in_flight),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

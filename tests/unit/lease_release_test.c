@@ -298,6 +298,89 @@ static void H1_an_attempt_under_way_stands_back_for_a_slow_successor(void **stat
     world_free(world);
 }
 
+/* Let time pass, and deliver all messages but those from node 1 to the nodes from 3 on. */
+static void run_with_slow_links(struct lease_world *world, tn_time until)
+{
+    do {
+        for (uint32_t i = 0; i < world->mail_count;) {
+            if (world->mail[i].from == 0 && world->mail[i].to >= 2) {
+                i++;
+            } else {
+                world_deliver(world, i);
+            }
+        }
+    } while (world_fire(world, until));
+    world->now = until;
+}
+
+/* All nodes compete. Node 1 wins, and hands over to node 2. The Release is still in flight. */
+static void hand_over_among_all(struct lease_world *world)
+{
+    for (uint32_t node = 0; node < world->nodes_count; node++) {
+        world_request(world, node, TN_REQUEST_ACQUIRE, NAME);
+        world_run(world, world->now);
+    }
+    assert_true(world_owns(world, 0, NAME));
+    let_go(world, 0, TN_REQUEST_DROP, 2, 0);
+}
+
+/* Of five nodes, three refuse, and the attempt fails. Of three nodes, one refuses, and the attempt
+ * waits for the former owner, which is in its restart wait. */
+static void H1_the_successor_wins_although_its_prepare_overtakes_the_release(void **state)
+{
+    (void)state;
+    tn_time back_off = D_P / 20;
+    for (uint32_t count = 3; count <= 5; count += 2) {
+        for (tn_time delay = 0; delay < back_off / 2; delay += back_off / 50) {
+            struct lease_world *world = world_new(count, &table, true);
+            if (count == 3) {
+                world_crash(world, 0);
+                world_start(world, 0);
+            }
+            hand_over_among_all(world);
+            run_with_slow_links(world, world->now + delay);
+            assert_false(world_owns(world, 1, NAME));
+            world_run(world, world->now + delay + back_off / 50); /* the pauses double */
+            assert_true(world_owns(world, 1, NAME));
+            world_free(world);
+        }
+    }
+}
+
+/* Node 2 has lost the election in Phase 2, and still waits for an answer that was lost. */
+static void H1_the_successor_ends_its_refused_attempt(void **state)
+{
+    (void)state;
+    struct lease_world *world = world_new(3, &table, true);
+    world_request(world, 1, TN_REQUEST_ACQUIRE, NAME);
+    pass(world, 1, 0);
+    world_request(world, 0, TN_REQUEST_ACQUIRE, NAME);
+    for (uint32_t phase = 0; phase < 2; phase++) {
+        pass(world, 0, 2);
+        pass(world, 2, 0);
+    }
+    assert_true(world_owns(world, 0, NAME));
+    world->cut = 1U << 2;
+    world_deliver_all(world);
+    world->cut = 0;
+    world_request(world, 2, TN_REQUEST_ACQUIRE, NAME);
+    let_go(world, 0, TN_REQUEST_DROP, 2, 0);
+    world_run(world, world->now + D_P / 20 - 1); /* almost one back-off */
+    assert_true(world_owns(world, 1, NAME));
+    world_free(world);
+}
+
+static void H1_a_refused_successor_retries_only_during_its_head_start(void **state)
+{
+    (void)state;
+    struct lease_world *world = world_new(5, &table, true);
+    hand_over_among_all(world);
+    uint32_t before = world_count(world, 1, TN_NOTICE_FAILED);
+    run_with_slow_links(world, world->now + D_P / 2);
+    assert_int_equal(world_count(world, 1, TN_NOTICE_FAILED) - before, 8);
+    world_free(world);
+}
+
 static void H1_the_former_owner_stands_back_if_it_asks_again_at_once(void **state)
 {
     (void)state;
@@ -422,6 +505,9 @@ int main(void)
             P6_a_renewal_that_was_forsaken_is_not_released_before_the_time_that_was_told),
         cmocka_unit_test(H1_the_successor_need_not_stand_back),
         cmocka_unit_test(H1_an_attempt_under_way_stands_back_for_a_slow_successor),
+        cmocka_unit_test(H1_the_successor_wins_although_its_prepare_overtakes_the_release),
+        cmocka_unit_test(H1_the_successor_ends_its_refused_attempt),
+        cmocka_unit_test(H1_a_refused_successor_retries_only_during_its_head_start),
         cmocka_unit_test(H1_the_former_owner_stands_back_if_it_asks_again_at_once),
         cmocka_unit_test(H1_the_former_owner_follows_a_successor_that_does_not_ask),
         cmocka_unit_test(H1_a_name_that_was_handed_over_is_not_asked_for_again),
