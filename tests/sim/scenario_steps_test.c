@@ -124,7 +124,7 @@ static void test_the_question_comes_first_and_the_answer_last(void **state)
     expect_step("# title: T\n# question: Q?\n# answer: A,\n# answer: B.\n# story\n\ncluster\n",
                 "# T\n# Q?\n0.000 The cluster");
     expect_step("# answer: A,\n# answer: B.\ncluster\nwho node=2\n",
-                "(P4)\n        Node 2 knows no owner.\n# A,\n# B.\n");
+                "(P4)\n        0.000 Node 2 knows no owner.\n# A,\n# B.\n");
     expect_last("cluster observe=all\n", "?? observe=all is not owner, online or returning\n");
 }
 
@@ -166,8 +166,8 @@ static void test_a_list_of_members_is_explained(void **state)
     (void)state;
     expect_step("cluster nodes=4 spare=0 group=a,b,c\nadvance 3s\ncrash node=4\n"
                 "place node=2 add=d\nadvance 10s\nmembers node=2\n",
-                "        Node 2 lists the members of the group: a, b, c, d (learner).\n"
-                "        Node 2 reports the obstacle: d is not connected.\n");
+                "        13.000 Node 2 lists the members of the group: a, b, c, d (learner).\n"
+                "        13.000 Node 2 reports the obstacle: d is not connected.\n");
 }
 
 static void test_a_cut_has_a_direction(void **state)

@@ -6,6 +6,8 @@
 
 /* In one round each group and the cluster make all steps that they can. */
 #define ROUNDS_MAX (4U * TN_MEMBERS_MAX)
+/* A member's change has up to three steps, each of which may need a CONFIGURE and a CONFIRM. */
+#define STEPS_MAX (10U * TN_MEMBERS_MAX)
 
 struct dry_run {
     struct tn__seen seen;
@@ -145,7 +147,8 @@ static void finish_run(struct dry_run *run)
         for (uint32_t i = 0; i <= run->seen.groups_count; i++) {
             struct tn__seen_group *group =
                 i < run->seen.groups_count ? &run->seen.groups[i] : &run->seen.cluster;
-            while (make_step(run, group)) {
+            for (uint32_t steps = 0; make_step(run, group); steps++) {
+                tn_assert(steps < STEPS_MAX);
                 has_moved = true;
             }
         }
