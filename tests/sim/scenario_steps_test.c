@@ -166,8 +166,8 @@ static void test_a_list_of_members_is_explained(void **state)
     (void)state;
     expect_step("cluster nodes=4 spare=0 group=a,b,c\nadvance 3s\ncrash node=4\n"
                 "place node=2 add=d\nadvance 10s\nmembers node=2\n",
-                "        13.000 Node 2 lists the members of the group: a, b, c, d (learner).\n"
-                "        13.000 Node 2 reports the obstacle: d is not connected.\n");
+                "        13.550 Node 2 lists the members of the group: a, b, c, d (learner).\n"
+                "        13.550 Node 2 reports the obstacle: d is not connected.\n");
 }
 
 static void test_a_cut_has_a_direction(void **state)
