@@ -299,6 +299,7 @@ def files_in_place():
     for member, slot in zip(members, slots):
         put_in_place(member, slot)
     a.do("restore", path)
+    b.do("restore", path)
     start(members, ())
     for member, slot in zip(members, slots):
         expect(f"files_in_place_are_refused_at_{member.name}", member.ask("open", 0),

@@ -155,8 +155,8 @@ static int recover(struct tn_group *group, struct tn__opening *opening, char *wh
         tn__text_init(&text, why, why_size);
         tn__text_add(&text,
                      "state machine %u has files with the slot %llu, but this member is new in the "
-                     "group. Move them aside, and open it again. To begin with such files, use "
-                     "tn_backup_from_files()",
+                     "group. Move them aside, and open it again. A new cluster can begin with "
+                     "them through tn_backup_from_files()",
                      machine, (unsigned long long)opening->stray_slot);
     } else if (machine != 0) {
         tn__group_why_not_loaded(group, machine, error, "the checkpoint", why, why_size);

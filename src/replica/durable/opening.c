@@ -78,7 +78,7 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
 }
 
 /* K6: were the files of machine `i` put in place? They were if they have a slot, although this
- * member has never stored one. A restored backup replaces files that are older than it. */
+ * member has never stored one. A restored backup replaces files with a lower slot than its log. */
 static bool has_stray_files(const struct tn__opening *opening, const struct tn__executor *executor,
                             uint32_t i)
 {
@@ -92,7 +92,7 @@ static bool has_stray_files(const struct tn__opening *opening, const struct tn__
     if (opening->from == NULL) { /* the state has a slot if a loss of the log was accepted */
         return executor->state.slot == 0 && !tn__recovery_has_begun(opening->found);
     }
-    return opening->found->is_restored &&
+    return executor->state.slot >= TN_RESTORE_SKIPPED_SLOTS &&
            tn__files_inbox_is_whole(&opening->executor.checkpoints.place,
                                     tn__checkpoint_head(opening->from), machine->id);
 }
