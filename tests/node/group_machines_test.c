@@ -25,7 +25,8 @@ struct record {
     _Atomic uint32_t group;
     _Atomic char letter;
     _Atomic(void *) context;
-    _Atomic uint32_t changes; /* calls of before_propose() */
+    _Atomic uint32_t contexts; /* values that came with a context */
+    _Atomic uint32_t changes;  /* calls of before_propose() */
 };
 
 static struct cluster cluster;
@@ -39,6 +40,7 @@ static int execute(void *data, const struct tn_execution *execution)
     record->group = execution->group;
     record->letter = *(const char *)execution->bytes;
     record->context = execution->context;
+    record->contexts += execution->context != NULL ? 1U : 0U;
     record->count += 1;
     return TN_EXECUTED;
 }
@@ -184,6 +186,46 @@ static void only_the_proposer_gets_the_context(void **state)
     assert_null(records[1][0].context);
 }
 
+static void a_batch_has_one_machine_and_one_context(void **state)
+{
+    start(MACHINES);
+    const struct tn_propose_value values[] = {{"a", 1}, {"b", 1}, {"c", 1}};
+    const struct tn_propose_options options = {
+        .machine = 2, .timeout_ns = CLUSTER_PATIENCE_NS, .context = (void *)state};
+    assert_int_equal(tn_group_propose_batch(groups[0], values, 3, &options, NULL, NULL), TN_OK);
+    for (uint32_t i = 0; i < NODES; i++) {
+        const struct record *record = &records[i][1];
+        for (tn_time since = 0; record->count < 3;) {
+            assert_true(cluster_patience(&since));
+        }
+        SHOW("%s: machine 2 executes %u values of a's batch, %u with the context; machine 1: %u",
+             cluster.nodes[i].name, record->count, record->contexts, records[i][0].count);
+        assert_int_equal(record->contexts, i == 0 ? 3 : 0);
+        assert_int_equal(records[i][0].count, 0);
+    }
+    assert_ptr_equal(records[0][1].context, state);
+}
+
+/* The group ignores the lease: a proposes, although b is the program's master. */
+static void a_lease_elects_a_master_for_a_free_group(void **state)
+{
+    (void)state;
+    start(MACHINES);
+    struct tn_node_lease *lease = NULL;
+    assert_int_equal(tn_node_lease_open(cluster.nodes[1].node, "fast", "master", NULL, &lease),
+                     TN_OK);
+    assert_int_equal(tn_node_lease_wait(lease, CLUSTER_PATIENCE_NS), TN_OK);
+    SHOW("%s owns the name \"master\"", cluster.nodes[1].name);
+    (void)propose(1, NULL);
+    for (uint32_t i = 0; i < NODES; i++) {
+        struct tn_leader leader;
+        tn_group_leader(groups[i], &leader);
+        assert_int_equal(leader.node, 0);
+        SHOW("%s: the group has no leader", cluster.nodes[i].name);
+    }
+    tn_node_lease_close(lease);
+}
+
 static void before_propose_changes_the_value_once_for_all_members(void **state)
 {
     (void)state;
@@ -264,6 +306,8 @@ int main(void)
         cmocka_unit_test_teardown(a_value_for_id_0_gets_a_slot_and_no_machine, stop),
         cmocka_unit_test_teardown(a_member_skips_the_values_of_a_machine_that_it_lacks, stop),
         cmocka_unit_test_teardown(only_the_proposer_gets_the_context, stop),
+        cmocka_unit_test_teardown(a_batch_has_one_machine_and_one_context, stop),
+        cmocka_unit_test_teardown(a_lease_elects_a_master_for_a_free_group, stop),
         cmocka_unit_test_teardown(before_propose_changes_the_value_once_for_all_members, stop),
         cmocka_unit_test_teardown(values_are_executed_while_a_pinned_state_is_saved, stop),
     };

@@ -229,10 +229,12 @@ static void explain_lease_message(struct tn__story *story, const struct tn__worl
                 to, SECONDS(story->world->options.lease.tables[0].acceptor_ns));
         break;
     case TN_MESSAGE_REFUSED:
-        EXPLAIN(REFUSAL, "A2", "refuse~ to grant %s to node %u, because %s", lock, to,
-                tn_ballot_is_none(items[0].lease) ? "a higher ballot is promised"
-                                                  : PHRASE("the lease of node %u is still valid",
-                                                           tn_ballot_node(items[0].lease)));
+        EXPLAIN(
+            REFUSAL, "A2", "refuse~ to grant %s to node %u, because %s", lock, to,
+            tn_ballot_is_none(items[0].lease) ||
+                    tn_ballot_compare(items[0].ballot, items[0].promised) < 0
+                ? "a higher ballot is promised"
+                : PHRASE("the lease of node %u is still valid", tn_ballot_node(items[0].lease)));
         break;
     case TN_MESSAGE_RELEASE:
         EXPLAIN(REQUEST, "P6", "ask~ the others to clear lease %s", ballot);
