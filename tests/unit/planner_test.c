@@ -561,6 +561,9 @@ static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
         {"a b c!", NULL, "", "yes: c"},
         {"a b c~", NULL, "", "yes: c"},
         {"a b c-", NULL, "", "yes: c"},
+        {"a b! c-", NULL, "", "yes:"}, /* the step may have been proposed before b failed */
+        {"a b c-!", NULL, "", "yes: c"},
+        {"a b c d", ": a b# c-", "", "yes: d"},
         {"a br", NULL, "", "yes: b"},
         {"a br+", NULL, "", "yes:"},
         {"a b c dr!", NULL, "", "yes: a b c d"},

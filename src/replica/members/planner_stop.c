@@ -1,17 +1,25 @@
 /* Which members may stop (Z5): see planner.h. */
 #include "replica/members/planner_internal.h"
 
-/* The members whose votes may change at any moment. The step may be proposed already. */
-static tn_member_set find_upcoming(const struct tn__seen *seen, const struct tn__seen_group *group)
+/* The members whose votes may change at any moment, as the step may be proposed already. */
+struct upcoming {
+    tn_member_set near;
+    tn_member_set blocked; /* by a member that may have failed just after the proposal */
+};
+
+static struct upcoming find_upcoming(const struct tn__seen *seen,
+                                     const struct tn__seen_group *group)
 {
     const struct tn__placement *placement = &group->placement;
-    tn_member_set upcoming = 0;
+    struct upcoming upcoming = {0};
     tn_member_set left = placement->members & ~(placement->voters ^ placement->leaving);
     left &= placement->key == TN_NO_GROUP ? seen->roster->ready | placement->voters : left;
     for (left &= ~seen->roster->held & ~seen->roster->followers; left != 0; left &= left - 1) {
         enum tn__obstacle_kind kind = tn__plan_obstacle(seen, group, tn__first_member(left)).kind;
         bool is_near = kind != TN_OBSTACLE_NONE && kind < TN_OBSTACLE_CATCHING_UP;
-        upcoming |= is_near ? tn__first_member(left) : 0;
+        bool is_blocked = kind >= TN_OBSTACLE_REPAIRING && kind <= TN_OBSTACLE_NO_QUORUM;
+        upcoming.near |= is_near ? tn__first_member(left) : 0;
+        upcoming.blocked |= is_blocked ? tn__first_member(left) : 0;
     }
     return upcoming;
 }
@@ -37,7 +45,7 @@ static tn_member_set needed_among(const struct tn__seen *seen, tn_member_set vot
 /* The members that the group needs now. Until the voters have stored a change, they may also need
  * each former voter (J10). In a placed group, any learner may be a former voter. */
 static tn_member_set needed_by(const struct tn__seen *seen, const struct tn__seen_group *group,
-                               tn_member_set fit, tn_member_set upcoming)
+                               tn_member_set fit, struct upcoming upcoming)
 {
     const struct tn__placement *placement = &group->placement;
     const struct tn__seen_log *log = &group->log;
@@ -49,8 +57,10 @@ static tn_member_set needed_by(const struct tn__seen *seen, const struct tn__see
     tn_member_set needed = is_applied ? 0 : placement->voters | former;
     fit &= ~tn__unsound(group);
     needed |= group->only_copy | needed_among(seen, placement->voters, fit);
-    for (; upcoming != 0; upcoming &= upcoming - 1) {
-        needed |= needed_among(seen, placement->voters ^ tn__first_member(upcoming), fit);
+    for (tn_member_set left = upcoming.near | upcoming.blocked; left != 0; left &= left - 1) {
+        tn_member_set member = tn__first_member(left);
+        tn_member_set concerned = (member & upcoming.near) != 0 ? TN_ALL_MEMBERS : ~fit;
+        needed |= concerned & needed_among(seen, placement->voters ^ member, fit);
     }
     return needed;
 }
@@ -61,7 +71,7 @@ tn_member_set tn__plan_may_stop(const struct tn__seen *seen)
         return 0;
     }
     tn_member_set voters = seen->cluster.placement.voters;
-    tn_member_set upcoming = find_upcoming(seen, &seen->cluster);
+    const struct upcoming upcoming = find_upcoming(seen, &seen->cluster);
     tn_member_set needed = needed_by(seen, &seen->cluster, ~seen->unfit, upcoming);
     needed |= needed_among(seen, voters, seen->moved & ~seen->unfit & ~tn__unsound(&seen->cluster));
     needed |= tn__quorum_reached(seen->moved & voters, voters) ? 0 : seen->roster->leaving;
