@@ -93,6 +93,15 @@ tn_member_set tn__log_synced_more(const struct tn_log *log)
     return members & tn__log_now(log)->voters;
 }
 
+tn_member_set tn__log_silent_since(const struct tn_log *log, tn_time since)
+{
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count && tn__log_leads(log); i++) {
+        members |= i != tn__log_self(log) && log->peers[i].answered <= since ? tn__log_bit(i) : 0;
+    }
+    return members;
+}
+
 bool tn__log_stand_aside(struct tn_log *log, bool stands_aside)
 {
     stands_aside = stands_aside && !tn__log_is_leased(log); /* G7: the mode may have changed */

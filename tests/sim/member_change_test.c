@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <tenure/error.h>
+#include <tenure/version.h>
 
 #include "support/cluster_story.h"
 
@@ -131,6 +132,35 @@ static void Z4_a_change_goes_on_if_only_a_dead_leader_knew_that_it_is_committed(
     story_end(&story);
 }
 
+/* It stays connected, and has answered the leader's earlier heartbeats. */
+static void Z1_at_each_level_no_step_counts_on_a_member_that_has_frozen(void **state)
+{
+    (void)state;
+    for (uint32_t level = 1; level <= TN_FEATURE_LEVEL; level++) {
+        story_begin_unjudged(&story, 3, 0);
+        for (uint32_t i = 0; i < 3; i++) {
+            story.world->processes[i].level = story.world->processes[i].level_known = level;
+        }
+        story_start(&story, 3);
+        story_await_voters(&story, 3);
+        story_pass(&story, 5 * TN_SECOND);
+        tn_node_id id = tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP).leader;
+        uint32_t leader = (uint32_t)tn__roster_find(story_roster(&story), id);
+        uint32_t frozen = (leader + 1) % 3;
+        uint32_t leaver = (leader + 2) % 3;
+        const struct tn__roster *roster = tn__world_roster(story.world, leader);
+        tn__world_pause(story.world, frozen);
+        assert_int_equal(tn__world_remove(story.world, leader, roster->names[leaver]),
+                         TN_ERROR_BUSY);
+        story_pass(&story, 5 * TN_SECOND);
+        assert_int_equal(roster->leaving, 1U << leaver);
+        assert_int_equal(roster->voters, 7);
+        tn__world_resume(story.world, frozen, true);
+        story_await_voters(&story, 2);
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +171,7 @@ int main(void)
         cmocka_unit_test_setup(a_cancelled_change_is_not_reported, begin),
         cmocka_unit_test_setup(Z4_a_change_goes_on_if_only_a_dead_leader_knew_that_it_is_committed,
                                begin),
+        cmocka_unit_test(Z1_at_each_level_no_step_counts_on_a_member_that_has_frozen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 
 #include "lease/lease_voters.h"
 #include "lease/quorum.h"
+#include "log/log_progress.h"
 #include "log/log_stored.h"
 #include "replica/members/replica_copies.h"
 #include "replica/members/replica_deletions.h"
@@ -320,6 +321,10 @@ static void see_cluster(const struct tn__replica *replica, struct tn__seen *seen
     see_members(replica, replica->members.group, cluster);
     seen->unconfirmed |= cluster->soundness.closed; /* a member opens that log by itself */
     cluster->soundness.closed = 0;
+    if (seen->level < TN_FEATURE_GROUP_REPORTS && cluster->log.leads) { /* in place of reports */
+        seen->unconfirmed |= tn__log_silent_since(tn__replica_cluster_group(replica)->log,
+                                                  replica->members.learned_at);
+    }
     if (roster->witnesses != 0 && seen->closed_group != TN_NO_GROUP) { /* X6: copies are unknown */
         cluster->only_copy = roster->voters & ~roster->witnesses & seen->common.absent;
     }

@@ -145,15 +145,6 @@ static bool harm_checkpoint(struct tn__faults *faults, uint32_t process, uint32_
                       : false;
 }
 
-/* May a step count on a member that has failed, until its connections end? members.md promises only
- * "from feature level 4 on": "A step counts a member only when that has reported that its disk has
- * stored the newest roster." An order may be in the log unseen, so tn__operator_may_lose() can't
- * allow for its steps. */
-static bool may_step_unconfirmed(const struct tn__faults *faults)
-{
-    return faults->shape->changes != 0 && faults->shape->level < TN_FEATURE_GROUP_REPORTS;
-}
-
 void tn__faults_harm(struct tn__faults *faults, uint32_t process)
 {
     static const enum tn__fault lies[] = {TN_FAULT_LOST_SYNC, TN_FAULT_MISDIRECTED, TN_FAULT_ROT,
@@ -172,9 +163,6 @@ void tn__faults_harm(struct tn__faults *faults, uint32_t process)
     if (is_harmed) {
         faults->hurt |= 1U << process;
         tn__world_harmed(faults->world, process);
-    }
-    if (is_harmed && may_step_unconfirmed(faults)) {
-        tn__world_keep_connections(faults->world); /* the others notice the crash at once */
     }
     if (process != faults->mistaken && faults->world->processes[process].data.disk != NULL &&
         (tn__faults_has(faults, TN_FAULT_LOST_SYNC) ||
