@@ -91,12 +91,38 @@ static void S1_all_members_know_the_leader_by_one_version_also_after_a_restart(v
         assert_true(i == leader || !tn_group_is_leader(cluster.groups[i], NULL, NULL));
     }
     uint32_t other = (leader + 1) % 3;
-    group_cluster_stop(&cluster, other);
+    for (uint32_t i = 0; i < 3; i++) {
+        group_cluster_stop(&cluster, (other + i) % 3);
+    }
     group_cluster_start(&cluster, other);
     struct tn_leader kept = await_version(other, version);
     assert_true(kept.version >= version);
-    SHOW("%s restarts, and knows leader %s, version %" PRIu64, cluster.cluster.nodes[other].name,
-         kept.name, kept.version);
+    SHOW("%s restarts alone, and knows leader %s, version %" PRIu64,
+         cluster.cluster.nodes[other].name, kept.name, kept.version);
+    group_cluster_end(&cluster);
+}
+
+/* The leader of the first group does not open the second one, so another member must lead that. */
+static void S1_each_group_has_its_own_leader(void **state)
+{
+    (void)state;
+    make();
+    uint64_t version = 0;
+    uint32_t leader = await_leader(&version);
+    const struct tn_group_options options = {.id = 8};
+    struct tn_group *group = NULL;
+    for (uint32_t i = 1; i < 3; i++) {
+        struct tn_node *node = cluster.cluster.nodes[(leader + i) % 3].node;
+        assert_int_equal(tn_group_open(node, &options, &group, NULL, 0), TN_OK);
+    }
+    const struct tn_leader first = await_version(leader, version);
+    struct tn_leader second = {0};
+    for (tn_time since = 0; second.version == 0; tn_group_leader(group, &second)) {
+        assert_true(cluster_patience(&since));
+    }
+    SHOW("group %u: leader %s, version %" PRIu64, cluster.options.id, first.name, first.version);
+    SHOW("group %u: leader %s, version %" PRIu64, options.id, second.name, second.version);
+    assert_int_not_equal(first.node, second.node);
     group_cluster_end(&cluster);
 }
 
@@ -238,6 +264,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(S1_all_members_know_the_leader_by_one_version_also_after_a_restart),
+        cmocka_unit_test(S1_each_group_has_its_own_leader),
         cmocka_unit_test(S1_the_entry_of_the_leader_comes_before_waiting_values),
         cmocka_unit_test(S2_a_value_for_a_former_leader_is_refused_for_good),
         cmocka_unit_test(S3_the_leader_is_handed_to_each_member_in_turn_and_again),
