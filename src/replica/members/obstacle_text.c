@@ -74,7 +74,7 @@ static struct wording in_group(enum tn__obstacle_kind kind)
                                 "keep members that are leaving, first: tenure groups cancel #"};
     case TN_OBSTACLE_ISOLATED:
         return (struct wording){"@ can't exchange long packets with a majority",
-                                "Check its MTU, or remove it: tenure groups remove # @. To keep "
+                                "Check the MTUs, or remove it: tenure groups remove # @. To keep "
                                 "members that are leaving, first: tenure groups cancel #"};
     case TN_OBSTACLE_LINK:
         return (struct wording){"& would depend on a link of @ that is down or loses long packets",
@@ -123,8 +123,8 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
                                 "Repair it, or remove the member: tenure members remove @"};
     case TN_OBSTACLE_ISOLATED:
         return (struct wording){"@ can't exchange long packets with a majority",
-                                "Check the MTU and the firewalls, or remove the member: tenure "
-                                "members remove @"};
+                                "Check the MTU and the firewalls at both ends, or remove the "
+                                "member: tenure members remove @"};
     case TN_OBSTACLE_LINK:
         return (struct wording){"& would depend on a link of @ that is down or loses long packets",
                                 "Check the firewalls and the MTU. tenure status at @ shows which "

@@ -288,11 +288,13 @@ static bool calls_itself_isolated(const struct tn__replica *replica)
 }
 
 /* Between two members there is one link. It is bad for both, whichever has got the fault.
- * log.md: "The ends of a bad one report `bad_link`". */
+ * log.md: "The ends of a bad one report `bad_link`". Likewise, a learner has one link to a majority
+ * if there is one voter. troubleshooting.md: "With one voter, check that one too". */
 static bool has_only_a_bad_link(const struct tn__members_truth *truth, uint32_t index)
 {
     tn_member_set others = tn__roster_members(truth->roster) & ~tn__member_bit(index);
-    return tn__members_in(others) == 1 && (others & truth->world->bad_links) != 0;
+    tn_member_set ends = tn__members_in(others) == 1 ? others : truth->roster->voters;
+    return tn__members_in(ends) == 1 && (ends & truth->world->bad_links) != 0;
 }
 
 /* May the member still report isolation or a bad link, although links have been repaired? It takes
