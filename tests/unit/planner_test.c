@@ -525,6 +525,9 @@ static void Z4_a_change_can_be_cancelled_until_the_vote_is_lost(void **state)
         {"a b c d!", ": a- b c dl", "group cancel", "leaving: d"},
         {"a b c d!", ": al- b c dl", "group cancel", "CONFLICT too_late 7 a"},
         {"a- b c", ": a b c", "group cancel", "CONFLICT leaves_cluster 7 a"},
+        {"a- b# c", ": a bl", "group cancel", "CONFLICT leaves_cluster 7 a"},
+        {"a- b# c dw e", ": a bl dw", "group cancel", "CONFLICT leaves_cluster 7 a"},
+        {"a- b# c", ": a bl c", "group cancel", "leaving: a b"},
         {"a b c", ": a b c", "group cancel", "CONFLICT nothing_pending 7"},
     };
     check_rows(rows, COUNT(rows), tell_order);

@@ -412,7 +412,14 @@ static int cancel_group(const struct tn__seen *seen, const struct tn__seen_group
     order->added_places = leavers & ~leave_cluster;
     order->removed_places = learners;
     plan->placement = tn__placement_change(placement, order->added_places, learners);
-    return propose(seen, group, 0, plan);
+    int error = propose(seen, group, 0, plan);
+    /* Z6: the learners are needed in place of a member that leaves the cluster. */
+    bool are_needed = error == TN_ERROR_ONLY_COPY || error == TN_ERROR_LAST_VOTER;
+    if (are_needed && leave_cluster != 0) {
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,
+                           leave_cluster);
+    }
+    return error;
 }
 
 static int dissolve_group(const struct tn__seen *seen, const struct tn__seen_group *group,
