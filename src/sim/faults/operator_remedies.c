@@ -72,12 +72,13 @@ static bool may_start_instead(const struct tn__faults *faults)
     return faults->is_calm && faults->op.stopped != 0;
 }
 
-/* Add a full member. If the group has all full voters already, add one to the cluster. False: the
- * simulator has no machine left for it. */
+/* Add a full member that votes in the cluster, or is ready to. If the group has all of these
+ * already, add one to the cluster. False: the simulator has no machine left for it. */
 static bool add_full_member(const struct notice *notice)
 {
     const struct tn__roster *roster = notice->roster;
-    tn_member_set others = roster->voters & ~roster->witnesses & ~roster->leaving;
+    tn_member_set others =
+        (roster->voters | (roster->ready & ~roster->held)) & ~roster->witnesses & ~roster->leaving;
     int32_t place = notice->is_of_group
                         ? tn__operator_pick(notice->faults, others & ~find_staying(notice))
                         : -1;
