@@ -583,6 +583,7 @@ static void peer_begin(struct peer *peer, tn_node_id id, const struct tn__peers_
     peer->connects_count = 0;
     peer->traffic = (struct tn__peers_traffic){0};
     peer->back_off_step = 0;
+    peer->quick_dials = TN_PEERS_QUICK_DIALS;
     peer->outage_ticks = 0;
     peer->why[0] = '\0';
     peer->client_url[0] = '\0';

@@ -54,7 +54,8 @@
  * closed, with the reason. The dialling member waits between two tries, 50 ms at first and 2 s at
  * most, and chooses the upper half of the wait at random. A member that restarts needs its
  * connections soon, to get the locks of its clients back. So after a connection that was settled,
- * or the first one with a start of that member, TN_PEERS_QUICK_DIALS waits are short.
+ * or the first one with a start of that member, TN_PEERS_QUICK_DIALS waits are short. So are the
+ * first waits for each member, because members are often started together.
  *
  * Bulk. After tn__peers_want_bulk(), the dialling member makes a second connection to each
  * connected member, with the same greeting, for frames of log entries. It goes to the socket

@@ -342,6 +342,18 @@ static void a_connection_that_keeps_breaking_becomes_a_warning(void **state)
     assert_int_equal(sides[1].warnings, 2);
 }
 
+/* The members of a cluster are often started within seconds of each other. */
+static void a_member_that_has_not_started_yet_is_dialled_again_soon(void **state)
+{
+    (void)state;
+    const struct peer *first = &sides[1].peers->peers[0];
+    tn__peers_close(sides[0].peers, 0);
+    open_side(0, 1); /* it does not listen */
+    run_until(&first->failed_dials, 5);
+    assert_true(uv_is_active((const uv_handle_t *)&first->redial));
+    assert_in_range(uv_timer_get_due_in(&first->redial), 0, TN_PEERS_QUICK_MS_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -360,6 +372,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_connection_that_keeps_breaking_becomes_a_warning, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_member_that_has_not_started_yet_is_dialled_again_soon,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
