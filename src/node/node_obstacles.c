@@ -48,7 +48,7 @@ void tn__node_member_obstacles(const struct tn_node *node,
     }
     tn__replica_see(node->replica, &seen);
     for (uint32_t i = 0; i < seen.roster->count; i++) {
-        obstacles[i] = tn__replica_member_obstacle(&seen, i);
+        obstacles[i] = tn__plan_member_status(&seen, i);
     }
     tn__replica_free_seen(node->replica, &seen);
 }
@@ -143,7 +143,7 @@ static void add_pending(struct tn__pending_changes *pending, struct tn__pending_
 
 static struct tn__pending_change of_member(const struct tn__seen *seen, uint32_t place)
 {
-    const struct tn__obstacle obstacle = tn__replica_member_obstacle(seen, place);
+    const struct tn__obstacle obstacle = tn__plan_member_status(seen, place);
     bool may_stay_so = (seen->roster->leaving >> place & 1U) == 0 &&
                        (obstacle.kind == TN_OBSTACLE_THIRD_MEMBER ||
                         obstacle.kind == TN_OBSTACLE_WITNESS_MAJORITY);

@@ -161,6 +161,60 @@ static void Z1_at_each_level_no_step_counts_on_a_member_that_has_frozen(void **s
     }
 }
 
+static void G3_a_learner_keeps_up_during_its_restart_wait(void **state)
+{
+    (void)state;
+    struct tn_lease_status lease;
+    story_begin_unjudged(&story, 3, 0);
+    story.world->options.lease.tables[0].restart_wait_ns = 5 * TN_SECOND;
+    story_start(&story, 3);
+    story_pass(&story, 20 * TN_SECOND);
+    uint32_t d = story_join(&story, "d");
+    tn_time now = tn__world_local(story.world, d);
+    tn_lease_status(story.world->processes[d].replica->lease, now, &lease);
+    assert_true(lease.restart_wait_end >= now + 5 * TN_SECOND);
+    story_pass(&story, lease.restart_wait_end - now - 2 * STORY_STEP_NS);
+    assert_int_equal(story_roster(&story)->voters | story_roster(&story)->ready, 7);
+    story_pass(&story, 500 * TN_MILLISECOND);
+    assert_int_equal(story_roster(&story)->voters, 7 | 1U << d);
+    story_end(&story);
+}
+
+/* The leader of the group does not lead the cluster log. */
+static void Z1_at_each_level_no_step_of_a_group_counts_on_a_frozen_member(void **state)
+{
+    (void)state;
+    for (uint32_t level = TN_FEATURE_HOLDINGS; level <= TN_FEATURE_LEVEL; level++) {
+        story_begin_unjudged(&story, 4, 0);
+        for (uint32_t i = 0; i < 4; i++) {
+            story.world->processes[i].level = story.world->processes[i].level_known = level;
+        }
+        story.world->options.moves_groups = true;
+        memcpy(story.world->options.founders[0], "b,c,d", sizeof("b,c,d"));
+        story_start(&story, 4);
+        story_pass(&story, 10 * TN_SECOND);
+        const struct tn__roster *roster = story_roster(&story);
+        tn_node_id id = tn__world_log_status(story.world, 1, 0).leader;
+        uint32_t leaver = (uint32_t)tn__roster_find(roster, id);
+        uint32_t leader = leaver % 3 + 1;
+        uint32_t frozen = leader % 3 + 1;
+        tn__world_hand_over(story.world, leaver, 0, roster->ids[leader]);
+        story_pass(&story, TN_SECOND);
+        assert_int_not_equal(tn__world_leads(story.world, leader, 0), 0);
+        assert_int_equal(tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP).leader, id);
+        struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP,
+                                          .removed = roster->names[leaver]};
+        tn__world_pause(story.world, frozen);
+        assert_int_equal(tn__world_obey(story.world, leader, &order), TN_ERROR_BUSY);
+        story_pass(&story, 5 * TN_SECOND);
+        assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14);
+        tn__world_resume(story.world, frozen, true);
+        story_pass(&story, 5 * TN_SECOND);
+        assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14 & ~(1U << leaver));
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +226,8 @@ int main(void)
         cmocka_unit_test_setup(Z4_a_change_goes_on_if_only_a_dead_leader_knew_that_it_is_committed,
                                begin),
         cmocka_unit_test(Z1_at_each_level_no_step_counts_on_a_member_that_has_frozen),
+        cmocka_unit_test(G3_a_learner_keeps_up_during_its_restart_wait),
+        cmocka_unit_test(Z1_at_each_level_no_step_of_a_group_counts_on_a_frozen_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

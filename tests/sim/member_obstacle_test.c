@@ -796,6 +796,46 @@ static void Z4_a_dead_server_is_removed_although_a_new_witness_does_not_answer(v
     story_end(&story);
 }
 
+static tn_time very_slow_disks(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                               struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)process;
+    (void)faults;
+    return job == TN_JOB_WRITE ? due + 3 * TN_SECOND : due;
+}
+
+/* With d as the fourth voter, each of the other three is needed. */
+static void Z5_no_voter_may_stop_while_the_vote_of_a_failed_newcomer_is_undecided(void **state)
+{
+    (void)state;
+    for (uint32_t is_slow = 0; is_slow < 2; is_slow++) {
+        begin(3, "");
+        uint32_t d = story_join(&story, "d");
+        const struct tn__roster *roster = story_roster(&story);
+        tn_time end = story.world->now + STORY_PATIENCE_NS;
+        struct tn_log_status log = tn__world_log_status(story.world, 0, STORY_CLUSTER_GROUP);
+        uint32_t leader = (uint32_t)tn__roster_find(roster, log.leader);
+        while (roster->ready == 0 || log.proposed == log.committed) {
+            tn__world_keep_connections(story.world);
+            assert_true(tn__world_step(story.world, end));
+            log = tn__world_log_status(story.world, leader, STORY_CLUSTER_GROUP);
+        }
+        story.world->hooks.when = is_slow ? very_slow_disks : NULL;
+        tn__world_crash(story.world, d, TN_SIM_DISK_LOSE_ALL, 0);
+        for (uint32_t i = 0; i < 3; i++) {
+            assert_true(tn__world_end_connection(story.world, i, d));
+        }
+        while (roster->voters == 7) {
+            for (uint32_t i = 0; i < 3; i++) {
+                assert_int_equal(tn__replica_may_stop(story.world->processes[i].replica) & 7, 0);
+            }
+            assert_true(tn__world_step(story.world, end));
+        }
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -826,6 +866,7 @@ int main(void)
         cmocka_unit_test(
             Z4_a_member_that_has_missed_its_promotion_counts_the_voters_that_are_reported),
         cmocka_unit_test(Z4_a_dead_server_is_removed_although_a_new_witness_does_not_answer),
+        cmocka_unit_test(Z5_no_voter_may_stop_while_the_vote_of_a_failed_newcomer_is_undecided),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

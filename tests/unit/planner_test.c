@@ -195,6 +195,8 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b c", NULL, "cluster", "done"},
         {"a b c dl", NULL, "cluster", "ready d"},
         {"a b c dl<", NULL, "cluster", "wait catching_up d"},
+        {"a b c dl~", NULL, "cluster", "wait restart_wait d"},
+        {"a b c dh~", NULL, "cluster", "fall behind d"},
         {"a b c! dwl<", "*: c^", "cluster", "wait not_connected c"},
         {"a b c- dr", NULL, "cluster", "give d"},
         {"a b c-! dr", NULL, "cluster", "take c"},

@@ -113,8 +113,8 @@ static struct tn__step plan_member(const struct tn__seen *seen, const struct tn_
     if (is_cluster(group) && (roster->wanted & member) != 0) {
         return confirm_promotion(seen, member);
     }
-    bool falls = is_cluster(group) && (roster->held & seen->own & member) != 0;
-    return falls && !seen->has_caught_up
+    bool is_held = is_cluster(group) && (roster->held & seen->own & member) != 0;
+    return is_held && (!seen->has_caught_up || (seen->restarting & member) != 0)
                ? (struct tn__step){.kind = TN_STEP_FALL_BEHIND, .member = member}
                : done;
 }

@@ -55,6 +55,9 @@ struct tn__seen_log {
     tn_member_set unnamed;
     tn_member_set able;
     tn_member_set caught_up;
+    /* At a leader, below the feature level that has group reports: the members that have answered
+     * no heartbeat since the newest roster. */
+    tn_member_set silent;
     /* G7: SETTINGS if those of its members differ, UNDER_WAY until they are compared, or NONE. */
     enum tn__obstacle_kind settings;
     /* The log is open at this node. If not, the fields below are false. A placed group counts as
@@ -92,6 +95,7 @@ struct tn__seen {
     uint32_t closed_group;  /* a group with data here that is not open; TN_NO_GROUP: none */
     uint32_t closed_of_all; /* the same, among the groups on all members */
 
+    tn_member_set unreported;  /* connected, and their first group report is still due */
     tn_member_set unconfirmed; /* their disks are not known to have stored this roster */
     tn_member_set fragile;     /* W3: a restart would find damage that needs a repair */
     tn_member_set restarting;  /* in their restart wait */
@@ -104,6 +108,7 @@ struct tn__seen {
     bool may_change;      /* J6: the voters may change now */
     bool may_change_soon; /* the same, within a short time */
     bool is_recent;       /* this node has learned the roster a moment ago */
+    bool may_be_deciding; /* the cluster log may have a proposal that this node has not applied */
     uint64_t ceiling;     /* J6: ballot ceiling for the next version, if `may_change` */
 
     tn_member_set own; /* this node's member; in a dry run, all members */
@@ -178,6 +183,13 @@ static inline tn_member_set tn__plan_changing(const struct tn__roster *roster)
 /* What tn__plan_next() waits for. A step is TN_OBSTACLE_UNDER_WAY, and DONE is TN_OBSTACLE_NONE. */
 struct tn__obstacle tn__plan_obstacle(const struct tn__seen *seen,
                                       const struct tn__seen_group *group, tn_member_set members);
+
+/* For display: what the change of a member of the cluster waits for, or that of a group. A group
+ * without a quorum has that obstacle even without a change. TN_OBSTACLE_NONE: it is settled.
+ * `serves_former`: this node's program still has a dissolved group of the same id open. */
+struct tn__obstacle tn__plan_member_status(const struct tn__seen *seen, uint32_t place);
+struct tn__obstacle tn__plan_group_status(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group, bool serves_former);
 
 /* TN_OBSTACLE_NO_QUORUM if the group is *lost*: it can't commit before a voter comes back. A voter
  * at which the group is only closed does not count as missing. Else TN_OBSTACLE_NONE. */

@@ -149,13 +149,15 @@ static int demand_turn(const struct tn__seen *seen, tn_member_set member,
     leader.roster = roster;
     leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
     leader.cluster.log.leads = true;
-    /* Ignore what only delays an accepted order: these three conditions, placed groups, and closed
+    /* Ignore what only delays an accepted order: these four conditions, placed groups, and closed
      * groups. */
-    leader.unconfirmed = leader.fragile = leader.restarting = leader.groups_count = 0;
+    leader.unconfirmed = leader.fragile = leader.restarting = leader.cluster.log.silent = 0;
+    leader.groups_count = 0;
     leader.groups = seen->scratch;
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         leader.groups[leader.groups_count] = seen->groups[i];
         leader.groups[leader.groups_count].soundness.closed = 0;
+        leader.groups[leader.groups_count].log.silent = 0;
         leader.groups_count += seen->groups[i].placement.version == 0;
     }
     tn_member_set changing = (roster->leaving & roster->voters) | (roster->ready & ~roster->held);

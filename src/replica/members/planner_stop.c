@@ -18,7 +18,8 @@ static struct upcoming find_upcoming(const struct tn__seen *seen,
         enum tn__obstacle_kind kind = tn__plan_obstacle(seen, group, tn__first_member(left)).kind;
         bool is_near = kind != TN_OBSTACLE_NONE && kind < TN_OBSTACLE_CATCHING_UP;
         bool is_blocked = kind >= TN_OBSTACLE_REPAIRING && kind <= TN_OBSTACLE_NO_QUORUM;
-        upcoming.near |= is_near ? tn__first_member(left) : 0;
+        upcoming.near |=
+            is_near || (is_blocked && seen->may_be_deciding) ? tn__first_member(left) : 0;
         upcoming.blocked |= is_blocked ? tn__first_member(left) : 0;
     }
     return upcoming;

@@ -198,10 +198,12 @@ static struct tn__step change_vote(const struct tn__seen *seen, const struct tn_
     return step_if(group->log.leads, kind, group, member);
 }
 
-/* G3: the step that marks a learner as ready to vote. */
+/* G3: the step that marks a learner as ready to vote. Its restart wait must be over, because the
+ * new majority may need its vote on leases (J9). */
 static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set member)
 {
-    if ((seen->own & member) != 0 && seen->calling != TN_CALLING_UNKNOWN) {
+    bool restarts = (seen->restarting & member) != 0;
+    if ((seen->own & member) != 0 && seen->calling != TN_CALLING_UNKNOWN && !restarts) {
         return (struct tn__step){.kind = TN_STEP_READY, .member = member};
     }
     const struct tn__step logs =
@@ -209,7 +211,6 @@ static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set
     if (seen->closed_of_all == TN_NO_GROUP && tn__obstacle_needs_operator(logs.why.kind)) {
         return logs;
     }
-    bool restarts = (seen->restarting & member) != 0;
     return tn__plan_wait_for_actor(
         seen, member,
         waiting(seen, restarts ? TN_OBSTACLE_RESTART_WAIT : TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP,

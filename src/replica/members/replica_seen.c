@@ -20,7 +20,7 @@
  * it. */
 #define FAREWELL_NS (10 * TN_SECOND)
 
-/* A strict order (of etcd's API) waits up to this long for its turn, instead of being refused. */
+/* "A moment" in planner.h. A strict order (of etcd's API) waits up to this long for its turn. */
 #define SOON_NS (2 * TN_SECOND)
 
 bool tn__replica_coordinates(const struct tn__replica *replica, tn_member_set connected,
@@ -124,6 +124,9 @@ static void see_log(const struct tn__replica_group *here, uint32_t reported,
         log->able = status.able;
         log->caught_up = tn__log_may_get_vote(here->log) &
                          (is_placed ? tn__log_holders(here->log) | roster->witnesses : UINT32_MAX);
+        if (tn__replica_level(here->replica) < TN_FEATURE_GROUP_REPORTS) {
+            log->silent = tn__log_silent_since(here->log, here->replica->members.learned_at);
+        }
     }
 }
 
@@ -285,6 +288,7 @@ static void see_member(const struct tn__replica *replica, uint32_t place, bool s
         see_disk(seen, member, tn__group_report_flags(report), tn__group_report_version(report));
     } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
         seen->common.faulty |= health->below_level & member;
+        seen->unreported |= member;
         seen->unconfirmed |= member;
         seen->unfit |= member;
     } else {
@@ -312,6 +316,23 @@ static void see_leases(const struct tn__replica *replica, struct tn__seen *seen)
     seen->ceiling = request.ceiling;
 }
 
+/* A step may have been proposed just before a member failed. If that was a moment ago, the proposal
+ * may still be on its way to this node. */
+static bool may_be_deciding(const struct tn__replica *replica, tn_member_set absent)
+{
+    struct tn_log_status status;
+    for (; absent != 0; absent &= absent - 1) {
+        if (replica->now < replica->members.seen_at[__builtin_ctz(absent)] + SOON_NS) {
+            return true;
+        }
+    }
+    if (!tn__replica_has_read_cluster_log(replica)) {
+        return true;
+    }
+    tn_log_status(tn__replica_here(replica, replica->members.group)->log, replica->now, &status);
+    return status.proposed > status.committed || status.ahead > status.committed;
+}
+
 static void see_cluster(const struct tn__replica *replica, struct tn__seen *seen)
 {
     const struct tn__roster *roster = seen->roster;
@@ -321,10 +342,8 @@ static void see_cluster(const struct tn__replica *replica, struct tn__seen *seen
     see_members(replica, replica->members.group, cluster);
     seen->unconfirmed |= cluster->soundness.closed; /* a member opens that log by itself */
     cluster->soundness.closed = 0;
-    if (seen->level < TN_FEATURE_GROUP_REPORTS && cluster->log.leads) { /* in place of reports */
-        seen->unconfirmed |= tn__log_silent_since(tn__replica_cluster_group(replica)->log,
-                                                  replica->members.learned_at);
-    }
+    seen->may_be_deciding =
+        may_be_deciding(replica, cluster->placement.members & seen->common.absent);
     if (roster->witnesses != 0 && seen->closed_group != TN_NO_GROUP) { /* X6: copies are unknown */
         cluster->only_copy = roster->voters & ~roster->witnesses & seen->common.absent;
     }
@@ -382,57 +401,12 @@ void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *s
 
 /* ---- For people ------------------------------------------------------------------------------ */
 
-struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place)
-{
-    tn_member_set member = tn__plan_changing(seen->roster) & tn__member_bit(place);
-    return member != 0 ? tn__plan_obstacle(seen, &seen->cluster, member) : (struct tn__obstacle){0};
-}
-
-static struct tn__obstacle find_group_obstacle(const struct tn__replica *replica,
-                                               const struct tn__seen *seen,
-                                               const struct tn__seen_group *group)
-{
-    const struct tn__placement *placement = &group->placement;
-    if (placement->version != 0) {
-        const struct tn__obstacle why = tn__plan_obstacle(seen, group, TN_ALL_MEMBERS);
-        bool is_outdated = why.kind == TN_OBSTACLE_NONE && (placement->members & seen->own) != 0 &&
-                           tn__replica_serves_former(replica, placement->key);
-        return is_outdated ? tn__obstacle_of(seen, TN_OBSTACLE_CLOSED, placement->key, seen->own)
-                           : why;
-    }
-    struct tn__obstacle quorum = tn__plan_quorum(seen, group);
-    const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
-    if (quorum.kind != TN_OBSTACLE_NONE && cluster.kind != TN_OBSTACLE_NONE) {
-        quorum = cluster; /* the cluster must regain its quorum first */
-    }
-    tn_member_set deleters = group->soundness.deleted & ~placement->leaving;
-    if (quorum.kind == TN_OBSTACLE_NONE && deleters != 0) {
-        return tn__obstacle_of(seen, TN_OBSTACLE_DELETED, placement->key, deleters);
-    }
-    tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
-    return quorum.kind != TN_OBSTACLE_NONE || changing == 0
-               ? quorum
-               : tn__plan_obstacle(seen, &seen->cluster, changing);
-}
-
-/* Z5: a member that has just connected may be damaged, so the quorum must not rest on it before its
- * first report. */
 struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
                                                const struct tn__seen *seen,
                                                const struct tn__placement *placement)
 {
-    struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
-    const struct tn__obstacle why = find_group_obstacle(replica, seen, &group);
-    tn_member_set silent =
-        group.log.voters & seen->view.connected & ~seen->own & ~replica->health.have_group_reports;
-    if (why.kind != TN_OBSTACLE_NONE || silent == 0 || seen->level < TN_FEATURE_GROUP_REPORTS) {
-        return why;
-    }
-    group.soundness.faulty |= silent;
-    group.soundness.only_isolated &= ~silent;
-    return tn__plan_quorum(seen, &group).kind != TN_OBSTACLE_NONE
-               ? tn__obstacle_of(seen, TN_OBSTACLE_UNCONFIRMED, placement->key, silent)
-               : why;
+    const struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
+    return tn__plan_group_status(seen, &group, tn__replica_serves_former(replica, placement->key));
 }
 
 tn_member_set tn__replica_may_stop(const struct tn__replica *replica)

@@ -27,9 +27,7 @@ struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
                                             const struct tn__seen *seen,
                                             const struct tn__placement *placement);
 
-/* For display: what the change of a member of the cluster waits for, or that of a group. A group
- * without a quorum has that obstacle even without a change. TN_OBSTACLE_NONE: it is settled. */
-struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place);
+/* tn__plan_group_status() for such a group. */
 struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
                                                const struct tn__seen *seen,
                                                const struct tn__placement *placement);

@@ -47,11 +47,10 @@ static bool keeps_up_in(const struct tn__replica_group *group)
     return is_named && (rests || status.committed + status.window_slots >= status.ahead);
 }
 
-/* J9: the new majority may also need this node's vote on leases. */
 static bool has_caught_up(const struct tn__replica *replica, const struct tn__seen *seen)
 {
     bool has = seen->is_current && seen->cluster.log.is_open &&
-               seen->closed_of_all == TN_NO_GROUP && (seen->restarting & seen->own) == 0 &&
+               seen->closed_of_all == TN_NO_GROUP &&
                keeps_up_in(tn__replica_cluster_group(replica));
     for (uint32_t i = 0; i < seen->groups_count && has; i++) {
         const struct tn__seen_group *group = &seen->groups[i];

@@ -154,7 +154,7 @@ void tn__story_do_members(struct tn__story *story)
     for (tn_member_set left = tn__plan_changing(roster); left != 0; left &= left - 1) {
         uint32_t place = (uint32_t)__builtin_ctz(left);
         print_obstacle(story, PHRASE("%s waits", roster->names[place]),
-                       tn__replica_member_obstacle(&seen, place));
+                       tn__plan_member_status(&seen, place));
     }
     if (tn__replica_placement(replica, 0, &placement) == TN_OK && placement.version != 0) {
         print_members(story, "group", &placement);

@@ -207,7 +207,7 @@ uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
     tn__replica_see(node->replica, &seen);
     for (uint32_t i = 0; i < roster->count; i++) {
         if (roster->ids[i] != 0) {
-            list[count] = tn__replica_member_obstacle(&seen, i);
+            list[count] = tn__plan_member_status(&seen, i);
             TN__TELL(node, .kind = TN_SIGHT_MEMBER_WAITS, .word = roster->ids[i],
                      .obstacle = &list[count]);
             count += list[count].kind != TN_OBSTACLE_NONE;
