@@ -8,10 +8,13 @@
  *   < has not caught up      = has the only copy   & a restart would find damage
  *   _ not in the log's configuration               @ this node, which has not read the cluster log
  *   | isolated   $ has lost its promise in a further group, which is on all members
- *   ; has lost its promise in the cluster log alone
+ *   ; has lost its promise in the cluster log alone   x has deleted the group
+ *   m votes on leases in an older version   n has never voted   q answers no heartbeat
+ *   o this node, which acts for no other member     1 or 3: it has that feature level
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
- * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
+ * s not stored, c a configuration is undecided, g its members' settings differ. ^ marks a member
+ * whose vote differs in its log. In a cluster, / means that this node has the group closed. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,6 +26,7 @@
 
 #include <tenure/error.h>
 
+#include "base/crc32c.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/planner_dry_run.h"
 
@@ -80,7 +84,8 @@ static void read_group(const char *text)
     }
     group->soundness.damaged = marked(members, "%");
     group->soundness.closed = marked(members, "/");
-    group->soundness.faulty |= marked(members, "#");
+    group->soundness.faulty |= marked(members, "#x");
+    group->soundness.deleted = marked(members, "x");
     group->only_copy = marked(members, "=");
     group->unheard = marked(members, "?");
     group->log.voters = group->placement.voters ^ marked(members, "^");
@@ -89,6 +94,8 @@ static void read_group(const char *text)
     group->log.caught_up = ~marked(members, "<");
     group->log.is_stored = group->log.is_known = !HAS("s");
     group->log.is_changing = HAS("c");
+    group->log.able = ~marked(members, "q");
+    group->log.settings = HAS("g") ? TN_OBSTACLE_SETTINGS : TN_OBSTACLE_NONE;
     scene.seen.groups_count = 1;
 }
 
@@ -119,7 +126,14 @@ static struct tn__seen *see(const struct row *row)
     scene.seen = tn__plan_ideal_view(roster, view);
     scene.seen.cluster.soundness.faulty = marked(text, "#|");
     scene.seen.cluster.soundness.isolated = marked(text, "|");
-    scene.seen.unconfirmed = marked(text, "?");
+    scene.seen.cluster.only_copy = marked(text, "=");
+    scene.seen.unconfirmed = scene.seen.unreported = marked(text, "?");
+    scene.seen.moved = ~marked(text, "m");
+    scene.seen.has_never_voted = marked(text, "n") != 0;
+    scene.seen.own = marked(text, "o") != 0 ? marked(text, "o") : TN_ALL_MEMBERS;
+    scene.seen.level = marked(text, "1") != 0 ? 1 : marked(text, "3") != 0 ? 3 : scene.seen.level;
+    scene.seen.closed_group = marked(text, "/") != 0 ? GROUP : TN_NO_GROUP;
+    scene.seen.closed_of_all = scene.seen.closed_group;
     scene.seen.fragile = marked(text, "&");
     scene.seen.restarting = scene.seen.unfit = marked(text, "~");
     scene.seen.calling = marked(text, "<") != 0 ? TN_CALLING_UNKNOWN : TN_CALLING_OWN;
@@ -220,6 +234,11 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b! c! dr", NULL, "cluster", "wait no_quorum b"},
         {"a b- c", "*: c%", "cluster", "wait repairing 7 c"},
         {"a b- c", "*: c/", "cluster", "wait closed 7 c"},
+        {"a/ b- c", NULL, "cluster", "wait closed 7 a"},
+        {"a b c dl<", "*: d/", "cluster", "wait closed 7 d"},
+        {"a b- c", "*g: ", "cluster", "wait settings 7"},
+        {"a b c", "*: b/ c^", "group", "wait closed 7 b"},
+        {"a b c d", "*: cq d^q", "group", "wait unconfirmed 7 c"},
         {"a b c dr", "*: d/", "cluster", "give d"},
         {"a b c dr", "*: d%", "cluster", "wait repairing 7 d"},
         {"a b c- d", "*: d^", "cluster", "wait under_way 7"},
@@ -249,12 +268,14 @@ static void Z2_a_replacement_keeps_the_copies(void **state)
         {"a b c d!", ": a- b c dl", "group", "wait not_connected 7 d"},
         {"a b c d", ": a- b c dl/", "group", "wait closed 7 d"},
         {"a! b c d", ": a- b c dl", "group", "take a"},
+        {"a b c d", ": a- b c dlx", "group", "wait deleted 7 d"},
         {"a# b c d", ": a- b c dl", "group", "take a"},
         {"a b c d!", ": al- b c dl", "group", "wait not_connected 7 d"},
         {"a b c! d", ": a- b c dl", "group", "wait not_connected 7 c"},
         {"a b cw dw!", ": a b c- dl", "group", "take c"},
         {"a br", ": a- bl", "group", "wait third_member b"},
         {"a br", ": a bl", "group", "done"},
+        {"a b cw dw ewr", ": a b el", "group", "done"},
         {"a bl- cr", ": a b- cl", "group", "wait third_member c"},
         {"a bl- cwr", ": a b- cl", "group", "take b"},
         {"a bl- cr", ": a bl cl", "group", "release b"},
@@ -290,6 +311,11 @@ static void a_change_ends_when_the_voters_have_stored_it(void **state)
         {"a b cl-! Cl<", "*s: ", "c", "release c"},
         {"a b+", "*s: ", "cluster", "wait under_way 7"},
         {"a b+", "*: ", "cluster", "confirm b"},
+        {"a b c+m", "*: ", "cluster", "wait under_way"},
+        {"a b cl-n", "*s: ", "cluster", "release c"},
+        {"a/ b cl-", NULL, "cluster", "wait closed 7 a"},
+        {"ao b cl-#", NULL, "cluster", "release c"},
+        {"ao1 b cl-#", NULL, "cluster", "wait under_way"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -309,6 +335,7 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
         {"a b c-!", ": a b c", "cluster", "take c"},
         {"a b- c dw e!", ": a b- d el", "cluster", "wait not_connected 7 e"},
         {"a b c dw-", ": a b d", "cluster", "take d"},
+        {"a b c- dl- el-", ": a cl- d- e-", "c", "take c"},
         {"a b-$ cw dr", ": b- c dl", "cluster", "wait last_voter 7 b"},
         {"a b-$ cw dr", ": al b- c dl", "group", "give a"},
         {"a b-$ cw dr", ": a b- c dl", "cluster", "take b"},
@@ -328,6 +355,7 @@ static void G11_a_lost_group_on_all_members_keeps_a_leader(void **state)
         {"a b-! cl-! d", "*: a% c^ d^", "b", "wait no_quorum 7 b"},
         {"a b-! cl-! d", "*: c^ d^", "b", "take b"},
         {"a b- cl-!", "*: b% c^", "b", "take b"},
+        {"a b- cl-!", "*: a% b% c^", "b", "take b"},
         {"a b c-!", "*: a%", "c", "take c"},
         {"a b c-!", "*: a% b%", "c", "take c"},
     };
@@ -348,6 +376,16 @@ static void G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added(voi
         assert_int_equal(next.held, callings[i] == TN_CALLING_LEARNER ? 2 : 0);
         assert_int_equal(next.wanted, callings[i] == TN_CALLING_VOTER ? 2 : 0);
     }
+}
+
+static void G9_a_step_that_is_taken_back_restores_the_voters_of_the_log(void **state)
+{
+    (void)state;
+    const struct tn__seen *seen = see(&(struct row){.cluster = "a b c!", .group = "u: a b c^"});
+    const struct tn__step step = tn__plan_next(seen, seen->groups, TN_ALL_MEMBERS);
+    const struct tn__placement next = tn__plan_apply_to_placement(seen->groups, step);
+    assert_int_equal(next.voters, marked("a b", ""));
+    assert_int_equal(next.members, marked("a b c", ""));
 }
 
 /* ---- Orders ---------------------------------------------------------------------------------- */
@@ -452,6 +490,9 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b c", "u: a b", "group +b -c", "BUSY under_way 7"},
         {"a b c", ": b c", "group dissolve", "HELD has_leader 7"},
         {"a b c!", ": b c", "group dissolve", "leaving:"},
+        {"a b! c!", ": b c", "group dissolve", "NO_QUORUM no_quorum b"},
+        {"a b c", ": a b cl-x", "group +c", "CONFLICT deleted 7 c"},
+        {"a/ b!= cw", NULL, "remove b", "ONLY_COPY closed 7 a"},
     };
     check_rows(rows, COUNT(rows), tell_order);
 }
@@ -508,6 +549,7 @@ static void G6_a_strict_order_is_accepted_only_if_it_is_the_next_change(void **s
         {"a@ b", NULL, "promote b", "BUSY reading"},
         {"a@ b! c!", NULL, "remove b", "BUSY no_quorum b"},
         {"a b", "*: ", "promote b", "OK"},
+        {"a b-", NULL, "promote b", "NOT_FOUND"},
     };
     check_rows(rows, COUNT(rows), tell_order);
 }
@@ -517,6 +559,7 @@ static void Z4_a_change_can_be_cancelled_until_the_vote_is_lost(void **state)
     (void)state;
     static const struct row rows[] = {
         {"a b- c!", NULL, "cancel b", "leaving:"},
+        {"a3 b- c!", NULL, "cancel b", "VERSION"},
         {"a bl- c", NULL, "cancel b", "CONFLICT too_late b"},
         {"a b c! dr", NULL, "cancel d", "leaving: d"},
         {"a b c", NULL, "cancel b", "CONFLICT nothing_pending b"},
@@ -531,8 +574,56 @@ static void Z4_a_change_can_be_cancelled_until_the_vote_is_lost(void **state)
         {"a- b# c dw e", ": a bl dw", "group cancel", "CONFLICT leaves_cluster 7 a"},
         {"a- b# c", ": a bl c", "group cancel", "leaving: a b"},
         {"a b c", ": a b c", "group cancel", "CONFLICT nothing_pending 7"},
+        {"a b c", ": a b c-x", "group cancel", "CONFLICT deleted 7 c"},
     };
     check_rows(rows, COUNT(rows), tell_order);
+}
+
+static void Z4_a_cancelled_removal_fails_and_the_member_stays_in_its_groups(void **state)
+{
+    (void)state;
+    static struct tn__order_plan plan;
+    struct tn__member_change removal = {.order = {.kind = TN_ORDER_REMOVE, .member = 2}};
+    struct tn__member_change cancel = {.order = {.kind = TN_ORDER_CANCEL, .member = 2}};
+    const struct tn__seen *seen = see(&(struct row){.cluster = "a b- c", .group = ": a b- c"});
+    assert_int_equal(tn__plan_member_order(seen, &removal, &plan), TN_ERROR_BUSY);
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_ERROR_BUSY);
+    assert_int_equal(plan.proposes, TN_PROPOSE_ROSTER);
+
+    seen = see(&(struct row){.cluster = "a@ b c"});
+    assert_int_equal(tn__plan_member_order(seen, &removal, &plan), TN_ERROR_CONFLICT);
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_ERROR_BUSY);
+
+    seen = see(&(struct row){.cluster = "a b c", .group = ": a b- c"});
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_ERROR_BUSY);
+    assert_int_equal(plan.proposes, TN_PROPOSE_PLACEMENT);
+    scene.groups[0].placement = plan.placement;
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_OK);
+}
+
+static void Z4_the_cancellation_of_a_group_succeeds_when_it_is_decided(void **state)
+{
+    (void)state;
+    static struct tn__order_plan plan;
+    struct tn__members_order order = {.kind = TN_ORDER_CANCEL_GROUP};
+    const struct tn__seen *seen = see(&(struct row){.cluster = "a b c!", .group = ": a- b cl"});
+    assert_int_equal(tn__plan_group_order(seen, seen->groups, true, &order, &plan), TN_ERROR_BUSY);
+    order.proposed_in = scene.roster.version;
+    scene.groups[0].placement = plan.placement;
+    assert_int_equal(tn__plan_group_order(seen, seen->groups, true, &order, &plan), TN_OK);
+}
+
+static void G1_a_removal_is_not_cancelled_if_an_old_list_would_be_outvoted(void **state)
+{
+    (void)state;
+    static struct tn__order_plan plan;
+    const struct tn__listed list = {.count = 2,
+                                    .names = {tn__crc32c(0, "a", 1), tn__crc32c(0, "b", 1)}};
+    const struct tn__listed lists[TN_MEMBERS_MAX] = {list, list};
+    struct tn__seen *seen = see(&(struct row){.cluster = "a- b c d e"});
+    seen->view.lists = lists;
+    assert_int_equal(give_order(seen, "cancel a", &plan), TN_ERROR_CONFLICT);
+    assert_int_equal(plan.why.kind, TN_OBSTACLE_OLD_LIST);
 }
 
 static void an_address_of_an_operator_is_pinned(void **state)
@@ -547,13 +638,15 @@ static void an_address_of_an_operator_is_pinned(void **state)
     assert_int_equal(plan.roster.pinned, 2);
     scene.roster = plan.roster;
     assert_int_equal(tn__plan_member_order(seen, &change, &plan), TN_OK);
+    change.order.address = "";
+    assert_int_equal(tn__plan_member_order(seen, &change, &plan), TN_ERROR_INVALID);
 }
 
 /* ---- MAY STOP -------------------------------------------------------------------------------- */
 
-static void tell_may_stop(struct tn__seen *seen, const char *unused, struct tn__text *text)
+static void tell_may_stop(struct tn__seen *seen, const char *proposal, struct tn__text *text)
 {
-    (void)unused;
+    seen->may_be_deciding = strcmp(proposal, "undecided") == 0;
     tn__text_add(text, "yes:");
     add_members(text, tn__plan_may_stop(seen));
 }
@@ -563,6 +656,7 @@ static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
     (void)state;
     static const struct row rows[] = {
         {"a b c", NULL, "", "yes: a b c"},
+        {"a@ b c", NULL, "", "yes:"},
         {"a b c!", NULL, "", "yes: c"},
         {"a b c~", NULL, "", "yes: c"},
         {"a b c-", NULL, "", "yes: c"},
@@ -572,6 +666,9 @@ static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
         {"a br", NULL, "", "yes: b"},
         {"a br+", NULL, "", "yes:"},
         {"a b c dr!", NULL, "", "yes: a b c d"},
+        {"a b c dr!", NULL, "undecided", "yes: d"},
+        {"a b c! dr", NULL, "undecided", "yes: c"},
+        {"a b c d!", ": a b c dl", "undecided", "yes: d"},
         {"a b cw", "*s: ", "", "yes:"},
         {"a b c dl- ef", "*s: ", "", "yes: e"},
         {"a b c", "*: c%", "", "yes: c"},
@@ -582,6 +679,34 @@ static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
         {"a b cw", "*: a=", "", "yes: b c"},
     };
     check_rows(rows, COUNT(rows), tell_may_stop);
+}
+
+/* ---- The status of a group. "former": this node still serves a dissolved group of its id. ---- */
+
+static void tell_status(struct tn__seen *seen, const char *served, struct tn__text *text)
+{
+    const struct tn__obstacle why =
+        tn__plan_group_status(seen, seen->groups, strcmp(served, "former") == 0);
+    tn__text_add(text, "%s", why.kind == TN_OBSTACLE_NONE ? "settled" : "wait");
+    add_obstacle(text, why);
+}
+
+static void Z5_a_group_is_settled_only_if_it_can_commit(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c!", "*: ", "", "settled"},
+        {"a b c!", "*: b%", "", "wait no_quorum 7 c"},
+        {"a b! c!", "*: ", "", "wait no_quorum b"},
+        {"a b c", "*: cx", "", "wait deleted 7 c"},
+        {"a b- c!", "*: ", "", "wait not_connected c"},
+        {"a b c!", ": b c", "", "wait no_quorum 7 c"},
+        {"a b c?", ": a b c", "", "settled"},
+        {"a b c?", ": b c", "", "wait unconfirmed 7 c"},
+        {"ao b c", ": a b", "former", "wait closed 7 a"},
+        {"ao b c", ": b c", "former", "settled"},
+    };
+    check_rows(rows, COUNT(rows), tell_status);
 }
 
 /* ---- Texts ----------------------------------------------------------------------------------- */
@@ -708,6 +833,11 @@ int main(void)
         cmocka_unit_test(Z4_a_change_can_be_cancelled_until_the_vote_is_lost),
         cmocka_unit_test(an_address_of_an_operator_is_pinned),
         cmocka_unit_test(Z5_a_member_may_stop_if_the_others_go_on_at_once),
+        cmocka_unit_test(G9_a_step_that_is_taken_back_restores_the_voters_of_the_log),
+        cmocka_unit_test(Z4_a_cancelled_removal_fails_and_the_member_stays_in_its_groups),
+        cmocka_unit_test(Z4_the_cancellation_of_a_group_succeeds_when_it_is_decided),
+        cmocka_unit_test(Z5_a_group_is_settled_only_if_it_can_commit),
+        cmocka_unit_test(G1_a_removal_is_not_cancelled_if_an_old_list_would_be_outvoted),
         cmocka_unit_test(each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message),
         cmocka_unit_test(Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help),
         cmocka_unit_test(texts_tell_two_members_of_one_name_apart),
