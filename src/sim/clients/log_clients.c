@@ -244,14 +244,27 @@ static void call(struct tn__log_clients *clients, struct client *client)
     }
 }
 
+/* A running member that is no witness, picked at random. TN_WORLD_NONE: there is none. */
+static uint32_t pick_full_member(struct tn__log_clients *clients)
+{
+    const struct tn__world *world = clients->world;
+    uint32_t first = (uint32_t)below(clients, world->nodes_count);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        uint32_t process = (first + i) % world->nodes_count;
+        if (tn__world_runs(world, process) && !tn__world_is_witness(world, process)) {
+            return process;
+        }
+    }
+    return TN_WORLD_NONE;
+}
+
 /* Once more, elsewhere, under the same id (N4). */
 static void call_again(struct tn__log_clients *clients, struct client *client)
 {
-    uint32_t process = tn__world_someone(clients->world, &clients->random);
-    process = direct_call(clients, process, client->group);
+    uint32_t process = direct_call(clients, pick_full_member(clients), client->group);
     client->generation++;
     wake_in(clients, client, clients->options.timeout_ns);
-    if (process == TN_WORLD_NONE || tn__world_is_witness(clients->world, process)) {
+    if (process == TN_WORLD_NONE) {
         return;
     }
     if (clients->world->processes[process].groups[client->group].key != client->key) {
