@@ -34,7 +34,7 @@ TN_EXPORT int tn_node_member_obstacle(struct tn_node *node, const char *name,
                                       struct tn_obstacle *obstacle);
 
 /* Get why a group is not settled [any]: what its change waits for, or "no_quorum". It waits and
- * fails as tn_node_group_members(). */
+ * fails as tn_node_group_members(). Further error: TN_ERROR_REMOVED (this node has left). */
 TN_EXPORT int tn_node_group_obstacle(struct tn_node *node, uint32_t id,
                                      struct tn_obstacle *obstacle);
 

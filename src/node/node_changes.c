@@ -283,7 +283,7 @@ static int group_obstacle_on_loop(struct tn_node *node, void *argument)
 {
     struct obstacle_query *query = argument;
     struct tn_group_members members = {.group = query->group};
-    int error = members_on_loop(node, &members);
+    int error = node->greeting.removed ? TN_ERROR_REMOVED : members_on_loop(node, &members);
     if (error == TN_OK) {
         (void)tn__node_list_groups(node, query->group, 1, take_obstacle, query);
         tn__node_describe_obstacle(node, query->found, query->obstacle);

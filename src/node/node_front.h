@@ -218,6 +218,8 @@ void tn__node_send_lock(struct tn_node *node, tn_node_id to, const struct tn__mo
  * none. */
 const char *tn__node_other_cluster(const struct tn_node *node, tn_time now);
 void tn__node_members_fill(const struct tn_node *node, struct tn_members *members);
+/* The same, but a node that has left lists the other members as it last knew them. */
+void tn__node_last_members(const struct tn_node *node, struct tn_members *members);
 /* Find a member by name. Returns its member index and sets `id`; -1 and id 0: not found. Any thread
  * may call this. */
 int32_t tn__node_member_find(struct tn_node *node, const char *name, tn_node_id *id);

@@ -86,8 +86,9 @@ static const char *admission_refused(int error)
     case TN_ERROR_BUSY:
         return "the cluster decides just now whether it may join";
     case TN_ERROR_HELD:
-        return "a member of this name is there already. Choose another name. If that member is "
-               "gone for good, use: tenure members remove NAME";
+        return "a member of this name is there already: it runs, or has another address. Check the "
+               "name and the address. If that member is gone for good, use: tenure members remove "
+               "NAME";
     case TN_ERROR_WRONG_MEMBER:
         return "another member runs at this address. Give the new node an address of its own "
                "machine: --listen-peer HOST:PORT";

@@ -203,7 +203,7 @@ void tn__node_members_turn_end(struct tn_node *node)
 
 /* ---- For programs ---------------------------------------------------------------------------- */
 
-void tn__node_members_fill(const struct tn_node *node, struct tn_members *members)
+void tn__node_last_members(const struct tn_node *node, struct tn_members *members)
 {
     const struct tn__node_config *config = &node->config;
     const struct tn__roster *roster = &config->roster;
@@ -217,9 +217,9 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
     uint32_t closed = tn__replica_closed_group(node->replica);
     bool is_known = closed != TN_NO_GROUP && closed != TN_CLUSTER_GROUP; /* the node opens that */
     members->closed_group = is_known ? (int32_t)(closed & TN_GROUP_ID_MAX) : -1;
-    for (uint32_t i = 0; i < config->members_count && !node->greeting.removed; i++) {
+    for (uint32_t i = 0; i < config->members_count; i++) {
         tn_member_set bit = 1U << i;
-        if (config->ids[i] == 0) {
+        if (config->ids[i] == 0 || (i == config->self && node->greeting.removed)) {
             continue;
         }
         members->witnesses |= (roster->witnesses & bit) != 0 ? 1U << members->count : 0;
@@ -230,10 +230,19 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
                        : part == TN_PART_FOLLOWER ? TN_ROLE_FOLLOWER
                                                   : TN_ROLE_LEARNER;
         member->connected = (view.connected & bit) != 0;
-        member->may_stop = (may_stop & bit) != 0;
+        member->may_stop = (may_stop & bit) != 0 && !node->greeting.removed;
         member->leaving = (roster->leaving & bit) != 0;
         snprintf(member->name, sizeof(member->name), "%s", config->members[i].name);
         snprintf(member->address, sizeof(member->address), "%s", config->members[i].address_text);
+    }
+}
+
+void tn__node_members_fill(const struct tn_node *node, struct tn_members *members)
+{
+    tn__node_last_members(node, members);
+    if (node->greeting.removed) {
+        members->count = members->witnesses = 0;
+        memset(members->list, 0, sizeof(members->list));
     }
 }
 

@@ -102,7 +102,7 @@ def mistakes_are_explained():
             ("no_such_group", ["9"], 1, "not founded"),
             ("no_such_group_to_change", ["add", "9", "a"], 1, "not founded"),
             ("no_such_member", ["add", "1", "a,x"], 1, '"x" is no member'),
-            ("no_member_would_stay", ["remove", "1", "a,d"], 1, "only copy"),
+            ("no_member_would_stay", ["remove", "1", "a,d"], 1, "last copy"),
             ("the_new_one_is_a_member", ["replace", "1", "a", "d"], 1, "nothing was changed"),
             ("the_old_one_is_no_member", ["replace", "1", "b", "c"], 1, "nothing was changed"),
             ("it_exists", ["found", "1", "b"], 1, "exists already"),
@@ -151,7 +151,7 @@ def on_members_follows_the_quorum():
 def the_only_member_of_a_group_stays():
     expect("an_operator_founds_a_group", tool("groups", "found", "2", "c"), 0, " c\n")
     expect("its_member_can_not_be_removed", tool("members", "remove", "c"), 1,
-           "group 2 would lose its only copy")
+           "group 2 would lose its last copy")
     expect("the_group_is_given_up", tool("groups", "dissolve", "2", typed="yes\n"), 0, "dissolved")
     closed = [nodes[name].group(Counter(), 7, members="a,b,d") for name in "abd"]
     for group in closed:
@@ -168,6 +168,21 @@ def the_only_member_of_a_group_stays():
     nodes["a"].dissolve_group(7, PATIENCE)
     nodes["a"].add_member("e", f"127.0.0.1:{ports[8]}")
     suite.check("a_program_adds_a_member", "e" in [one.name for one in nodes["a"].members()])
+
+
+def a_removed_member_reports_no_loss():
+    """The program of c still runs."""
+    suite.check("it_knows_that_it_has_left", wait_for(lambda: nodes["c"].members() == []))
+    suite.check("its_program_sees_no_dissolved_group",
+                nodes["c"].group_members(1).members != [] and reports["c"][-1].members != [])
+    suite.check("nor_a_lost_quorum", "left" in str(failure_of(nodes["c"].group_obstacle, 1)))
+    for command, code, text in (("groups", 1, "    1  settled"), ("members", 0, " voter ")):
+        expect(f"{command}_says_so_there", tool(command, at="c"), code, "has left the cluster")
+        expect(f"{command}_asks_the_next_endpoint",
+               run([TENURE, command, "--endpoints", CLIENTS["c"] + "," + CLIENTS["a"]]), 0, text)
+    status = tool("status", at="c")[1]
+    suite.check("its_status_has_one_reason",
+                "not ready: this member has left" in status and "learner:" not in status, status)
 
 
 def the_survivor_goes_on_with_its_groups():
@@ -195,6 +210,7 @@ def main():
     mistakes_are_explained()
     a_group_is_founded_anew()
     the_only_member_of_a_group_stays()
+    a_removed_member_reports_no_loss()
     the_survivor_goes_on_with_its_groups()
 
 

@@ -28,6 +28,7 @@ def main():
             ("no_such_group", ["9"], 1, "not founded"),
             ("no_such_member", ["add", "1", "n3,x"], 1, '"x" is no member'),
             ("the_new_one_is_a_member", ["replace", "1", "n1", "n2"], 1, "nothing was changed"),
+            ("swapped_names", ["replace", "1", "n3", "n1"], 0, "are swapped"),
             ("names_need_commas", ["add", "1", "n2", "n3"], 2, "a,b,c"),
             ("an_empty_name", ["add", "1", ""], 2, "a,b,c"),
             ("dissolve_asks_first", ["dissolve", "1"], 1, "nothing was changed"),

@@ -35,6 +35,8 @@ for title, third, warns in [
         ("an_absent_follower", member("d", "follower", connected=False), True)]:
     said = remove(member("b"), third)
     suite.check(f"copies_beside_{title}", ("a has the only copy" in said) == warns, said)
+said = remove(member("b"), member("c"))
+suite.check("two_servers_get_a_warning", "tolerate no failure" in said, said)
 said = remove(member("b"))
 suite.check("a_connected_member_stops_by_itself", "stops by itself" in said, said)
 said = remove(member("b", connected=False))

@@ -717,8 +717,9 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     static const uint32_t keys[] = {TN_NO_GROUP, TN_STORE_GROUP, TN_GROUP_KEY_STEP + 65533};
     char bytes[TN_WHY_BYTES_MAX + 1];
     struct tn__text text;
-    (void)see(&(struct row){.cluster = "a"});
+    (void)see(&(struct row){.cluster = "a b-"});
     memcpy(scene.roster.names[0], "db-eu-1", sizeof("db-eu-1"));
+    memcpy(scene.roster.names[1], "db-eu-2", sizeof("db-eu-2"));
     for (uint32_t i = 0; i < (TN_OBSTACLES_END - 1) * COUNT(keys); i++) {
         const struct tn__obstacle why = {1 + i / COUNT(keys), keys[i % COUNT(keys)], 1, 0};
         tn__text_init(&text, bytes, sizeof(bytes));
@@ -730,9 +731,10 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1, 0},
                      &scene.roster);
-    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1. Bring that member back "
-                               "with its data. It may only be slow or cut off: see tenure status. "
-                               "If it is lost for good: tenure groups dissolve 65533");
+    assert_string_equal(bytes,
+                        "group 65533 has no quorum without db-eu-1. Bring that member back "
+                        "with its data, or try another missing voter: see tenure status. If "
+                        "they are lost for good, not only cut off: tenure groups dissolve 65533");
 }
 
 static void Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help(void **state)
@@ -749,6 +751,7 @@ static void Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help(void **st
         {{"a b! c#", ": a b c", "", "disk of c is full"}, "dissolve 7"},
         {{"aw# b# c! d e", ": a b c", "", "disk of a is full"}, "dissolve 7"},
         {{"a b! c", ": a b c#", "", "no quorum without b. Bring"}, "dissolve 7"},
+        {{"a bl-! c! d B", ": a b c", "", "no quorum without c. Bring"}, "dissolve 7"},
         {{"a b c", ": a b#", "b", "without b, which has deleted it. That"}, "dissolve 7"},
         {{"a b c!", ": a b# c", "b", "no quorum without c. Bring"}, "dissolve 7"},
         {{"a b# c!", ": a b# c", "b", "no quorum without c. Bring"}, "dissolve 7"},
@@ -817,6 +820,36 @@ static void Z4_a_group_is_lost_while_its_only_copy_is_away(void **state)
     }
 }
 
+/* The removal of a blocking member also lets the pending removals end. */
+static void Z6_a_remedy_names_a_cancellation_only_while_it_is_possible(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *cluster;
+        struct tn__obstacle why; /* of a */
+        const char *last_command;
+    } rows[] = {
+        {"a! b- c", {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, 1, 0}, ": tenure members cancel b"},
+        {"a# b- c", {TN_OBSTACLE_DISK, TN_NO_GROUP, 1, 0}, ": tenure members cancel b"},
+        {"a! bl- c", {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, 1, 0}, ": tenure members remove a"},
+        {"a! b- c Bl", {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, 1, 0}, ": tenure members remove a"},
+        {"a! b c", {TN_OBSTACLE_NOT_CONNECTED, GROUP, 1, 0}, ": tenure groups cancel 7"},
+        {"a! bl- c", {TN_OBSTACLE_NOT_CONNECTED, GROUP, 1, 0}, ": tenure groups add 7 NAME"},
+        {"a- b c", {TN_OBSTACLE_LEAVES_CLUSTER, GROUP, 1, 0}, ": tenure members cancel a"},
+        {"al- b c", {TN_OBSTACLE_LEAVES_CLUSTER, GROUP, 1, 0}, ": tenure groups add 7 NAME"},
+        {"a b c", {TN_OBSTACLE_CLOSED, GROUP, 1, 0}, ": tenure groups dissolve 7"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        char bytes[TN_WHY_BYTES_MAX + 1];
+        struct tn__text text;
+        tn__text_init(&text, bytes, sizeof(bytes));
+        tn__obstacle_add(&text, rows[i].why,
+                         see(&(struct row){.cluster = rows[i].cluster})->roster);
+        assert_non_null(strrchr(bytes, ':'));
+        assert_string_equal(strrchr(bytes, ':'), rows[i].last_command);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -842,6 +875,7 @@ int main(void)
         cmocka_unit_test(Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help),
         cmocka_unit_test(texts_tell_two_members_of_one_name_apart),
         cmocka_unit_test(Z4_a_group_is_lost_while_its_only_copy_is_away),
+        cmocka_unit_test(Z6_a_remedy_names_a_cancellation_only_while_it_is_possible),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -87,9 +87,10 @@ static void gather_node(const struct tn__api *api, tn_time now, struct tn__facts
     facts->reasons[TN_FACT_FAILED] = tn__node_failure_of(node);
     facts->reasons[TN_FACT_HALTED] = tn__node_halt_fault(node);
     facts->reasons[TN_FACT_DISK_FAULT] = tn__node_disk_fault(node);
-    note(facts, TN_FACT_OUT_OF_DATE,
-         tn__node_greeting_of(node)->out_of_date || tn__node_greeting_of(node)->removed,
+    note(facts, TN_FACT_OUT_OF_DATE, tn__node_greeting_of(node)->out_of_date,
          "the data directory is out of date: stop this node, and start it with its latest one");
+    note(facts, TN_FACT_OUT_OF_DATE, tn__node_greeting_of(node)->removed,
+         "this member has left the cluster: stop its program");
     note(facts, TN_FACT_NO_MAJORITY, !tn__replica_has_quorum(tn__node_replica_of(node)),
          "this node is not connected to a majority of the members");
     note(facts, TN_FACT_NODE_FILE, lease.ceiling_failed != 0,

@@ -52,6 +52,11 @@ void tn__api_group_members(struct tn__api_call *call)
         !tn__api_take_number(call, "limit", 1, LIMIT_MAX, &limit)) {
         return;
     }
+    if (tn__node_greeting_of(node)->removed) {
+        tn__api_fail(call->connection, TN_API_ERROR_STOPPING, NULL,
+                     "this member has left the cluster: ask another one");
+        return;
+    }
     /* Check that this node has read the cluster log. That log is not a founded group, so a query
      * for its id fails as "not found" once it is read, and as "busy" before. */
     if (tn__node_group_members_fill(node, TN_CLUSTER_GROUP, &members) == TN_ERROR_BUSY) {

@@ -387,6 +387,7 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "fenced", json_boolean(!status->diskless));
     json_object_set_new(body, "witness", json_boolean(config->is_witness));
     json_object_set_new(body, "out_of_date", json_boolean(status->out_of_date));
+    json_object_set_new(body, "removed", json_boolean(status->removed));
     struct tn__facts facts;
     struct tn__api_changes changes;
     tn__api_facts(api, &facts);

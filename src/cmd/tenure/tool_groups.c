@@ -293,6 +293,9 @@ static int check_replacement(struct tn__tool *tool, uint32_t id, const char *old
                                "group %u: nothing was changed. %.200s must be in the group, and "
                                "%.200s must not: see tenure groups %u",
                                id, old, new, id);
+    } else if (tn__tool_number(group, "group", -1) == id && old_in == 0 && !tool->json) {
+        tn__cmd_print(stderr,
+                      "tenure: this replacement was requested before, or its names are swapped\n");
     }
     json_decref(groups);
     return status;

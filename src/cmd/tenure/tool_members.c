@@ -381,18 +381,36 @@ static void print_members(const json_t *members, int64_t level)
     tn__table_print(&table);
 }
 
+/* A server that has left the cluster lists no members, so the next endpoint is asked. */
+static int fetch_list(struct tn__tool *tool, struct tn__tool_answer *answer)
+{
+    int status = TN_CMD_FAILED;
+    for (uint32_t left = tool->nodes_count; left > 0; left--) {
+        json_decref(answer->json);
+        if (tn__tool_call(tool, "GET", "/v1/members", NULL, NULL, answer, &status) != TN_OK) {
+            return status;
+        }
+        if (answer->status != 200) {
+            return tn__tool_refused(tool, answer);
+        }
+        if (json_array_size(json_object_get(answer->json, "members")) > 0) {
+            return TN_CMD_DONE;
+        }
+        tool->current = (tool->current + 1) % tool->nodes_count;
+    }
+    tn__cmd_print(stderr, "tenure: this member has left the cluster: ask another one\n");
+    return TN_CMD_DONE;
+}
+
 static int show(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
-    int status = TN_CMD_FAILED;
+    struct tn__tool_answer answer = {0};
     if (is_etcd(tool)) {
         return show_etcd(tool);
     }
-    if (tn__tool_call(tool, "GET", "/v1/members", NULL, NULL, &answer, &status) != TN_OK) {
+    int status = fetch_list(tool, &answer);
+    if (status != TN_CMD_DONE) {
         return status;
-    }
-    if (answer.status != 200) {
-        return tn__tool_refused(tool, &answer);
     }
     json_t *members = json_object_get(answer.json, "members");
     if (json_object_get(answer.json, "level") == NULL) {
@@ -605,14 +623,13 @@ static void warn_of_what_is_left(const struct removal *removal)
     const char *server = NULL;
     uint32_t servers = 0;
     uint32_t witnesses = 0;
-    bool was_witness = false;
     json_array_foreach(removal->members, i, member)
     {
-        if (tn__tool_number(member, "node", 0) == removal->id) {
-            was_witness = tn__tool_flag(member, "witness");
-        } else if (!tn__tool_flag(member, "leaving") && tn__tool_flag(member, "witness")) {
+        bool stays =
+            tn__tool_number(member, "node", 0) != removal->id && !tn__tool_flag(member, "leaving");
+        if (stays && tn__tool_flag(member, "witness")) {
             witnesses++;
-        } else if (!tn__tool_flag(member, "leaving") && has_copy(member)) {
+        } else if (stays && has_copy(member)) {
             servers++;
             server = tn__tool_text(member, "name", "?");
         }
@@ -620,7 +637,7 @@ static void warn_of_what_is_left(const struct removal *removal)
     fflush(stdout);
     if (servers == 1) {
         tn__cmd_print(stderr, "tenure: %s has the only copy of the data. Add members\n", server);
-    } else if (servers == 2 && witnesses == 0 && was_witness) {
+    } else if (servers == 2 && witnesses == 0) {
         tn__cmd_print(stderr, "tenure: two servers alone tolerate no failure. Add a member\n");
     }
 }
@@ -636,7 +653,7 @@ static int leave(struct tn__tool *tool, const char *name)
     } else if (status == TN_CMD_DONE) {
         tn__cmd_print(stdout, "%s leaves the cluster. It is not needed any more, %s\n", name,
                       removal.was_absent ? "and was not connected: if it still runs, stop it"
-                                         : "and stops by itself");
+                                         : "and stops by itself if it is tenured");
         warn_of_what_is_left(&removal);
     }
     json_decref(removal.members);

@@ -97,7 +97,8 @@ static void show_node(const json_t *node)
         tn__cmd_print(stdout, "  not ready: %s\n", fault);
     }
     /* The other conditions are then its consequences, and would suggest that waiting helps. */
-    bool is_out_of_date = fault != NULL && tn__tool_flag(node, "out_of_date");
+    bool is_out_of_date =
+        fault != NULL && (tn__tool_flag(node, "out_of_date") || tn__tool_flag(node, "removed"));
     json_array_foreach(json_object_get(json_object_get(node, "health"), "conditions"), i, item)
     {
         const char *reason = tn__tool_text(item, "reason", "");

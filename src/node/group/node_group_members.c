@@ -70,7 +70,7 @@ static const struct tn_members *list_cluster(struct tn_node *node, const struct 
     if (tn__clock_now() >= node->members.listed_until ||
         node->members.listed.version != seen->roster->version ||
         node->members.listed_connected != seen->view.connected || node->greeting.removed) {
-        tn__node_members_fill(node, &node->members.listed);
+        tn__node_last_members(node, &node->members.listed);
         node->members.listed_connected = seen->view.connected;
         node->members.listed_until = tn__clock_now() + LISTED_NS;
     }
@@ -91,7 +91,7 @@ uint32_t tn__node_list_groups(struct tn_node *node, uint32_t first, uint32_t lim
 {
     struct tn_members cluster;
     struct tn__seen seen;
-    tn__node_members_fill(node, &cluster);
+    tn__node_last_members(node, &cluster);
     tn__replica_see(node->replica, &seen);
     uint32_t id = tn__replica_next_group(node->replica, first);
     for (; id != TN_NO_GROUP && limit > 0; id = tn__replica_next_group(node->replica, id + 1)) {

@@ -66,35 +66,36 @@ static struct wording in_group(enum tn__obstacle_kind kind)
     switch (kind) {
     case TN_OBSTACLE_NOT_CONNECTED:
         return (struct wording){"@ is not connected",
-                                "Start it, or remove it: tenure groups remove # @. To keep members "
-                                "that are leaving, first: tenure groups cancel #"};
+                                "Start it, or remove it: tenure groups remove # @"};
     case TN_OBSTACLE_DISK:
         return (struct wording){"the disk of @ is full, hangs or has lost data",
-                                "Repair it, or remove the member: tenure groups remove # @. To "
-                                "keep members that are leaving, first: tenure groups cancel #"};
+                                "Repair it, or remove the member: tenure groups remove # @"};
     case TN_OBSTACLE_ISOLATED:
         return (struct wording){"@ can't exchange long packets with a majority",
-                                "Check the MTUs, or remove it: tenure groups remove # @. To keep "
-                                "members that are leaving, first: tenure groups cancel #"};
+                                "Check the MTUs, or remove it: tenure groups remove # @"};
     case TN_OBSTACLE_LINK:
         return (struct wording){"& would depend on a link of @ that is down or loses long packets",
                                 "Check the firewalls and the MTU, or keep the members that are "
                                 "leaving: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
-        return (struct wording){"& has no quorum without @",
-                                "Bring that member back with its data. It may only be slow or "
-                                "cut off: see tenure status. If it is lost for good: tenure groups "
-                                "dissolve #"};
+        return (struct wording){
+            "& has no quorum without @",
+            "Bring that member back with its data, or try another missing voter: "
+            "see tenure status. If they are lost for good, not only cut off: "
+            "tenure groups dissolve #"};
+    case TN_OBSTACLE_CLOSED:
+        return (struct wording){"& is not open at @",
+                                "Have its program open the group (anew, if it has left it before), "
+                                "or delete it. If no program needs it: tenure groups dissolve #"};
     case TN_OBSTACLE_WITNESS_MAJORITY:
         return (struct wording){
             "witnesses would be a majority of &",
             "Add a full member (tenure groups add # NAME), or remove a witness"};
     case TN_OBSTACLE_LAST_VOTER:
         return (struct wording){
-            "& would lose its only copy, on @",
-            "Give it another member (tenure groups add # NAME), take its change "
-            "back (tenure groups cancel #), or give it up (tenure groups "
-            "dissolve #)"};
+            "& would lose its last copy, on @",
+            "Keep that member, add another (tenure groups add # NAME), cancel a pending change, or "
+            "close the group and give it up (tenure groups dissolve #)"};
     case TN_OBSTACLE_ONLY_COPY:
         return (struct wording){"@ has the only copy of &",
                                 "Start it with its data, and wait until another full member has "
@@ -122,9 +123,9 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"the disk of @ is full, hangs or has lost data",
                                 "Repair it, or remove the member: tenure members remove @"};
     case TN_OBSTACLE_ISOLATED:
-        return (struct wording){"@ can't exchange long packets with a majority",
-                                "Check the MTU and the firewalls at both ends, or remove the "
-                                "member: tenure members remove @"};
+        return (struct wording){
+            "@ can't exchange long packets with a majority",
+            "Check MTU and firewalls at both ends, or remove it: tenure members remove @"};
     case TN_OBSTACLE_LINK:
         return (struct wording){"& would depend on a link of @ that is down or loses long packets",
                                 "Check the firewalls and the MTU. tenure status at @ shows which "
@@ -257,15 +258,56 @@ void tn__obstacle_add_reason(struct tn__text *text, struct tn__obstacle obstacle
             roster);
 }
 
+/* The members whose removal from the cluster can still be cancelled (Z4). */
+static tn_member_set find_cancellable(const struct tn__roster *roster)
+{
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        bool is_pending = ((roster->leaving & roster->voters) >> i & 1U) != 0;
+        members |= is_pending && tn__roster_namesakes(roster, i) == 0 ? 1U << i : 0;
+    }
+    return members;
+}
+
+/* The removal of a blocking member also lets the pending removals end. Append how to keep enough
+ * members. */
+static void add_precaution(struct tn__text *text, struct tn__obstacle obstacle,
+                           const struct tn__roster *roster, tn_member_set blamed)
+{
+    tn_member_set leavers = find_cancellable(roster) & ~blamed;
+    if (is_of_program(obstacle.group)) {
+        fill_in(text,
+                roster->leaving != 0
+                    ? ". To keep enough copies, first: tenure groups add # NAME"
+                    : ". To keep members that are leaving, first: tenure groups cancel #",
+                "", obstacle, roster);
+    } else if (leavers != 0) {
+        const char *name = roster->names[__builtin_ctz(leavers)];
+        tn__text_add(text, ". To keep %s, first: tenure members cancel %s", name, name);
+    }
+}
+
 void tn__obstacle_add_remedy(struct tn__text *text, struct tn__obstacle obstacle,
                              const struct tn__roster *roster)
 {
     const char *remedy = wording_of(obstacle).remedy;
+    int32_t place = find_blamed(obstacle, roster);
+    tn_member_set blamed = place >= 0 ? 1U << place : 0;
+    bool removes = obstacle.kind == TN_OBSTACLE_NOT_CONNECTED ||
+                   obstacle.kind == TN_OBSTACLE_DISK || obstacle.kind == TN_OBSTACLE_ISOLATED;
     if (namesake_of(obstacle, roster) == NAME_FORMER && strchr(remedy, '@') != NULL) {
         remedy = "It is leaving already, as a new member has its name. If the wait lasts, bring "
                  "the former one back with its data";
+        removes = false;
+    } else if (obstacle.kind == TN_OBSTACLE_LEAVES_CLUSTER &&
+               (blamed & find_cancellable(roster)) == 0) {
+        remedy =
+            "It is too late to take that back. To keep enough copies: tenure groups add # NAME";
     }
     fill_in(text, remedy, "", obstacle, roster);
+    if (removes) {
+        add_precaution(text, obstacle, roster, blamed);
+    }
 }
 
 void tn__obstacle_add(struct tn__text *text, struct tn__obstacle obstacle,

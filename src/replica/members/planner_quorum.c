@@ -88,6 +88,7 @@ static struct tn__obstacle explain_loss(const struct tn__seen *seen,
     } else if ((voters & missing) != 0) {
         tn_member_set others = voters & missing & ~deleters;
         named = (others & away) != 0 ? others & away : others != 0 ? others : deleters;
+        named = (named & ~seen->roster->leaving) != 0 ? named & ~seen->roster->leaving : named;
     } else { /* the full voters have lost their votes in the cluster, and can't lead */
         named = voters & ~seen->roster->witnesses;
     }

@@ -129,9 +129,9 @@ static bool start_if_stopped(const struct notice *notice)
     return is_stopped;
 }
 
-/* Apply the remedy "Bring that member back with its data". The obstacle names only one of the
- * missing voters, so restart any stopped machine. If there is none, dissolve a group with members
- * of its own, or else repair an unnoticed fault. */
+/* Apply the remedy "Bring that member back with its data, or try another missing voter". If no
+ * machine is stopped, dissolve a group with members of its own, or else repair an unnoticed
+ * fault. */
 static void bring_back(const struct notice *notice)
 {
     struct tn__faults *faults = notice->faults;
@@ -258,8 +258,10 @@ static void apply(const struct notice *notice)
         drop_a_list(notice);
         break;
     case TN_OBSTACLE_LEAVES_CLUSTER:
-        tn_maybe(tn__operator_order(faults, notice->process, TN_ORDER_CANCEL,
-                                    notice->obstacle.member, false));
+        tn_maybe((notice->member & notice->roster->voters) != 0
+                     ? tn__operator_order(faults, notice->process, TN_ORDER_CANCEL,
+                                          notice->obstacle.member, false)
+                     : add_full_member(notice));
         break;
     default: /* the remedy is to wait, or there is no obstacle to remedy */
         return;
