@@ -246,7 +246,7 @@ static void G11_refusals_have_their_reasons_and_change_nothing(void **state)
     cluster.options.members = "a,b"; /* the group exists, and keeps its members */
     group_cluster_open(&cluster, C);
     assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 1);
-    expect_refusal(change(B, NULL, "c"), TN_ERROR_ONLY_COPY, "only copy");
+    expect_refusal(change(B, NULL, "c"), TN_ERROR_ONLY_COPY, "last copy");
     expect_refusal(change(B, "a", "a"), TN_ERROR_INVALID, "both");
     assert_int_equal(tn_node_member_remove(node(B), "c", 0, patience), TN_ERROR_ONLY_COPY);
     expect_refusal(tn_node_group_dissolve(node(C), 3, patience, why, sizeof(why)), TN_ERROR_HELD,
