@@ -510,7 +510,8 @@ TN_EXPORT int tn_node_member_add(struct tn_node *node, const char *name, const c
  * for. If it has left already or is leaving, this changes nothing. `version`: do nothing if the
  * members have another version; 0: any. `timeout_ns`: the longest wait. See also changes.h.
  *
- * Errors: TN_ERROR_NOT_FOUND (no such member); TN_ERROR_CONFLICT (another version);
+ * Errors: TN_ERROR_NOT_FOUND (no such member); TN_ERROR_CONFLICT (another version, or the member
+ * has failed and was to replace another one in a group: cancel that, or remove it there first);
  * TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_ONLY_COPY (of a group);
  * TN_ERROR_NO_QUORUM (too few of the voters that stay work, here or in a group);
  * TN_ERROR_WRONG_CONFIGURATION (the members of a cluster without data directories are fixed);

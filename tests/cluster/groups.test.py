@@ -180,6 +180,9 @@ def a_removed_member_reports_no_loss():
         expect(f"{command}_says_so_there", tool(command, at="c"), code, "has left the cluster")
         expect(f"{command}_asks_the_next_endpoint",
                run([TENURE, command, "--endpoints", CLIENTS["c"] + "," + CLIENTS["a"]]), 0, text)
+    expect("a_lock_is_taken_at_the_next_endpoint",
+           run([TENURE, "lock", "--endpoints", CLIENTS["c"] + "," + CLIENTS["a"], "--wait", "8s",
+                "job", "--", "echo", "locked"]), 0, "locked\n")
     status = tool("status", at="c")[1]
     suite.check("its_status_has_one_reason",
                 "not ready: this member has left" in status and "learner:" not in status, status)

@@ -54,12 +54,12 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 }
 
 /* Start `count` members. `founders` names the first members of group 0; "" means all. */
-static void begin(uint32_t count, const char *founders)
+static void begin_at_level(uint32_t level, uint32_t count, const char *founders)
 {
     deaf = deaf_in_cluster = starved = cut_off = cut_in_group = 0;
     story_begin_unjudged(&story, count, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
+        story.world->processes[i].level = story.world->processes[i].level_known = level;
     }
     story.world->options.moves_groups = founders[0] != '\0';
     memcpy(story.world->options.founders[0], founders, strlen(founders) + 1);
@@ -67,6 +67,11 @@ static void begin(uint32_t count, const char *founders)
     story_start(&story, count);
     story_await_voters(&story, count);
     story_pass(&story, 5 * TN_SECOND);
+}
+
+static void begin(uint32_t count, const char *founders)
+{
+    begin_at_level(TN_FEATURE_LEVEL, count, founders);
 }
 
 /* The missing voter that this process names when it reports group 0 as lost. 0: it names none. -1:
@@ -114,29 +119,40 @@ static void order_change(const char *added, const char *removed)
     assert_int_equal(tn__world_obey(story.world, 2, &order), TN_ERROR_BUSY);
 }
 
-/* The newcomer's log has only the first configuration, and none of its voters is left. */
+/* The newcomer's log has only the first configuration. Its voters have left, or the one that it
+ * has heard from fails while no member reports newer voters. */
 static void Z4_the_founders_in_the_log_of_a_newcomer_do_not_make_it_lost(void **state)
 {
     (void)state;
-    begin(2, "");
-    for (uint32_t i = 0; i < 100; i++) {
-        story_write_at(&story, 0);
+    for (uint32_t have_left = 0; have_left < 2; have_left++) {
+        begin_at_level(have_left ? TN_FEATURE_LEVEL : TN_FEATURE_GROUP_REPORTS - 1, 2, "");
+        for (uint32_t i = 0; i < 100; i++) {
+            story_write_at(&story, 0);
+        }
+        story_join(&story, "c");
+        story_await_voters(&story, 3);
+        if (have_left) {
+            story_leave(&story, "a");
+            story_leave(&story, "b");
+            story_await_voters(&story, 1);
+        }
+        deaf = ~7U;
+        uint32_t d = story_join(&story, "d");
+        story_pass(&story, 5 * TN_SECOND);
+        deaf = 0;
+        for (tn_time end = story.world->now + STORY_PATIENCE_NS; voters_at(d) == 0;) {
+            assert_true(tn__world_step(story.world, end));
+        }
+        if (!have_left) {
+            deaf = 1U << d;
+            assert_in_range(heartbeat.from, 0, 1);
+            tn__world_crash(story.world, heartbeat.from, TN_SIM_DISK_LOSE_ALL, 0);
+            assert_true(tn__world_end_connection(story.world, d, heartbeat.from));
+        }
+        assert_int_equal(voters_at(d), 3);
+        assert_int_equal(missing_at(d), -1);
+        story_end(&story);
     }
-    story_join(&story, "c");
-    story_await_voters(&story, 3);
-    story_leave(&story, "a");
-    story_leave(&story, "b");
-    story_await_voters(&story, 1);
-    deaf = ~4U;
-    uint32_t d = story_join(&story, "d");
-    story_pass(&story, 5 * TN_SECOND);
-    deaf = 0;
-    for (tn_time end = story.world->now + STORY_PATIENCE_NS; voters_at(d) == 0;) {
-        assert_true(tn__world_step(story.world, end));
-    }
-    assert_int_equal(voters_at(d), 3);
-    assert_int_equal(missing_at(d), -1);
-    story_end(&story);
 }
 
 /* b has deleted its log, so it begins with the first configuration again, in which it votes. */

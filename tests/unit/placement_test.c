@@ -131,7 +131,10 @@ static void G5_what_a_deletion_leads_to(void **state)
         {1, A | B | C, A | B | C, A, 0, A, NOTHING},
         {1, A | B | C, A | B | C, B, C, A, DISSOLVED},
         {1, B | C, B | C, 0, 0, A, NOTHING},
-        {1, A | B, B, B, 0, A, LEAVES},                /* it was to replace the only voter */
+        {1, A | B, B, 0, 0, A, LEAVES},
+        {1, A | B | C, B | C, B, 0, A, NOTHING}, /* Z2: it was to replace b */
+        {1, A | B | C, B | C, B, 0, A | B, LEAVES},
+        {1, A | B | C, A | B, B, 0, A | C, LEAVES},    /* b may still have the data */
         {1, ALL, A | B | C, A | B | C, 0, A, NOTHING}, /* d replaces all three */
         {1, A | B | D, A | B, B, 0, A | B, DISSOLVED}, /* the learner has no source any more */
     };

@@ -418,6 +418,11 @@ void tn__api_acquire(struct tn__api_call *call)
     if (!take_wish(call, &wish)) {
         return;
     }
+    if (tn__node_greeting_of(api->node)->removed) { /* a wait could never end here */
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
+                     "this member has left the cluster: ask another one");
+        return;
+    }
     const struct tn__short_name *lease = &wish.name.lease;
     struct tn_lease_view view;
     (void)tn_lease_who(tn__node_leases_of(api->node), wish.name.table, lease->bytes, lease->length,

@@ -39,6 +39,9 @@ bool tn__deletion_next(const struct tn__placement *placement, const struct tn__r
             (struct tn__placement){.key = placement->key, .is_followed = placement->version == 0};
         return true;
     }
-    *next = tn__placement_change(placement, 0, own);
+    /* Z2: if a learner left, the member that it was to replace would leave without a successor. */
+    bool is_awaited = (own & placement->voters) == 0 &&
+                      (placement->leaving & ~roster->witnesses & ~deleters) != 0;
+    *next = tn__placement_change(placement, 0, is_awaited ? 0 : own);
     return placement->version != 0 && next->leaving != placement->leaving;
 }

@@ -9,6 +9,8 @@
  *   on all members   reports that (group_report.h)   when a majority of the voters has deleted it,
  *                                                    or each full voter
  *
+ * A learner does not leave while another member is leaving. That change then waits for an operator.
+ *
  * Below TN_FEATURE_GROUP_REPORTS, no member knows who else has deleted a group on all members. So
  * the next key is founded at once.
  *

@@ -84,9 +84,10 @@ static struct wording in_group(enum tn__obstacle_kind kind)
             "see tenure status. If they are lost for good, not only cut off: "
             "tenure groups dissolve #"};
     case TN_OBSTACLE_CLOSED:
-        return (struct wording){"& is not open at @",
-                                "Have its program open the group (anew, if it has left it before), "
-                                "or delete it. If no program needs it: tenure groups dissolve #"};
+        return (struct wording){
+            "& is not open at @",
+            "Have its program open the group, anew if it has left it: see its log. "
+            "If no program needs the group, delete it everywhere, or: tenure groups dissolve #"};
     case TN_OBSTACLE_WITNESS_MAJORITY:
         return (struct wording){
             "witnesses would be a majority of &",
@@ -134,9 +135,10 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){"& is not open at @", "Have its program open the group (anew, if "
                                                       "it has left it before), or delete it"};
     case TN_OBSTACLE_DELETED:
-        return (struct wording){"@ has deleted &, and can't take part in it again",
-                                "Go on without it (tenure groups remove # @), restart it with an "
-                                "empty data directory, or delete the group at all members"};
+        return (struct wording){
+            "@ has deleted &, and can't take part again",
+            "If it is new there: tenure groups cancel #. Else: tenure groups remove # @. Or "
+            "replace the member, or delete the group everywhere"};
     case TN_OBSTACLE_SETTINGS:
         return (struct wording){"the members of & differ in its window or mode",
                                 "Start each with the group's first options: see their logs"};

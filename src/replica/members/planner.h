@@ -203,6 +203,11 @@ bool tn__plan_keeps_lists(const struct tn__seen *seen, const struct tn__roster *
 /* The learners of a placed group whose change is not DONE. */
 tn_member_set tn__plan_awaited(const struct tn__seen *seen, const struct tn__seen_group *group);
 
+/* Z2: the fault of this learner, if a sound voter of the group waits to be replaced by it. */
+struct tn__obstacle tn__plan_failed_successor(const struct tn__seen *seen,
+                                              const struct tn__seen_group *group,
+                                              tn_member_set member);
+
 /* Does the log have enough sound voters to store its newest configuration (J10, X6)? */
 bool tn__plan_can_store(const struct tn__seen *seen, const struct tn__seen_group *group);
 

@@ -186,6 +186,13 @@ static int plan_removal(const struct tn__seen *seen, tn_member_set member, bool 
     if (plan->proposes != TN_PROPOSE_NOTHING) {
         error = keep_copies(seen, member, 0, plan);
     }
+    /* The operator must first decide whether the group keeps the voter that was to be replaced. */
+    for (uint32_t i = 0; i < seen->groups_count && plan->proposes != TN_PROPOSE_NOTHING; i++) {
+        const struct tn__obstacle why = tn__plan_failed_successor(seen, &seen->groups[i], member);
+        if (why.kind != TN_OBSTACLE_NONE) {
+            return answer_with(seen, plan, TN_ERROR_CONFLICT, why.kind, why.group, member);
+        }
+    }
     bool needs_turn = is_strict && (roster->voters & member) != 0;
     return plan->proposes != TN_PROPOSE_NOTHING && needs_turn ? demand_turn(seen, member, plan)
                                                               : error;

@@ -37,8 +37,8 @@ int tn__plan_admission(const struct tn__seen *seen, const struct tn__newcomer *n
 /* An order about a member of the cluster, except TN_ORDER_ADD. Errors: TN_ERROR_NOT_FOUND;
  * TN_ERROR_INVALID (no valid address); TN_ERROR_LAST_VOTER (also: witnesses would be a majority);
  * TN_ERROR_ONLY_COPY (a group needs the member); TN_ERROR_HELD (a strict order can't be carried out
- * at once); TN_ERROR_CONFLICT (another version, an old list, a cancelled removal, or nothing can be
- * cancelled); TN_ERROR_VERSION. */
+ * at once); TN_ERROR_CONFLICT (another version, an old list, a cancelled removal, a group's pending
+ * replacement, or nothing can be cancelled); TN_ERROR_VERSION. */
 int tn__plan_member_order(const struct tn__seen *seen, struct tn__member_change *change,
                           struct tn__order_plan *plan);
 

@@ -172,6 +172,21 @@ tn_member_set tn__plan_awaited_by(const struct tn__seen *seen, const struct tn__
     return awaited;
 }
 
+struct tn__obstacle tn__plan_failed_successor(const struct tn__seen *seen,
+                                              const struct tn__seen_group *group,
+                                              tn_member_set member)
+{
+    const struct tn__placement *placement = &group->placement;
+    tn_member_set leavers = placement->leaving & placement->voters & ~seen->roster->leaving &
+                            ~seen->roster->witnesses & ~tn__unsound(group);
+    member &= group->soundness.absent | group->soundness.faulty;
+    return leavers != 0 && !tn__plan_is_lost(seen, group)
+               ? tn__plan_check_sound(seen, group,
+                                      member & tn__plan_awaited_by(seen, group, leavers))
+                     .why
+               : done.why;
+}
+
 /* X2 forbids a step now. Return the members whose pending changes will allow it: leaving witnesses,
  * or else full learners. */
 static tn_member_set making_room(const struct tn__seen *seen, const struct tn__seen_group *group)
