@@ -147,7 +147,7 @@ static void Z4_the_founders_in_the_log_of_a_newcomer_do_not_make_it_lost(void **
             deaf = 1U << d;
             assert_in_range(heartbeat.from, 0, 1);
             tn__world_crash(story.world, heartbeat.from, TN_SIM_DISK_LOSE_ALL, 0);
-            assert_true(tn__world_end_connection(story.world, d, heartbeat.from));
+            story_pass(&story, 5 * TN_SECOND);
         }
         assert_int_equal(voters_at(d), 3);
         assert_int_equal(missing_at(d), -1);
@@ -852,6 +852,27 @@ static void Z5_no_voter_may_stop_while_the_vote_of_a_failed_newcomer_is_undecide
     }
 }
 
+/* b is added again, and loses its link to the leader. Both a and c have the data. */
+static void Z6_a_returning_member_counts_the_copy_that_it_still_reaches(void **state)
+{
+    (void)state;
+    tn_member_set unheard;
+    begin(3, "a,b,c");
+    story_join_witness(&story, "w");
+    story_pass(&story, 10 * TN_SECOND);
+    order_change("w", "b");
+    story_pass(&story, 10 * TN_SECOND);
+    restart(1);
+    story_pass(&story, 5 * TN_SECOND);
+    deaf = 2;
+    order_change("b", NULL);
+    story_pass(&story, TN_SECOND);
+    assert_true(tn__world_end_connection(story.world, 1, heartbeat.from));
+    const struct tn__replica_group *group = tn__replica_here(story.world->processes[1].replica, 0);
+    assert_int_equal(tn__replica_only_copies(group, &unheard), 0);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -883,6 +904,7 @@ int main(void)
             Z4_a_member_that_has_missed_its_promotion_counts_the_voters_that_are_reported),
         cmocka_unit_test(Z4_a_dead_server_is_removed_although_a_new_witness_does_not_answer),
         cmocka_unit_test(Z5_no_voter_may_stop_while_the_vote_of_a_failed_newcomer_is_undecided),
+        cmocka_unit_test(Z6_a_returning_member_counts_the_copy_that_it_still_reaches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,9 +59,9 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     } else if ((roster->witnesses & status.voters) != 0 && tn__members_in(full & connected) == 1 &&
                !group->is_witnessed) {
         copies.holders = find_cut_off(replica, connected) & full & status.voters;
-        uint32_t self = replica->frames.options.self;
-        bool may_have_all = copies.holders != 0 && has_state(group, &status, self);
-        copies.cut_off = may_have_all ? tn__member_bit(self) & full : 0;
+        uint32_t reached = (uint32_t)__builtin_ctz(full & connected);
+        bool may_have_all = copies.holders != 0 && has_state(group, &status, reached);
+        copies.cut_off = may_have_all ? tn__member_bit(reached) : 0;
     }
     if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
         full &= stored; /* only these have the data, until a leader reports another member */
@@ -115,7 +115,8 @@ tn_member_set tn__replica_only_copies(const struct tn__replica_group *group, tn_
     const struct tn__copies copies = count_copies(group);
     tn_member_set known = copies.holders | copies.awaited | copies.cut_off;
     tn_member_set away = roster->voters & ~tn__replica_view(replica).connected;
-    if (copies.holders == tn__member_bit(replica->frames.options.self) || copies.cut_off != 0) {
+    tn_member_set own = tn__member_bit(replica->frames.options.self);
+    if (copies.holders == own || copies.cut_off == own) {
         (void)tn__log_witnesses_ahead(group->log, unheard);
         struct tn_log_status status;
         tn_log_status(group->log, replica->now, &status);

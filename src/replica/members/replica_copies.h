@@ -14,8 +14,9 @@ struct tn__copies {
     uint32_t group;        /* its key; TN_NO_GROUP: this member has none but the cluster log */
     tn_member_set holders; /* they have the group's state, and stay */
     tn_member_set awaited; /* no connected member has all of the log, and one of these has */
-    tn_member_set
-        cut_off; /* this member, if it can't reach the holders and knows of no newer slot */
+    /* If this member can't reach the holders: the only full member that it reaches, usually itself,
+     * unless that one is known to lack a slot. */
+    tn_member_set cut_off;
 };
 
 /* The copies of the group that has the fewest. */
