@@ -504,6 +504,9 @@ static void E12_a_newcomer_answers_for_no_predecessor(void **state)
     tn__world_read(story.world, 0, 0, TN_READ_LATEST, 10 * TN_SECOND, 1);
     story_pass(&story, 20 * TN_SECOND);
     assert_true(read.error != TN_OK || read.slot >= committed);
+    struct tn__replica_group *group = tn__replica_here(story.world->processes[0].replica, 0);
+    assert_true(tn__replica_counts(group, 1, TN_LOG_READ_ANSWER));
+    assert_false(tn__replica_counts(group, 2, TN_LOG_READ_ANSWER));
     story_end(&story);
 }
 

@@ -42,9 +42,11 @@ static void judge_cluster_step(struct tn__step_judge *judge, const struct tn__si
     for (uint32_t g = 0; g < options->groups_count; g++) {
         const struct tn__true_group group = tn__truth_group(judge->truth, g);
         uint32_t unsound = tn__truth_unsound(judge->truth, sight->process, g);
+        /* Z1 covers "each group on all members that has a quorum". A lost log keeps its voters. */
+        bool has_quorum = tn__truth_is_majority(~unsound, group.voters) &&
+                          tn__truth_is_majority(~unsound, group.log_voters);
         if (!group.is_placed && group.voters != after &&
-            (tn__world_decides_members(options, g) ||
-             tn__truth_is_majority(~unsound, group.voters))) {
+            (tn__world_decides_members(options, g) || has_quorum)) {
             judge_quorum(judge, sight, g, group.voters, after);
         }
     }
