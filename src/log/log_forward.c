@@ -257,6 +257,13 @@ void tn__log_on_left(struct tn__log_turn *turn)
     }
 }
 
+bool tn__log_is_present(const struct tn_log *log, uint32_t member)
+{
+    const struct tn__log_peer *peer = &log->peers[member];
+    return tn__log_later(peer->answered, LEFT_PATIENCE * log->options.heartbeat_ns) >
+           peer->silent_at;
+}
+
 /* What was forwarded to a member that has gone, and that the next leader has not found. A free
  * group has no next leader until a value waits for one. */
 static void lose_orphans(struct tn__log_turn *turn)

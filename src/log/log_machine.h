@@ -479,6 +479,8 @@ void tn__log_on_forward(struct tn__log_turn *turn, const struct tn_log_message *
 void tn__log_on_assigned(struct tn__log_turn *turn, const struct tn_log_message *message);
 void tn__log_on_refused(struct tn__log_turn *turn, const struct tn_log_message *message);
 void tn__log_on_left(struct tn__log_turn *turn);
+/* Leader: has the member not left, or answered a heartbeat that was sent after it left? */
+bool tn__log_is_present(const struct tn_log *log, uint32_t member);
 void tn__log_forward_due(struct tn__log_turn *turn);
 /* The member to ask for what only a leader can do. NOBODY: none is known. In a free group without a
  * leader, any voter: it then begins to lead. */

@@ -120,7 +120,7 @@ static tn_member_set keeping_up(const struct tn_log *log)
     tn_member_set members = tn__log_bit(tn__log_self(log));
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         const struct tn__log_peer *peer = &log->peers[i];
-        bool answers = peer->votes != 0 && peer->probing == 0 && peer->answered >= peer->silent_at;
+        bool answers = peer->votes != 0 && peer->probing == 0 && tn__log_is_present(log, i);
         bool is_near = peer->committed + lag >= tn__log_committed(log);
         members |= answers && is_near && !is_left_behind(log, peer) ? tn__log_bit(i) : 0;
     }
@@ -133,7 +133,7 @@ static tn_member_set having_stored_all(const struct tn_log *log)
     tn_member_set members = 0;
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         const struct tn__log_peer *peer = &log->peers[i];
-        bool is_present = peer->votes != 0 && peer->answered >= peer->silent_at;
+        bool is_present = peer->votes != 0 && tn__log_is_present(log, i);
         members |= is_present && peer->stored >= tn__log_committed(log) ? tn__log_bit(i) : 0;
     }
     return members;

@@ -873,6 +873,22 @@ static void Z6_a_returning_member_counts_the_copy_that_it_still_reaches(void **s
     story_end(&story);
 }
 
+/* The group is idle afterwards, so its next heartbeat comes only after a second. */
+static void Z6_a_leader_that_has_handed_over_still_counts_as_a_copy(void **state)
+{
+    (void)state;
+    begin(2, "");
+    story_join_witness(&story, "w");
+    story_await_voters(&story, 3);
+    story_pass(&story, 10 * TN_SECOND);
+    uint32_t next = 1U - heartbeat.from;
+    tn__world_hand_over(story.world, heartbeat.from, 0, story.world->processes[next].id);
+    story_pass(&story, 100 * TN_MILLISECOND);
+    assert_int_not_equal(tn__world_leads(story.world, next, 0), 0);
+    assert_int_equal(tn__replica_fewest_copies(story.world->processes[next].replica).holders, 3);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -905,6 +921,7 @@ int main(void)
         cmocka_unit_test(Z4_a_dead_server_is_removed_although_a_new_witness_does_not_answer),
         cmocka_unit_test(Z5_no_voter_may_stop_while_the_vote_of_a_failed_newcomer_is_undecided),
         cmocka_unit_test(Z6_a_returning_member_counts_the_copy_that_it_still_reaches),
+        cmocka_unit_test(Z6_a_leader_that_has_handed_over_still_counts_as_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
