@@ -137,6 +137,26 @@ def a_group_is_founded_anew():
     suite.check("on_members_may_close_the_group", closed.wait(PATIENCE))
 
 
+def a_successor_deletes_the_group():
+    opened = [nodes[name].group(Counter(), 8, members="a,b,d") for name in "abd"]
+    opened[2].propose(b"", PATIENCE)
+    nodes["a"].change_group(8, remove="d", timeout=PATIENCE)
+    opened.pop().close()
+    expect("the_replacement_waits", tool("groups", "replace", "8", "b", "d", "--within", "1s"),
+           124, "group 8 is not open at d")
+    nodes["d"].delete_group(8)
+    suite.check("it_waits_on_after_the_deletion",
+                wait_for(lambda: "tenure groups cancel 8" in tool("groups", "8", at="a")[2]),
+                tool("groups", "8", at="a"))
+    tool("groups", "cancel", "8", at="a")
+    suite.check("the_remedy_keeps_both_copies",
+                wait_for(lambda: shown(8, "a").get("settled")) and names_of(shown(8, "a")) == "ab",
+                str(shown(8, "a")))
+    for name, group in zip("ab", opened):
+        group.close()
+        nodes[name].delete_group(8)
+
+
 def on_members_follows_the_quorum():
     def is_reported(is_settled):
         return wait_for(lambda: reports["d"][-1].is_settled == is_settled)
@@ -212,6 +232,7 @@ def main():
     an_operator_changes_it()
     mistakes_are_explained()
     a_group_is_founded_anew()
+    a_successor_deletes_the_group()
     the_only_member_of_a_group_stays()
     a_removed_member_reports_no_loss()
     the_survivor_goes_on_with_its_groups()
