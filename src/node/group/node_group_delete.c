@@ -11,6 +11,7 @@
 #include "base/sizes.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
+#include "replica/durable/leftovers.h"
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 
@@ -28,39 +29,10 @@
 
 /* ---- Checkpoints of deleted groups ----------------------------------------------------------- */
 
-struct leftovers {
-    struct tn__store *store;
-    const struct tn__node_file *node_file;
-};
-
-static bool remove_leftover(void *context, const char *name)
-{
-    const struct leftovers *leftovers = context;
-    const struct tn__node_file *node_file = leftovers->node_file;
-    uint32_t key;
-    const char *suffix;
-    if (!tn__checkpoint_is_name(name, &key, &suffix)) {
-        return true;
-    }
-    const struct tn__recovery_group *found =
-        leftovers->store->recovery.groups[key & TN_GROUP_ID_MAX];
-    if (found != NULL && key < found->key) {
-        /* What stays is removed at the next start. */
-        if (node_file->files.operations->unlink(node_file->files.context, node_file->directory,
-                                                name) != TN_OK) { /* an inbox is a directory */
-            const struct tn__open_directory data = {node_file->files, node_file->directory, NULL};
-            tn__files_remove_directory(&data, name);
-        }
-    }
-    return true;
-}
-
 void tn__store_remove_checkpoints(struct tn__store *store)
 {
     const struct tn__node_file *node_file = &store->groups->node->file_writer.node_file;
-    struct leftovers leftovers = {.store = store, .node_file = node_file};
-    (void)node_file->files.operations->list(node_file->files.context, node_file->directory,
-                                            remove_leftover, &leftovers);
+    tn__leftovers_remove(&store->recovery, node_file->files, node_file->directory);
 }
 
 /* ---- Closed groups --------------------------------------------------------------------------- */

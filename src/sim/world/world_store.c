@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "check/growing_array.h"
+#include "replica/durable/leftovers.h"
 #include "replica/durable/repair.h"
 #include "sim/world/world_internal.h"
 
@@ -185,6 +186,10 @@ int tn__sim_store_open_group(struct tn__world_group *group)
     if (error == TN_OK) {
         group->key = opening.found->key;
         tn_assert(group->key <= world->keys[group->index]); /* V4: a deleted group stays closed */
+        if (group->key != group->index) { /* a real node has done this since the deletion */
+            const struct tn__checkpoint_place *place = &opening.executor.checkpoints.place;
+            tn__leftovers_remove(&process->recovery, place->files, place->directory);
+        }
         tn__sim_choose_options(group, &opening);
         group->log = tn__world_zeroed(tn__opening_log_bytes(&opening));
         group->mode = opening.log.mode;

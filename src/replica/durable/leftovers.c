@@ -1,0 +1,37 @@
+/* See leftovers.h. */
+#include "replica/durable/leftovers.h"
+
+#include <tenure/error.h>
+
+#include "store/machine_files.h"
+
+struct leftovers {
+    const struct tn__recovery *recovery;
+    struct tn__files files;
+    tn__file directory;
+};
+
+static bool remove_leftover(void *context, const char *name)
+{
+    const struct leftovers *leftovers = context;
+    const struct tn__files files = leftovers->files;
+    uint32_t key;
+    const char *suffix;
+    if (!tn__checkpoint_is_name(name, &key, &suffix)) {
+        return true;
+    }
+    const struct tn__recovery_group *found = leftovers->recovery->groups[key & TN_GROUP_ID_MAX];
+    if (found != NULL && key < found->key &&
+        files.operations->unlink(files.context, leftovers->directory, name) != TN_OK) {
+        const struct tn__open_directory data = {files, leftovers->directory, NULL};
+        tn__files_remove_directory(&data, name); /* an inbox is a directory */
+    }
+    return true;
+}
+
+void tn__leftovers_remove(const struct tn__recovery *recovery, struct tn__files files,
+                          tn__file directory)
+{
+    struct leftovers leftovers = {recovery, files, directory};
+    (void)files.operations->list(files.context, directory, remove_leftover, &leftovers);
+}
