@@ -5,15 +5,15 @@
 
 #include "store/machine_files.h"
 
-struct leftovers {
+struct deleted_files {
     const struct tn__recovery *recovery;
     struct tn__files files;
     tn__file directory;
 };
 
-static bool remove_leftover(void *context, const char *name)
+static bool remove_if_deleted(void *context, const char *name)
 {
-    const struct leftovers *leftovers = context;
+    const struct deleted_files *leftovers = context;
     const struct tn__files files = leftovers->files;
     uint32_t key;
     const char *suffix;
@@ -32,6 +32,6 @@ static bool remove_leftover(void *context, const char *name)
 void tn__leftovers_remove(const struct tn__recovery *recovery, struct tn__files files,
                           tn__file directory)
 {
-    struct leftovers leftovers = {recovery, files, directory};
-    (void)files.operations->list(files.context, directory, remove_leftover, &leftovers);
+    struct deleted_files leftovers = {recovery, files, directory};
+    (void)files.operations->list(files.context, directory, remove_if_deleted, &leftovers);
 }
