@@ -279,7 +279,7 @@ if(cmd_shared)
 endif()
 # tn_program(NAME stem folder): the target program_<stem>, of the sources in src/cmd/<folder>.
 function(tn_program name stem folder)
-    file(GLOB own CONFIGURE_DEPENDS src/cmd/${folder}/*.c)
+    file(GLOB_RECURSE own CONFIGURE_DEPENDS src/cmd/${folder}/*.c)
     add_executable(program_${stem} ${own})
     target_link_libraries(program_${stem} PRIVATE tenure_cmd)
     set_target_properties(program_${stem} PROPERTIES OUTPUT_NAME ${name})

@@ -12,7 +12,8 @@ import tap
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 NOT_IN_THE_IMAGE = ("sim", "check", "harness", "cmd/sim")
-OF_SYSTEMD = "cmd/tenure/tool_setup"  # prepares a machine with systemd, and fails in the image
+# It prepares a machine with systemd, and fails in the image.
+OF_SYSTEMD = "cmd/tenure/access/tool_setup"
 # The names that are also words of English count only before an option or a path.
 PROGRAMS = re.compile(
     r"\b(ch(mod|own|grp|attr)|openssl|systemctl|journalctl|timedatectl|sudo|mkdir|rmdir|mv|ls|df|rm"

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/tenure/tool_rollback.h"
+#include "cmd/tenure/keys/tool_rollback.h"
 
 static void each_history_of_a_key_has_its_action(void **state)
 {

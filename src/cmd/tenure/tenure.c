@@ -1,4 +1,4 @@
-/* tenure: the command-line tool. The commands are in tool_*.c. */
+/* tenure: the command-line tool. The commands are in the subfolders. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

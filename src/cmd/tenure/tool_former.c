@@ -11,7 +11,7 @@
 
 #include "base/assert.h"
 #include "cmd/cmd_signals.h"
-#include "cmd/tenure/tool_lock.h"
+#include "cmd/tenure/locks/tool_lock.h"
 #include "os/clock.h"
 
 /* The environment variable TENURE_NAME normally sets --name, the name of a member. But the legacy

@@ -1,0 +1,160 @@
+/* The user of a client's certificate, and its rights: see tool_rights.h.
+ *
+ * The prefixes of the user NAME are in the role cert:NAME, so no other user's rights change. */
+#include "cmd/tenure/access/tool_rights.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/tenure/calls/tool_store.h"
+#include "net/derived.h"
+
+/* A sequence of requests. After one has failed, the others are not sent. */
+struct requests {
+    struct tn__tool *tool;
+    int status;
+};
+
+static void change(struct requests *requests, const char *path, json_t *body)
+{
+    struct tn__tool_answer answer = {0};
+    if (requests->status == TN_CMD_DONE) {
+        requests->status = tn__tool_change(requests->tool, path, json_incref(body), &answer);
+    }
+    json_decref(answer.json);
+    json_decref(body);
+}
+
+/* The caller releases the answer. NULL after a failure. */
+static json_t *query(struct requests *requests, const char *path)
+{
+    struct tn__tool_answer answer = {0};
+    if (requests->status == TN_CMD_DONE) {
+        requests->status = tn__tool_ask(requests->tool, path, json_object(), &answer);
+    }
+    return answer.json;
+}
+
+static bool is_listed(struct requests *requests, const char *path, const char *field,
+                      const char *name)
+{
+    json_t *answer = query(requests, path);
+    const json_t *list = json_object_get(answer, field);
+    bool is_found = false;
+    for (size_t i = 0; i < json_array_size(list) && !is_found; i++) {
+        const char *one = json_string_value(json_array_get(list, i));
+        is_found = one != NULL && strcmp(one, name) == 0;
+    }
+    json_decref(answer);
+    return is_found;
+}
+
+static bool has_user(struct requests *requests, const char *user)
+{
+    return is_listed(requests, "/v3/auth/user/list", "users", user);
+}
+
+static bool has_role(struct requests *requests, const char *role)
+{
+    return is_listed(requests, "/v3/auth/role/list", "roles", role);
+}
+
+static void add_user(struct requests *requests, const char *user)
+{
+    change(requests, "/v3/auth/user/add",
+           json_pack("{s:s, s:{s:b}}", "name", user, "options", "no_password", 1));
+}
+
+static void grant_role(struct requests *requests, const char *user, const char *role)
+{
+    change(requests, "/v3/auth/user/grant", json_pack("{s:s, s:s}", "user", user, "role", role));
+}
+
+/* Unlike tn__flag_item(), this never truncates a text. */
+static const struct tn__flag_value *values_of(const struct tn__tool *tool, const char *option)
+{
+    return &tool->options.values[tn__flags_find(&tool->options, option)];
+}
+
+static void grant_prefixes(struct requests *requests, const char *user, const char *role,
+                           const char *option, const char *type)
+{
+    const struct tn__flag_value *prefixes = values_of(requests->tool, option);
+    if (prefixes->count == 0) {
+        return;
+    }
+    if (!has_role(requests, role)) {
+        change(requests, "/v3/auth/role/add", json_pack("{s:s}", "name", role));
+    }
+    for (uint32_t i = 0; i < prefixes->count; i++) {
+        json_t *range = tn__tool_range(prefixes->texts[i], strlen(prefixes->texts[i]), true);
+        json_object_set_new(range, "permType", json_string(type));
+        change(requests, "/v3/auth/role/grant",
+               json_pack("{s:s, s:o}", "name", role, "perm", range));
+    }
+    grant_role(requests, user, role);
+}
+
+static void enable_authentication(struct requests *requests, bool is_moving)
+{
+    json_t *state = query(requests, "/v3/auth/status");
+    bool is_enabled = tn__tool_flag(state, "enabled");
+    json_decref(state);
+    if (is_enabled) {
+        return;
+    }
+    if (!has_user(requests, "root")) {
+        add_user(requests, "root");
+    }
+    grant_role(requests, "root", "root");
+    if (!is_moving) {
+        change(requests, "/v3/auth/enable", json_object());
+    }
+    if (requests->status == TN_CMD_DONE) {
+        tn__cmd_print(stderr, "tenure: authentication %s\n",
+                      is_moving ? "stays off while the cluster moves. When all clients have their "
+                                  "certificates, run: tenure auth enable"
+                                : "is now on");
+    }
+}
+
+bool tn__rights_are_given(const struct tn__tool *tool)
+{
+    return tn__flag_given(&tool->options, "read") || tn__flag_given(&tool->options, "write") ||
+           tn__flag_given(&tool->options, "role");
+}
+
+int tn__rights_grant(struct tn__tool *tool, const char *user, bool is_moving)
+{
+    struct requests requests = {tool, tn__tool_ensure_login(tool)};
+    const struct tn__flag_value *roles = values_of(tool, "role");
+    for (uint32_t i = 0; i < roles->count; i++) {
+        const char *role = roles->texts[i];
+        if (strcmp(role, "root") != 0 && !has_role(&requests, role) &&
+            requests.status == TN_CMD_DONE) {
+            return tn__tool_fail(tool, TN_CMD_FAILED, "refused",
+                                 "there is no role \"%s\": see tenure role list", role);
+        }
+    }
+    char own_role[sizeof("cert:") + TN_DERIVED_NAME_MAX];
+    (void)snprintf(own_role, sizeof(own_role), "cert:%s", user);
+    bool is_new = !has_user(&requests, user);
+    if (is_new && has_role(&requests, own_role)) { /* it has the rights of a deleted user */
+        change(&requests, "/v3/auth/role/delete", json_pack("{s:s}", "role", own_role));
+    }
+    if (is_new) {
+        add_user(&requests, user);
+    }
+    grant_prefixes(&requests, user, own_role, "read", "READ");
+    grant_prefixes(&requests, user, own_role, "write", "READWRITE");
+    for (uint32_t i = 0; i < roles->count; i++) {
+        grant_role(&requests, user, roles->texts[i]);
+    }
+    if (tn__rights_are_given(tool)) {
+        enable_authentication(&requests, is_moving);
+    } else if (is_new && requests.status == TN_CMD_DONE) {
+        tn__cmd_print(
+            stderr, "tenure: the new user %s has no rights. Add --read, --write or --role\n", user);
+    }
+    return requests.status;
+}

@@ -1,0 +1,349 @@
+/* Endpoints, answers and endings: see tool.h. */
+#include "cmd/tenure/tool.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "cmd/tenure/access/tool_auth.h"
+#include "cmd/tenure/access/tool_settings.h"
+#include "os/clock.h"
+#include "os/journal.h"
+
+static const char *file_of_etcdctl(const char *variable)
+{
+    const char *file = getenv(variable);
+    if (file != NULL && *file != '\0' && access(file, R_OK) != 0) {
+        tn__cmd_print(stderr, "tenure: %s is not used: %s can't be read\n", variable, file);
+        return NULL;
+    }
+    return file != NULL && *file != '\0' ? file : NULL;
+}
+
+/* etcdctl's variables may be meant for another cluster. So they never turn TLS on, never replace an
+ * option, and their authority is trusted in addition to those of the system. */
+static void take_files_of_etcdctl(struct tn__tool *tool, const char *endpoints)
+{
+    char item[512];
+    bool is_for_tls = tool->tls.ca_file == NULL && tool->tls.certificate_file == NULL &&
+                      tn__flag_item(&tool->options, endpoints, 0, item, sizeof(item));
+    for (uint32_t i = 0; tn__flag_item(&tool->options, endpoints, i, item, sizeof(item)); i++) {
+        is_for_tls = is_for_tls && strncmp(item, "https://", strlen("https://")) == 0;
+    }
+    if (is_for_tls) {
+        const char *certificate = file_of_etcdctl("ETCDCTL_CERT");
+        tool->tls.ca_file = file_of_etcdctl("ETCDCTL_CACERT");
+        tool->tls.trusts_system = true;
+        tool->tls.key_file = certificate != NULL ? file_of_etcdctl("ETCDCTL_KEY") : NULL;
+        tool->tls.certificate_file = tool->tls.key_file != NULL ? certificate : NULL;
+    }
+}
+
+/* The key of this machine's member, if an endpoint is of its cluster; else NULL. While the cluster
+ * still accepts the former way, only root changes over. */
+static const char *find_key_of_machine(const struct tn__tool *tool, const char *endpoints)
+{
+    char item[512];
+    struct tn__unit_settings settings;
+    if (!tn__unit_settings_read(&settings) ||
+        tn__unit_settings_stage(&settings) <
+            (geteuid() == 0 ? TN_STAGE_PREFER : TN_STAGE_REQUIRE)) {
+        return NULL;
+    }
+    for (uint32_t i = 0; tn__flag_item(&tool->options, endpoints, i, item, sizeof(item)); i++) {
+        if (tn__unit_settings_name_endpoint(&settings, item)) {
+            return TN_CLUSTER_KEY_FILE;
+        }
+    }
+    return NULL;
+}
+
+/* In this order: --cert, --cluster-key-file, --ca, etcdctl's variables, the machine's key. The
+ * source of a migration is another cluster, so --cluster-key-file is not for it. */
+static void complete_credentials(struct tn__tool *tool, const char *endpoints)
+{
+    struct tn__http_tls *tls = &tool->tls;
+    if (tls->certificate_file == NULL && strcmp(endpoints, "from") != 0) {
+        tls->cluster_key_file = tn__flag_text(&tool->options, "cluster-key-file");
+    }
+    if (tls->cluster_key_file == NULL) {
+        take_files_of_etcdctl(tool, endpoints);
+    }
+    if (tls->ca_file == NULL && !tn__http_has_certificate(tls)) {
+        tls->cluster_key_file = find_key_of_machine(tool, endpoints);
+    }
+}
+
+bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
+                      const char *certificate, const char *key)
+{
+    char item[512];
+    const struct tn__flags *options = &tool->options;
+    tool->timeout = tn__flag_duration(options, "timeout");
+    tool->tls.ca_file = tn__flag_text(options, ca);
+    tool->tls.certificate_file = tn__flag_text(options, certificate);
+    tool->tls.key_file = tn__flag_text(options, key);
+    if ((tool->tls.certificate_file == NULL) != (tool->tls.key_file == NULL)) {
+        tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--%s and --%s belong together", certificate,
+                      key);
+        return false;
+    }
+    complete_credentials(tool, endpoints);
+    for (uint32_t i = 0; tn__flag_item(options, endpoints, i, item, sizeof(item)); i++) {
+        if (i == TN_TOOL_ENDPOINTS_MAX) {
+            tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--%s: at most 16 are used", endpoints);
+            return false;
+        }
+        if (tn__http_open(&tool->nodes[i], item, &tool->tls) != TN_OK) {
+            tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", tool->nodes[i].why);
+            return false;
+        }
+        tool->nodes_count++;
+    }
+    return true;
+}
+
+bool tn__tool_open(struct tn__tool *tool)
+{
+    return tn__tool_open_at(tool, "endpoints", "ca", "cert", "key") && tn__tool_prepare_login(tool);
+}
+
+void tn__tool_close(struct tn__tool *tool)
+{
+    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+        tn__http_close(&tool->nodes[i]);
+    }
+    free(tool->tls.login);
+    json_decref(tool->user);
+}
+
+void tn__tool_prefer_server(struct tn__tool *tool)
+{
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (uint32_t i = 0; i < tool->nodes_count && tool->nodes_count > 1; i++) {
+        struct tn__tool_answer answer;
+        uint32_t index = (tool->current + i) % tool->nodes_count;
+        int result = tn__tool_call_node(&tool->nodes[index], "GET", "/version", NULL,
+                                        tn__http_share(end, tool->nodes_count - i), &answer);
+        json_decref(answer.json);
+        if (result == TN_OK) { /* a witness refuses this route */
+            tool->current = index;
+            return;
+        }
+    }
+}
+
+int tn__tool_drop_witness(struct tn__tool *tool)
+{
+    struct tn__http *witness = &tool->nodes[tool->current];
+    tn_assert(witness->is_witness);
+    if (tool->nodes_count == 1) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", witness->why);
+    }
+    tn__http_close(witness);
+    tool->nodes_count--;
+    memmove(witness, witness + 1, (tool->nodes_count - tool->current) * sizeof(*witness));
+    tool->current %= tool->nodes_count;
+    return TN_CMD_DONE;
+}
+
+void tn__tool_print(json_t *object)
+{
+    char *line = object == NULL ? NULL : json_dumps(object, JSON_COMPACT | JSON_ENSURE_ASCII);
+    printf("%s\n", line == NULL ? "{\"error\":\"memory\"}" : line);
+    fflush(stdout);
+    free(line);
+    json_decref(object);
+}
+
+int tn__tool_end(const struct tn__tool *tool, int status, const char *error, const char *message,
+                 json_t *details)
+{
+    if (tool->json) {
+        json_t *text = json_string(message);
+        if (text == NULL) { /* it is not UTF-8, as when it was cut within a character */
+            char visible[TN_TOOL_MESSAGE_BYTES];
+            tn__cmd_visible(visible, sizeof(visible), message);
+            text = json_string(visible);
+        }
+        json_t *object =
+            json_pack("{s:s, s:o, s:i}", "error", error, "message", text, "status", status);
+        if (details != NULL) {
+            json_object_update_missing(object, details);
+        }
+        tn__tool_print(object);
+    }
+    json_decref(details);
+    return status;
+}
+
+int tn__tool_fail(const struct tn__tool *tool, int status, const char *error, const char *format,
+                  ...)
+{
+    char message[TN_TOOL_MESSAGE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(message, sizeof(message), format, arguments);
+    va_end(arguments);
+    tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
+    return tn__tool_end(tool, status, error, message, NULL);
+}
+
+const char *tn__tool_timeout_advice(bool is_late)
+{
+    return is_late ? ". To wait longer, raise --timeout" : "";
+}
+
+/* The time of --timeout may be used up, so this takes a fifth more at most. */
+struct tn__tool_cause tn__tool_find_cause(struct tn__tool *tool, const char *otherwise)
+{
+    struct tn__tool_cause cause;
+    struct tn__tool_answer answer;
+    struct tn__http *node = &tool->nodes[tool->current];
+    tn_time end = tn__clock_now() + tn__smaller(tool->timeout / 5, TN_SECOND);
+    (void)tn__tool_call_node(node, "GET", "/health?exclude=NOSPACE", NULL, end, &answer);
+    const char *reason = tn__tool_text(answer.json, "reason", "");
+    if (reason[0] != '\0' && strstr(reason, "etcdserver: ") == NULL) {
+        snprintf(cause.text, sizeof(cause.text), ". %.100s is not healthy: %.250s", node->endpoint,
+                 reason);
+    } else {
+        snprintf(cause.text, sizeof(cause.text), "%s", otherwise);
+    }
+    json_decref(answer.json);
+    return cause;
+}
+
+const char *tn__tool_text(const json_t *object, const char *name, const char *otherwise)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text == NULL ? otherwise : text;
+}
+
+int64_t tn__tool_number(const json_t *object, const char *name, int64_t otherwise)
+{
+    const json_t *value = json_object_get(object, name);
+    return json_is_integer(value) ? (int64_t)json_integer_value(value) : otherwise;
+}
+
+bool tn__tool_flag(const json_t *object, const char *name)
+{
+    return json_is_true(json_object_get(object, name));
+}
+
+int tn__tool_refused(const struct tn__tool *tool, struct tn__tool_answer *answer)
+{
+    const char *error = tn__tool_text(answer->json, "error", "unknown");
+    int status = strcmp(error, "held") == 0 || strcmp(error, "reserved") == 0 ? TN_TOOL_LOCKED
+                 : strcmp(error, "timeout") == 0                              ? TN_TOOL_TIMEOUT
+                 : strcmp(error, "bad_request") == 0                          ? TN_CMD_USAGE
+                                                                              : TN_CMD_FAILED;
+    const char *message =
+        tn__tool_text(answer->json, "message", "the server refused without a reason");
+    enum tn_level level = status == TN_TOOL_LOCKED ? TN_LEVEL_INFO : TN_LEVEL_ERROR;
+    tn__cmd_print(stderr, "%stenure: %.*s\n", tn__journal_stderr(level), TN_TOOL_MESSAGE_BYTES,
+                  message);
+    return tn__tool_end(tool, status, error, message, answer->json);
+}
+
+static int call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
+                     tn_time deadline, struct tn__tool_answer *answer, struct tn__cmd_pairs *pairs)
+{
+    struct tn__http_answer got;
+    char *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
+    memset(answer, 0, sizeof(*answer));
+    json_decref(body);
+    int status = tn__http_call(node, method, path, text, deadline, &got);
+    free(text);
+    if (status != TN_OK) {
+        return status;
+    }
+    answer->status = got.status;
+    answer->sent = got.sent;
+    if (pairs != NULL && got.status == 200 &&
+        tn__cmd_pairs_begin(pairs, got.body, got.body_bytes)) {
+        answer->json = json_object();
+        return TN_OK;
+    }
+    answer->json = json_loadb(got.body, got.body_bytes, JSON_ALLOW_NUL, NULL);
+    free(got.body);
+    if (!json_is_object(answer->json)) {
+        json_decref(answer->json);
+        answer->json = NULL;
+        snprintf(node->why, sizeof(node->why),
+                 "%s does not answer like tenured: is it the client port%s?", node->endpoint,
+                 got.status == 404 ? ", and of this version" : "");
+        return TN_ERROR_MALFORMED;
+    }
+    return TN_OK;
+}
+
+int tn__tool_call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
+                       tn_time deadline, struct tn__tool_answer *answer)
+{
+    return call_node(node, method, path, body, deadline, answer, NULL);
+}
+
+bool tn__tool_is_from_learner(const struct tn__tool_answer *answer)
+{
+    return strstr(tn__tool_text(answer->json, "message", ""), "not supported for learner") != NULL;
+}
+
+/* Did the server do what was asked, or refuse for a reason that holds at every server? */
+static bool serves(const struct tn__tool_answer *answer, const char *elsewhere)
+{
+    return answer->status != 503 && answer->status != 429 && !tn__tool_is_from_learner(answer) &&
+           (elsewhere == NULL || strcmp(tn__tool_text(answer->json, "error", ""), elsewhere) != 0);
+}
+
+static int call_in_turn(struct tn__tool *tool, const char *method, const char *path, json_t *body,
+                        const char *elsewhere, struct tn__tool_answer *answer,
+                        struct tn__cmd_pairs *pairs, int *status)
+{
+    char why[TN_HTTP_WHY_BYTES] = "";
+    bool late = false;
+    tn_time end = tn__clock_now() + tool->timeout;
+    memset(answer, 0, sizeof(*answer));
+    for (uint32_t left = tool->nodes_count; left > 0; left--) {
+        struct tn__http *node = &tool->nodes[tool->current];
+        struct tn__tool_answer one;
+        int result = call_node(node, method, path, json_incref(body), tn__http_share(end, left),
+                               &one, pairs);
+        if (result == TN_OK) {
+            json_decref(answer->json);
+            *answer = one;
+            if (serves(&one, elsewhere)) {
+                break;
+            }
+        } else {
+            size_t length = strlen(why);
+            snprintf(why + length, sizeof(why) - length, "%s%s", length == 0 ? "" : "; ",
+                     node->why);
+            late = late || result == TN_ERROR_TIMEOUT;
+        }
+        tool->current = (tool->current + 1) % tool->nodes_count;
+    }
+    json_decref(body);
+    if (answer->json != NULL) {
+        return TN_OK;
+    }
+    *status = late ? tn__tool_fail(tool, TN_TOOL_TIMEOUT, "timeout", "%s%s", why,
+                                   tn__tool_find_cause(tool, tn__tool_timeout_advice(true)).text)
+                   : tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", why);
+    return late ? TN_ERROR_TIMEOUT : TN_ERROR_REFUSED;
+}
+
+int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,
+                  const char *elsewhere, struct tn__tool_answer *answer, int *status)
+{
+    return call_in_turn(tool, method, path, body, elsewhere, answer, NULL, status);
+}
+
+int tn__tool_call_range(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
+                        struct tn__cmd_pairs *pairs, int *status)
+{
+    return call_in_turn(tool, "POST", "/v3/kv/range", body, NULL, answer, pairs, status);
+}

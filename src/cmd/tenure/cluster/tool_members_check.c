@@ -1,0 +1,113 @@
+/* members check [NAMES]: is each member up? A script asks that before a rolling restart. */
+#define _GNU_SOURCE
+#include "cmd/tenure/cluster/tool_members_check.h"
+
+#include <string.h>
+#include <time.h>
+
+#include <tenure/error.h>
+
+#include "base/text.h"
+#include "os/clock.h"
+
+#define POLL_NS (500 * TN_MILLISECOND)
+
+/* Is `name` an item of `list`, whose items have commas between them? */
+static bool is_listed(const char *list, const char *name)
+{
+    for (; *list != '\0'; list += strspn(list, ",")) {
+        size_t length = strcspn(list, ",");
+        if (length == strlen(name) && memcmp(list, name, length) == 0) {
+            return true;
+        }
+        list += length;
+    }
+    return false;
+}
+
+/* Why the others can't count on this member. NULL: they can. */
+static const char *find_outage(const json_t *member)
+{
+    const json_t *trouble;
+    size_t i;
+    json_array_foreach(json_object_get(member, "troubles"), i, trouble)
+    {
+        const char *word = json_string_value(trouble);
+        if (word != NULL && !is_listed("drops_writes,disk_small,backup,certificate", word)) {
+            return word;
+        }
+    }
+    return tn__tool_flag(member, "connected") ? NULL : "not connected";
+}
+
+static void add_faults(struct tn__text *faults, const json_t *members, const char *names)
+{
+    const json_t *member;
+    size_t i;
+    json_array_foreach(members, i, member)
+    {
+        const char *name = tn__tool_text(member, "name", "?");
+        const char *outage = find_outage(member);
+        const char *before = faults->length > 0 ? ". " : "";
+        if (names != NULL && !is_listed(names, name)) {
+            tn__text_add(faults, "%s%s is still a member: first run tenure members remove %s",
+                         before, name, name);
+        } else if (outage != NULL) {
+            tn__text_add(faults, "%s%s is down (%s)", before, name, outage);
+        }
+    }
+}
+
+/* The number of members, as the first endpoint that lists them has it. `faults` gets what is wrong,
+ * and stays empty if the check passes. */
+static size_t check_once(struct tn__tool *tool, const char *names, struct tn__text *faults)
+{
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+        struct tn__http *node = &tool->nodes[i];
+        struct tn__tool_answer answer;
+        int result = tn__tool_call_node(node, "GET", "/v1/members", NULL,
+                                        tn__http_share(end, tool->nodes_count - i), &answer);
+        const json_t *members = json_object_get(answer.json, "members");
+        size_t count = json_array_size(members);
+        tn__text_init(faults, faults->bytes, faults->size);
+        if (count > 0) {
+            add_faults(faults, members, names);
+        } else if (result == TN_OK) {
+            tn__text_add(faults, "%s: %s", node->endpoint,
+                         tn__tool_text(answer.json, "message", "it has left the cluster"));
+        } else {
+            tn__text_add(faults, "no member answers: %s", node->why);
+        }
+        json_decref(answer.json);
+        if (count > 0) {
+            return count;
+        }
+    }
+    return 0;
+}
+
+int tn__tool_members_check(struct tn__tool *tool, const char *names)
+{
+    const struct timespec pause = {.tv_nsec = POLL_NS};
+    const struct tn__flags *flags = &tool->options;
+    tn_time end = tn__clock_now() +
+                  (tn__flag_given(flags, "within") ? tn__flag_duration(flags, "within") : 0);
+    char bytes[TN_TOOL_MESSAGE_BYTES];
+    struct tn__text faults;
+    tn__text_init(&faults, bytes, sizeof(bytes));
+    size_t count = check_once(tool, names, &faults);
+    while (faults.length > 0 && tn__clock_now() < end) {
+        (void)nanosleep(&pause, NULL);
+        count = check_once(tool, names, &faults);
+    }
+    if (faults.length > 0) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "%s", bytes);
+    }
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:I}", "up", (json_int_t)count));
+    } else {
+        tn__cmd_print(stdout, "%zu of %zu members are up\n", count, count);
+    }
+    return TN_CMD_DONE;
+}

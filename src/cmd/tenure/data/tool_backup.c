@@ -1,0 +1,317 @@
+/* backup FILE: the whole key-value store at one revision, in one file (backup/backup.h).
+ *
+ * With --group it is the state of a program's group instead (backup/group_backup.h).
+ *
+ * A server sends it by etcd's call Snapshot. With --data-dir it is made of the files of a member
+ * that does not run, which is the way out when its log is damaged. tool_backup_output.h has the
+ * places that it can go to. With --verify the file is read as by a restore, and nothing is written.
+ */
+#define _GNU_SOURCE
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/backup.h"
+#include "base/base64.h"
+#include "base/group_keys.h"
+#include "base/numbers.h"
+#include "cmd/cmd_progress.h"
+#include "cmd/tenure/data/tool_backup_output.h"
+#include "cmd/tenure/data/tool_restore.h"
+#include "cmd/tenure/data/tool_salvage.h"
+#include "cmd/tenure/calls/tool_store.h"
+#include "os/clock.h"
+
+#define SNAPSHOT_PATH "/v3/maintenance/snapshot"
+#define GROUP_PATH "/v1/groups/backup"
+
+/* ---- From a server --------------------------------------------------------------------------- */
+
+static bool is_for_group(const struct tn__tool *tool)
+{
+    return tn__flag_given(&tool->options, "group") &&
+           tn__flag_number(&tool->options, "group") != TN_STORE_GROUP;
+}
+
+/* The member gives up before this command does, so that its reason arrives. */
+static int request_group(const struct tn__tool *tool, struct tn__http *node, tn_time until,
+                         struct tn__http_answer *head)
+{
+    char body[80];
+    tn_time wait = tn__smaller(tool->timeout, 3600 * TN_SECOND) / 10 * 9;
+    snprintf(body, sizeof(body), "{\"group\":%u,\"wait_ms\":%u}",
+             (unsigned)tn__flag_number(&tool->options, "group"),
+             (unsigned)(wait / TN_MILLISECOND + 1));
+    return tn__http_begin(node, "POST", GROUP_PATH, body, until, head);
+}
+
+/* Report the error in a response or in one of its lines. Takes the JSON. */
+static int report_refusal(struct tn__tool *tool, json_t *answer)
+{
+    if (is_for_group(tool)) {
+        return tn__tool_refused(tool, &(struct tn__tool_answer){.json = answer});
+    }
+    json_t *inner = json_object_get(answer, "error");
+    json_t *object = json_incref(json_is_object(inner) ? inner : answer);
+    json_decref(answer);
+    return tn__tool_store_refused(tool, object);
+}
+
+/* Ask the endpoints in turn until one begins to send. The other answers are errors, of which the
+ * last is told. */
+static int begin(struct tn__tool *tool, struct tn__http **from)
+{
+    int status = TN_CMD_FAILED;
+    for (uint32_t left = tool->nodes_count; left > 0; left--) {
+        struct tn__http *node = &tool->nodes[tool->current];
+        struct tn__http_answer head;
+        tn_time until = tn__clock_now() + tool->timeout;
+        int result = is_for_group(tool)
+                         ? request_group(tool, node, until, &head)
+                         : tn__http_begin(node, "POST", SNAPSHOT_PATH, "{}", until, &head);
+        if (result == TN_OK && head.status == 200) {
+            *from = node;
+            return TN_CMD_DONE;
+        }
+        result = result == TN_OK ? tn__http_rest(node, until, &head) : result;
+        if (left > 1) {
+            free(head.body);
+            tool->current = (tool->current + 1) % tool->nodes_count;
+        } else if (result == TN_OK) {
+            json_t *error = json_loadb(head.body, head.body_bytes, 0, NULL);
+            free(head.body);
+            status = report_refusal(tool, error);
+        } else {
+            bool late = result == TN_ERROR_TIMEOUT;
+            status = tn__tool_fail(tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
+                                   late ? "timeout" : "unreachable", "%s%s", node->why,
+                                   tn__tool_timeout_advice(late));
+        }
+    }
+    return status;
+}
+
+/* Where a text of the answer begins; NULL: it has no such field. The lines are long, and JSON would
+ * take most of the time. */
+static const char *find_text(const char *line, const char *field)
+{
+    const char *found = strstr(line, field);
+    return found != NULL ? found + strlen(field) : NULL;
+}
+
+/* Add what one line of the answer has to the `*done` bytes. Returns the command's status. */
+static int take_line(struct tn__tool *tool, const struct tn__backup_sink *sink, char *line,
+                     struct tn__progress *progress, uint64_t *done)
+{
+    const char *blob = find_text(line, "\"blob\":\"");
+    const char *left = find_text(line, "\"remaining_bytes\":\"");
+    struct tn__span bytes = {(uint8_t *)line, 0};
+    if (blob == NULL) {
+        json_t *answer = json_loads(line, 0, NULL);
+        if (json_object_get(answer, "error") != NULL ||
+            !json_is_object(json_object_get(answer, "result"))) {
+            return report_refusal(tool, answer);
+        }
+        json_decref(answer);
+        return TN_CMD_DONE; /* an empty piece */
+    }
+    uint64_t left_bytes = left != NULL ? strtoull(left, NULL, 10) : 0;
+    /* What is wrong with it is found when the file is checked. */
+    (void)tn__base64_decode(blob, strcspn(blob, "\""), (uint8_t *)line, &bytes.count);
+    tn__progress_show(progress, *done, *done + bytes.count + left_bytes);
+    *done += bytes.count;
+    return sink->add(sink->context, bytes);
+}
+
+int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink)
+{
+    struct tn__http *from = NULL;
+    struct tn__progress progress = {.what = "saving", .is_shown = tn__progress_wanted()};
+    uint64_t done = 0;
+    int status = begin(tool, &from);
+    while (status == TN_CMD_DONE) {
+        char *line = NULL;
+        int result = tn__http_long_line(from, &line, tn__clock_now() + tool->timeout);
+        if (result == TN_ERROR_NOT_FOUND) {
+            break;
+        }
+        if (result == TN_OK) {
+            status = take_line(tool, sink, line, &progress, &done);
+            free(line);
+            continue;
+        }
+        tn__progress_end(&progress);
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable",
+                               "the server has stopped sending: %s. %s: run this command again",
+                               from->why, sink->left);
+    }
+    tn__progress_end(&progress);
+    return status;
+}
+
+static int add_to_output(void *output, struct tn__span bytes)
+{
+    return tn__output_add(output, bytes);
+}
+
+static int fetch(struct tn__tool *tool, struct tn__output *output)
+{
+    const struct tn__backup_sink sink = {output, add_to_output, tn__output_left(output)};
+    int status = tn__tool_login(tool, "user");
+    return status == TN_CMD_DONE ? tn__backup_fetch(tool, &sink) : status;
+}
+
+/* ---- From a data directory ------------------------------------------------------------------- */
+
+/* A part of the log can't be read. Is the rest wanted? */
+static bool accepts_loss(struct tn__tool *tool, const struct tn__salvage *found, const char *path)
+{
+    if (tn__flag_switch(&tool->options, "yes")) {
+        return true;
+    }
+    if (tool->json) {
+        return false;
+    }
+    tn__cmd_print(stdout,
+                  "The log in %s is damaged. The key-value store can be read up to log index "
+                  "%llu.\nAll later changes are lost, at least %llu.\n",
+                  path, (unsigned long long)found->slot,
+                  (unsigned long long)(found->highest - found->slot));
+    return tn__tool_is_sure("Save what can be read?");
+}
+
+static int copy_store(struct tn__tool *tool, struct tn__output *output, struct tn__kv *kv,
+                      uint64_t ceiling)
+{
+    struct tn__backup backup;
+    struct tn__span piece;
+    bool more = tn__backup_begin(&backup, kv, ceiling);
+    int status = more ? TN_CMD_DONE : tn__tool_fail(tool, TN_CMD_FAILED, "failed", "out of memory");
+    while (more && status == TN_CMD_DONE) {
+        more = tn__backup_next(&backup, &piece);
+        status = tn__output_add(output, piece);
+    }
+    tn__backup_end(&backup);
+    return status;
+}
+
+static int read_directory(struct tn__tool *tool, struct tn__output *output, const char *path)
+{
+    char why[1024];
+    struct tn__salvage found;
+    struct tn__kv *kv = tn__restore_store();
+    int status = TN_CMD_DONE;
+    int error = tn__salvage_read(&found, path, kv, why, sizeof(why));
+    if (error != TN_OK) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s",
+                               why[0] != '\0' ? why : tn_strerror(error));
+    } else if ((found.is_damaged || found.slot < found.highest) &&
+               !accepts_loss(tool, &found, path)) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "damaged",
+                               "the log is damaged, and nothing was saved. To save what can be "
+                               "read, use --yes");
+    } else {
+        status = copy_store(tool, output, kv, found.ceiling);
+    }
+    tn__kv_free(kv);
+    return status;
+}
+
+/* ---- The command ----------------------------------------------------------------------------- */
+
+static void print_saved(const struct tn__tool *tool, const char *path, const char *name,
+                        const struct tn__backup_head *head, uint64_t bytes)
+{
+    const char *position = head->is_of_group ? "slot" : "revision";
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:I, s:I}", "file", path, position,
+                                 (json_int_t)head->revision, "bytes", (json_int_t)bytes));
+    } else {
+        char size[32];
+        tn__progress_bytes(size, sizeof(size), bytes);
+        tn__cmd_print(stdout, "%s has %s at %s %lld, %s\n", name,
+                      head->is_of_group ? "the state of a group" : "the key-value store", position,
+                      (long long)head->revision, size);
+    }
+}
+
+static int finish(struct tn__tool *tool, struct tn__output *output, const char *path)
+{
+    struct tn__backup_head head;
+    int status = tn__output_finish(output, &head);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    print_saved(tool, path, output->name, &head, output->bytes);
+    return TN_CMD_DONE;
+}
+
+static int verify_group(const struct tn__tool *tool, const char *path)
+{
+    char why[1024];
+    struct tn__backup_reader reader;
+    if (tn__backup_open(&reader, path, NULL, why, sizeof(why)) != TN_OK) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s", why);
+    }
+    json_int_t bytes = lseek(reader.file, 0, SEEK_END);
+    tn__backup_close(&reader);
+    return tn__restore_print_group(tool, path,
+                                   json_pack("{s:s, s:I}", "file", path, "bytes", bytes));
+}
+
+static int verify(struct tn__tool *tool, const char *path)
+{
+    if (tn__backup_is_of_group(path)) {
+        return verify_group(tool, path);
+    }
+    struct tn__restore_file file;
+    struct tn__kv_status found;
+    struct tn__kv *kv = tn__restore_store();
+    int status = tn__restore_load(tool, path, kv, &file);
+    tn__kv_status(kv, &found);
+    tn__kv_free(kv);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:I, s:I, s:I, s:I}", "file", path, "revision",
+                                 (json_int_t)found.revision, "bytes", (json_int_t)file.bytes,
+                                 "keys", (json_int_t)found.keys_count, "leases",
+                                 (json_int_t)found.leases_count));
+    } else {
+        char bytes[32];
+        tn__progress_bytes(bytes, sizeof(bytes), file.bytes);
+        tn__cmd_print(
+            stdout, "%s is a whole backup: %llu keys and %llu leases at revision %lld, %s\n",
+            strcmp(path, "-") == 0 ? "standard input" : path, (unsigned long long)found.keys_count,
+            (unsigned long long)found.leases_count, (long long)found.revision, bytes);
+    }
+    return TN_CMD_DONE;
+}
+
+int tn__tool_backup(struct tn__tool *tool)
+{
+    const char *path = tool->options.arguments[0];
+    const char *directory = tn__flag_text(&tool->options, "data-dir");
+    if (tn__flag_switch(&tool->options, "verify")) {
+        return directory == NULL ? verify(tool, path)
+                                 : tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                                                 "--verify checks a file: leave out --data-dir");
+    }
+    if (directory != NULL && is_for_group(tool)) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "only the running program can save a group: leave out --data-dir");
+    }
+    struct tn__output output;
+    int status = tn__output_open(&output, tool, path);
+    if (status == TN_CMD_DONE) {
+        status =
+            directory != NULL ? read_directory(tool, &output, directory) : fetch(tool, &output);
+    }
+    if (status == TN_CMD_DONE) {
+        status = finish(tool, &output, path);
+    }
+    tn__output_close(&output);
+    return status;
+}

@@ -1,0 +1,255 @@
+/* recover DIR: a majority of the members is lost for good, and one goes on alone (G4).
+ *
+ * Shows what the directory has, asks, and writes the node file. The node must not run. */
+#define _GNU_SOURCE
+#include "cmd/tenure/data/tool_restore.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <tenure/error.h>
+
+#include "backup/backup.h"
+#include "api/v3/etcd_host.h"
+#include "node/disk/node_later.h"
+#include "os/file_posix.h"
+#include "os/memory.h"
+#include "start/directory.h"
+#include "store/wal_scan.h"
+
+/* How far this member has a group. */
+struct recover_group {
+    uint32_t id;
+    uint64_t slot;
+};
+
+struct recover_groups {
+    struct recover_group *list;
+    uint32_t count;
+    bool is_damaged; /* a part of the log can't be read */
+};
+
+/* ---- What the log has ------------------------------------------------------------------------ */
+
+static int on_record(void *context, const struct tn__wal_batch_head *head,
+                     const struct tn__wal_record *record, struct tn__wal_place place,
+                     const uint8_t *bytes)
+{
+    struct recover_groups *groups = context;
+    uint32_t id = record->group & TN_GROUP_ID_MAX; /* less how often it was deleted */
+    uint64_t slot = record->count > 0 ? record->slot_first + record->count - 1 : 0;
+    uint32_t i = 0;
+    (void)head;
+    (void)place;
+    (void)bytes;
+    slot = record->committed > slot ? record->committed : slot;
+    while (i < groups->count && groups->list[i].id != id) {
+        i++;
+    }
+    if (i == groups->count) {
+        struct recover_group *grown = realloc(groups->list, (i + 1) * sizeof(*grown));
+        if (grown == NULL) {
+            return TN_ERROR_NO_MEMORY;
+        }
+        groups->list = grown;
+        groups->list[groups->count++] = (struct recover_group){.id = id};
+    }
+    groups->list[i].slot = slot > groups->list[i].slot ? slot : groups->list[i].slot;
+    return TN_OK;
+}
+
+/* Errors: those of tn__wal_scan_run(). */
+static int read_log(struct recover_groups *groups, tn__file directory, struct tn__text *why)
+{
+    struct tn__wal_scan scan = {
+        .directory = directory,
+        .window = {.files = tn__file_posix(),
+                   .memory = {tn__memory_resize, NULL},
+                   .file = TN_FILE_NONE},
+        .visitor = {.context = groups, .record = on_record},
+        .why = why,
+        .block_bytes = TN_WAL_BLOCK_BYTES_MAX,
+        .read_mode = TN_FILE_READ,
+        .any_identity = true,
+    };
+    int error = tn__wal_scan_run(&scan);
+    groups->is_damaged = scan.damaged;
+    tn__wal_scan_free(&scan);
+    return error;
+}
+
+/* ---- Showing and asking ---------------------------------------------------------------------- */
+
+/* Is this a group of programs? The cluster log has the highest id. */
+static bool is_shown(const struct recover_group *group)
+{
+    return group->id < TN_GROUP_ID_MAX;
+}
+
+static void show(const struct tn__node_record *record, const struct recover_groups *groups)
+{
+    const struct tn__roster *members = &record->members;
+    const char *own = members->names[tn__roster_find(members, (tn_node_id)record->node)];
+    tn__cmd_print(stdout,
+                  "This directory belongs to member %s. As far as it knows, the cluster "
+                  "has these members:\n",
+                  own);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->ids[i] != 0) {
+            tn__cmd_print(stdout, "  %s%s%s\n", members->names[i],
+                          tn__roster_is_witness(members, i) ? ", a witness" : "",
+                          (members->voters >> i & 1U) != 0 ? ", votes" : "");
+        }
+    }
+    for (uint32_t i = 0; i < groups->count; i++) {
+        const struct recover_group *group = &groups->list[i];
+        if (group->id == TN_STORE_GROUP) {
+            tn__cmd_print(stdout, "Last log index of the key-value store: %llu\n",
+                          (unsigned long long)group->slot);
+        } else if (is_shown(group)) {
+            tn__cmd_print(stdout, "Last log index of group %u: %llu\n", (unsigned)group->id,
+                          (unsigned long long)group->slot);
+        }
+    }
+    if (groups->is_damaged) {
+        tn__cmd_print(
+            stdout,
+            "\nThe log of %s is damaged. Alone, it can't repair it, and accepts no writes to "
+            "the\nkey-value store. Do this instead: tenure backup FILE --data-dir DIR, then "
+            "tenure\nrestore FILE.\n",
+            own);
+    }
+    if (members->placed != 0) {
+        tn__cmd_print(
+            stdout,
+            "\nSome groups have members of their own. Those that %s is in go on with it\n"
+            "alone. The others are dissolved, and their writes are lost to the cluster.\n",
+            own);
+    }
+    if (members->witnesses != 0) { /* X11 */
+        tn__cmd_print(stdout,
+                      "\nA witness may have later writes than %s, and they will be lost. So first "
+                      "start\nthis member and the witness: recover only if they can't go on "
+                      "together. Then\nstop the witness and empty its data directory, before you "
+                      "start this member.\n",
+                      own);
+    }
+    tn__cmd_print(
+        stdout,
+        "\nRecover only if a majority of the members will never come back. Stop all\n"
+        "survivors first, and recover only the one with the highest log index. Then move\n"
+        "the others' data directories aside and start them, so that they join.\n"
+        "You will lose the writes that never reached %s, and all locks of clients.\n",
+        own);
+}
+
+static json_t *json_of(const struct tn__node_record *record, const struct recover_groups *groups,
+                       bool is_done)
+{
+    const struct tn__roster *members = &record->members;
+    json_t *names = json_array();
+    json_t *logs = json_array();
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->ids[i] != 0) {
+            json_array_append_new(names, json_string(members->names[i]));
+        }
+    }
+    for (uint32_t i = 0; i < groups->count; i++) {
+        if (is_shown(&groups->list[i])) {
+            json_array_append_new(logs, json_pack("{s:i, s:I}", "group", (int)groups->list[i].id,
+                                                  "slot", (json_int_t)groups->list[i].slot));
+        }
+    }
+    int32_t own = tn__roster_find(members, (tn_node_id)record->node);
+    return json_pack("{s:s, s:o, s:o, s:b, s:b, s:b}", "name", members->names[own], "members",
+                     names, "groups", logs, "damaged", (int)groups->is_damaged, "recovered",
+                     (int)is_done, "has_witness", (int)(members->witnesses != 0));
+}
+
+bool tn__tool_is_sure(const char *question)
+{
+    char answer[16] = "";
+    tn__cmd_print(stdout, "\n%s Type yes to go on: ", question);
+    (void)fflush(stdout);
+    return fgets(answer, sizeof(answer), stdin) != NULL && strcmp(answer, "yes\n") == 0;
+}
+
+/* ---- The command ----------------------------------------------------------------------------- */
+
+static int recover(struct tn__tool *tool, struct tn__node_file *file,
+                   const struct recover_groups *groups)
+{
+    const struct tn__node_record found = file->record;
+    bool asks = !tn__flag_switch(&tool->options, "yes");
+    if (found.state == TN_DIRECTORY_LEFT) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "removed",
+                             "this directory's member has left the cluster: choose another one");
+    }
+    if (tn__roster_names_witness(&found.members, (tn_node_id)found.node)) { /* X11 */
+        return tn__tool_fail(tool, TN_CMD_FAILED, "witness",
+                             "this directory belongs to a witness, which has no data: recover a "
+                             "full member, or restore a backup");
+    }
+    if (!tool->json) {
+        show(&found, groups);
+    }
+    if (asks && (tool->json || !tn__tool_is_sure("Make this member a cluster of one?"))) {
+        if (tool->json) {
+            tn__tool_print(json_of(&found, groups, false));
+            return TN_CMD_DONE;
+        }
+        return tn__tool_fail(tool, TN_CMD_FAILED, "cancelled", "nothing was changed");
+    }
+    uint64_t ceiling;
+    int status = tn__restore_ceiling(tool, found.ceiling, &ceiling);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    int error = tn__etcd_store_recover(file->directory);
+    error = error == TN_OK ? tn__restore_alone(file, &(struct tn__restored){.ceiling = ceiling})
+                           : error;
+    tn__restore_give(file->directory, file->directory);
+    if (error != TN_OK) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "failed",
+                             "the directory can't be written: %s. Run this command again",
+                             tn__backup_file_error(error));
+    }
+    if (tool->json) {
+        tn__tool_print(json_of(&found, groups, true));
+    } else {
+        tn__cmd_print(stdout, "\nDone: this member is a cluster of its own. Start it with its "
+                              "ordinary command line.\n");
+    }
+    return TN_CMD_DONE;
+}
+
+int tn__tool_recover(struct tn__tool *tool)
+{
+    const char *path = tool->options.arguments[0];
+    const struct tn__files files = tn__file_posix();
+    struct recover_groups groups = {0};
+    struct tn__text text;
+    char why[TN_WHY_BYTES_MAX + 1] = "";
+    struct tn__node_file *file = calloc(1, sizeof(*file));
+    if (file == NULL) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "out of memory");
+    }
+    int error = tn__node_refuse_later(path, why, sizeof(why));
+    error = error == TN_OK ? tn__directory_refuse_parent(&files, path, why, sizeof(why)) : error;
+    error = error == TN_OK ? tn__node_file_look(file, &files, path, why, sizeof(why)) : error;
+    int status = TN_CMD_FAILED;
+    if (error == TN_OK) {
+        tn__text_init(&text, why, sizeof(why));
+        error = read_log(&groups, file->directory, &text);
+        status = error == TN_OK ? recover(tool, file, &groups) : status;
+        tn__node_file_close(file);
+    }
+    if (error != TN_OK) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s",
+                               why[0] != '\0' ? why : tn_strerror(error));
+    }
+    free(groups.list);
+    free(file);
+    return status;
+}

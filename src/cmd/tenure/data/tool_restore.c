@@ -1,0 +1,205 @@
+/* restore FILE --data-dir DIR: a new cluster of one member, with the store or the group of a
+ * backup. The directory is made by backup/restore.h. */
+#define _GNU_SOURCE
+#include <stdio.h>
+#include <string.h>
+
+#include "backup/group_backup.h"
+#include "backup/group_summary.h"
+#include "cmd/cmd_progress.h"
+#include "cmd/tenure/data/tool_restore.h"
+#include "os/journal.h"
+
+int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling)
+{
+    struct tn__recovery_ceiling raised = tn__restore_raise(known);
+    *ceiling = raised.ceiling;
+    if (raised.ceiling == 0) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "failed",
+                             "the fencing tokens of the old cluster have reached %llu, and too few "
+                             "are left for a new one. Use an earlier backup, and reset the tokens "
+                             "that your storage has seen",
+                             (unsigned long long)known);
+    }
+    if (!raised.is_by_clock) {
+        fprintf(
+            stderr,
+            "%stenure: warning: this machine's date is wrong, or the old cluster's fencing tokens "
+            "are ahead of it. New tokens are above those of the old cluster, but perhaps not "
+            "above those of an earlier restore or recovery. Check the date\n",
+            tn__journal_stderr(TN_LEVEL_WARNING));
+    }
+    return TN_CMD_DONE;
+}
+
+int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, struct tn__kv *kv,
+                          struct tn__restore_file *file)
+{
+    char why[1024];
+    struct tn__progress progress = {.what = "checking", .is_shown = tn__progress_wanted()};
+    const struct tn__backup_progress shown = {tn__progress_show, &progress};
+    struct tn__backup_reader reader;
+    int error = opened >= 0 ? tn__backup_open_at(&reader, opened, path, &shown, why, sizeof(why))
+                : tn__flag_switch(&tool->options, "skip-hash-check")
+                    ? tn__backup_open_unchecked(&reader, path, &shown, why, sizeof(why))
+                    : tn__backup_open(&reader, path, &shown, why, sizeof(why));
+    tn__progress_end(&progress);
+    if (error == TN_OK) {
+        error = tn__backup_load(&reader, kv);
+        *file =
+            (struct tn__restore_file){.bytes = reader.check.bytes, .ceiling = reader.head.ceiling};
+        memcpy(file->digest, reader.check.end + TN_BACKUP_LENGTH_BYTES, sizeof(file->digest));
+        tn__backup_close(&reader);
+    }
+    if (error == TN_OK && reader.lacks_digest) {
+        fprintf(stderr,
+                "%stenure: warning: a copy of etcd's database lacks the last writes, unless "
+                "that etcd was up to date and has stopped cleanly\n",
+                tn__journal_stderr(TN_LEVEL_WARNING));
+    }
+    if (error == TN_OK && reader.orphans > 0) {
+        fprintf(stderr,
+                "%stenure: warning: %llu keys name a lease that the snapshot lacks. They have no "
+                "lease now, and stay until they are deleted\n",
+                tn__journal_stderr(TN_LEVEL_WARNING), (unsigned long long)reader.orphans);
+    }
+    return error == TN_OK ? TN_CMD_DONE
+                          : tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s", why);
+}
+
+int tn__restore_load(struct tn__tool *tool, const char *path, struct tn__kv *kv,
+                     struct tn__restore_file *file)
+{
+    return tn__restore_load_from(tool, -1, path, kv, file);
+}
+
+static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__kv *kv)
+{
+    const char *path = tool->options.arguments[0];
+    struct tn__kv_status status;
+    char why[1024];
+    int64_t raise = (int64_t)tn__flag_number(&tool->options, "bump-revision");
+    struct tn__restore_file file = {0};
+    int result = tn__restore_load(tool, path, kv, &file);
+    if (result == TN_CMD_DONE) {
+        result = tn__restore_ceiling(tool, file.ceiling, &restore->from.ceiling);
+    }
+    if (result != TN_CMD_DONE) {
+        return result;
+    }
+    tn__kv_status(kv, &status);
+    if (status.revision > INT64_MAX - raise) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "--bump-revision is too large for a backup at revision %lld",
+                             (long long)status.revision);
+    }
+    if (raise > 0) {
+        tn__kv_raise(kv, raise);
+    }
+    tn__kv_status(kv, &status);
+    memcpy(restore->from.backup, file.digest, sizeof(restore->from.backup));
+    restore->from.revision = (uint64_t)status.revision;
+    int error = tn__restore_directory(restore, tn__restore_write_store, kv, why, sizeof(why));
+    if (error != TN_OK) {
+        return tn__tool_fail(tool, error == TN_ERROR_INVALID ? TN_CMD_USAGE : TN_CMD_FAILED,
+                             "failed", "%s", why[0] != '\0' ? why : tn__backup_file_error(error));
+    }
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:s, s:I, s:I}", "name", restore->name, "data_dir",
+                                 restore->data_dir, "revision", (json_int_t)status.revision, "keys",
+                                 (json_int_t)status.keys_count));
+    } else {
+        bool is_named = tn__flag_given(&tool->options, "name");
+        tn__cmd_print(stdout,
+                      "%s has %llu keys, at revision %lld. It founds a new cluster: start %s%s "
+                      "there. If the members have a list (--peers, --initial-cluster), each other "
+                      "one needs the same backup or an empty data directory. With --join, restore "
+                      "on this machine only\n",
+                      restore->data_dir, (unsigned long long)status.keys_count,
+                      (long long)status.revision, is_named ? "member " : "one member",
+                      is_named ? restore->name : "");
+    }
+    return TN_CMD_DONE;
+}
+
+int tn__restore_print_group(const struct tn__tool *tool, const char *path, json_t *fields)
+{
+    struct tn__group_summary summary;
+    int error = tn__group_summary_read(path, &summary);
+    if (error != TN_OK) {
+        json_decref(fields);
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s: its ids can't be read: %s",
+                             path, tn__backup_file_error(error));
+    }
+    if (tool->json) {
+        json_t *machines = json_array();
+        for (uint32_t i = 0; i < summary.machines_count; i++) {
+            json_array_append_new(machines, json_integer(summary.machines[i]));
+        }
+        json_object_set_new(fields, "group", json_integer(summary.group));
+        json_object_set_new(fields, "slot", json_integer((json_int_t)summary.slot));
+        json_object_set_new(fields, "machines", machines);
+        tn__tool_print(fields);
+        return TN_CMD_DONE;
+    }
+    json_decref(fields);
+    tn__cmd_print(stdout, "%s is a whole backup: group %u at slot %llu", path, summary.group,
+                  (unsigned long long)summary.slot);
+    const char *label =
+        summary.machines_count == 1 ? "with state machine " : "with state machines ";
+    for (uint32_t i = 0; i < summary.machines_count; i++) {
+        tn__cmd_print(stdout, ", %s%u", i == 0 ? label : "", summary.machines[i]);
+    }
+    tn__cmd_print(stdout, "\n");
+    return TN_CMD_DONE;
+}
+
+static int make_with_group(const struct tn__tool *tool, const struct tn__restore *restore)
+{
+    const char *path = tool->options.arguments[0];
+    char why[1024];
+    if (tn__flag_given(&tool->options, "bump-revision") ||
+        tn__flag_switch(&tool->options, "skip-hash-check")) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "%s is the backup of a group: leave out --bump-revision and "
+                             "--skip-hash-check",
+                             path);
+    }
+    if (tn_backup_restore(&path, 1, restore->data_dir, restore->name, restore->cluster, why,
+                          sizeof(why)) != TN_OK) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "%s", why);
+    }
+    int status = tn__restore_print_group(
+        tool, path, json_pack("{s:s, s:s}", "name", restore->name, "data_dir", restore->data_dir));
+    if (!tool->json) {
+        tn__cmd_print(stdout,
+                      "%s has the state of the group. It founds a new cluster \"%s\": start your "
+                      "program there, and the other members with empty data directories. All "
+                      "state machines must be empty. The program must use these ids: another group "
+                      "id opens an empty group\n",
+                      restore->data_dir, restore->cluster);
+    }
+    return status;
+}
+
+int tn__tool_restore(struct tn__tool *tool)
+{
+    const struct tn__flags *flags = &tool->options;
+    const char *name = tn__flag_text(flags, "name");
+    struct tn__restore restore = {
+        .name = name != NULL ? name : "default", /* until tn__node_found_rename() */
+        .cluster = tn__flag_text(flags, "cluster"),
+        .data_dir = tn__flag_text(flags, "data-dir"),
+    };
+    if (restore.data_dir == NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "write: tenure restore FILE --name NAME --data-dir DIR");
+    }
+    if (tn__backup_is_of_group(flags->arguments[0])) {
+        return make_with_group(tool, &restore);
+    }
+    struct tn__kv *kv = tn__restore_store();
+    int status = make(tool, &restore, kv);
+    tn__kv_free(kv);
+    return status;
+}

@@ -1,0 +1,164 @@
+/* The commands about the key-value store's size: `tenure compact`, `tenure alarm`, and the store's
+ * lines in `tenure status`. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/tenure/calls/tool_store.h"
+
+/* ---- status ---------------------------------------------------------------------------------- */
+
+struct size {
+    char text[32];
+};
+
+static struct size size_of(const json_t *store, const char *field)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    double number = (double)tn__tool_number(store, field, 0);
+    size_t unit = 0;
+    for (; number >= 1024 && unit + 1 < sizeof(units) / sizeof(units[0]); unit++) {
+        number /= 1024;
+    }
+    struct size size;
+    snprintf(size.text, sizeof(size.text), "%.*f %s", unit == 0 ? 0 : 1, number, units[unit]);
+    return size;
+}
+
+static const char *meaning_of(const char *alarm)
+{
+    return strcmp(alarm, "NOSPACE") == 0
+               ? ": the store is full, and refuses writes. " TN_TOOL_MAKE_ROOM
+           : strcmp(alarm, "CORRUPT") == 0 ? ": the store refuses all requests. When its data is "
+                                             "known to be right: tenure alarm disarm"
+                                           : "";
+}
+
+void tn__tool_show_store(const json_t *node)
+{
+    const json_t *store = json_object_get(node, "store");
+    const json_t *alarm;
+    size_t i;
+    if (store != NULL) {
+        bool has_quota = json_is_integer(json_object_get(store, "quota_bytes"));
+        tn__cmd_print(stdout, "  store  %s %s%s, %s without history; %lld keys, revision %lld\n",
+                      size_of(store, "bytes").text, has_quota ? "of " : "and no quota",
+                      has_quota ? size_of(store, "quota_bytes").text : "",
+                      size_of(store, "bytes_in_use").text,
+                      (long long)tn__tool_number(store, "keys", 0),
+                      (long long)tn__tool_number(store, "revision", 0));
+    }
+    json_array_foreach(json_object_get(node, "alarms"), i, alarm)
+    {
+        const char *name = json_is_string(alarm) ? json_string_value(alarm) : "?";
+        tn__cmd_print(stdout, "  alarm  %s%s\n", name, meaning_of(name));
+    }
+}
+
+/* ---- compact --------------------------------------------------------------------------------- */
+
+/* Read the store's current revision. The read is linearizable, so the revision covers each
+ * acknowledged deletion. */
+static int read_revision(struct tn__tool *tool, uint64_t *revision)
+{
+    struct tn__tool_answer answer;
+    int status = tn__tool_ask(
+        tool, "/v3/kv/range",
+        json_pack("{s:o, s:b}", "key", tn__tool_encode("", 1), "count_only", true), &answer);
+    if (status == TN_CMD_DONE) {
+        *revision = (uint64_t)tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+        json_decref(answer.json);
+    }
+    return status;
+}
+
+/* A compaction is safe to repeat, so the request fails over from endpoint to endpoint, like a
+ * read. */
+int tn__tool_compact(struct tn__tool *tool)
+{
+    char why[TN_FLAG_WHY_BYTES];
+    uint64_t wanted = 0;
+    uint64_t present = 0;
+    if (tool->options.arguments_count > 0 &&
+        !tn__flag_parse_number(tool->options.arguments[0], 1, INT64_MAX, &wanted, why)) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", why);
+    }
+    int status = read_revision(tool, &present);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    if (wanted > present) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "refused",
+                             "the store is at revision %llu: give that or an earlier one",
+                             (unsigned long long)present);
+    }
+    json_int_t revision = (json_int_t)(wanted != 0 ? wanted : present);
+    struct tn__tool_answer answer;
+    json_t *request = json_pack("{s:I, s:b}", "revision", revision, "physical", true);
+    if (tn__tool_call(tool, "POST", "/v3/kv/compaction", request, NULL, &answer, &status) !=
+        TN_OK) {
+        return status;
+    }
+    if (answer.status != 200 &&
+        strstr(tn__tool_text(answer.json, "message", ""), "has been compacted") == NULL) {
+        return tn__tool_store_refused(tool, answer.json);
+    }
+    json_decref(answer.json);
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:I}", "revision", revision));
+    } else {
+        printf("the history before revision %lld is deleted\n", (long long)revision);
+    }
+    return TN_CMD_DONE;
+}
+
+/* ---- alarm ----------------------------------------------------------------------------------- */
+
+/* The text that `tenure alarm disarm` prints after the name of a cleared alarm. */
+static const char *end_of(const char *alarm)
+{
+    return strcmp(alarm, "NOSPACE") == 0
+               ? " has ended. It comes back if the store is still full: see tenure status"
+               : " has ended";
+}
+
+static int disarm(struct tn__tool *tool, const json_t *alarm)
+{
+    struct tn__tool_answer answer;
+    json_t *request = json_deep_copy(alarm);
+    json_object_set_new(request, "action", json_string("DEACTIVATE"));
+    int status = tn__tool_change(tool, "/v3/maintenance/alarm", request, &answer);
+    if (status == TN_CMD_DONE) {
+        json_decref(answer.json);
+    }
+    return status;
+}
+
+int tn__tool_alarm(struct tn__tool *tool)
+{
+    const char *action = tool->options.arguments_count > 0 ? tool->options.arguments[0] : "list";
+    bool disarms = strcmp(action, "disarm") == 0;
+    if (!disarms && strcmp(action, "list") != 0) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "write: tenure alarm [list|disarm]");
+    }
+    struct tn__tool_answer answer;
+    int status = tn__tool_ask(tool, "/v3/maintenance/alarm", json_object(), &answer);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    const json_t *alarms = json_object_get(answer.json, "alarms");
+    for (size_t i = 0; i < json_array_size(alarms) && status == TN_CMD_DONE; i++) {
+        const json_t *alarm = json_array_get(alarms, i);
+        const char *name = tn__tool_text(alarm, "alarm", "?");
+        status = disarms ? disarm(tool, alarm) : status;
+        if (status == TN_CMD_DONE && !tool->json) {
+            tn__cmd_print(stdout, "%s%s\n", name, disarms ? end_of(name) : meaning_of(name));
+        }
+    }
+    if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(json_incref(answer.json));
+    } else if (json_array_size(alarms) == 0) {
+        printf("there is no alarm\n");
+    }
+    json_decref(answer.json);
+    return status;
+}

@@ -1,0 +1,29 @@
+/* Reads a range of keys at one revision, in the order of the keys, one page at a time. */
+#ifndef TN_CMD_TOOL_WALK_H
+#define TN_CMD_TOOL_WALK_H
+
+#include "cmd/tenure/calls/tool_store.h"
+
+/* The caller sets the first three fields, and zeroes the others. */
+struct tn__walk {
+    struct tn__tool *tool;
+    json_t *range;             /* of tn__tool_range(), borrowed; NULL: all keys */
+    int64_t revision;          /* that is read; 0: the first answer sets the present one */
+    int64_t count;             /* keys, by the first answer */
+    json_int_t limit;          /* of pairs in the next answer */
+    json_t *answer;            /* the last one */
+    size_t at;                 /* the next pair of it */
+    json_t *pair;              /* the current one; NULL after the last one */
+    struct tn__tool_bytes key; /* of `pair`; .at NULL: the walk has not begun */
+};
+
+/* Go to the next pair. A status other than TN_CMD_DONE comes after a complaint. */
+int tn__walk_next(struct tn__walk *walk);
+
+/* Free the page. The next call of tn__walk_next() begins at the first key again. */
+void tn__walk_end(struct tn__walk *walk);
+
+/* Compare the current keys, as memcmp() does. A walk that has ended comes after all keys. */
+int tn__walk_compare(const struct tn__walk *a, const struct tn__walk *b);
+
+#endif

@@ -1,0 +1,200 @@
+/* lock NAME [-- COMMAND...]: see tool_lock.h. The form with a command is in tool_lock_run.c. */
+#include "cmd/tenure/locks/tool_lock.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/cmd_outer.h"
+#include "cmd/cmd_signals.h"
+#include "cmd/tenure/access/tool_auth.h"
+#include "cmd/tenure/locks/tool_will.h"
+#include "os/clock.h"
+#include "os/journal.h"
+
+json_t *tn__lock_describe(const struct tn__keeper *keeper)
+{
+    tn_time now = tn__clock_now();
+    tn_time left = keeper->deadline > now ? (keeper->deadline - now) / TN_MILLISECOND : 0;
+    char token[24];
+    snprintf(token, sizeof(token), "%llu", (unsigned long long)keeper->token);
+    return json_pack("{s:s, s:s, s:s, s:I, s:s, s:I, s:s}", "name", keeper->name, "table",
+                     keeper->table, "holding", keeper->id, "token", (json_int_t)keeper->token,
+                     "token_text", token, "valid_ms", (json_int_t)left, "endpoint",
+                     keeper->calls->endpoint);
+}
+
+/* Print the lock: all of it as JSON, the id alone of a detached one, which a script wants. False:
+ * it could not be written. */
+static bool show_lock(const struct tn__keeper *keeper)
+{
+    if (keeper->tool->json) {
+        tn__tool_print(tn__lock_describe(keeper));
+    } else if (keeper->detached) {
+        tn__cmd_print(stdout, "%s\n", keeper->id);
+    } else {
+        tn__cmd_print(stdout, "locked \"%s\", token %llu; Ctrl-C unlocks it\n", keeper->name,
+                      (unsigned long long)keeper->token);
+    }
+    return fflush(stdout) == 0 && ferror(stdout) == 0;
+}
+
+void tn__lock_report_end(const struct tn__keeper *keeper)
+{
+    char left[24];
+    tn_time now = tn__clock_now();
+    tn_time end = tn__keeper_term_at(keeper);
+    bool command = keeper->tool->options.rest_count > 0;
+    if (keeper->state == TN_KEEPER_LOST) {
+        tn__cmd_print(stderr, "%stenure: the lock \"%s\" is lost: %s%s\n",
+                      tn__journal_stderr(TN_LEVEL_ERROR), keeper->name, keeper->why,
+                      command ? ". The command is ended now" : "");
+        return;
+    }
+    tn_time tenths = end > now ? (end - now) / (100 * TN_MILLISECOND) : 0;
+    tn__flag_print_duration(left, sizeof(left), tenths * (100 * TN_MILLISECOND));
+    tn__cmd_print(stderr, "%stenure: the lock \"%s\" can't be renewed: %s. %s %s more\n",
+                  tn__journal_stderr(TN_LEVEL_WARNING), keeper->name, keeper->why,
+                  command ? "The command may run for" : "It may be used for", left);
+}
+
+bool tn__lock_keep(struct tn__keeper *keeper, tn_time until)
+{
+    bool told = keeper->state != TN_KEEPER_LOCKED;
+    for (;;) {
+        tn_time next = tn__keeper_tend(keeper, keeper->wake);
+        tn_time now = tn__clock_now();
+        if (tn__signals_noted() != 0 || now >= until) {
+            return true;
+        }
+        if (keeper->state == TN_KEEPER_LOST || now >= tn__keeper_term_at(keeper) ||
+            (keeper->state == TN_KEEPER_ENDING && until != TN_TIME_NEVER)) {
+            return false;
+        }
+        if (keeper->state == TN_KEEPER_ENDING && !told) {
+            told = true;
+            tn__lock_report_end(keeper);
+        }
+        tn__keeper_sleep(keeper, keeper->wake, next < until ? next : until);
+    }
+}
+
+/* Without a command: the lock lasts as long as this program. */
+static int keep_until_signal(struct tn__keeper *keeper, tn_time until)
+{
+    struct tn__tool *tool = keeper->tool;
+    if (!tn__keeper_lock(keeper, until)) {
+        return tn__keeper_complain(keeper);
+    }
+    show_lock(keeper);
+    bool locked = tn__lock_keep(keeper, TN_TIME_NEVER);
+    tn__keeper_release(keeper);
+    if (!locked) {
+        return tn__tool_fail(tool, TN_TOOL_LOST, "lost", "the lock \"%s\" could not be kept: %s",
+                             keeper->name, tn__keeper_fault(keeper));
+    }
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:b}", "name", keeper->name, "released", 1));
+    } else {
+        tn__cmd_print(stdout, "unlocked \"%s\"\n", keeper->name);
+    }
+    return TN_CMD_DONE;
+}
+
+static int lock_detached(struct tn__keeper *keeper, tn_time until)
+{
+    keeper->detached = true;
+    if (!tn__keeper_lock(keeper, until)) {
+        return tn__keeper_complain(keeper);
+    }
+    tn__will_cancel(keeper); /* the script may use the lock as soon as it has read the id */
+    if (show_lock(keeper)) {
+        return TN_CMD_DONE;
+    }
+    /* Without its id it can't be unlocked. */
+    tn__keeper_release(keeper);
+    return tn__tool_fail(
+        keeper->tool, TN_CMD_FAILED, "output",
+        "the id of the lock can't be written to standard output, so \"%s\" is unlocked again",
+        keeper->name);
+}
+
+/* These forms need the guardian only for the release after a kill, so they work without one. */
+static int lock_without_command(struct tn__keeper *keeper, tn_time until)
+{
+    struct tn__guard guard;
+    bool is_guarded = tn__guard_has_proc() && tn__will_open(keeper, &guard, NULL, false);
+    int status = tn__flag_switch(&keeper->tool->options, "detach")
+                     ? lock_detached(keeper, until)
+                     : keep_until_signal(keeper, until);
+    tn__keeper_close(keeper);
+    if (is_guarded) {
+        tn__guard_close(&guard);
+    }
+    return status;
+}
+
+/* Refuse options that have no effect in this form of the command. */
+static const char *find_conflict(const struct tn__flags *options)
+{
+    bool detached = tn__flag_switch(options, "detach");
+    if (detached && options->rest_count > 0) {
+        return "--detach leaves the lock behind, so it takes no command: leave one of them out";
+    }
+    if (options->rest_count == 0 && tn__flag_given(options, "at-least")) {
+        return "--at-least is for a command: write it behind --";
+    }
+    struct tn__durable_mode mode = tn__durable_mode_of(options);
+    if (mode.kind == TN_DURABLE_LIMITED && tn__flag_switch(options, "shared")) {
+        return "--shared has any number of holders, and --limit has N: leave one of them out";
+    }
+    if (mode.kind == TN_DURABLE_LIMITED && mode.limit == 0) {
+        return "--limit is the number of holders: write 1 to 4294967295";
+    }
+    if (tn__durable_is_wanted(options) &&
+        (tn__flag_given(options, "table") || tn__flag_given(options, "priority"))) {
+        return "--durable locks are kept in the key-value store, as are those of --shared and "
+               "--limit: leave out --table and --priority";
+    }
+    return NULL;
+}
+
+int tn__tool_lock(struct tn__tool *tool)
+{
+    const struct tn__flags *options = &tool->options;
+    struct tn__keeper keeper;
+    int status = TN_CMD_FAILED;
+    const char *conflict = find_conflict(options);
+    if (conflict != NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", conflict);
+    }
+    if (tn__durable_is_wanted(options) && !tn__tool_load_password(tool)) {
+        return TN_CMD_USAGE;
+    }
+    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+        if (!tn__http_check(&tool->nodes[i])) { /* no waiting for a file that is not there */
+            return tn__tool_fail(tool, TN_CMD_FAILED, "tls", "%s", tool->nodes[i].why);
+        }
+    }
+    json_t *outer = tn__outer_read();
+    tn__keeper_init(&keeper, tool);
+    keeper.wake = tn__signals_note();
+    keeper.outer = outer;
+    tn_time wait = tn__flag_duration(options, "wait");
+    tn_time until = !tn__flag_given(options, "wait") ? TN_TIME_NEVER
+                    : wait == 0                      ? TN_KEEPER_ONCE
+                                                     : tn__clock_now() + wait;
+    if (outer == NULL) {
+        status = tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                               "TENURE_LOCK_OUTER was changed: it is for tenure alone; unset it");
+    } else if (keeper.wake < 0) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "signals", "%s", strerror(errno));
+    } else if (options->rest_count > 0) {
+        status = tn__lock_run(&keeper, until);
+    } else {
+        status = lock_without_command(&keeper, until);
+    }
+    tn__keeper_close(&keeper);
+    json_decref(outer);
+    return status;
+}

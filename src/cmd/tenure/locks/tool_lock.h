@@ -1,0 +1,20 @@
+/* The forms of `tenure lock`: with a command, until Ctrl-C, detached. */
+#ifndef TN_CMD_TOOL_LOCK_H
+#define TN_CMD_TOOL_LOCK_H
+
+#include "cmd/tenure/locks/tool_keeper.h"
+
+/* Lock, waiting until `until`, and run the tool's command under the lock. Returns the status. */
+int tn__lock_run(struct tn__keeper *keeper, tn_time until);
+
+/* The lock as --json prints it. The caller owns the object. */
+json_t *tn__lock_describe(const struct tn__keeper *keeper);
+
+/* Print that the lock can't be renewed any more, or is lost, and what happens next. */
+void tn__lock_report_end(const struct tn__keeper *keeper);
+
+/* Renew the lock until `until` or a signal; then true. False: the lock ends sooner. With
+ * TN_TIME_NEVER all of the time that was granted is used first. */
+bool tn__lock_keep(struct tn__keeper *keeper, tn_time until);
+
+#endif

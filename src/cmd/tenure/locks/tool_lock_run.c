@@ -1,0 +1,235 @@
+/* lock NAME -- COMMAND...: a command runs while, and only while, the name is locked.
+ *
+ * Three processes (cmd_guard.h): this one holds the lock and renews it, the guardian ends the
+ * command in time, and the command. With M the margin and D the deadline of the lock as the server
+ * granted it, the command gets SIGTERM at D - M and SIGKILL at D - M/2. Each renewal moves both.
+ *
+ *   WAITING -- locked --> RUNNING -- command has ended --> KEEPING -- --at-least is over --> end
+ *      |                                                    |   ^
+ *      +-- signal --> end, status 128 + number              +---+ locked again after a fault
+ *
+ * If this process is killed, the guardian releases the lock (tool_will.h).
+ *
+ * The guardian is forked before any connection is opened. So the command inherits what this program
+ * was given and nothing more, and no copy of a connection outlives this process. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cmd/cmd_guard.h"
+#include "cmd/cmd_outer.h"
+#include "cmd/cmd_signals.h"
+#include "cmd/tenure/locks/tool_lock.h"
+#include "cmd/tenure/locks/tool_will.h"
+#include "os/clock.h"
+
+/* Beside the guardian's own times: a stopped guardian must not be the command's escape. */
+#define SECOND_GUARD_NS (20 * TN_MILLISECOND)
+
+struct run {
+    struct tn__keeper *keeper;
+    struct tn__guard guard;
+    tn_time told_deadline; /* the one that the guardian's times were made from */
+    int terminal;          /* the controlling terminal; -1: there is none */
+    bool had_terminal;     /* this process was in the foreground when the command started */
+    bool told_end;         /* the user was told that the lock is ending */
+    bool has_killed;       /* this process has killed the command, as the guardian was late */
+    bool gone;
+    bool guard_died;
+    struct tn__guard_report last;
+};
+
+static tn_time kill_at(const struct run *run)
+{
+    return run->keeper->deadline - run->keeper->margin / 2;
+}
+
+static void read_reports(struct run *run)
+{
+    for (;;) {
+        struct tn__guard_report report = tn__guard_read(&run->guard);
+        switch (report.kind) {
+        case TN_GUARD_NOTHING:
+            return;
+        case TN_GUARD_GONE:
+            run->gone = true;
+            run->last = report;
+            return;
+        case TN_GUARD_DIED:
+            run->gone = run->guard_died = true;
+            return;
+        default:
+            break;
+        }
+    }
+}
+
+/* Keep the guardian's times in step with the deadline. What was granted may be used to its end,
+ * unless the lock is lost. */
+static void tell_guardian(struct run *run)
+{
+    const struct tn__keeper *keeper = run->keeper;
+    if (keeper->state != TN_KEEPER_LOCKED && !run->told_end) {
+        run->told_end = true;
+        tn__lock_report_end(keeper);
+        if (keeper->state == TN_KEEPER_LOST) {
+            tn__guard_end(&run->guard, tn__clock_now() + keeper->margin / 2);
+        }
+    }
+    if (keeper->state != TN_KEEPER_LOST && keeper->deadline > run->told_deadline &&
+        tn__guard_extend(&run->guard, tn__keeper_term_at(keeper), kill_at(run))) {
+        run->told_deadline = keeper->deadline;
+    }
+}
+
+static void loop(struct run *run)
+{
+    struct tn__keeper *keeper = run->keeper;
+    while (!run->gone) {
+        tn_time next = tn__keeper_tend(keeper, run->guard.reports);
+        tell_guardian(run);
+        tn_time now = tn__clock_now();
+        tn_time end = kill_at(run) + SECOND_GUARD_NS;
+        if (now >= end && run->guard.group > 0) {
+            tn__guard_kill(&run->guard);
+            run->has_killed = true;
+            end = now + SECOND_GUARD_NS;
+        }
+        tn__keeper_sleep(keeper, run->guard.reports, next > now ? next : end);
+        read_reports(run);
+    }
+}
+
+/* Start the command, unless a signal has asked this program to end. From the start on signals go to
+ * the command. */
+static bool start_command(struct run *run)
+{
+    const struct tn__keeper *keeper = run->keeper;
+    struct tn__guard_lease lease = {.token = keeper->token,
+                                    .has_former_names = keeper->tool->sets_former_variables};
+    snprintf(lease.endpoint, sizeof(lease.endpoint), "%s", keeper->calls->endpoint);
+    snprintf(lease.table, sizeof(lease.table), "%s", keeper->table);
+    run->had_terminal = run->terminal >= 0 && tcgetpgrp(run->terminal) == getpgrp();
+    run->told_deadline = keeper->deadline;
+    tn__signals_hold();
+    bool started = tn__signals_noted() == 0 &&
+                   tn__guard_start(&run->guard, &lease, tn__keeper_term_at(keeper), kill_at(run));
+    tn__signals_go_on(started ? &run->guard : NULL);
+    return started;
+}
+
+/* The command's status as shells have it, or why there is none. */
+static int conclude(struct run *run)
+{
+    const struct tn__keeper *keeper = run->keeper;
+    struct tn__tool *tool = keeper->tool;
+    int number = run->last.status;
+    if (run->guard_died) {
+        return tn__tool_fail(
+            tool, TN_CMD_FAILED, "guardian",
+            "the guardian of the command was killed, so the command was killed too");
+    }
+    bool was_killed_here = run->has_killed && WIFSIGNALED(number) && WTERMSIG(number) == SIGKILL;
+    if (run->last.cause != TN_GUARD_ITSELF || was_killed_here) {
+        return tn__tool_fail(tool, TN_TOOL_LOST, "lost",
+                             "the command was ended because the lock \"%s\" could not be kept: %s",
+                             keeper->name, tn__keeper_fault(keeper));
+    }
+    int status = WIFSIGNALED(number) ? 128 + WTERMSIG(number) : WEXITSTATUS(number);
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:s, s:I, s:i, s:i}", "name", keeper->name, "table",
+                                 keeper->table, "token", (json_int_t)keeper->token, "status",
+                                 status, "signal", WIFSIGNALED(number) ? WTERMSIG(number) : 0));
+    }
+    return status;
+}
+
+/* A command with job control, such as a shell, takes the terminal. If it was killed, it has left
+ * the terminal to a group that no longer exists. */
+static void give_terminal_back(const struct run *run)
+{
+    pid_t foreground = run->had_terminal ? tcgetpgrp(run->terminal) : 0;
+    if (foreground > 1 && kill(-foreground, 0) != 0 && errno == ESRCH) {
+        signal(SIGTTOU, SIG_IGN);
+        tcsetpgrp(run->terminal, getpgrp());
+    }
+}
+
+/* --at-least: stay until the time is over. A lock that ends by a fault is taken again. */
+static void keep_for(struct tn__keeper *keeper, tn_time until)
+{
+    while (tn__clock_now() < until && tn__signals_noted() == 0) {
+        if (tn__lock_keep(keeper, until) || keeper->dismissed) {
+            return;
+        }
+        /* Ask another member before the old time is over: it is granted when that ends. */
+        keeper->tool->current = (keeper->tool->current + 1) % keeper->tool->nodes_count;
+        if (!tn__keeper_lock(keeper, until)) {
+            return;
+        }
+    }
+}
+
+static int run_command(struct run *run)
+{
+    struct tn__keeper *keeper = run->keeper;
+    tn_time until = keeper->locked + tn__flag_duration(&keeper->tool->options, "at-least");
+    keeper->keep_until = until;
+    tn__will_update(keeper);
+    if (!start_command(run)) {
+        int number = tn__signals_noted();
+        tn__keeper_release(keeper);
+        return number == 0 ? tn__tool_fail(keeper->tool, TN_CMD_FAILED, "guardian",
+                                           "the guardian of the command has died")
+                           : tn__tool_fail(keeper->tool, 128 + number, "interrupted",
+                                           "ended by a signal before the command was started");
+    }
+    loop(run);
+    tn__signals_note();
+    if (run->guard_died) {
+        tn__guard_clean_up(&run->guard);
+        run->guard.pid = 0;
+    }
+    give_terminal_back(run);
+    int status = conclude(run);
+    if (run->guard_died || run->last.cause != TN_GUARD_ITSELF || tn__clock_now() >= until) {
+        tn__keeper_release(keeper);
+        return status;
+    }
+    keep_for(keeper, until);
+    /* After a signal the lock runs out by itself, so that no other machine runs the job again. */
+    if (tn__clock_now() >= until) {
+        tn__keeper_release(keeper);
+    }
+    return status;
+}
+
+int tn__lock_run(struct tn__keeper *keeper, tn_time until)
+{
+    struct tn__tool *tool = keeper->tool;
+    struct run run = {.keeper = keeper};
+    const char *obstacle = tn__guard_obstacle();
+    if (obstacle != NULL) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "proc", "the command is not started, because %s",
+                             obstacle);
+    }
+    int status;
+    run.terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (tn__outer_write(keeper->outer, keeper->name) &&
+        tn__will_open(keeper, &run.guard, tool->options.rest, run.terminal >= 0)) {
+        status = tn__keeper_lock(keeper, until) ? run_command(&run) : tn__keeper_complain(keeper);
+        tn__keeper_close(keeper);
+        tn__guard_close(&run.guard);
+    } else {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "guardian", "%s", strerror(errno));
+    }
+    if (run.terminal >= 0) {
+        close(run.terminal);
+    }
+    return status;
+}

@@ -1,0 +1,126 @@
+/* The will of `tenure lock`: see tool_will.h. */
+#define _GNU_SOURCE
+#include "cmd/tenure/locks/tool_will.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <time.h>
+
+#include "cmd/tenure/access/tool_auth.h"
+#include "os/clock.h"
+
+/* The fields of the keeper that a release needs. */
+struct version {
+    enum tn__keeper_state state;
+    uint32_t endpoint; /* an index of tool->nodes */
+    int64_t lease;
+    tn_time deadline;
+    tn_time keep_until;
+    char id[TN_KEEPER_ID_BYTES];
+    char request_id[TN_KEEPER_REQUEST_ID_BYTES];
+    char login_token[TN_HTTP_TOKEN_BYTES_MAX + 1];
+};
+
+/* The tool may be killed while it writes. So it fills the unused one of the two versions, and then
+ * points `valid` to it. */
+struct tn__will {
+    _Atomic(struct version *) valid; /* NULL: there is nothing to release */
+    struct version versions[2];
+};
+
+void tn__will_update(const struct tn__keeper *keeper)
+{
+    struct tn__will *will = keeper->will;
+    const struct tn__tool *tool = keeper->tool;
+    if (will == NULL) {
+        return;
+    }
+    struct version *next = &will->versions[atomic_load(&will->valid) == &will->versions[0]];
+    next->state = keeper->state;
+    next->endpoint =
+        keeper->state == TN_KEEPER_NONE ? tool->current : (uint32_t)(keeper->calls - tool->nodes);
+    next->lease = keeper->lease;
+    next->deadline = keeper->deadline;
+    next->keep_until = keeper->keep_until;
+    memcpy(next->id, keeper->id, sizeof(next->id));
+    memcpy(next->request_id, keeper->request_id, sizeof(next->request_id));
+    (void)snprintf(next->login_token, sizeof(next->login_token), "%s",
+                   tool->tls.login != NULL ? tool->tls.login->token : "");
+    atomic_store(&will->valid, next);
+}
+
+void tn__will_cancel(struct tn__keeper *keeper)
+{
+    if (keeper->will != NULL) {
+        atomic_store(&keeper->will->valid, NULL);
+        (void)munmap(keeper->will, sizeof(*keeper->will));
+        keeper->will = NULL;
+    }
+}
+
+/* Wait for the end of --at-least. False: the lock expires sooner, or a signal asks the guardian to
+ * end. The guardian blocks these signals. */
+static bool await_at_least(const struct version *last)
+{
+    sigset_t ending;
+    (void)sigemptyset(&ending);
+    (void)sigaddset(&ending, SIGTERM);
+    (void)sigaddset(&ending, SIGINT);
+    for (tn_time now; (now = tn__clock_now()) < last->keep_until;) {
+        const struct timespec left = {.tv_sec = (time_t)((last->keep_until - now) / TN_SECOND),
+                                      .tv_nsec = (long)((last->keep_until - now) % TN_SECOND)};
+        if (last->keep_until >= last->deadline || sigtimedwait(&ending, NULL, &left) > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Runs in the guardian, with its copy of the keeper from before the wait. */
+static void execute(void *context)
+{
+    struct tn__keeper *keeper = context;
+    struct tn__tool *tool = keeper->tool;
+    const struct version *last = atomic_load(&keeper->will->valid);
+    if (last == NULL || (last->lease == 0 && last->id[0] == '\0') || !await_at_least(last)) {
+        return;
+    }
+    keeper->will = NULL;
+    keeper->wake = -1;
+    /* The server may have granted the lock to a waiter that was killed before it read the
+     * answer. */
+    keeper->state = last->state == TN_KEEPER_LOCKED ? TN_KEEPER_LOCKED : TN_KEEPER_ENDING;
+    keeper->lease = last->lease;
+    keeper->deadline = last->deadline;
+    memcpy(keeper->id, last->id, sizeof(keeper->id));
+    memcpy(keeper->request_id, last->request_id, sizeof(keeper->request_id));
+    tool->current = last->endpoint;
+    keeper->calls = &tool->nodes[tool->current];
+    keeper->has_logged_in = last->login_token[0] != '\0';
+    tn__tool_resume_login(tool, last->login_token);
+    tn__keeper_release(keeper);
+}
+
+bool tn__will_open(struct tn__keeper *keeper, struct tn__guard *guard, char *const *argv,
+                   bool shares_group)
+{
+    struct tn__will *will =
+        mmap(NULL, sizeof(*will), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (will == MAP_FAILED) {
+        return false;
+    }
+    atomic_init(&will->valid, NULL);
+    keeper->will = will;
+    const struct tn__guard_release release = {execute, keeper};
+    if (tn__guard_open(guard, argv, shares_group, &release)) {
+        return true;
+    }
+    int reason = errno;
+    tn__will_cancel(keeper);
+    errno = reason;
+    return false;
+}
