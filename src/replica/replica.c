@@ -431,8 +431,17 @@ void tn__replica_disconnected(struct tn__replica *replica, uint32_t member)
         tn__levels_disconnected(&replica->levels, member);
         replica->members.seen_at[member] = replica->now;
         tn__health_forget(&replica->health, member);
+        tn__round_trips_forget(&replica->round_trips, member);
         replica->left |= tn__member_bit(member);
     }
+}
+
+void tn__replica_round_trip(struct tn__replica *replica, uint32_t member, tn_time sample_ns,
+                            tn_time now, uint64_t random)
+{
+    tn_assert(member != tn__replica_self(replica));
+    tn__replica_enter(replica, now, random);
+    tn__round_trips_add(&replica->round_trips, member, sample_ns);
 }
 
 void tn__replica_flush(struct tn__replica *replica)

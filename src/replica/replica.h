@@ -70,6 +70,7 @@
 #include "base/histogram.h"
 #include "base/span.h"
 #include "base/group_view.h"
+#include "lease/round_trips.h"
 #include "replica/peers/crash.h"
 #include "replica/peers/frames.h"
 #include "replica/peers/group_report.h"
@@ -331,6 +332,7 @@ struct tn__replica {
     struct tn__levels levels;
     struct tn__health health;
     struct tn__long_frames long_frames;
+    struct tn__round_trips round_trips;
     struct tn__member_changes changes;
     const struct tn__recovery *recovery; /* NULL: no group was added yet */
     const struct tn__log_writer *writer; /* likewise */
@@ -408,6 +410,10 @@ void tn__replica_connected_bulk(struct tn__replica *replica, uint32_t member, tn
                                 uint64_t random);
 /* Both have ended. */
 void tn__replica_disconnected(struct tn__replica *replica, uint32_t member);
+
+/* The world has measured a round trip to a connected member (lease/round_trips.h). */
+void tn__replica_round_trip(struct tn__replica *replica, uint32_t member, tn_time sample_ns,
+                            tn_time now, uint64_t random);
 
 /* The reporter of a member's process says that it has ended. Frames that this causes leave by the
  * next tn__replica_flush(); answer the reporter after that. */

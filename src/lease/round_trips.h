@@ -1,0 +1,45 @@
+/*
+ * The measured round trips from this node to the other members. The world measures them on the
+ * control connections: when a connection begins, and then about twice a second. The replica keeps
+ * them, and the lease machine and the log machines read them.
+ *
+ * Waits may follow these figures. Lease times never do, and no safety rule depends on them.
+ *
+ * A member's *round trip* is the median of its last samples, so a single pause of a process does
+ * not change it. Its *distance* is the least of them: the round trip without queues.
+ */
+#ifndef TN_LEASE_ROUND_TRIPS_H
+#define TN_LEASE_ROUND_TRIPS_H
+
+#include <tenure/types.h>
+
+#define TN_ROUND_TRIP_SAMPLES 5U
+
+struct tn__round_trip {
+    tn_time samples_ns[TN_ROUND_TRIP_SAMPLES]; /* the newest first */
+    uint32_t samples_count;
+    tn_time median_ns;   /* of an even count, the lower one; 0: there is no sample */
+    tn_time distance_ns; /* 0: there is no sample */
+};
+
+/* By the members' places. This node's own entry has no samples. Starts zeroed. */
+struct tn__round_trips {
+    struct tn__round_trip to[TN_MEMBERS_MAX];
+};
+
+void tn__round_trips_add(struct tn__round_trips *trips, uint32_t member, tn_time sample_ns);
+
+/* The member's connection has ended. The next one may take another route. */
+void tn__round_trips_forget(struct tn__round_trips *trips, uint32_t member);
+
+/* In the functions below, `trips` may be NULL: nothing is measured. */
+
+/* The longest round trip to one of these members; 0: none of them is measured. */
+tn_time tn__round_trips_longest(const struct tn__round_trips *trips, tn_member_set members);
+
+/* The time in which a majority of the voters can answer this node, `self`. If too few voters are
+ * measured, this is the longest round trip to those that are. */
+tn_time tn__round_trips_to_majority(const struct tn__round_trips *trips, tn_member_set voters,
+                                    uint32_t self);
+
+#endif
