@@ -19,4 +19,11 @@ struct tn__obstacle_words tn__tool_obstacle(const json_t *object);
 int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
                         struct tn__tool_answer *answer);
 
+/* The answer of /v1/members, from the first endpoint that lists the members. If the endpoints are
+ * servers of etcd, answer->json is NULL. A status other than TN_CMD_DONE comes after a complaint. */
+int tn__tool_fetch_members(struct tn__tool *tool, struct tn__tool_answer *answer);
+
+/* `tenure members` without arguments. */
+int tn__tool_show_members(struct tn__tool *tool);
+
 #endif

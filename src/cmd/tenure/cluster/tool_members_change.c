@@ -1,0 +1,412 @@
+/* members add|remove|cancel: change who belongs to the cluster. init: found a cluster. */
+#define _GNU_SOURCE
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <tenure/error.h>
+
+#include "cmd/tenure/cluster/tool_changes.h"
+#include "cmd/tenure/cluster/tool_members_check.h"
+#include "cmd/tenure/data/tool_restore.h"
+#include "node/disk/node_found.h"
+#include "os/clock.h"
+#include "os/file_posix.h"
+#include "os/journal.h"
+
+/* Between two questions while the cluster decides. */
+#define ASK_AGAIN_NS (100 * TN_MILLISECOND)
+
+/* How long one call waits for a removal. Then another endpoint can take over. */
+#define HELD_NS (30 * TN_SECOND)
+
+/* Does the first endpoint that answers have etcd's API alone? */
+static bool is_etcd(struct tn__tool *tool)
+{
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (uint32_t left = tool->nodes_count; left > 0; left--) {
+        struct tn__tool_answer answer;
+        int result = tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/members", NULL,
+                                        tn__http_share(end, left), &answer);
+        if (result == TN_OK) {
+            json_decref(answer.json);
+            return false;
+        }
+        if (result == TN_ERROR_MALFORMED) {
+            int status = tn__tool_call_node(&tool->nodes[tool->current], "GET", "/version", NULL,
+                                            tn__http_share(end, left), &answer);
+            bool has_version = json_object_get(answer.json, "etcdserver") != NULL;
+            json_decref(answer.json);
+            return status == TN_OK && has_version;
+        }
+        tool->current = (tool->current + 1) % tool->nodes_count;
+    }
+    return false;
+}
+
+/* A server that has left the cluster lists no members, so the next endpoint is asked. */
+static int fetch_list(struct tn__tool *tool, struct tn__tool_answer *answer)
+{
+    int status = TN_CMD_FAILED;
+    for (uint32_t left = tool->nodes_count; left > 0; left--) {
+        json_decref(answer->json);
+        if (tn__tool_call(tool, "GET", "/v1/members", NULL, NULL, answer, &status) != TN_OK) {
+            return status;
+        }
+        if (answer->status != 200) {
+            return tn__tool_refused(tool, answer);
+        }
+        if (json_array_size(json_object_get(answer->json, "members")) > 0) {
+            return TN_CMD_DONE;
+        }
+        tool->current = (tool->current + 1) % tool->nodes_count;
+    }
+    tn__cmd_print(stderr, "tenure: this member has left the cluster: ask another one\n");
+    return TN_CMD_DONE;
+}
+
+int tn__tool_fetch_members(struct tn__tool *tool, struct tn__tool_answer *answer)
+{
+    return is_etcd(tool) ? TN_CMD_DONE : fetch_list(tool, answer);
+}
+
+/* ---- Removing a member ----------------------------------------------------------------------- */
+
+/* The name counts at the first look only, as a successor may get it. */
+struct removal {
+    const char *name;
+    int64_t id;      /* 0: no member has the name */
+    int64_t version; /* of the newest roster that was seen; -1: none was */
+    bool can_wait;   /* the server takes `node` and `wait`, which release afc5a8d9 does not */
+    bool was_absent; /* the member was not connected before its removal */
+    enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_CANCELLED, REMOVAL_OVER } state;
+    json_t *last;    /* the last member or error that had the field `obstacle`; NULL: none */
+    json_t *members; /* the last list that had the member; NULL: none */
+};
+
+static void note_obstacle(struct removal *removal, json_t *object)
+{
+    if (json_is_object(json_object_get(object, "obstacle"))) {
+        json_decref(removal->last);
+        removal->last = json_incref(object);
+    }
+}
+
+/* The id of the member with this name. One that stays goes before one that leaves. 0: none. */
+static int64_t id_of(const json_t *members, const char *name)
+{
+    const json_t *member;
+    size_t i;
+    int64_t id = 0;
+    json_array_foreach(members, i, member)
+    {
+        if (strcmp(tn__tool_text(member, "name", ""), name) == 0 &&
+            (id == 0 || !tn__tool_flag(member, "leaving"))) {
+            id = tn__tool_number(member, "node", 0);
+        }
+    }
+    return id;
+}
+
+/* Learn from the list of members how far the removal is. */
+static int look_at_removal(struct tn__tool *tool, struct removal *removal)
+{
+    struct tn__tool_answer answer;
+    int status = TN_CMD_FAILED;
+    if (tn__tool_call(tool, "GET", "/v1/members", NULL, NULL, &answer, &status) != TN_OK) {
+        return status;
+    }
+    if (answer.status != 200) {
+        return tn__tool_refused(tool, &answer);
+    }
+    json_t *members = json_object_get(answer.json, "members");
+    json_t *member;
+    size_t i;
+    bool was_decided = removal->state == REMOVAL_DECIDED;
+    int64_t version = tn__tool_number(answer.json, "version", 0);
+    removal->can_wait = json_object_get(answer.json, "level") != NULL;
+    /* A server may be behind the last one. One that has left lists no members. */
+    if (version >= removal->version && json_array_size(members) > 0) {
+        removal->id = removal->version < 0 ? id_of(members, removal->name) : removal->id;
+        removal->version = version;
+        removal->state = removal->id != 0 ? REMOVAL_OVER : REMOVAL_WISHED;
+        json_array_foreach(members, i, member)
+        {
+            if (tn__tool_number(member, "node", 0) == removal->id) {
+                removal->state = tn__tool_flag(member, "leaving") ? REMOVAL_DECIDED
+                                 : was_decided                    ? REMOVAL_CANCELLED
+                                                                  : REMOVAL_WISHED;
+                if (removal->members == NULL) {
+                    removal->was_absent = !tn__tool_flag(member, "connected");
+                }
+                note_obstacle(removal, member);
+                json_decref(removal->members);
+                removal->members = json_incref(members);
+            }
+        }
+    }
+    json_decref(answer.json);
+    return TN_CMD_DONE;
+}
+
+/* Ask for the removal, and wait for it until `end` at most. Without an answer the next look shows
+ * what has happened. A server that takes no id is held to the roster that was seen. So is each one
+ * after the decision, or else this request would undo a cancellation. */
+static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_time end)
+{
+    struct tn__tool_answer answer;
+    tn_time now = tn__clock_now();
+    bool waits = removal->can_wait && now < end;
+    json_t *body = removal->can_wait
+                       ? json_pack("{s:s, s:I, s:b}", "name", removal->name, "node",
+                                   (json_int_t)removal->id, "wait", waits)
+                       : json_pack("{s:s, s:I}", "name", removal->name, "version",
+                                   (json_int_t)(removal->id != 0 ? removal->version : 0));
+    if (removal->state == REMOVAL_DECIDED) {
+        json_object_set_new(body, "version", json_integer(removal->version));
+    }
+    tn_time deadline = !waits ? now + tool->timeout : end - now < HELD_NS ? end : now + HELD_NS;
+    if (tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v1/members/remove", body,
+                           deadline, &answer) != TN_OK) {
+        return tool->nodes[tool->current].is_witness ? tn__tool_drop_witness(tool) : TN_CMD_DONE;
+    }
+    const char *error = tn__tool_text(answer.json, "error", "");
+    /* Release afc5a8d9 has one error for all conflicts, so its message counts. */
+    bool is_outdated = removal->id != 0 &&
+                       (strcmp(error, "not_found") == 0 ||
+                        strstr(tn__tool_text(answer.json, "message", ""), "changed meanwhile"));
+    if (answer.status != 200 && answer.status != 503 && !is_outdated) {
+        return tn__tool_refused(tool, &answer);
+    }
+    note_obstacle(removal, answer.json);
+    if (strcmp(error, "stopping") == 0) {
+        tool->current = (tool->current + 1) % tool->nodes_count;
+    }
+    removal->state = tn__tool_flag(answer.json, "gone") ? REMOVAL_OVER : removal->state;
+    json_decref(answer.json);
+    return TN_CMD_DONE;
+}
+
+static int report_wait(struct tn__tool *tool, const struct removal *removal)
+{
+    char message[TN_TOOL_MESSAGE_BYTES];
+    snprintf(message, sizeof(message),
+             "%.100s %s%s. Do not stop %.100s while tenure members lists it", removal->name,
+             removal->state == REMOVAL_DECIDED ? "leaves the cluster, but is still needed"
+                                               : "may still leave, but that is not decided yet",
+             tn__tool_obstacle(removal->last).text, removal->name);
+    tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
+    return tn__tool_end(
+        tool, TN_TOOL_TIMEOUT, "timeout", message,
+        json_pack("{s:O?}", "obstacle", json_object_get(removal->last, "obstacle")));
+}
+
+/* G6: succeed when the member is gone. It is no error if it leaves already. */
+static int await_removal(struct tn__tool *tool, struct removal *removal)
+{
+    const struct timespec pause = {.tv_nsec = ASK_AGAIN_NS};
+    tn_time end = tn__clock_now() + tn__flag_duration(&tool->options, "within");
+    tn_time note_at = tn__clock_now() + HELD_NS;
+    int status = look_at_removal(tool, removal);
+    while (status == TN_CMD_DONE && removal->state != REMOVAL_OVER) {
+        bool is_decided = removal->state == REMOVAL_DECIDED;
+        if (removal->state == REMOVAL_CANCELLED) {
+            return tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
+                                 "member %s: its removal was cancelled, and it stays",
+                                 removal->name);
+        }
+        if (tn__clock_now() >= end + (is_decided ? 0 : tool->timeout)) {
+            return report_wait(tool, removal);
+        }
+        if (is_decided && !tool->json && tn__clock_now() >= note_at) {
+            tn__cmd_print(stderr, "tenure: waiting, as %s is still needed%s\n", removal->name,
+                          tn__tool_obstacle(removal->last).text);
+            note_at = TN_TIME_NEVER;
+        }
+        if (removal->can_wait || !is_decided) {
+            status = ask_for_removal(tool, removal, end);
+        }
+        if (status == TN_CMD_DONE && removal->state != REMOVAL_OVER) {
+            (void)nanosleep(&pause, NULL);
+            status = look_at_removal(tool, removal);
+        }
+    }
+    return status;
+}
+
+/* A voter has had the data. A learner or a follower may never have got it. */
+static bool has_copy(const json_t *server)
+{
+    static const char *const faults[] = {"behind", "damaged",  "disk_fault", "disk_full",
+                                         "halted", "isolated", "stuck"};
+    const json_t *trouble;
+    size_t i;
+    bool is_sound = tn__tool_flag(server, "connected");
+    json_array_foreach(json_object_get(server, "troubles"), i, trouble)
+    {
+        for (size_t k = 0; k < sizeof(faults) / sizeof(faults[0]) && json_is_string(trouble); k++) {
+            is_sound = is_sound && strcmp(json_string_value(trouble), faults[k]) != 0;
+        }
+    }
+    return is_sound || strcmp(tn__tool_text(server, "role", ""), "voter") == 0;
+}
+
+/* Without a witness, the status has no warning about copies. So report here what is left. */
+static void warn_of_what_is_left(const struct removal *removal)
+{
+    const json_t *member;
+    size_t i;
+    const char *server = NULL;
+    uint32_t servers = 0;
+    uint32_t witnesses = 0;
+    json_array_foreach(removal->members, i, member)
+    {
+        bool stays =
+            tn__tool_number(member, "node", 0) != removal->id && !tn__tool_flag(member, "leaving");
+        if (stays && tn__tool_flag(member, "witness")) {
+            witnesses++;
+        } else if (stays && has_copy(member)) {
+            servers++;
+            server = tn__tool_text(member, "name", "?");
+        }
+    }
+    fflush(stdout);
+    if (servers == 1) {
+        tn__cmd_print(stderr, "tenure: %s has the only copy of the data. Add members\n", server);
+    } else if (servers == 2 && witnesses == 0) {
+        tn__cmd_print(stderr, "tenure: two servers alone tolerate no failure. Add a member\n");
+    }
+}
+
+static int leave(struct tn__tool *tool, const char *name)
+{
+    struct removal removal = {.name = name, .version = -1};
+    int status = await_removal(tool, &removal);
+    json_decref(removal.last);
+    if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(json_pack("{s:s, s:I, s:b, s:b}", "name", name, "node",
+                                 (json_int_t)removal.id, "leaving", true, "gone", true));
+    } else if (status == TN_CMD_DONE) {
+        tn__cmd_print(stdout, "%s leaves the cluster. It is not needed any more, %s\n", name,
+                      removal.was_absent ? "and was not connected: if it still runs, stop it"
+                                         : "and stops by itself if it is tenured");
+        warn_of_what_is_left(&removal);
+    }
+    json_decref(removal.members);
+    return status;
+}
+
+static int cancel(struct tn__tool *tool, const char *name)
+{
+    struct tn__tool_answer answer;
+    json_t *body = json_pack("{s:s}", "name", name);
+    if (body == NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name of a member must be UTF-8");
+    }
+    int status = tn__tool_ask_change(tool, "/v1/members/cancel", body, &answer);
+    if (status == TN_CMD_DONE && tool->json) {
+        json_object_set_new(answer.json, "name", json_string(name));
+        tn__tool_print(answer.json);
+    } else if (status == TN_CMD_DONE) {
+        tn__cmd_print(stdout, "%s %s\n", name,
+                      tn__tool_flag(answer.json, "leaving")
+                          ? "gets no vote, and leaves the cluster"
+                          : "stays in the cluster, and in the groups in which it still votes");
+        json_decref(answer.json);
+    }
+    return status;
+}
+
+static int announce(struct tn__tool *tool, const char *name, const char *address)
+{
+    struct tn__tool_answer answer;
+    json_t *body = json_pack("{s:s, s:s}", "name", name, "address", address);
+    if (body == NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name and the address must be UTF-8");
+    }
+    int status = tn__tool_ask_change(tool, "/v1/members/add", body, &answer);
+    if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(answer.json);
+    } else if (status == TN_CMD_DONE) {
+        tn__cmd_print(stdout, "%s is announced. Start it at %s, with --join\n", name, address);
+        json_decref(answer.json);
+    }
+    return status;
+}
+
+int tn__tool_members(struct tn__tool *tool)
+{
+    uint32_t count = tool->options.arguments_count;
+    const char *const *arguments = (const char *const *)tool->options.arguments;
+    if (count == 0) {
+        return tn__tool_show_members(tool);
+    }
+    if (count <= 2 && strcmp(arguments[0], "check") == 0) {
+        return tn__tool_members_check(tool, count == 2 ? arguments[1] : NULL);
+    }
+    if (count == 3 && strcmp(arguments[0], "add") == 0) {
+        return announce(tool, arguments[1], arguments[2]);
+    }
+    if (count == 2 && strcmp(arguments[0], "cancel") == 0) {
+        return cancel(tool, arguments[1]);
+    }
+    if (count != 2 || strcmp(arguments[0], "remove") != 0) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "write: tenure members, tenure members add NAME HOST:PORT, tenure "
+                             "members remove NAME, tenure members cancel NAME, or tenure members "
+                             "check [NAMES]");
+    }
+    return leave(tool, arguments[1]);
+}
+
+/* The files of a new data directory belong to its owner: see tn__restore_give(). */
+static void give_to_owner(const char *path)
+{
+    const struct tn__files files = tn__file_posix();
+    tn__file directory;
+    if (files.operations->open_directory(files.context, path, false, &directory) == TN_OK) {
+        tn__restore_give(directory, directory);
+        files.operations->close(files.context, directory);
+    }
+}
+
+int tn__tool_found(const struct tn__tool *tool, const char *name, const char *cluster,
+                   const char *directory)
+{
+    char why[512];
+    int error = tn__node_found(name, cluster, directory, why, sizeof(why));
+    if (error != TN_OK) {
+        return tn__tool_fail(tool, error == TN_ERROR_INVALID ? TN_CMD_USAGE : TN_CMD_FAILED,
+                             "failed", "%s", why);
+    }
+    give_to_owner(directory);
+    return TN_CMD_DONE;
+}
+
+/* init --name NAME --data-dir DIR: the first member of a new cluster. */
+int tn__tool_init(struct tn__tool *tool)
+{
+    const struct tn__flags *flags = &tool->options;
+    const char *name = tn__flag_text(flags, "name");
+    const char *directory = tn__flag_text(flags, "data-dir");
+    if (name == NULL || directory == NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "write: tenure init --name NAME --data-dir DIR");
+    }
+    int status = tn__tool_found(tool, name, tn__flag_text(flags, "cluster"), directory);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s, s:s}", "name", name, "data_dir", directory));
+    } else {
+        tn__cmd_print(stdout,
+                      "%s founds a cluster. Now start it: tenured --name %s --data-dir %s\n"
+                      "Unless it stays a single server, add: "
+                      "--listen-peer HOST:PORT --join OTHER_MEMBERS --cluster-key-file FILE\n"
+                      "Do not run tenure init to replace a member of a cluster that exists.\n",
+                      name, name, directory);
+    }
+    return TN_CMD_DONE;
+}

@@ -1,0 +1,464 @@
+/* The commands `tenure who` and `tenure locks`. */
+#include "cmd/tenure/tool.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/tenure/locks/tool_holders.h"
+#include "cmd/tenure/locks/tool_queue.h"
+#include "cmd/tenure/calls/tool_store.h"
+#include "os/clock.h"
+
+/* A watch is silent for 10 s at most (api.md); after this the node is taken for gone. */
+#define SILENCE_NS (25 * TN_SECOND)
+
+static void add_query(char *url, const char *key, const char *value)
+{
+    if (value != NULL) {
+        size_t length = strlen(url);
+        snprintf(url + length, TN_TOOL_URL_BYTES - length,
+                 "%c%s=", strchr(url, '?') == NULL ? '?' : '&', key);
+        tn__http_encode(url, TN_TOOL_URL_BYTES, value);
+    }
+}
+
+/* The client that has the lock: its label if it has one, and its address. */
+static void print_holder(char *text, size_t size, const json_t *lock, const char *no_label)
+{
+    const json_t *holder = json_object_get(lock, "holder");
+    const char *label = tn__tool_text(holder, "label", "");
+    const char *address = tn__tool_text(holder, "address", "");
+    label = *label == '\0' && holder != NULL ? no_label : label;
+    snprintf(text, size, "%s%s%s", label, *label == '\0' || *address == '\0' ? "" : " at ",
+             address);
+}
+
+static void show_lock(struct tn__table *table, const json_t *lock, const struct tn__tool_list *list)
+{
+    char holder[256];
+    char remaining[32] = "-";
+    int64_t milliseconds = tn__tool_number(lock, "remaining_ms", -1);
+    if (milliseconds >= 0) {
+        tn__flag_print_duration(remaining, sizeof(remaining),
+                                (tn_time)milliseconds * TN_MILLISECOND);
+    }
+    print_holder(holder, sizeof(holder), lock, list->no_label);
+    tn__table_add(table, "%s", tn__tool_text(lock, "name", "?"));
+    tn__table_add(table, "%s", tn__tool_text(lock, "state", "?"));
+    tn__table_add(table, "%s", tn__tool_text(json_object_get(lock, "owner"), "name", "-"));
+    tn__table_add(table, "%s", tn__tool_text(lock, "token_text", "-"));
+    tn__table_add(table, "%s", remaining);
+    tn__table_add(table, "%s", holder);
+    if (list->is_complete) {
+        tn__holders_print_waiters(table, lock, *holder == '\0' ? "waiting: " : "; waiting: ", ", ");
+    }
+}
+
+static void show_who(const json_t *lock)
+{
+    const char *name = tn__tool_text(lock, "name", "?");
+    const char *owner = tn__tool_text(json_object_get(lock, "owner"), "name", "?");
+    char holder[256];
+    if (strcmp(tn__tool_text(lock, "state", "?"), "free") == 0) {
+        tn__cmd_print(stdout, "%s is free, as far as this member knows\n", name);
+        return;
+    }
+    print_holder(holder, sizeof(holder), lock, "");
+    if (*holder != '\0') {
+        tn__cmd_print(stdout, "%s is locked by %s, through member %s", name, holder, owner);
+    } else {
+        tn__cmd_print(stdout, "%s is owned by member %s%s", name, owner,
+                      tn__tool_flag(lock, "certain") ? "" : ", as far as this member knows");
+    }
+    const char *token = tn__tool_text(lock, "token_text", NULL);
+    tn__cmd_print(stdout, "%s%s\n", token == NULL ? "" : "; fencing token ",
+                  token == NULL ? "" : token);
+}
+
+/* Only the owner knows which client has the lock: look for it among the other endpoints. */
+static void ask_for_owner(struct tn__tool *tool, const char *url, json_t **answer)
+{
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (uint32_t i = 1; i < tool->nodes_count; i++) {
+        struct tn__tool_answer one;
+        struct tn__http *node = &tool->nodes[(tool->current + i) % tool->nodes_count];
+        if (strcmp(tn__tool_text(*answer, "state", ""), "held") != 0) {
+            return;
+        }
+        if (tn__tool_call_node(node, "GET", url, NULL, tn__http_share(end, tool->nodes_count - i),
+                               &one) != TN_OK) {
+            continue; /* the first answer counts */
+        }
+        if (strcmp(tn__tool_text(one.json, "state", ""), "owned") == 0) {
+            json_decref(*answer);
+            *answer = one.json;
+        } else {
+            json_decref(one.json);
+        }
+    }
+}
+
+/* With --table the command is about tenure's own locks, so the variable of --durable gives way. */
+static bool wants_durable(const struct tn__flags *options)
+{
+    return tn__flag_switch(options, "durable") && !tn__flag_given(options, "table");
+}
+
+static bool has_durable_flag(const struct tn__flags *options)
+{
+    return tn__flag_switch(options, "durable") &&
+           options->values[tn__flags_find(options, "durable")].source == TN_FROM_FLAG;
+}
+
+static int refuse_table(const struct tn__tool *tool)
+{
+    return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                         "--durable locks are kept in the key-value store: leave out --table");
+}
+
+static int who_durable(struct tn__tool *tool)
+{
+    json_t *locks = json_array();
+    int status = tn__queue_find(tool, tool->name, false, NULL, locks);
+    json_t *lock = json_array_get(locks, 0);
+    if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(json_pack("{s:s, s:s, s:O*}", "name", tool->name, "state",
+                                 lock == NULL ? "free" : "held", "durable", lock));
+    } else if (status == TN_CMD_DONE && lock != NULL) {
+        tn__queue_print(lock);
+    } else if (status == TN_CMD_DONE) {
+        tn__cmd_print(stdout, "%s has no durable lock\n", tool->name);
+    }
+    json_decref(locks);
+    return status;
+}
+
+/* Add the clients at other members to the answer, and the durable lock of the same name. */
+static void complete_who(struct tn__tool *tool, const char *url, json_t **answer)
+{
+    json_t *status = tn__holders_status(tool);
+    if (!tn__holders_ask_all(tool, status, url, answer)) {
+        ask_for_owner(tool, url, answer);
+    }
+    json_t *lock = *answer;
+    const char *member = tn__tool_text(status, "name", "");
+    if (strcmp(tn__tool_text(lock, "state", ""), "owned") == 0) {
+        member = tn__tool_text(json_object_get(lock, "owner"), "name", member);
+    }
+    json_t *collected = tn__holders_collect(tool, status, lock, member, url);
+    json_t *durable = json_array();
+    char list_url[TN_TOOL_URL_BYTES] = "/v1/leases";
+    add_query(list_url, "prefix", tool->name);
+    add_query(list_url, "table", tn__flag_text(&tool->options, "table"));
+    tn__holders_ask_owner(tool, list_url, collected, lock);
+    tn__holders_merge(lock, collected);
+    if (!tn__flag_given(&tool->options, "table")) {
+        tn__queue_find(tool, tool->name, false, status, durable);
+    }
+    if (json_array_size(durable) > 0) {
+        json_object_set(lock, "durable", json_array_get(durable, 0));
+    }
+    json_decref(durable);
+    json_decref(collected);
+    json_decref(status);
+}
+
+int tn__tool_who(struct tn__tool *tool)
+{
+    if (wants_durable(&tool->options)) {
+        return who_durable(tool);
+    }
+    if (has_durable_flag(&tool->options)) {
+        return refuse_table(tool);
+    }
+    struct tn__tool_answer answer;
+    int status = TN_CMD_DONE;
+    char url[TN_TOOL_URL_BYTES] = "/v1/who";
+    add_query(url, "name", tool->name);
+    add_query(url, "table", tn__flag_text(&tool->options, "table"));
+    tn__tool_prefer_server(tool);
+    if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
+        return status;
+    }
+    if (answer.status != 200) {
+        return tn__tool_refused(tool, &answer);
+    }
+    complete_who(tool, url, &answer.json);
+    if (tool->json) {
+        tn__tool_print(answer.json);
+        return TN_CMD_DONE;
+    }
+    const json_t *durable = json_object_get(answer.json, "durable");
+    bool has_waiters = tn__tool_number(answer.json, "waiting", 0) > 0;
+    if (durable == NULL || has_waiters ||
+        strcmp(tn__tool_text(answer.json, "state", ""), "free") != 0) {
+        show_who(answer.json);
+        tn__holders_print_waiters(NULL, answer.json, "  waiting: ", "\n  waiting: ");
+        tn__cmd_print(stdout, "%s", has_waiters ? "\n" : "");
+    }
+    tn__queue_print(durable);
+    if (json_object_get(answer.json, "holder") != NULL &&
+        json_array_size(json_object_get(durable, "holders")) > 0) {
+        tn__cmd_print(stdout,
+                      "tenure lock and Python check for the other kind of lock before they use "
+                      "theirs,\nso one of these clients has not begun, unless it has skipped that "
+                      "check.\n");
+    }
+    json_decref(answer.json);
+    return TN_CMD_DONE;
+}
+
+static void show_change(const struct tn__tool *tool, const char *line,
+                        void (*show_state)(const json_t *lock))
+{
+    json_t *change = json_loads(line, 0, NULL);
+    const char *event = tn__tool_text(change, "event", "");
+    if (tool->json) {
+        tn__tool_print(json_incref(change));
+    } else if (strcmp(event, "state") == 0) {
+        show_state(change);
+    } else if (strcmp(event, "alive") != 0 && strcmp(event, "synced") != 0) {
+        const char *owner = tn__tool_text(json_object_get(change, "owner"), "name", NULL);
+        tn__cmd_print(stdout, "%-8s %s%s%s", event, tn__tool_text(change, "name", ""),
+                      owner == NULL ? "" : " by ", owner == NULL ? "" : owner);
+        if (json_object_get(change, "token_text") != NULL) {
+            tn__cmd_print(stdout, ", token %s", tn__tool_text(change, "token_text", ""));
+        }
+        tn__cmd_print(stdout, "\n");
+    }
+    fflush(stdout);
+    json_decref(change);
+}
+
+/* Begin a watch at the first endpoint that serves. NULL: `*status`, after a complaint. */
+static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int *status)
+{
+    char why[TN_HTTP_WHY_BYTES] = "";
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+        struct tn__http *node = &tool->nodes[i];
+        struct tn__http_answer head;
+        tn_time share = tn__http_share(end, tool->nodes_count - i);
+        int result = tn__http_begin(node, "GET", url, NULL, share, &head);
+        if (result == TN_OK && head.status == 200) {
+            return node;
+        }
+        if (result == TN_OK) {
+            result = tn__http_rest(node, share, &head);
+        }
+        if (result != TN_OK) {
+            snprintf(why, sizeof(why), "%.450s%s", node->why,
+                     tn__tool_timeout_advice(result == TN_ERROR_TIMEOUT));
+            continue;
+        }
+        struct tn__tool_answer answer = {.status = head.status,
+                                         .json = json_loadb(head.body, head.body_bytes, 0, NULL)};
+        free(head.body);
+        if (head.status != 503 && head.status != 429) {
+            *status = tn__tool_refused(tool, &answer);
+            return NULL;
+        }
+        snprintf(why, sizeof(why), "%.200s: %.250s", node->endpoint,
+                 tn__tool_text(answer.json, "message", "it does not serve now"));
+        json_decref(answer.json);
+    }
+    *status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", why);
+    return NULL;
+}
+
+/* One run of `locks`. */
+struct listing {
+    struct tn__tool *tool;
+    const struct tn__tool_list *list;
+    json_t *status;         /* of the member that lists its own locks; NULL: none has */
+    json_t *collected;      /* the clients at other members (tool_holders.h) */
+    json_t *all;            /* with --json: the locks so far. Otherwise the unused ones */
+    struct tn__table table; /* without --json */
+};
+
+static void list_lock(struct listing *listing, json_t *lock)
+{
+    tn__holders_merge(lock, listing->collected);
+    bool is_unused = strcmp(tn__tool_text(lock, "state", ""), "free") == 0 &&
+                     tn__tool_number(lock, "waiting", 0) == 0;
+    if (listing->tool->json || is_unused) {
+        json_array_append(listing->all, lock);
+    } else {
+        show_lock(&listing->table, lock, listing->list);
+    }
+}
+
+/* The check of a durable lock leaves the own lock of its name behind, which gets no row. */
+static void add_last_rows(struct listing *listing, const json_t *durable)
+{
+    json_t *names = json_object();
+    for (size_t i = 0; i < json_array_size(durable); i++) {
+        json_object_set_new(names, tn__tool_text(json_array_get(durable, i), "name", ""),
+                            json_true());
+    }
+    for (size_t i = 0; i < json_array_size(listing->all); i++) {
+        const json_t *lock = json_array_get(listing->all, i);
+        if (json_object_get(names, tn__tool_text(lock, "name", "")) == NULL) {
+            show_lock(&listing->table, lock, listing->list);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(durable); i++) {
+        tn__queue_add_rows(&listing->table, json_array_get(durable, i));
+    }
+    json_decref(names);
+}
+
+static int list_own_locks(struct listing *listing, const char *first_url)
+{
+    struct tn__tool *tool = listing->tool;
+    char after[256] = "";
+    bool asks = false; /* known after the first page */
+    for (bool more = true; more;) {
+        struct tn__tool_answer answer;
+        char url[TN_TOOL_URL_BYTES];
+        int status = TN_CMD_DONE;
+        snprintf(url, sizeof(url), "%s", first_url);
+        add_query(url, "after", after[0] == '\0' ? NULL : after);
+        add_query(url, "ask", asks ? "1" : NULL);
+        if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
+            return status;
+        }
+        if (answer.status != 200) {
+            return tn__tool_refused(tool, &answer);
+        }
+        if (listing->list->is_complete && listing->collected == NULL) {
+            listing->status = tn__holders_status(tool);
+            asks = tn__holders_ask_all(tool, listing->status, url, &answer.json);
+            listing->collected =
+                tn__holders_collect(tool, listing->status, answer.json,
+                                    tn__tool_text(listing->status, "name", ""), first_url);
+        }
+        if (listing->list->is_complete) {
+            tn__holders_ask_owners(tool, url, listing->collected, &answer.json);
+        }
+        const json_t *page = json_object_get(answer.json, "leases");
+        for (size_t i = 0; i < json_array_size(page); i++) {
+            list_lock(listing, json_array_get(page, i));
+        }
+        const char *next = tn__tool_text(answer.json, "next", "");
+        more = *next != '\0' && strcmp(next, after) != 0;
+        snprintf(after, sizeof(after), "%s", next);
+        json_decref(answer.json);
+    }
+    /* What is left is unknown to this member, as after its restart. */
+    for (void *at; (at = json_object_iter(listing->collected)) != NULL;) {
+        json_t *lock =
+            json_pack("{s:s, s:s, s:s, s:b, s:i}", "name", json_object_iter_key(at), "table",
+                      tn__tool_text(json_array_get(json_object_iter_value(at), 0), "table", ""),
+                      "state", "free", "certain", 0, "waiting", 0);
+        if (lock == NULL) {
+            return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+        }
+        list_lock(listing, lock);
+        json_decref(lock);
+    }
+    return TN_CMD_DONE;
+}
+
+int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct tn__tool_list *list)
+{
+    const char *table = tn__flag_text(&tool->options, "table");
+    struct listing listing = {.tool = tool, .list = list, .all = json_array()};
+    json_t *durable = json_array();
+    char url[TN_TOOL_URL_BYTES] = "/v1/leases?limit=1000";
+    add_query(url, "table", table);
+    add_query(url, "prefix", prefix);
+    const struct tn__column columns[] = {{"NAME", .piped_bytes = 32},
+                                         {"STATE", .piped_bytes = 6},
+                                         {list->member, .piped_bytes = 16},
+                                         {"TOKEN", .piped_bytes = 20},
+                                         {"LEFT", .piped_bytes = 8},
+                                         {.title = list->holder},
+                                         {0}};
+    if (!tool->json) {
+        tn__table_init(&listing.table, columns);
+    }
+    tn__tool_prefer_server(tool);
+    int status = wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, url);
+    if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
+        status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
+    }
+    if (!tool->json) {
+        add_last_rows(&listing, durable);
+        tn__table_print(&listing.table);
+    }
+    if (tool->json && status == TN_CMD_DONE) {
+        tn__tool_print(json_pack("{s:O, s:O*}", list->field, listing.all, "durable",
+                                 list->is_complete ? durable : NULL));
+    }
+    json_decref(durable);
+    json_decref(listing.all);
+    json_decref(listing.collected);
+    json_decref(listing.status);
+    return status;
+}
+
+int tn__tool_watch_locks(struct tn__tool *tool, const char *prefix,
+                         void (*show_state)(const json_t *lock))
+{
+    const struct tn__flags *options = &tool->options;
+    int status = TN_CMD_DONE;
+    char url[TN_TOOL_URL_BYTES] = "/v1/watch";
+    add_query(url, "name", prefix == NULL ? tool->name : NULL);
+    add_query(url, "prefix", prefix);
+    add_query(url, "table", tn__flag_text(options, "table"));
+    tn_time end = tn__flag_given(options, "duration")
+                      ? tn__clock_now() + tn__flag_duration(options, "duration")
+                      : TN_TIME_NEVER;
+    struct tn__http *node = begin_watch(tool, url, &status);
+    char *line = node == NULL ? NULL : malloc(TN_HTTP_LINE_BYTES_MAX);
+    while (line != NULL) {
+        tn_time silence = tn__clock_now() + SILENCE_NS;
+        int result =
+            tn__http_line(node, line, TN_HTTP_LINE_BYTES_MAX, end < silence ? end : silence);
+        if (result == TN_ERROR_TIMEOUT && tn__clock_now() >= end) {
+            break;
+        }
+        if (result != TN_OK) {
+            status = tn__tool_fail(tool, TN_CMD_FAILED, "ended", "%s",
+                                   result == TN_ERROR_NOT_FOUND ? "the server has ended the watch"
+                                                                : node->why);
+            break;
+        }
+        show_change(tool, line, show_state);
+    }
+    free(line);
+    if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(json_pack("{s:s}", "event", "end"));
+    }
+    return status;
+}
+
+int tn__tool_locks(struct tn__tool *tool)
+{
+    const char *prefix = tn__flag_switch(&tool->options, "prefix") ? tool->name : NULL;
+    if (has_durable_flag(&tool->options) && !wants_durable(&tool->options)) {
+        return refuse_table(tool);
+    }
+    if (has_durable_flag(&tool->options) && tn__flag_switch(&tool->options, "watch")) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "durable locks are keys. To watch one, write: tenure watch --prefix "
+                             "NAME/");
+    }
+    if (tn__flag_switch(&tool->options, "watch")) {
+        return tn__tool_watch_locks(tool, prefix, show_who);
+    }
+    if (tool->name != NULL && prefix == NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "for one lock write: tenure who %s. For all that begin so, add "
+                             "--prefix",
+                             tool->name);
+    }
+    static const struct tn__tool_list list = {.field = "locks",
+                                              .member = "MEMBER",
+                                              .holder = "LOCKED BY",
+                                              .no_label = "",
+                                              .is_complete = true};
+    return tn__tool_list_locks(tool, prefix, &list);
+}
