@@ -70,7 +70,7 @@
 #include "base/histogram.h"
 #include "base/span.h"
 #include "base/group_view.h"
-#include "lease/round_trips.h"
+#include "base/round_trips.h"
 #include "replica/peers/crash.h"
 #include "replica/peers/frames.h"
 #include "replica/peers/group_report.h"
@@ -411,7 +411,7 @@ void tn__replica_connected_bulk(struct tn__replica *replica, uint32_t member, tn
 /* Both have ended. */
 void tn__replica_disconnected(struct tn__replica *replica, uint32_t member);
 
-/* The world has measured a round trip to a connected member (lease/round_trips.h). */
+/* The world has measured a round trip to a connected member (base/round_trips.h). */
 void tn__replica_round_trip(struct tn__replica *replica, uint32_t member, tn_time sample_ns,
                             tn_time now, uint64_t random);
 

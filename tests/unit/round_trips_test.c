@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "lease/round_trips.h"
+#include "base/round_trips.h"
 
 static void two_pauses_in_five_samples_leave_the_round_trip_as_it_is(void **state)
 {

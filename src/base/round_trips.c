@@ -1,8 +1,8 @@
-#include "lease/round_trips.h"
+#include "base/round_trips.h"
 
 #include <string.h>
 
-#include "lease/quorum.h"
+#include "base/assert.h"
 
 /* Insert a value into `count` rising ones. */
 static void insert_sorted(tn_time *sorted, uint32_t count, tn_time value)
@@ -60,6 +60,6 @@ tn_time tn__round_trips_to_majority(const struct tn__round_trips *trips, tn_memb
             insert_sorted(sorted, count++, trips->to[member].median_ns);
         }
     }
-    uint32_t needed = tn__quorum_size(voters);
+    uint32_t needed = (uint32_t)__builtin_popcount(voters) / 2 + 1;
     return count == 0 ? 0 : sorted[(count < needed ? count : needed) - 1];
 }

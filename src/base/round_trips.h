@@ -8,8 +8,8 @@
  * A member's *round trip* is the median of its last samples, so a single pause of a process does
  * not change it. Its *distance* is the least of them: the round trip without queues.
  */
-#ifndef TN_LEASE_ROUND_TRIPS_H
-#define TN_LEASE_ROUND_TRIPS_H
+#ifndef TN_BASE_ROUND_TRIPS_H
+#define TN_BASE_ROUND_TRIPS_H
 
 #include <tenure/types.h>
 
