@@ -279,6 +279,7 @@ void tn__link_connected(struct link *link)
                   peer->is.address_text);
     peers->events->on_connected(peers->owner, link->member, link->restart_word, link->counter);
     tn__link_send_contact(link);
+    tn__link_measure(link);
     tn__bulk_dial(peer);
 }
 
@@ -301,10 +302,7 @@ static void answer_ping(struct link *link, const uint8_t *bytes, enum tn__frame_
     struct tn__peers *peers = link->peers;
     uint64_t word = tn__frame_ping_word(bytes);
     if (kind == TN_FRAME_PONG) {
-        tn__peer_take_pong(&peers->peers[link->member], word);
-        if (peers->events->on_pong != NULL) {
-            peers->events->on_pong(peers->owner, link->member, word);
-        }
+        tn__link_take_pong(link, word);
         return;
     }
     struct tn__frame_header header;

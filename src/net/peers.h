@@ -23,6 +23,9 @@
  * may answer there, so one that is not accepted is left without a refusal, and its own refusal is
  * only shown.
  *
+ * Round trips. Each side sends a PING when the connection begins, and then every TN_PEERS_TICK_MS.
+ * It sends none while an answer is outstanding, so a late answer is a sample like any other.
+ *
  * Silence. Each side sends a frame every TN_PEERS_TICK_MS, an empty one if there is nothing to
  * send. It closes a connection that has received nothing for TN_PEERS_SILENT_TICKS of its own
  * ticks. It counts ticks instead of time, so a process that was stopped first reads what has
@@ -83,7 +86,6 @@
 #define TN_PEERS_GREETING_TICKS 6 /* 3 s */
 #define TN_PEERS_SETTLED_TICKS 10 /* a connection that stood 5 s begins the back-off anew */
 #define TN_PEERS_AWAITED_TICKS 10 /* 5 s */
-#define TN_PEERS_PING_TICKS 8     /* 4 s: how often a round trip is measured */
 #define TN_PEERS_STRANGERS_MAX 32
 #define TN_PEERS_STRANGER_MS_MIN 10
 #define TN_PEERS_OUTPUT_BYTES_MAX (16U << 20) /* two messages on each of 100,000 names */
@@ -110,7 +112,10 @@ struct tn__peers_events {
                                      const struct tn__frame_header *header);
     void (*on_connected)(void *owner, uint32_t member, uint64_t restart_word, uint64_t counter);
     void (*on_disconnected)(void *owner, uint32_t member);
-    void (*on_pong)(void *owner, uint32_t member, uint64_t word); /* may be NULL */
+    /* The answer to tn__peers_ping(). May be NULL. */
+    void (*on_pong)(void *owner, uint32_t member, uint64_t word);
+    /* A round trip over the control connection has taken so long. May be NULL. */
+    void (*on_round_trip)(void *owner, uint32_t member, tn_time sample_ns);
     /* A frame with a lock, header checked, body not. NULL: such frames are faults. */
     enum tn__frame_fault (*on_lock)(void *owner, uint32_t member, const uint8_t *bytes,
                                     const struct tn__frame_header *header);

@@ -40,9 +40,10 @@ struct link {
     bool is_from_self;       /* accepted: this very process has dialled it */
     uint8_t dial_nonce[TN_PROOF_NONCE_BYTES];
     uint8_t accept_nonce[TN_PROOF_NONCE_BYTES];
-    uint8_t version; /* of the protocol: the highest that both HELLOs have */
-    bool sent;       /* something since the last tick */
-    bool dirty;      /* something since the last flush */
+    uint8_t version;    /* of the protocol: the highest that both HELLOs have */
+    bool sent;          /* something since the last tick */
+    bool dirty;         /* something since the last flush */
+    uint64_t pinged_at; /* uv_hrtime() of the outstanding PING, and its word; 0: none */
     uint64_t restart_word;
     uint64_t counter;
     struct tn__hello_accepted accepted; /* for on_agreed() */
@@ -85,7 +86,6 @@ struct peer {
     uint64_t restart_word;      /* as last greeted */
     uint64_t connected_at;      /* uv_hrtime() */
     uint64_t connects_count;
-    uint64_t pinged_at; /* uv_hrtime(), which the member repeats */
     struct tn__peers_traffic traffic;
     bool second_told; /* another connection in its name was refused, and that was logged */
     enum tn_member_state state;
@@ -165,8 +165,11 @@ void tn__peer_dial(struct peer *peer);
 /* peers_watch.c. */
 void tn__peers_on_tick(uv_timer_t *timer);
 
+/* Send a PING over a connected control link, unless one is outstanding. */
+void tn__link_measure(struct link *link);
+
 /* The member has repeated a word. */
-void tn__peer_take_pong(struct peer *peer, uint64_t word);
+void tn__link_take_pong(struct link *link, uint64_t word);
 
 /* peers_call_back.c. Called at each tick, and when the peers close. */
 void tn__calls_back_watch(struct tn__peers *peers);

@@ -35,26 +35,34 @@ static void watch_link(struct link *link)
 
 /* ---- Round trips ------------------------------------------------------------------------- */
 
-/* Every few ticks the member is asked to repeat the time of this node. */
-static void measure(struct tn__peers *peers, uint32_t member)
+void tn__link_measure(struct link *link)
 {
-    struct peer *peer = &peers->peers[member];
-    if (member == peers->self || peer->id == 0) {
-        return;
-    }
-    if (!tn__peers_connected(peers, member)) {
-        peer->traffic.unsent += 1;
-    } else if (peer->link->age_ticks % TN_PEERS_PING_TICKS == 1) {
-        peer->pinged_at = uv_hrtime();
-        (void)tn__peers_ping(peers, member, peer->pinged_at);
-        tn__stream_flush(peer->link->stream); /* a tick makes no turn that would do it */
+    if (link->pinged_at == 0) {
+        link->pinged_at = uv_hrtime();
+        (void)tn__peers_ping(link->peers, link->member, link->pinged_at);
+        tn__stream_flush(link->stream); /* a tick makes no turn that would do it */
     }
 }
 
-void tn__peer_take_pong(struct peer *peer, uint64_t word)
+static void measure(struct tn__peers *peers, uint32_t member)
 {
-    if (word != peer->pinged_at || word == 0) {
-        return; /* the owner has asked */
+    struct peer *peer = &peers->peers[member];
+    if (tn__peers_connected(peers, member)) {
+        tn__link_measure(peer->link);
+    } else if (member != peers->self && peer->id != 0) {
+        peer->traffic.unsent += 1;
+    }
+}
+
+void tn__link_take_pong(struct link *link, uint64_t word)
+{
+    struct tn__peers *peers = link->peers;
+    struct peer *peer = &peers->peers[link->member];
+    if (word != link->pinged_at || word == 0) {
+        if (peers->events->on_pong != NULL) {
+            peers->events->on_pong(peers->owner, link->member, word);
+        }
+        return;
     }
     tn_time passed = uv_hrtime() - word;
     uint32_t border = 0;
@@ -63,7 +71,10 @@ void tn__peer_take_pong(struct peer *peer, uint64_t word)
     }
     peer->traffic.round_trips[border] += 1;
     peer->traffic.round_trips_ns += passed;
-    peer->pinged_at = 0;
+    link->pinged_at = 0;
+    if (peers->events->on_round_trip != NULL) {
+        peers->events->on_round_trip(peers->owner, link->member, passed);
+    }
 }
 
 /* ---- The tick ---------------------------------------------------------------------------- */
@@ -99,6 +110,7 @@ void tn__peers_on_tick(uv_timer_t *timer)
         }
     }
     for (uint32_t i = 0; i < peers->members_count; i++) {
+        measure(peers, i); /* first: after a PING no empty frame is needed */
         if (peers->peers[i].link != NULL) {
             watch_link(peers->peers[i].link); /* may end both */
         }
@@ -109,7 +121,6 @@ void tn__peers_on_tick(uv_timer_t *timer)
             watch_link(peers->peers[i].bulk);
         }
         watch_absence(&peers->peers[i]);
-        measure(peers, i);
         tn__peer_count_outage(&peers->peers[i]);
     }
 }

@@ -412,11 +412,20 @@ static void on_pong(void *owner, uint32_t member, uint64_t word)
     }
 }
 
+static void on_round_trip(void *owner, uint32_t member, tn_time sample_ns)
+{
+    struct tn_node *node = owner;
+    tn__replica_round_trip(node->replica, member, sample_ns, tn__node_enter(node),
+                           tn__random_next(&node->random));
+    tn__node_leave(node);
+}
+
 const struct tn__peers_events tn__node_peers_events = {
     .on_items = on_frame,
     .on_connected = on_connected,
     .on_disconnected = on_disconnected,
     .on_pong = on_pong,
+    .on_round_trip = on_round_trip,
     .on_lock = on_lock,
     .on_messages = on_frame,
     .on_bulk = on_bulk,

@@ -27,6 +27,8 @@ struct side {
     uint32_t bulk;
     uint32_t frames;
     uint32_t pongs;
+    uint32_t round_trips;
+    tn_time round_trip_ns; /* the last one */
     uint32_t warnings;
     uint32_t items_max;
     uint32_t starts; /* of the other side */
@@ -66,6 +68,14 @@ static void on_pong(void *owner, uint32_t member, uint64_t word)
     (void)member;
     (void)word;
     ((struct side *)owner)->pongs += 1;
+}
+
+static void on_round_trip(void *owner, uint32_t member, tn_time sample_ns)
+{
+    (void)member;
+    struct side *side = owner;
+    side->round_trips += 1;
+    side->round_trip_ns = sample_ns;
 }
 
 static enum tn__frame_fault on_messages(void *owner, uint32_t member, const uint8_t *bytes,
@@ -124,6 +134,7 @@ static const struct tn__peers_events events = {
     .on_connected = on_connected,
     .on_disconnected = on_disconnected,
     .on_pong = on_pong,
+    .on_round_trip = on_round_trip,
     .on_messages = on_messages,
     .on_bulk = on_bulk,
     .on_hello = on_hello,
@@ -354,6 +365,25 @@ static void a_member_that_has_not_started_yet_is_dialled_again_soon(void **state
     assert_in_range(uv_timer_get_due_in(&first->redial), 0, TN_PEERS_QUICK_MS_MAX);
 }
 
+/* The test makes the ticks itself. The loop does not run between them, so the answer is late. */
+static void a_round_trip_is_measured_at_once_and_a_late_answer_counts(void **state)
+{
+    (void)state;
+    struct tn__peers *peers = sides[0].peers;
+    uv_timer_stop(&peers->tick);
+    run_until(&sides[0].round_trips, 1);
+    tn__peers_on_tick(&peers->tick);
+    uint64_t first_tick_at = uv_hrtime();
+    uv_sleep(2);
+    tn__peers_on_tick(&peers->tick);
+    tn_time waited_ns = uv_hrtime() - first_tick_at;
+    assert_true(tn__peers_ping(peers, 1, 1));
+    run_until(&sides[0].pongs, 1);
+    assert_int_equal(sides[0].round_trips, 2);
+    assert_int_equal(sides[0].pongs, 1);
+    assert_true(sides[0].round_trip_ns >= waited_ns);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -372,6 +402,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_connection_that_keeps_breaking_becomes_a_warning, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_round_trip_is_measured_at_once_and_a_late_answer_counts,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_that_has_not_started_yet_is_dialled_again_soon,
                                         setup, teardown),
     };
