@@ -12,8 +12,8 @@ _tenure_sim() {
             --no-reduction --trace --json --help --version"
         ;;
     *:run)
-        options="--seed --seeds --seconds --events --nodes --threads --without --workload --trace
-            --quiet --json --help --version"
+        options="--seed --seeds --seconds --events --nodes --threads --without --workload --slow
+            --trace --quiet --json --help --version"
         ;;
     *:play)
         options="--rewrite --svg --explain --json --help --version"

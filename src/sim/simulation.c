@@ -93,7 +93,7 @@ static tn_time patience_of(const struct tn__simulation *simulation)
 {
     const struct tn_lease_table_options *table = table_of(simulation);
     tn_time local = 2 * (table->acceptor_ns + table->restart_wait_ns) + 4 * table->proposer_ns +
-                    64 * simulation->swarm.faults.delay_ns + RETRY_NS +
+                    64 * delay_of(&simulation->swarm) + RETRY_NS +
                     16 * simulation->swarm.faults.granularity;
     return stretched(simulation, local);
 }
@@ -151,8 +151,8 @@ static void try_locks(struct tn__simulation *simulation)
     }
     const struct tn__lock_trials_options options = {
         .seed = swarm->locks.seed,
-        .delay_ns = swarm->faults.delay_ns / 2 * 3 + 1,
-        .jitter_ns = swarm->faults.delay_ns,
+        .delay_ns = tn__faults_round_trip_ns(&swarm->faults) / 2 + 1,
+        .jitter_ns = delay_of(swarm),
         .step_ns = swarm->faults.granularity,
         .lease_ns = stretched(simulation, table_of(simulation)->acceptor_ns)};
     simulation->lock_trials = tn__lock_trials_new(simulation->world, simulation->locks, &options);
@@ -310,7 +310,8 @@ static void try_leaders(struct tn__simulation *simulation)
     const struct tn_lease_table_options *table = table_of(simulation);
     tn_time waits = 2 * table->back_off_ns + 4 * simulation->swarm.faults.granularity;
     const struct tn__lead_times times = {
-        .attempt_ns = 6 * simulation->swarm.faults.delay_ns,
+        .tries_slow = simulation->swarm.is_slow,
+        .attempt_ns = 2 * tn__faults_round_trip_ns(&simulation->swarm.faults),
         .timeout_ns = stretched(simulation, simulation->swarm.world.log.election_ns),
         .lease_ns = stretched(simulation, table->proposer_ns),
         .acceptor_ns = stretched(simulation, table->acceptor_ns),

@@ -77,12 +77,17 @@ static inline const struct tn_lease_table_options *table_of(const struct tn__sim
     return &simulation->world->options.lease.tables[0];
 }
 
+/* The usual delay of a frame between the two sound members that are farthest apart. */
+static inline tn_time delay_of(const struct tn__swarm *swarm)
+{
+    return swarm->faults.delay_ns + tn__faults_route_ns(&swarm->faults);
+}
+
 /* Without faults, a command takes far less. */
 static inline tn_time command_ns(const struct tn__swarm *swarm)
 {
     const struct tn__faults_options *faults = &swarm->faults;
-    return 20 * (faults->delay_ns + faults->sync_ns + faults->apply_ns) +
-           swarm->world.log.resend_ns;
+    return 20 * (delay_of(swarm) + faults->sync_ns + faults->apply_ns) + swarm->world.log.resend_ns;
 }
 
 /* Have the logs and state machines of all sound members converged? */

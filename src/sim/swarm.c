@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/random.h"
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
@@ -12,6 +13,10 @@
 #define EVENTS 20000U
 #define EVENTS_WITH_CHANGES 10000U
 #define EVENTS_WITH_STORE 8000U
+
+/* The longest distance. A lease time is at least ten round trips. */
+#define DISTANCE_NS_MAX (300 * TN_MILLISECOND)
+#define ROUND_TRIPS_IN_A_LEASE 10U
 
 #define BIT(fault) tn__fault_bit(TN_FAULT_##fault)
 
@@ -34,7 +39,7 @@ static uint64_t pick(uint64_t *random, const uint64_t *from, size_t count)
 static tn__fault_set draw_faults(uint64_t *random)
 {
     tn__fault_set faults = 0;
-    uint64_t share = 1 + tn__random_below(random, 4); /* a quarter of them, up to all */
+    uint64_t share = 1 + tn__random_below(random, 4);        /* a quarter of them, up to all */
     for (uint32_t i = 0; i <= TN_FAULT_NEW_DIRECTORY; i++) { /* draw_lasting() has the rest */
         if (tn__random_below(random, 4) < share) {
             faults |= tn__fault_bit((enum tn__fault)i);
@@ -252,6 +257,9 @@ static void draw_once(uint64_t *random, struct tn__swarm *swarm)
         swarm->world.once_max = 2; /* so that chosen ids fill the table */
     }
     swarm->world.level = (uint32_t)PICK(random, TN_FEATURE_LEVEL_FIRST, TN_FEATURE_LEVEL);
+    if (swarm->is_slow && tn__random_below(random, 2) == 0) {
+        swarm->world.level = TN_FEATURE_LEVEL;
+    }
 }
 
 /* G1: in half of the clusters that change at the highest level, old lists remain. Such a cluster
@@ -407,7 +415,7 @@ static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
     const struct tn__world_options *world = &swarm->world;
     bool lasts = tn__random_below(random, 2) == 0;
     uint64_t kind = tn__random_below(random, 8);
-    tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS;
+    tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS & ~TN_SLOW_FAULTS;
     if (!can_have_bad_links(world)) {
         faults &= ~TN_LINK_FAULTS;
     } else if (kind == 4 || kind == 5) {
@@ -419,6 +427,55 @@ static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
         swarm->faults.faults |= faults;
     }
 }
+
+/* ---- Slow and distant worlds ----------------------------------------------------------------- */
+
+/* Only the lease time is chosen with regard to the distance: it is at least ten round trips, also
+ * on the fastest clock. The members must adapt all other waits themselves. */
+static void pick_network(uint64_t *random, struct tn__swarm *swarm, bool is_distant)
+{
+    struct tn__faults_options *faults = &swarm->faults;
+    tn_time lease = swarm->world.lease.tables[0].proposer_ns;
+    tn_time longest =
+        lease / ROUND_TRIPS_IN_A_LEASE * 1000000 / (1000000 + swarm->world.lease.drift_ppm);
+    uint64_t bytes_in_a_lease = PICK(random, 1000000, 8000000);
+    uint64_t divisor = PICK(random, 1, 1, 2, 4);
+    if (tn__random_below(random, 3) == 0) {
+        faults->faults |= BIT(BANDWIDTH);
+        faults->link_rate = bytes_in_a_lease * TN_SECOND / lease;
+    }
+    faults->delay_ns = tn__smaller(faults->delay_ns, longest / 30);
+    if (is_distant) {
+        faults->faults |= BIT(DISTANT);
+        faults->distance_ns =
+            tn__smaller(longest - tn__faults_round_trip_ns(faults), DISTANCE_NS_MAX) / divisor;
+    }
+}
+
+/* Five of eight such seeds have one kind of TN_SLOW_FAULTS, and one has all lasting faults. The
+ * other two are distant, with the lasting faults of an ordinary seed. */
+static void pick_slow_world(uint64_t *random, struct tn__swarm *swarm)
+{
+    const tn__fault_set kinds[] = {BIT(SLOW_UPLINK),
+                                   BIT(LINKS_FLAP),
+                                   BIT(NO_LINK),
+                                   BIT(SLOW_WRITES),
+                                   BIT(DISK_FLAPS),
+                                   TN_SLOW_FAULTS,
+                                   0,
+                                   0};
+    const struct tn__world_options *world = &swarm->world;
+    tn__fault_set faults = kinds[tn__random_below(random, 8)];
+    if (faults != 0 && faults != TN_SLOW_FAULTS) {
+        swarm->faults.faults &= ~TN_LASTING_FAULTS;
+    }
+    faults &= world->groups_count > 0 && !can_have_bad_links(world) ? ~TN_SLOW_LINK_FAULTS : faults;
+    faults &= world->lease.diskless != 0 ? ~TN_SLOW_DISK_FAULTS : faults;
+    swarm->faults.faults |= faults;
+    pick_network(random, swarm, tn__random_below(random, 2) == 0 || faults == 0);
+}
+
+/* ---- The whole swarm ------------------------------------------------------------------------- */
 
 /* The judge of etcd's server knows no store that raises its revision and drops its history.
  * simulation.md: "In an eighth of these seeds, except with the store". */
@@ -463,6 +520,7 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     struct tn__world_options *world = &swarm->world;
     tn_assert(request->nodes <= TN_MEMBERS_MAX);
     enum tn__workload about = draw_shape(&random, request, world);
+    swarm->is_slow = request->is_slow;
     swarm->faults.faults = draw_faults(&random);
     swarm->faults.faults &= about == TN_WORKLOAD_LEASE ? ~LOG_FAULTS : ~LEASE_FAULTS;
     draw_reads(&random, swarm);
@@ -507,6 +565,9 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
                       can_judge_recovery(world) && tn__random_below(&random, 8) == 0;
     if (request->prepares && world->level >= TN_FEATURE_PREPARED_VALUES) {
         world->prepares = (uint32_t)PICK(&random, UINT32_MAX, 0x55555555); /* all, or half */
+    }
+    if (swarm->is_slow) {
+        pick_slow_world(&random, swarm);
     }
     swarm->faults.faults &= ~request->without;
 }
@@ -586,6 +647,10 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
     if (world->moves_groups != 0) {
         tn__text_add(text, "\ngroups move, and are founded on \"%s\" and \"%s\"",
                      world->founders[0], world->founders[1]);
+    }
+    if (swarm->is_slow) {
+        tn__text_add(text, "\nlongest distance %" PRIu64 " ns, bytes a second of a link %" PRIu64,
+                     faults->distance_ns, faults->link_rate);
     }
     tn__text_add(text, "\nfaults");
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {

@@ -40,8 +40,9 @@ struct tn__swarm {
     enum tn__trial trial;                       /* likewise */
     uint64_t events;                            /* under faults, unless the request has a number */
     bool spares_lease_trials; /* no steady phase, and no trials of locks and leaders */
+    bool is_slow;             /* a world with distances, bandwidths, or one of TN_SLOW_FAULTS */
     bool recovers;            /* when the faults end, a majority is lost for good (G4) */
-    bool spares_last_crash;                     /* the run ends without a crash of all nodes */
+    bool spares_last_crash;   /* the run ends without a crash of all nodes */
 };
 
 struct tn__swarm_request {
@@ -49,6 +50,7 @@ struct tn__swarm_request {
     uint64_t seed;
     enum tn__workload workload;
     uint32_t nodes; /* 0, or a fixed count */
+    bool is_slow;   /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
     bool prepares;  /* the registers have prepare_value(), if the seed begins at its level (N7) */
 };
 

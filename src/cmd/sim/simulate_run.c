@@ -27,6 +27,8 @@ static const struct tn__flag option_table[] = {
             "what is run: leases, logs, any of all,\netcd's server on a key-value store, or\n"
             "members with witnesses and moving groups",
             .fallback = "node", .choices = "node|lease|log|store|members"),
+    TN_FLAG(SWITCH, "slow",
+            "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),
     TN_FLAG(SWITCH, "quiet", "no table of faults"),
     TN_FLAG(SWITCH, "json", "end with one JSON object"),
@@ -72,6 +74,7 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
                               : strcmp(workload, "members") == 0 ? TN_WORKLOAD_MEMBERS
                               : strcmp(workload, "store") == 0   ? TN_WORKLOAD_STORE
                                                                  : TN_WORKLOAD_NODE;
+    request->swarm.is_slow = tn__flag_switch(flags, "slow");
     request->span_ns = tn__flag_number(flags, "seconds") * TN_SECOND;
     request->events_max = tn__flag_number(flags, "events");
     if (request->span_ns != 0 && request->events_max == 0) {

@@ -259,6 +259,9 @@ static void print_command(const struct tn__run_campaign *campaign, uint64_t seed
     };
     const struct tn__simulation_request *request = &campaign->request;
     printf("again: tenure-sim run%s --seed %" PRIu64, workloads[request->swarm.workload], seed);
+    if (request->swarm.is_slow) {
+        printf(" --slow");
+    }
     if (request->swarm.nodes != 0) {
         printf(" --nodes %u", request->swarm.nodes);
     }
@@ -348,6 +351,7 @@ int tn__run_campaign(const struct tn__run_campaign *campaign)
     uint32_t missed = faults_missed(&totals) + states_missed(&totals);
     print_totals(&totals, took);
     if (totals.violations != 0) {
+        fflush(stdout); /* reducing the case takes a while */
         explain_failure(&totals);
     }
     if (campaign->json) {

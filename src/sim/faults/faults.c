@@ -8,6 +8,8 @@
 #include "replica/replica.h"
 #include "sim/faults/faults_internal.h"
 
+#define USUAL_FRAME_BYTES 4096U
+
 const struct tn__fault_words tn__fault_words[TN_FAULTS_COUNT] = {
 #define TN_FAULT_NAME(name, id, episode, sentence) {#name, id, sentence},
     TN_FAULT_TABLE(TN_FAULT_NAME)
@@ -24,6 +26,18 @@ tn_time tn__faults_span(struct tn__faults *faults, tn_time mean)
 void tn__faults_wake(struct tn__faults *faults, tn_time after, tn__happening *happen, uint64_t whom)
 {
     tn__world_wake(faults->world, faults->world->now + after, happen, faults, whom);
+}
+
+void tn__faults_wake_uncounted(struct tn__faults *faults, tn_time after, tn__happening *happen,
+                               uint64_t whom)
+{
+    tn__world_wake_uncounted(faults->world, faults->world->now + after, happen, faults, whom);
+}
+
+tn_time tn__faults_route_ns(const struct tn__faults_options *options)
+{
+    return options->distance_ns / 2 +
+           (options->link_rate != 0 ? USUAL_FRAME_BYTES * TN_SECOND / options->link_rate : 0);
 }
 
 /* ---- Requests of the embedding program ------------------------------------------------------- */
@@ -167,6 +181,9 @@ static void see_crashed(struct tn__faults *faults, const struct tn__sight *sight
 {
     if (sight->process < faults->nodes_count) {
         faults->voters.executed[sight->process] = 1; /* its options have the first record */
+        tn__faults_forget_pings(faults, sight->process);
+        tn__faults_drop_unsent(faults, 1U << sight->process, UINT32_MAX);
+        tn__faults_drop_unsent(faults, UINT32_MAX, 1U << sight->process);
         tn__faults_reporter_begin(faults, sight->process, sight->word);
         tn_time down = faults->is_calm ? faults->options.delay_ns
                                        : tn__faults_span(faults, faults->table->proposer_ns / 4);
@@ -221,9 +238,12 @@ struct tn__faults *tn__faults_new(struct tn__world *world, const struct tn__faul
     world->hooks.sent = tn__faults_frame_sent;
     world->hooks.when = tn__faults_when;
     world->hooks.are_parted = tn__faults_are_parted;
+    world->hooks.connected = tn__faults_ping;
     world->hooks.is_disk_full = tn__faults_is_disk_full;
     tn__world_observe(world, see, faults);
     tn__faults_set_clocks(faults);
+    tn__faults_conditions_begin(faults);
+    tn__faults_ping_all(faults, 0);
     tn__faults_voters_begin(faults);
     tn__faults_mistakes_begin(faults);
     tn__faults_lasting_begin(faults);
@@ -249,11 +269,15 @@ static void free_frames(struct tn__faults *faults)
     tn_time latest = world->now + 8 * (faults->table->acceptor_ns + faults->table->restart_wait_ns);
     for (uint32_t i = world->frames_count; i > 0; i--) {
         struct tn__world_frame *frame = world->frames[i - 1];
-        tn_time soon = tn__faults_below(faults, 10 * faults->options.delay_ns);
-        if (!frame->waits && frame->plan.at > latest) {
+        tn_time soon = world->now + tn__faults_route_ns(&faults->options) + 1 +
+                       tn__faults_below(faults, 10 * faults->options.delay_ns);
+        if (frame->waits || frame->unsent_bytes != 0) {
+            continue;
+        }
+        if (frame->plan.at > latest) {
             tn__world_drop_frame(faults->world, frame);
-        } else if (!frame->waits) {
-            tn__world_plan_frame(faults->world, frame, world->now + soon + 1);
+        } else {
+            tn__world_plan_frame(faults->world, frame, soon);
         }
     }
 }
@@ -286,7 +310,9 @@ static void heal_node(struct tn__faults *faults, uint32_t index)
         tn__faults_start(faults, index);
     }
     tn__faults_start(faults, index);
-    end_slow_jobs(faults, index);
+    if (!tn__conditions_slow_disk(&world->conditions, index)) {
+        end_slow_jobs(faults, index);
+    }
 }
 
 void tn__faults_heal(struct tn__faults *faults)

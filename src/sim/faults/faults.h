@@ -95,7 +95,14 @@
     X(DISK_HANGS, "D19", none, "no write of a member ends any more")                               \
     X(STAYS_FULL, "D20", none, "the disk of a member stays full to the end")                       \
     X(LOSES_LONG, "N16", none, "the links of a member lose long frames to the end")                \
-    X(JAMMED, "N17", none, "one of a member's two channels carries nothing to the end")
+    X(JAMMED, "N17", none, "one of a member's two channels carries nothing to the end")            \
+    X(SLOW_UPLINK, "N18", none, "all that a member sends shares a slow uplink to the end")         \
+    X(LINKS_FLAP, "N19", none, "the links of a member come and go to the end")                     \
+    X(NO_LINK, "N20", none, "two members have no link to each other to the end")                   \
+    X(SLOW_WRITES, "D21", none, "each write of a member takes up to ten lease times to the end")   \
+    X(DISK_FLAPS, "D22", none, "the disk of a member hangs and works in turn to the end")          \
+    X(DISTANT, "N21", none, "the members are far apart, with round trips of up to 300 ms")         \
+    X(BANDWIDTH, "N22", none, "each link carries a limited number of bytes a second")
 
 enum tn__fault {
 #define TN_FAULT_ENUM(name, id, episode, sentence) TN_FAULT_##name,
@@ -135,10 +142,19 @@ static inline tn__fault_set tn__fault_bit(enum tn__fault fault)
 /* LOSES_LONG drops the frames that are longer than this. */
 #define TN_FAULTS_SHORT_BYTES 1000U
 
-/* Faults that the healing does not end (faults_lasting.c). */
+/* Links and disks that are slow, flap or are missing (world/conditions.h). */
+#define TN_SLOW_LINK_FAULTS                                                                        \
+    (tn__fault_bit(TN_FAULT_SLOW_UPLINK) | tn__fault_bit(TN_FAULT_LINKS_FLAP) |                    \
+     tn__fault_bit(TN_FAULT_NO_LINK))
+#define TN_SLOW_DISK_FAULTS                                                                        \
+    (tn__fault_bit(TN_FAULT_SLOW_WRITES) | tn__fault_bit(TN_FAULT_DISK_FLAPS))
+#define TN_SLOW_FAULTS (TN_SLOW_LINK_FAULTS | TN_SLOW_DISK_FAULTS)
+
+/* Faults of a member that the healing does not end (faults_lasting.c). */
 #define TN_LASTING_FAULTS                                                                          \
     (tn__fault_bit(TN_FAULT_DEAD) | tn__fault_bit(TN_FAULT_CUT_OFF) |                              \
-     tn__fault_bit(TN_FAULT_DISK_HANGS) | tn__fault_bit(TN_FAULT_STAYS_FULL) | TN_LINK_FAULTS)
+     tn__fault_bit(TN_FAULT_DISK_HANGS) | tn__fault_bit(TN_FAULT_STAYS_FULL) | TN_LINK_FAULTS |    \
+     TN_SLOW_FAULTS)
 
 #define TN_FAULTS_NAMES_MAX 4U
 
@@ -146,6 +162,8 @@ struct tn__faults_options {
     tn__fault_set faults; /* those that are on */
     uint64_t seed;
     tn_time delay_ns;      /* a usual delay of a frame, at least TN_MICROSECOND */
+    tn_time distance_ns;   /* with DISTANT: the longest round trip, without the usual delays */
+    uint64_t link_rate;    /* with BANDWIDTH: bytes a second */
     tn_time sync_ns;       /* a usual write with its sync */
     tn_time apply_ns;      /* until what is committed is executed */
     tn_time episode_ns;    /* the mean time between episodes */
@@ -164,6 +182,15 @@ struct tn__faults_options {
     uint32_t harms_checkpoints; /* 1: checkpoints are damaged or lost; the log must have it all */
 };
 
+/* How much longer than `delay_ns` a frame of a few kilobytes may take between sound members. */
+tn_time tn__faults_route_ns(const struct tn__faults_options *options);
+
+/* The longest round trip of short frames between sound members, after the healing. */
+static inline tn_time tn__faults_round_trip_ns(const struct tn__faults_options *options)
+{
+    return 3 * options->delay_ns + 2 * tn__faults_route_ns(options);
+}
+
 struct tn__faults; /* Opaque. */
 
 /* Begin with a new world, and become its hooks: set the clocks, start all nodes. */
@@ -178,8 +205,8 @@ void tn__faults_operate(struct tn__faults *faults, const struct tn__members_trut
 /* End all faults but the lasting ones, start or resume the nodes, and let each want every name. */
 void tn__faults_heal(struct tn__faults *faults);
 
-/* After healing, for trials: the process gets DISK_HANGS, or one of TN_LINK_FAULTS on its bulk
- * channel, until tn__faults_lift(). */
+/* After healing, for trials: the process gets DISK_HANGS, SLOW_WRITES, SLOW_UPLINK, or one of
+ * TN_LINK_FAULTS on its bulk channel, until tn__faults_lift(). */
 void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 /* Likewise: each write of a log that begins from now on takes so much longer. */

@@ -10,7 +10,7 @@
 #define SILENT_TICKS 6U
 
 /* The bulk connection ends with the control connection. */
-static bool is_silenced(const struct tn__faults *faults, uint32_t from, uint32_t to)
+bool tn__faults_is_silenced(const struct tn__faults *faults, uint32_t from, uint32_t to)
 {
     return tn__faults_is_cut(faults, from, to) ||
            (tn__faults_on_link(faults, TN_FAULT_JAMMED, from, to) & faults->jams_control) != 0;
@@ -18,7 +18,8 @@ static bool is_silenced(const struct tn__faults *faults, uint32_t from, uint32_t
 
 bool tn__faults_are_parted(void *context, uint32_t member, uint32_t other)
 {
-    return is_silenced(context, member, other) || is_silenced(context, other, member);
+    return tn__faults_is_silenced(context, member, other) ||
+           tn__faults_is_silenced(context, other, member);
 }
 
 static bool is_silent_to(struct tn__faults *faults, uint32_t process, uint32_t peer)
@@ -34,6 +35,7 @@ static void tick_link(struct tn__faults *faults, uint32_t process, uint32_t peer
     if (is_silent_to(faults, process, peer)) {
         link->silent_ticks += link->silent_ticks < SILENT_TICKS;
         if (link->silent_ticks == SILENT_TICKS) {
+            tn__faults_drop_unsent(faults, tn__member_bit(process), tn__member_bit(peer));
             faults->world->counts.changes[TN_CHANGE_DISCONNECTED] +=
                 tn__world_end_connection(faults->world, process, peer);
         }

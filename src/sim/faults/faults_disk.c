@@ -220,5 +220,8 @@ tn_time tn__faults_use_disk(struct tn__faults *faults, uint32_t process, enum tn
     if (tn__faults_ails(faults, TN_FAULT_SLOW_DISK, process)) {
         took *= 10 + tn__faults_below(faults, 1000);
     }
-    return faults->world->now + (took < SLOWEST_NS ? took : SLOWEST_NS);
+    const struct tn__member_conditions *own =
+        &faults->world->conditions.of[faults->world->processes[process].member];
+    return faults->world->now + tn__flapping_down_for(&own->disk, faults->world->now) +
+           own->write_ns + (took < SLOWEST_NS ? took : SLOWEST_NS);
 }

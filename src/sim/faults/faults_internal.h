@@ -5,6 +5,9 @@
  *   faults_process.c   crashes, starts, pauses, clocks, what takes how long; what operators do
  *   faults_disk.c      writes, and disks that lie
  *   faults_lasting.c   faults that the healing does not end
+ *   faults_conditions.c   distances, bandwidths, write times and periods of flapping
+ *   faults_bandwidth.c    frames that wait for their link
+ *   faults_round_trips.c  the members measure their round trips
  *   faults_connections.c  connections that a cut ends
  *   faults_voters.c    the voters of a world of leases change
  *   operator.h         the members of a cluster of whole nodes come and go
@@ -34,11 +37,28 @@ struct tn__reporter {
     uint32_t tries;
 };
 
+enum tn__ping_state {
+    TN_PING_IDLE = 0,
+    TN_PING_PING, /* on its way to the peer */
+    TN_PING_PONG, /* at the peer, or on its way back */
+    TN_PING_BACK, /* the process has not read the answer yet */
+};
+
+struct tn__faults_ping {
+    enum tn__ping_state state;
+    bool is_travelling; /* its arrival is planned; else it waits for a process or a link */
+    uint64_t number;    /* tells it from the pings of former connections */
+    uint64_t peer_word; /* the peer's restart word when it was sent */
+    tn_time sent_at;    /* on the clock of the process */
+};
+
 /* From one member to another. */
 struct tn__faults_link {
-    tn_time free_at; /* SLOW_LINK */
-    tn_time last_at; /* the last arrival, which others keep to */
-    uint32_t frames; /* in flight */
+    struct tn__faults_ping ping;
+    bool is_sending[2]; /* a part of a frame is under way: on the control, on the bulk connection */
+    tn_time free_at;    /* SLOW_LINK */
+    tn_time last_at;    /* the last arrival, which others keep to */
+    uint32_t frames;    /* in flight */
     uint32_t silent_ticks; /* of the receiver, in a row, up to the number that ends a connection */
 };
 
@@ -67,6 +87,8 @@ struct tn__faults {
     tn_member_set spares_received; /* it hits only the frames from them */
     tn_member_set jams_control;    /* JAMMED hits the control channel, and not the bulk one */
     tn_time slow_write_ns;         /* tn__faults_slow_disks() */
+
+    tn_time router_queue_ns; /* each frame waits so long while bulk frames fill a slow uplink */
 
     /* Of processes. */
     tn_member_set ailing[TN_FAULTS_COUNT]; /* those that have this fault for a while */
@@ -115,8 +137,7 @@ static inline bool tn__faults_ails(const struct tn__faults *faults, enum tn__fau
     return (faults->ailing[fault] >> process & 1U) != 0;
 }
 
-/* The processes that stay dead or cut off, or keep a hanging or full disk, to the end of the run.
- * A place leaves the set when a new machine gets it. */
+/* The processes with one of TN_LASTING_FAULTS. A place leaves the set when a new machine gets it. */
 static inline tn_member_set tn__faults_lasting(const struct tn__faults *faults)
 {
     return faults->world->lasting;
@@ -125,7 +146,11 @@ static inline tn_member_set tn__faults_lasting(const struct tn__faults *faults)
 /* Is what the first member sends to the second one lost? */
 static inline bool tn__faults_is_cut(const struct tn__faults *faults, uint32_t from, uint32_t to)
 {
-    return tn__faults_ails(faults, TN_FAULT_CUT_OFF, from) !=
+    const struct tn__member_conditions *of = faults->world->conditions.of;
+    return (of[from].missing >> to & 1U) != 0 ||
+           tn__flapping_down_for(&of[from].links, faults->world->now) != 0 ||
+           tn__flapping_down_for(&of[to].links, faults->world->now) != 0 ||
+           tn__faults_ails(faults, TN_FAULT_CUT_OFF, from) !=
                tn__faults_ails(faults, TN_FAULT_CUT_OFF, to) ||
            ((faults->cut[from] >> to & 1U) != 0 &&
             (faults->flap_ns == 0 || faults->world->now / faults->flap_ns % 2 == 0));
@@ -144,6 +169,8 @@ tn_time tn__faults_span(struct tn__faults *faults, tn_time mean);
 /* Functions of this kind get the plan, and a process where they need one. */
 void tn__faults_wake(struct tn__faults *faults, tn_time after, tn__happening *happen,
                      uint64_t whom);
+void tn__faults_wake_uncounted(struct tn__faults *faults, tn_time after, tn__happening *happen,
+                               uint64_t whom);
 /* process * 256 + peer: a connection is made anew, as one side sees it. */
 tn__happening tn__faults_connect;
 
@@ -153,12 +180,50 @@ typedef bool tn__faults_episode(struct tn__faults *faults, enum tn__fault fault,
 /* ---- faults_network.c ------------------------------------------------------------------------ */
 
 void tn__faults_frame_sent(void *context, struct tn__world_frame *frame);
+/* The sender has sent the frame's last byte. */
+void tn__faults_frame_leaves(struct tn__faults *faults, struct tn__world_frame *frame);
+/* Does a cut or a bad link keep the frame from its receiver now? */
+bool tn__faults_blocks(const struct tn__faults *faults, const struct tn__world_frame *frame);
+/* How long a ping that is sent now takes. */
+tn_time tn__faults_ping_delay(struct tn__faults *faults, uint32_t from, uint32_t to);
 void tn__faults_frame_gone(struct tn__faults *faults, const struct tn__sight *sight);
 tn__faults_episode tn__faults_begin_network;
 tn__happening tn__faults_network_end;
 
+/* ---- faults_conditions.c --------------------------------------------------------------------- */
+
+void tn__faults_conditions_begin(struct tn__faults *faults);
+/* Pick how slow the fault makes the process. Other faults than TN_SLOW_FAULTS change nothing. */
+void tn__faults_set_condition(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
+/* The distances stay. */
+void tn__faults_clear_conditions(struct tn__faults *faults, uint32_t process);
+
+/* ---- faults_bandwidth.c ---------------------------------------------------------------------- */
+
+/* False: its link has no limit, and the frame may leave at once. */
+bool tn__faults_queue_frame(struct tn__faults *faults, struct tn__world_frame *frame);
+/* The connections from some members to others end, and lose the frames that wait in them. */
+void tn__faults_drop_unsent(struct tn__faults *faults, tn_member_set from, tn_member_set to);
+/* The distance in one direction, and the wait in the router of a slow uplink. */
+tn_time tn__faults_route_delay(const struct tn__faults *faults, uint32_t from, uint32_t to);
+/* How long a short frame would wait in the control connection. */
+tn_time tn__faults_control_wait(const struct tn__faults *faults, uint32_t from, uint32_t to);
+
+/* ---- faults_round_trips.c -------------------------------------------------------------------- */
+
+/* The world's hook: a connection has begun. */
+void tn__faults_ping(void *context, uint32_t process, uint32_t peer);
+/* Measure all connections, now and then periodically. */
+tn__happening tn__faults_ping_all;
+/* A pause or a cut has ended. */
+void tn__faults_advance_pings(struct tn__faults *faults);
+/* The process has ended. */
+void tn__faults_forget_pings(struct tn__faults *faults, uint32_t process);
+
 /* ---- faults_connections.c -------------------------------------------------------------------- */
 
+/* Does the control connection carry nothing in this direction? */
+bool tn__faults_is_silenced(const struct tn__faults *faults, uint32_t from, uint32_t to);
 /* The world's hook. */
 bool tn__faults_are_parted(void *context, uint32_t member, uint32_t other);
 /* Call this when a link is cut, or a member is dead. */

@@ -1,19 +1,21 @@
-/* Faults that last to the end of a run. A member stays dead or cut off, keeps links that lose long
- * frames or jam one channel, or keeps a disk that hangs or is full. Neither the healing nor a
- * restart ends such a fault. Only a new machine in the member's place does.
+/* Faults that last to the end of a run. A member stays dead or cut off, or lacks the link to one
+ * peer. Or its links lose long frames, jam one channel, are slow or flap. Or its disk hangs, is
+ * full, is slow or flaps. Neither the healing nor a restart ends such a fault. Only a new machine in
+ * the member's place does.
  *
  * A fault may begin at any moment, also during a change of members, if the voters keep a sound
  * majority at that moment. A group on some members may lose its majority.
  *
- * The faults act through `ailing`: faults_process.c starts no dead process, faults_disk.c delays or
- * refuses writes, and faults_network.c drops frames. */
+ * The faults act through `ailing` and the world's conditions: faults_process.c starts no dead
+ * process, faults_disk.c delays or refuses writes, and faults_network.c delays or drops frames. */
 #include "base/assert.h"
 #include "lease/quorum.h"
 #include "sim/faults/faults_internal.h"
 
-static const enum tn__fault lasting_faults[] = {TN_FAULT_DEAD,       TN_FAULT_CUT_OFF,
-                                                TN_FAULT_DISK_HANGS, TN_FAULT_STAYS_FULL,
-                                                TN_FAULT_LOSES_LONG, TN_FAULT_JAMMED};
+static const enum tn__fault lasting_faults[] = {
+    TN_FAULT_DEAD,       TN_FAULT_CUT_OFF,     TN_FAULT_DISK_HANGS,  TN_FAULT_STAYS_FULL,
+    TN_FAULT_LOSES_LONG, TN_FAULT_JAMMED,      TN_FAULT_SLOW_UPLINK, TN_FAULT_LINKS_FLAP,
+    TN_FAULT_NO_LINK,    TN_FAULT_SLOW_WRITES, TN_FAULT_DISK_FLAPS};
 #define LASTING_COUNT (sizeof(lasting_faults) / sizeof(lasting_faults[0]))
 
 /* ---- Which member may fail ------------------------------------------------------------------- */
@@ -67,10 +69,11 @@ static void pick_links(struct tn__faults *faults, uint32_t process, bool may_jam
 
 static void afflict(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
-    if ((tn__fault_bit(fault) & TN_LINK_FAULTS) != 0) {
+    if ((tn__fault_bit(fault) & (TN_LINK_FAULTS | TN_SLOW_LINK_FAULTS)) != 0) {
         faults->world->bad_links |= tn__member_bit(process);
     }
     faults->ailing[fault] |= tn__member_bit(process);
+    tn__faults_set_condition(faults, fault, process);
 }
 
 static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
@@ -97,6 +100,7 @@ void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t p
     struct tn__world *world = faults->world;
     world->bad_links &= ~tn__member_bit(process);
     faults->ailing[fault] &= ~tn__member_bit(process);
+    tn__faults_clear_conditions(faults, process);
     for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END && tn__world_runs(world, process); job++) {
         if (job != TN_JOB_SERVE && world->processes[process].jobs[job].at == TN_TIME_NEVER) {
             tn__world_do(world, process, job, &(struct tn__sim_disk_plan){0});
@@ -109,6 +113,21 @@ void tn__faults_slow_disks(struct tn__faults *faults, tn_time extra_ns)
     faults->slow_write_ns = extra_ns;
 }
 
+/* The link between two members ends, if the voters could do without either of them. Both count as
+ * faulty, because only one of them can work with a leader that is the other. */
+static void try_missing_link(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__member_conditions *of = faults->world->conditions.of;
+    uint32_t other = (process + 1 + (uint32_t)tn__faults_below(faults, faults->nodes_count - 1)) %
+                     faults->nodes_count;
+    if (faults->ailing[TN_FAULT_NO_LINK] == 0 && other != process && may_fail(faults, other)) {
+        of[process].missing = tn__member_bit(other);
+        of[other].missing = tn__member_bit(process);
+        begin_fault(faults, TN_FAULT_NO_LINK, process);
+        begin_fault(faults, TN_FAULT_NO_LINK, other);
+    }
+}
+
 static void try_fault(struct tn__faults *faults)
 {
     uint32_t process = (uint32_t)tn__faults_below(faults, faults->nodes_count);
@@ -116,7 +135,11 @@ static void try_fault(struct tn__faults *faults)
     for (uint64_t i = first; i < first + LASTING_COUNT; i++) {
         enum tn__fault fault = lasting_faults[i % LASTING_COUNT];
         if (tn__faults_has(faults, fault) && may_fail(faults, process)) {
-            begin_fault(faults, fault, process);
+            if (fault == TN_FAULT_NO_LINK) {
+                try_missing_link(faults, process);
+            } else {
+                begin_fault(faults, fault, process);
+            }
             return;
         }
     }
@@ -152,11 +175,21 @@ void tn__faults_lasting_heal(struct tn__faults *faults)
     }
 }
 
-void tn__faults_lasting_end(struct tn__faults *faults, uint32_t process)
+static void end_fault(struct tn__faults *faults, uint32_t process)
 {
+    tn__faults_clear_conditions(faults, process);
     faults->world->lasting &= ~tn__member_bit(process);
     faults->world->bad_links &= ~tn__member_bit(process);
     for (uint32_t i = 0; i < LASTING_COUNT; i++) {
         faults->ailing[lasting_faults[i]] &= ~tn__member_bit(process);
+    }
+}
+
+void tn__faults_lasting_end(struct tn__faults *faults, uint32_t process)
+{
+    tn_member_set other_end = faults->world->conditions.of[process].missing;
+    end_fault(faults, process);
+    if (other_end != 0) {
+        end_fault(faults, (uint32_t)__builtin_ctz(other_end));
     }
 }

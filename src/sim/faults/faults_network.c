@@ -20,22 +20,36 @@ static struct tn__faults_link *link_of(struct tn__faults *faults,
     return &faults->links[processes[frame->from].member][processes[frame->to].member];
 }
 
-static tn_time delay_of(struct tn__faults *faults, const struct tn__world_frame *frame)
+/* The part of a delay that is picked for each frame or ping. */
+static tn_time pick_delay(struct tn__faults *faults, uint32_t from, uint32_t to)
 {
     tn_time delay = faults->options.delay_ns;
     uint32_t ppm = faults->options.trouble_ppm;
-    if (tn__faults_strikes(faults, TN_FAULT_PARKED, ppm / 4)) {
-        return 1 + tn__faults_below(
-                       faults, 8 * (faults->table->acceptor_ns + faults->table->restart_wait_ns));
-    }
     if (tn__faults_strikes(faults, TN_FAULT_TAIL, ppm)) {
         return delay * (10 + tn__faults_below(faults, 200));
     }
-    if (tn__faults_ails(faults, TN_FAULT_SLOW_NODE, frame->to) ||
-        tn__faults_ails(faults, TN_FAULT_SLOW_NODE, frame->from)) {
+    if (tn__faults_ails(faults, TN_FAULT_SLOW_NODE, to) ||
+        tn__faults_ails(faults, TN_FAULT_SLOW_NODE, from)) {
         return 1 + tn__faults_below(faults, 100 * delay);
     }
     return delay / 2 + tn__faults_below(faults, delay) + 1;
+}
+
+static tn_time delay_of(struct tn__faults *faults, const struct tn__world_frame *frame)
+{
+    if (tn__faults_strikes(faults, TN_FAULT_PARKED, faults->options.trouble_ppm / 4)) {
+        return 1 + tn__faults_below(
+                       faults, 8 * (faults->table->acceptor_ns + faults->table->restart_wait_ns));
+    }
+    return pick_delay(faults, frame->from, frame->to);
+}
+
+tn_time tn__faults_ping_delay(struct tn__faults *faults, uint32_t from, uint32_t to)
+{
+    tn_time free_at = faults->links[from][to].free_at;
+    tn_time wait = free_at > faults->world->now ? free_at - faults->world->now : 0;
+    return wait + tn__faults_control_wait(faults, from, to) +
+           tn__faults_route_delay(faults, from, to) + pick_delay(faults, from, to);
 }
 
 /* Frames of a link keep their order, as those of one connection do. */
@@ -55,7 +69,9 @@ static tn_time arrival(struct tn__faults *faults, const struct tn__world_frame *
         faults->hits[TN_FAULT_SLOW_LINK]++;
         at = link->free_at + (at - now);
     }
-    if (at - now > 8 * faults->options.delay_ns) {
+    bool is_held_up = at - now > 8 * faults->options.delay_ns;
+    at += tn__faults_route_delay(faults, faults->world->processes[frame->from].member, frame->to);
+    if (is_held_up) {
         return at; /* held up alone: the connection was lost, and made anew behind it */
     }
     if (tn__faults_strikes(faults, TN_FAULT_REORDER, 300000)) {
@@ -77,6 +93,12 @@ static enum tn__fault link_loss_of(const struct tn__faults *faults,
     tn_member_set jams = frame->is_bulk ? ~faults->jams_control : faults->jams_control;
     bool is_jammed = (tn__faults_on_link(faults, TN_FAULT_JAMMED, from, to) & jams) != 0;
     return is_jammed ? TN_FAULT_JAMMED : TN_FAULTS_COUNT;
+}
+
+bool tn__faults_blocks(const struct tn__faults *faults, const struct tn__world_frame *frame)
+{
+    return tn__faults_is_cut(faults, frame->from, frame->to) ||
+           link_loss_of(faults, frame) != TN_FAULTS_COUNT;
 }
 
 static enum tn__fault loss_of(struct tn__faults *faults, const struct tn__world_frame *frame)
@@ -174,8 +196,15 @@ static void corrupt(struct tn__faults *faults, struct tn__world_frame *frame)
 void tn__faults_frame_sent(void *context, struct tn__world_frame *frame)
 {
     struct tn__faults *faults = context;
-    uint32_t ppm = faults->options.trouble_ppm;
     link_of(faults, frame)->frames++;
+    if (!tn__faults_queue_frame(faults, frame)) {
+        tn__faults_frame_leaves(faults, frame);
+    }
+}
+
+void tn__faults_frame_leaves(struct tn__faults *faults, struct tn__world_frame *frame)
+{
+    uint32_t ppm = faults->options.trouble_ppm;
     enum tn__fault loss = loss_of(faults, frame);
     if (loss != TN_FAULTS_COUNT) {
         bool counts_its_beginning = (tn__fault_bit(loss) & TN_LASTING_FAULTS) != 0;
@@ -288,6 +317,7 @@ void tn__faults_network_end(void *context, uint64_t whom)
     memset(faults->cut, 0, sizeof(faults->cut));
     faults->network = TN_FAULTS_COUNT;
     faults->flap_ns = 0;
+    tn__faults_advance_pings(faults);
     /* Connections that a cut has ended are made anew. */
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         for (uint32_t j = 0; j < faults->nodes_count; j++) {

@@ -191,6 +191,7 @@ void tn__faults_resume(void *context, uint64_t process)
     bool overrun = tn__faults_strikes(faults, TN_FAULT_OVERRUN, MILLION / 2);
     faults->hits[TN_FAULT_BURST] += waiting >= 10 ? 1 : 0;
     tn__world_resume(faults->world, (uint32_t)process, overrun);
+    tn__faults_advance_pings(faults);
 }
 
 /* A stall: what is under way from this node leaves only when the node goes on. */
@@ -204,7 +205,7 @@ bool tn__faults_begin_pause(struct tn__faults *faults, enum tn__fault fault, uin
     tn_time span = TN_MILLISECOND + (kind < 4 ? 0 : lease / 2) + tn__faults_below(faults, more);
     for (uint32_t i = 0; fault == TN_FAULT_STALL && i < world->frames_count; i++) {
         struct tn__world_frame *frame = world->frames[i];
-        if (frame->from == process && !frame->waits) {
+        if (frame->from == process && !frame->waits && frame->unsent_bytes == 0) {
             tn__world_plan_frame(world, frame, frame->plan.at + span);
         }
     }
@@ -349,7 +350,9 @@ static void report(void *context, uint64_t of)
         is_heard(faults, to, from)) {
         tn__crash_answered(known, to, crash.is_free);
     }
-    tn__faults_wake(faults, tn__faults_span(faults, faults->options.delay_ns), report, of);
+    tn_time distance = faults->world->conditions.of[from].distance_ns[to];
+    tn__faults_wake(faults, distance + tn__faults_span(faults, faults->options.delay_ns), report,
+                    of);
 }
 
 void tn__faults_reporter_begin(struct tn__faults *faults, uint32_t of, uint64_t restart_word)

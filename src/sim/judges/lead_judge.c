@@ -14,6 +14,9 @@
  * kept up for two lease times". */
 #define AFTERMATH_LEASES 4U
 
+/* A slow uplink needs so many lease times to send the long value of a trial to all followers. */
+#define TRANSFER_LEASES 8U
+
 struct trial {
     struct tn__world *world;
     struct tn__log_judge *judge;
@@ -259,18 +262,21 @@ struct writer {
     uint32_t process;
     tn_time unit_ns; /* L */
     tn_time next_at;
-    uint64_t name; /* of its last command */
+    uint64_t name;       /* of its last command */
+    uint32_t more_bytes; /* its next value is so much longer than the others */
 };
 
 static void write_and_poll(const struct trial *trial, struct writer *writer)
 {
     struct tn__world *world = trial->world;
     if (world->now >= writer->next_at) {
-        const struct tn__log_operation operation = {.group = trial->group,
-                                                    .kind = TN_LOG_OPERATION_COMMAND,
-                                                    .command = {.kind = TN_LOG_COMMAND_ADD,
-                                                                .argument = 1,
-                                                                .padding = TN_FAULTS_SHORT_BYTES}};
+        const struct tn__log_operation operation = {
+            .group = trial->group,
+            .kind = TN_LOG_OPERATION_COMMAND,
+            .command = {.kind = TN_LOG_COMMAND_ADD,
+                        .argument = 1,
+                        .padding = TN_FAULTS_SHORT_BYTES + writer->more_bytes}};
+        writer->more_bytes = 0;
         writer->name = tn__log_judge_called(trial->judge, &operation);
         const struct tn__log_command command =
             tn__log_judge_operation(trial->judge, writer->name)->command;
@@ -368,7 +374,13 @@ static void try_sound_leader(const struct trial *trial, uint32_t leader, struct 
 static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
 {
     const enum tn__fault faults[] = {TN_FAULT_DISK_HANGS, TN_FAULT_LOSES_LONG, TN_FAULT_JAMMED};
+    const enum tn__fault slow[] = {TN_FAULT_SLOW_WRITES, TN_FAULT_SLOW_UPLINK,
+                                   TN_FAULT_SLOW_UPLINK};
     uint32_t level = tn__replica_level(trial->world->processes[leader].replica);
+    if (trial->times.tries_slow && level == TN_FEATURE_LEVEL &&
+        tn__random_below(&trial->world->random, 4) != 0) {
+        return slow[tn__random_below(&trial->world->random, 3)];
+    }
     return faults[tn__random_below(&trial->world->random, level >= TN_FEATURE_GIVING_WAY ? 3 : 1)];
 }
 
@@ -377,6 +389,24 @@ static bool has_spare_voter(const struct trial *trial, uint32_t leader)
 {
     tn_member_set voters = tn__world_log_status(trial->world, leader, trial->group).voters;
     return tn__quorum_reached(voters & ~trial->world->lasting & ~tn__member_bit(leader), voters);
+}
+
+/* Make the process sick. A slow uplink or disk must hold up the writer for longer than the bound of
+ * S4, or the leader need not give way. */
+static void impose(const struct trial *trial, enum tn__fault fault, uint32_t process,
+                   struct writer *writer)
+{
+    struct tn__member_conditions *own = &trial->world->conditions.of[process];
+    tn__faults_impose(trial->faults, fault, process);
+    if (fault == TN_FAULT_SLOW_UPLINK) {
+        uint32_t followers =
+            tn__members_in(tn__world_log_status(trial->world, process, trial->group).voters) - 1;
+        own->uplink_rate = own->uplink_rate * trial->times.lease_ns / writer->unit_ns;
+        writer->more_bytes = (uint32_t)(TRANSFER_LEASES * own->uplink_rate * writer->unit_ns /
+                                        TN_SECOND / followers);
+    } else if (fault == TN_FAULT_SLOW_WRITES) {
+        own->write_ns = tn__larger(own->write_ns, 3 * writer->unit_ns);
+    }
 }
 
 static void try_sickness(const struct trial *trial)
@@ -394,11 +424,11 @@ static void try_sickness(const struct trial *trial)
     enum tn__fault fault = pick_sickness(trial, leader);
     uint64_t kind = has_best_priority(trial, leader) ? tn__random_below(&world->random, 3) : 0;
     if (kind == 0 && has_spare_voter(trial, leader)) {
-        tn__faults_impose(trial->faults, fault, leader);
+        impose(trial, fault, leader, &writer);
         try_sick_leader(trial, leader, &writer);
         tn__faults_lift(trial->faults, fault, leader);
     } else if (kind == 1 && has_spare_voter(trial, leader)) {
-        tn__faults_impose(trial->faults, fault, writer.process);
+        impose(trial, fault, writer.process, &writer);
         try_sound_leader(trial, leader, &writer, "one follower is sick");
         tn__faults_lift(trial->faults, fault, writer.process);
     } else if (kind == 2) {
@@ -451,7 +481,7 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
         .times = *times};
     await_aftermath(&trial, healed_at);
     await_acceptors(world, times->lease_ns);
-    if (tn__random_below(&world->random, 2) == 0) {
+    if (tn__random_below(&world->random, times->tries_slow ? 4 : 2) == 0) {
         try_stuck(&trial);
     } else {
         try_sickness(&trial);

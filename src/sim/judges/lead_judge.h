@@ -29,6 +29,7 @@ struct tn__lead_times {
     tn_time election_ns;
     tn_time attempt_ns; /* two round trips: one attempt to get the leader lease */
     tn_time timeout_ns; /* the election timeout of a free group */
+    bool tries_slow;    /* the sickness may also be a slow disk or a slow uplink */
 };
 
 /* Run a random trial in a random group (replicated log), if that has a leader and a second voter

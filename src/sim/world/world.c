@@ -115,7 +115,7 @@ void tn__world_plan(struct tn__world *world, struct tn__world_plan *plan, tn_tim
         *plan = (struct tn__world_plan){.at = at, .number = number};
     }
     if (number != 0) {
-        push(world, (struct tn__world_entry){at, number, plan, happen, context, word});
+        push(world, (struct tn__world_entry){at, number, plan, happen, context, word, false});
     }
 }
 
@@ -123,6 +123,13 @@ void tn__world_wake(struct tn__world *world, tn_time at, tn__happening *happen, 
                     uint64_t word)
 {
     tn__world_plan(world, NULL, at, happen, context, word);
+}
+
+void tn__world_wake_uncounted(struct tn__world *world, tn_time at, tn__happening *happen,
+                              void *context, uint64_t word)
+{
+    tn_assert(at >= world->now);
+    push(world, (struct tn__world_entry){at, ++world->numbers, NULL, happen, context, word, true});
 }
 
 bool tn__world_step(struct tn__world *world, tn_time until)
@@ -136,7 +143,7 @@ bool tn__world_step(struct tn__world *world, tn_time until)
                 *entry.plan = (struct tn__world_plan){0};
             }
             entry.happen(entry.context, entry.word);
-            world->events++;
+            world->events += entry.is_uncounted ? 0 : 1;
             return true;
         }
     }

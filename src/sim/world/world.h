@@ -44,6 +44,7 @@
 #include "replica/replica.h"
 #include "service/etcd_witness.h"
 #include "sim/rare_states.h"
+#include "sim/world/conditions.h"
 #include "sim/world/machines.h"
 #include "sim/world/sim_disk.h"
 #include "store/node_file.h"
@@ -158,17 +159,18 @@ struct tn__world_frame {
     uint32_t from;
     uint32_t to;
     uint32_t bytes_count;
-    uint8_t kind;   /* of the first message */
-    bool of_lease;  /* a frame of the lease machine; else of logs */
-    bool is_bulk;   /* it travels over the bulk connection */
-    bool damaged;   /* its bytes were changed: no receiver may accept it */
-    bool foreign;   /* it must not be taken, whole as it is */
-    bool accepted;  /* its receiver accepted the run that has sent it */
-    bool waits;     /* it has arrived at a paused process */
-    bool is_held;   /* a story's: only a command with the word `held` reaches it */
-    bool is_meant;  /* likewise: by the command at hand */
-    uint32_t arrow; /* likewise: of its drawing, + 1; 0: it is not drawn */
-    uint8_t *bytes; /* with room for as much again, as frames may arrive in one piece */
+    uint32_t unsent_bytes; /* not 0: it waits for the bandwidth of its link, and has no plan yet */
+    uint8_t kind;          /* of the first message */
+    bool of_lease;         /* a frame of the lease machine; else of logs */
+    bool is_bulk;          /* it travels over the bulk connection */
+    bool damaged;          /* its bytes were changed: no receiver may accept it */
+    bool foreign;          /* it must not be taken, whole as it is */
+    bool accepted;         /* its receiver accepted the run that has sent it */
+    bool waits;            /* it has arrived at a paused process */
+    bool is_held;          /* a story's: only a command with the word `held` reaches it */
+    bool is_meant;         /* likewise: by the command at hand */
+    uint32_t arrow;        /* likewise: of its drawing, + 1; 0: it is not drawn */
+    uint8_t *bytes;        /* with room for as much again, as frames may arrive in one piece */
 };
 
 /* What is asked of a plan of faults; each may be NULL. They make no turn. */
@@ -183,6 +185,8 @@ struct tn__world_hooks {
                     struct tn__sim_disk_plan *faults);
     /* Is the link between two members cut, in one direction or both? No greeting crosses it. */
     bool (*are_parted)(void *context, uint32_t member, uint32_t other);
+    /* A process has got a new connection to a peer. */
+    void (*connected)(void *context, uint32_t process, uint32_t peer);
     /* Has the disk of the process no free space? */
     bool (*is_disk_full)(void *context, uint32_t process);
 };
@@ -455,6 +459,7 @@ struct tn__world_entry {
     tn__happening *happen;
     void *context;
     uint64_t word;
+    bool is_uncounted; /* it does not count in `events` */
 };
 
 struct tn__world {
@@ -479,7 +484,8 @@ struct tn__world {
     uint32_t keys[TN_WORLD_GROUPS_MAX]; /* the newest ones that are founded */
     tn_member_set lasting;   /* processes whose fault never ends; the plan of faults writes it */
     tn_member_set bad_links; /* processes whose links are bad for ever, or in a trial */
-    uint32_t unfoundable;    /* the groups whose founders can't found them, a bit each */
+    struct tn__conditions conditions;
+    uint32_t unfoundable;   /* the groups whose founders can't found them, a bit each */
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
     uint32_t dropped_lists; /* these first names start without their list from now on */
     struct tn__obstacle admission;   /* of the last call of tn__world_admit() */
@@ -508,6 +514,9 @@ void tn__world_object(struct tn__world *world, uint32_t process, const char *rul
                       const char *format, ...) __attribute__((format(printf, 4, 5)));
 void tn__world_wake(struct tn__world *world, tn_time at, tn__happening *happen, void *context,
                     uint64_t word);
+/* The same for something that does not count as an event of the run, such as a measurement. */
+void tn__world_wake_uncounted(struct tn__world *world, tn_time at, tn__happening *happen,
+                              void *context, uint64_t word);
 /* The next event. False: there is none until then. */
 bool tn__world_step(struct tn__world *world, tn_time until);
 void tn__world_run(struct tn__world *world, tn_time until);
@@ -527,8 +536,8 @@ static inline bool tn__world_runs(const struct tn__world *world, uint32_t proces
     return tn__world_is_up(world, process) && !world->processes[process].is_paused;
 }
 
-/* Does the process stay dead, or keep bad links or a hanging or full disk, to the end of the run?
- * The judges ask no progress of it. */
+/* Does the process stay dead, or keep bad or slow links, or a hanging, full or slow disk, to the
+ * end of the run? The judges ask no progress of it. Both ends of a missing link count. */
 static inline bool tn__world_stays_faulty(const struct tn__world *world, uint32_t process)
 {
     return (world->lasting >> process & 1U) != 0;
@@ -628,6 +637,9 @@ struct tn__world_frame *tn__world_copy_frame(struct tn__world *world,
 void tn__world_drop_frame(struct tn__world *world, struct tn__world_frame *frame);
 /* It arrives now, and is gone (or waits, if the process is paused). */
 void tn__world_deliver_frame(struct tn__world *world, struct tn__world_frame *frame);
+/* The first `bytes` of a frame have arrived over the bulk connection. */
+void tn__world_show_part(struct tn__world *world, const struct tn__world_frame *frame,
+                         uint32_t bytes);
 /* The items of a frame; returns how many (0: it is damaged, or of logs). */
 uint32_t tn__world_frame_items(const struct tn__world *world, const struct tn__world_frame *frame,
                                struct tn_message *items, uint32_t room);
@@ -676,6 +688,11 @@ bool tn__world_greet(struct tn__world *world, uint32_t process, uint32_t peer);
 uint32_t tn__world_knowing(const struct tn__world *world, uint32_t process, uint64_t starts);
 /* Nothing if one of them is down, refuses the other, or is cut off from it. */
 void tn__world_connect(struct tn__world *world, uint32_t process, uint32_t peer);
+/* Is the process up, and does it count the peer as connected? */
+bool tn__world_is_connected(const struct tn__world *world, uint32_t process, uint32_t peer);
+/* A running process has measured a round trip to a connected peer, on its own clock. */
+void tn__world_round_trip(struct tn__world *world, uint32_t process, uint32_t peer,
+                          tn_time sample_ns);
 /* A running process closes its connection to a peer. False: it had none. */
 bool tn__world_end_connection(struct tn__world *world, uint32_t process, uint32_t peer);
 /* Each process sees which others have ended, and connects to those that it can. */

@@ -357,6 +357,21 @@ void tn__world_connect(struct tn__world *world, uint32_t index, uint32_t peer)
     }
     tn__replica_connected_bulk(process->replica, other->member, local, tn__sim_random(process));
     tn__sim_turn_end(process);
+    if (world->hooks.connected != NULL) {
+        world->hooks.connected(world->hooks.context, index, peer);
+    }
+}
+
+bool tn__world_is_connected(const struct tn__world *world, uint32_t index, uint32_t peer)
+{
+    return tn__world_is_up(world, index) && is_connected(&world->processes[index], peer);
+}
+
+void tn__world_round_trip(struct tn__world *world, uint32_t index, uint32_t peer, tn_time sample_ns)
+{
+    struct tn__world_process *process = &world->processes[index];
+    TN__GIVE(process, tn__replica_round_trip, peer, sample_ns);
+    tn__sim_turn_end(process);
 }
 
 bool tn__world_end_connection(struct tn__world *world, uint32_t index, uint32_t peer)
@@ -610,6 +625,15 @@ void tn__world_deliver_frame(struct tn__world *world, struct tn__world_frame *fr
         frame->waits = true;
     } else {
         deliver(process, frame);
+    }
+}
+
+void tn__world_show_part(struct tn__world *world, const struct tn__world_frame *frame,
+                         uint32_t bytes)
+{
+    const struct tn__world_process *process = &world->processes[frame->to];
+    if (tn__world_runs(world, frame->to) && is_connected(process, frame->from)) {
+        tn__replica_receiving(process->replica, frame->from, bytes, tn__sim_now(process));
     }
 }
 
