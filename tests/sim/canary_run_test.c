@@ -75,15 +75,27 @@ static void run_sabotaged(uint64_t seed, uint32_t nodes, const struct tn__simula
     tn__simulation_run(&request, result);
 }
 
+/* A single voter would need no frames. */
+static uint64_t find_seed_of_three_voters(void)
+{
+    struct tn__swarm_request request = {.nodes = 3, .workload = TN_WORKLOAD_LEASE};
+    struct tn__swarm swarm;
+    do {
+        request.seed++;
+        tn__swarm_draw(&request, &swarm);
+    } while (swarm.world.standby_count != 0);
+    return request.seed;
+}
+
 static void A_cluster_that_finds_no_owner_is_seen_by_liveness(void **state)
 {
     (void)state;
     enum tn__simulation_phase from = TN_SIMULATION_HEALED;
     struct tn__simulation_sabotage sabotage = {&from, stand_still};
     struct tn__simulation_result result;
-    run_sabotaged(5, 3, NULL, &result);
+    run_sabotaged(find_seed_of_three_voters(), 3, NULL, &result);
     assert_int_equal(result.violations.count, 0);
-    run_sabotaged(5, 3, &sabotage, &result);
+    run_sabotaged(find_seed_of_three_voters(), 3, &sabotage, &result);
     assert_int_equal(count_of(&result, "liveness"), 1);
     assert_int_equal(result.violations.count, 1);
 }
@@ -93,7 +105,7 @@ static void A_name_that_goes_round_is_seen_by_steady(void **state)
     (void)state;
     struct tn__simulation_sabotage sabotage = {NULL, pass_round};
     struct tn__simulation_result result;
-    run_sabotaged(5, 3, &sabotage, &result);
+    run_sabotaged(find_seed_of_three_voters(), 3, &sabotage, &result);
     assert_int_equal(count_of(&result, "steady"), 1);
     assert_int_equal(result.violations.count, 1);
 }
@@ -104,7 +116,7 @@ static void A_cluster_that_does_not_come_back_is_seen_by_restart(void **state)
     enum tn__simulation_phase from = TN_SIMULATION_RESTARTED;
     struct tn__simulation_sabotage sabotage = {&from, stand_still};
     struct tn__simulation_result result;
-    run_sabotaged(5, 3, &sabotage, &result);
+    run_sabotaged(find_seed_of_three_voters(), 3, &sabotage, &result);
     assert_int_equal(count_of(&result, "restart"), 1);
     assert_int_equal(result.violations.count, 1);
 }
