@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reaches no majority of the members"
-          description: "Locks can't be granted there, and the key-value store can't be written. Start the members that are down, or mend the network between them. Delete no data directory. See docs/guides/lost_quorum.md."
+          description: "Locks can't be granted there, and the key-value store can't be written. Start the missing ones, or repair the network. Delete no data directory. If a majority is lost for good, use tenure recover (docs/guides/lost_quorum.md)."
 
       - alert: TenureNoLeader
         expr: etcd_server_has_leader == 0
@@ -43,6 +43,14 @@ groups:
           summary: "a change of members, or a group without a quorum, needs an operator"
           description: "tenure status at {{ $labels.instance }} has the obstacle and the remedy."
 
+      - alert: TenureUnhealthy
+        expr: tenure_health_condition{name=~"failed|halted|out_of_date|alarm_corrupt|isolated|nothing_commits|other_cluster|bad_link|drops_writes"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the health condition {{ $labels.name }}"
+          description: "tenure status there has the reason and the remedy. See docs/reference/troubleshooting.md."
+
       - alert: TenureScrapeFails
         expr: up == 0 and on (job, instance) max_over_time(tenure_up_seconds[1d])
         for: 3m
@@ -73,7 +81,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} is full, so it stores no writes"
-          description: "Free space there; the member then goes on by itself. Restart no other member meanwhile."
+          description: "Free space there. Stop no other member until then. The member goes on by itself."
 
       - alert: TenureDiskLow
         expr: tenure_health_condition{name="disk_low"} > 0 or tenure_health_condition{name="disk_small"} > 0
@@ -89,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a state machine at {{ $labels.instance }} does not go on"
-          description: "It asks to execute the same value again and again."
+          description: "It asks to execute the same value again and again. Check this member's memory, disk and messages. If the other members go on, replace this one."
 
       - alert: TenureMembersDiffer
         expr: increase(tenure_log_diverged_total[10m]) > 0
@@ -127,14 +135,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} can't write its data directory"
-          description: "Is the disk full? The member goes on by itself when it can write."
+          description: "Check its disk. The member goes on by itself when it can write."
 
       - alert: TenureStoreFull
         expr: tenure_store_full == 1
         labels: {severity: critical}
         annotations:
           summary: "the key-value store is full"
-          description: "Clients can't write. Delete keys, then run tenure compact and tenure alarm disarm."
+          description: "Clients can't write, as the store has reached the limit of the member that tenure status names. Delete keys, or raise --quota-backend-bytes and the memory there. Then run: tenure compact; tenure alarm disarm."
 
       - alert: TenureStoreNearlyFull
         expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.9
@@ -165,7 +173,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a certificate or CA certificate of {{ $labels.instance }} expires within 30 days"
-          description: "The member's log names it, with its date. Put the new one in its place. See docs/guides/renew_certificates.md."
+          description: "Renew the file that this member's log names. See docs/guides/renew_certificates.md."
 
       - alert: TenureBackupFails
         expr: tenure_health_condition{name="backup"} > 0
@@ -173,11 +181,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the last scheduled backup of {{ $labels.instance }} has failed"
-          description: "The member's log has the reason."
+          description: "See the messages of this member."
 
       - alert: TenureAuditLogLosesLines
         expr: increase(tenure_audit_lost_lines_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "the audit log of {{ $labels.instance }} has lost lines"
-          description: "Its disk is full, slow or broken. The member's log has the reason."
+          description: "Check its disk. The member's log has the reason."

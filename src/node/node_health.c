@@ -92,7 +92,7 @@ void tn__node_health_tick(void *owner)
     }
     tn__node_group_members_tick(node);
     tn__node_health_report(node);
-    tn__node_log_troubles(node, &node->health.log);
+    tn__node_log_conditions(node, &node->health.log);
     node->greeting.hello.last_write = (struct tn__last_write){
         .slot = node->config.store ? 0 : tn__replica_last_slot(node->replica),
         .revision = node->front.context != NULL ? node->front.revision(node->front.context) : 0,

@@ -21,7 +21,7 @@
 
 #include <tenure/node.h>
 
-#include "node/node_troubles.h"
+#include "node/node_conditions.h"
 
 typedef void tn__node_on_failure(const char *reason, void *data);
 
@@ -50,7 +50,7 @@ void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now);
 struct tn__node_health {
     _Atomic bool backup_fails; /* set by the thread that writes scheduled backups */
     _Atomic uint64_t ticks; /* liveness counter: rises twice a second while the event loop runs */
-    struct tn__trouble_log log;
+    struct tn__condition_log log;
 };
 
 /* The periodic callback (on_tick) of the peer connections. It runs on the event loop's thread, and

@@ -42,19 +42,20 @@ void tn__etcd_wake_leader_waiters(struct tn__service *service)
 
 /* What an operator should look at. The alarms come last, with their members. Their texts are those
  * of etcd, which end with a blank. */
-static void list_errors(struct tn__etcd_call *call, const struct tn__facts *facts,
+static void list_errors(struct tn__etcd_call *call, const struct tn__facts *conditions,
                         const struct tn__etcd_alarm_response *alarms,
                         struct tn__etcd_status_response *response)
 {
-    size_t most = alarms->alarms.count + TN_FACTS_END;
+    size_t most = alarms->alarms.count + TN_CONDITIONS_END;
     response->errors.at = tn__arena_take(&call->arena, most * sizeof(response->errors.at[0]));
     if (response->errors.at == NULL) {
         return;
     }
-    for (enum tn__fact fact = 0; fact < TN_FACTS_END; fact++) {
-        if (facts->reasons[fact] != NULL &&
-            tn__fact_fails(fact, TN_PROBE_ERRORS, TN_ALARM_CORRUPT | TN_ALARM_NOSPACE)) {
-            response->errors.at[response->errors.count++] = tn__span_of(facts->reasons[fact]);
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
+        if (conditions->reasons[condition] != NULL &&
+            tn__condition_fails(condition, TN_PROBE_ERRORS, TN_ALARM_CORRUPT | TN_ALARM_NOSPACE)) {
+            response->errors.at[response->errors.count++] =
+                tn__span_of(conditions->reasons[condition]);
         }
     }
     for (size_t i = 0; i < alarms->alarms.count; i++) {
@@ -77,8 +78,8 @@ static void answer_status(struct tn__etcd_call *call)
     struct tn__kv_status store;
     struct tn__etcd_header header;
     struct tn__etcd_alarm_response alarms = {0};
-    struct tn__facts facts;
-    TN__HOST_WITH(call->service, health, &facts);
+    struct tn__facts conditions;
+    TN__HOST_WITH(call->service, health, &conditions);
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
     tn__kv_status(call->service->kv, &store);
@@ -103,9 +104,9 @@ static void answer_status(struct tn__etcd_call *call)
         .storage_version = tn__span_of(call->service->options.version.storage),
         .db_size_quota = quota < INT64_MAX ? (int64_t)quota : INT64_MAX,
         .downgrade_info = &no_downgrade,
-        .is_learner = facts.reasons[TN_FACT_NO_VOTER] != NULL,
+        .is_learner = conditions.reasons[TN_CONDITION_NO_VOTER] != NULL,
     };
-    list_errors(call, &facts, &alarms, &response);
+    list_errors(call, &conditions, &alarms, &response);
     tn__etcd_answer(call, &tn__etcd_status_response_type, &response);
 }
 
@@ -229,9 +230,9 @@ void tn__etcd_move_leader(struct tn__etcd_call *call)
 /* Health as gRPC knows it, which clients ask for before they choose a server. */
 static enum tn__etcd_health health_of(const struct tn__service *service)
 {
-    struct tn__facts facts;
-    TN__HOST_WITH(service, health, &facts);
-    bool is_healthy = tn__probe_fault(&facts, TN_PROBE_GRPC, 0) == NULL;
+    struct tn__facts conditions;
+    TN__HOST_WITH(service, health, &conditions);
+    bool is_healthy = tn__probe_fault(&conditions, TN_PROBE_GRPC, 0) == NULL;
     return is_healthy ? TN_ETCD_HEALTH_SERVING : TN_ETCD_HEALTH_NOT_SERVING;
 }
 

@@ -188,12 +188,11 @@ static void a_member_with_a_trouble_counts_as_absent(void **state)
     assert_int_equal(tn__replica_troubles(replica, 0), TN_TROUBLE_BACKUP);
     assert_false(may_stop(replica, 1)); /* c has not reported yet */
     assert_int_equal(report(replica, 1, 0, 0), TN_FRAME_FAULT_NONE);
-    const uint32_t warnings = TN_TROUBLE_BACKUP | TN_TROUBLE_CERTIFICATE | TN_TROUBLE_DISK_SMALL |
-                              TN_TROUBLE_DROPS_WRITES | TN_TROUBLE_BAD_LINK;
     for (uint32_t trouble = 1; trouble < TN_TROUBLES_END; trouble <<= 1) {
         if (trouble != TN_TROUBLE_UNKNOWN) {
             assert_int_equal(report(replica, 2, trouble, 0), TN_FRAME_FAULT_NONE);
-            assert_int_equal(may_stop(replica, 1), (trouble & warnings) != 0);
+            assert_int_equal(may_stop(replica, 1),
+                             (tn__troubles_effects(trouble) & TN_EFFECT_ABSENT) == 0);
             assert_true(may_stop(replica, 2));
         }
     }

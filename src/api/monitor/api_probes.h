@@ -1,11 +1,12 @@
 /*
- * A node's health endpoints: /livez, /readyz and /health. This file collects the node's status, and
- * etcd/probes.h decides which probes fail. The key-value store is started on first use, and a probe
+ * A node's health endpoints: /livez, /readyz and /health. etcd/probes.h decides which of them
+ * fail, from the conditions of api_conditions.h. The key-value store is started on first use, and a probe
  * does not count as a use. The probes run on the event loop's thread.
  */
 #ifndef TN_API_API_PROBES_H
 #define TN_API_API_PROBES_H
 
+#include "api/monitor/api_conditions.h"
 #include "etcd/probes.h"
 
 struct tn_node;
@@ -18,13 +19,6 @@ struct tn__api_probes {
     tn_time look_at;                 /* earliest time of the next tn__api_probes_look() poll */
     bool announces;                  /* etcd's "ready" log lines are still to be written */
 };
-
-/* Collect the node's current health conditions. TN_FACT_NO_READ (a linearizable read fails) is
- * never set here, because this function does not read from the store. */
-void tn__api_facts(struct tn__api *api, struct tn__facts *facts);
-
-/* Build the field `health` of the response to /v1/status. */
-struct json_t *tn__api_json_health(const struct tn__facts *facts);
 
 /* Is the request for /health, /livez or /readyz, or for a single check below the last two? */
 bool tn__api_is_probe(const struct tn__http_target *target);

@@ -100,15 +100,16 @@ static void write_certificates(struct tn__text *text, const struct tn__metrics *
 }
 
 /* A read is only tried by a probe. */
-static void write_health(struct tn__text *text, const struct tn__facts *facts)
+static void write_health(struct tn__text *text, const struct tn__facts *conditions)
 {
     value(text, "tenure_health", "0: ok, 1: a warning, 2: this member can't serve",
-          tn__health_verdict(facts));
+          tn__conditions_verdict(conditions));
     head(text, "tenure_health_condition", "1: this condition holds");
-    for (enum tn__fact fact = 0; fact < TN_FACTS_END; fact++) {
-        if (fact != TN_FACT_NO_READ && tn__fact_verdict(fact) != TN_VERDICT_OK) {
-            tn__text_add(text, "tenure_health_condition{name=\"%s\"} %d\n", tn__fact_name(fact),
-                         facts->reasons[fact] != NULL);
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
+        const struct tn__condition_row *row = tn__condition_row(condition);
+        if (condition != TN_CONDITION_NO_READ && row->message != NULL && !row->is_normal) {
+            tn__text_add(text, "tenure_health_condition{name=\"%s\"} %d\n", row->name,
+                         conditions->reasons[condition] != NULL);
         }
     }
 }

@@ -42,10 +42,10 @@ static bool is_error(const char *message, enum tn__etcd_error error)
 static void refuse_unchecked(struct tn__connection *connection, bool changes_cluster,
                              const char *message)
 {
-    struct tn__facts facts;
-    tn__api_facts(connection->api, &facts);
-    const char *fault = facts.reasons[TN_FACT_DISK_FULL];
-    fault = fault != NULL ? fault : facts.reasons[TN_FACT_STUCK];
+    struct tn__facts conditions;
+    tn__api_conditions(connection->api, &conditions);
+    const char *fault = conditions.reasons[TN_CONDITION_DISK_FULL];
+    fault = fault != NULL ? fault : conditions.reasons[TN_CONDITION_STUCK];
     if (fault != NULL) {
         tn__api_fail(connection, changes_cluster ? TN_API_ERROR_CONFLICT : TN_API_ERROR_NO_QUORUM,
                      NULL, "this member can't check the client's rights (%s). Use another member",

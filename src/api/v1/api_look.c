@@ -220,15 +220,15 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "witness", json_boolean(config->is_witness));
     json_object_set_new(body, "out_of_date", json_boolean(status->out_of_date));
     json_object_set_new(body, "removed", json_boolean(status->removed));
-    struct tn__facts facts;
+    struct tn__facts conditions;
     struct tn__api_changes changes;
-    tn__api_facts(api, &facts);
-    tn__api_gather_changes(api->node, &changes, &facts);
-    const char *fault = tn__probe_fault(&facts, TN_PROBE_NOT_READY, 0);
+    tn__api_conditions(api, &conditions);
+    tn__api_gather_changes(api->node, &changes, &conditions);
+    const char *fault = tn__probe_fault(&conditions, TN_PROBE_NOT_READY, 0);
     if (fault != NULL) {
         json_object_set_new(body, "not_ready", json_string(fault));
     }
-    json_object_set_new(body, "health", tn__api_json_health(&facts));
+    json_object_set_new(body, "health", tn__api_json_health(&conditions));
     json_object_set_new(body, "configuration", json_integer(status->lease.configuration));
     json_object_set_new(body, "restart_word", json_string(word));
     json_object_set_new(body, "ceiling",
@@ -330,9 +330,9 @@ void tn__api_page(struct tn__api_call *call)
     char bytes[1024];
     char cluster[3 * TN_NAME_BYTES_MAX + 1];
     struct tn__text text;
-    struct tn__facts facts;
-    tn__api_facts(call->api, &facts);
-    const char *fault = tn__probe_fault(&facts, TN_PROBE_NOT_READY, 0);
+    struct tn__facts conditions;
+    tn__api_conditions(call->api, &conditions);
+    const char *fault = tn__probe_fault(&conditions, TN_PROBE_NOT_READY, 0);
     (void)tn__plain_escape(status->cluster, strlen(status->cluster), cluster, sizeof(cluster));
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__text_add(&text,
@@ -372,14 +372,14 @@ void tn__api_metrics(struct tn__api_call *call)
     if (call->api->store != NULL) {
         tn__etcd_metrics_gather(&etcd, call->api->store);
     }
-    struct tn__facts facts;
+    struct tn__facts conditions;
     struct tn__api_changes changes;
-    tn__api_facts(call->api, &facts);
-    tn__api_gather_changes(call->api->node, &changes, &facts);
+    tn__api_conditions(call->api, &conditions);
+    tn__api_gather_changes(call->api->node, &changes, &conditions);
     memcpy(groups.obstacles, changes.pending.by_obstacle, sizeof(groups.obstacles));
     const struct tn__audit_status audit = tn__audit_file_status(call->api->audit);
     struct tn__metrics metrics = {
-        .facts = &facts,
+        .facts = &conditions,
         .status = status,
         .latencies = tn__replica_latencies(tn__node_replica_of(call->api->node)),
         .groups = &groups,

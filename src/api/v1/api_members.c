@@ -37,8 +37,8 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
     if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
         uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), (uint32_t)place);
         json_t *names = json_array();
-        for (uint32_t left = troubles; left != 0; left &= ~tn__trouble_worst(left)) {
-            json_array_append_new(names, json_string(tn__trouble_name(left)));
+        for (uint32_t left = troubles; left != 0; left &= ~tn__troubles_worst(left)->trouble) {
+            json_array_append_new(names, json_string(tn__troubles_worst(left)->name));
         }
         json_object_set_new(shown, "troubles", names);
     }

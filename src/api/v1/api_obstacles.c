@@ -26,14 +26,14 @@ json_t *tn__api_json_obstacle(const struct tn_node *node, struct tn__obstacle ob
 }
 
 void tn__api_gather_changes(const struct tn_node *node, struct tn__api_changes *changes,
-                            struct tn__facts *facts)
+                            struct tn__facts *conditions)
 {
     tn__node_pending_changes(node, &changes->pending);
     if (changes->pending.list[0].is_blocked) {
         struct tn__text text;
         tn__text_init(&text, changes->warning, sizeof(changes->warning));
         tn__node_add_pending_change(node, &changes->pending.list[0], &text);
-        facts->reasons[TN_FACT_OBSTACLE] = changes->warning;
+        tn__conditions_note(conditions, TN_CONDITION_OBSTACLE, TN_FIGURES(changes->warning));
     }
 }
 

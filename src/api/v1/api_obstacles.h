@@ -26,7 +26,7 @@ struct tn__api_changes {
 /* Collect the pending changes, and add their warning to `facts`, which then points into `changes`.
  * The probes do not call this: it visits each group, and a warning fails no probe. */
 void tn__api_gather_changes(const struct tn_node *node, struct tn__api_changes *changes,
-                            struct tn__facts *facts);
+                            struct tn__facts *conditions);
 
 /* The field `changes` of /v1/status. */
 json_t *tn__api_json_changes(const struct tn_node *node, const struct tn__pending_changes *pending);

@@ -338,9 +338,9 @@ static int hand_over(void *context, tn_node_id successor)
     return tn__node_group_hand_over(node_of(context), TN_STORE_GROUP, successor);
 }
 
-static void collect_health(void *context, struct tn__facts *facts)
+static void collect_health(void *context, struct tn__facts *conditions)
 {
-    tn__api_facts(((const struct tn__etcd_store *)context)->api, facts);
+    tn__api_conditions(((const struct tn__etcd_store *)context)->api, conditions);
 }
 
 enum tn__calling tn__etcd_calling(struct tn__etcd_store *store)

@@ -1,6 +1,7 @@
 /* See free_space.h. */
 #include "replica/durable/free_space.h"
 
+#include "base/conditions.h"
 #include "base/numbers.h"
 
 /* A witness frees its files a few seconds after it has dropped their values. */
@@ -32,8 +33,8 @@ void tn__free_space_update(struct tn__free_space *space, uint64_t free_bytes,
         space->small_at = now + FREEING_NS;
     }
     bool is_small = space->small_at != 0 && now >= space->small_at;
-    space->level = free_bytes < least                  ? TN_SPACE_FULL
-                   : free_bytes < needs->segment_bytes ? TN_SPACE_LOW
-                   : is_small                          ? TN_SPACE_SMALL
-                                                       : TN_SPACE_ENOUGH;
+    space->trouble = free_bytes < least                  ? TN_TROUBLE_DISK_FULL
+                     : free_bytes < needs->segment_bytes ? TN_TROUBLE_DISK_LOW
+                     : is_small                          ? TN_TROUBLE_DISK_SMALL
+                                                         : 0;
 }

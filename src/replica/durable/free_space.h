@@ -2,7 +2,7 @@
  *
  * The WAL is preallocated, and a resting witness writes almost nothing. So a failed write shows a
  * full disk too late: when the member is needed. The result is reported as a health problem
- * (peers/health.h). It never stops a write. */
+ * (base/conditions.h). It never stops a write. */
 #ifndef TN_REPLICA_FREE_SPACE_H
 #define TN_REPLICA_FREE_SPACE_H
 
@@ -19,13 +19,6 @@
 /* The file system does not report its free space, or it was not measured yet. */
 #define TN_SPACE_UNKNOWN UINT64_MAX
 
-enum tn__space_level {
-    TN_SPACE_ENOUGH = 0,
-    TN_SPACE_SMALL, /* a witness would be LOW before its log reaches the bound (X5) */
-    TN_SPACE_LOW,   /* the next segment of the WAL would not fit */
-    TN_SPACE_FULL,  /* also if the rest of a checkpoint, whose copy has failed, would not fit */
-};
-
 struct tn__space_needs {
     uint64_t segment_bytes; /* of the WAL */
     uint64_t copy_bytes;    /* that a failed copy of a checkpoint still has to write, at least */
@@ -34,10 +27,14 @@ struct tn__space_needs {
 
 /* Starts zeroed. */
 struct tn__free_space {
-    enum tn__space_level level;
+    /* 0 if there is enough space, or one of the troubles
+     *   DISK_FULL   also if the rest of a checkpoint, whose copy has failed, would not fit
+     *   DISK_LOW    the next segment of the WAL would not fit
+     *   DISK_SMALL  a witness would be low before its log reaches the bound (X5) */
+    uint32_t trouble;
     uint64_t free_bytes;   /* as last measured */
-    uint64_t wanted_bytes; /* the level would be ENOUGH with so many */
-    tn_time small_at;      /* the level is SMALL from then on; 0: there is enough space */
+    uint64_t wanted_bytes; /* so many would be enough */
+    tn_time small_at;      /* the disk is small from then on; 0: there is enough space */
 };
 
 /* The free bytes that count for tn__free_space_update(), given the file system's free inodes. */

@@ -16,7 +16,7 @@ static bool has_state(const struct tn__replica_group *group, const struct tn_log
                status->state != TN_LOG_STATE_BEHIND &&
                tn__log_witnesses_ahead(group->log, &unheard) == 0;
     }
-    uint32_t lacks = TN_TROUBLE_DAMAGED | TN_TROUBLE_BEHIND;
+    uint32_t lacks = tn__troubles_with(TN_EFFECT_NO_COPY);
     return (replica->frames.connected[TN_CHANNEL_CONTROL] >> member & 1U) != 0 &&
            (tn__replica_troubles(replica, member) & lacks) == 0;
 }

@@ -76,15 +76,12 @@ void tn__replica_free_space(struct tn__replica *replica, uint64_t free_bytes,
 
 static uint32_t find_own_troubles(const struct tn__replica *replica)
 {
-    static const uint32_t of_space[] = {[TN_SPACE_SMALL] = TN_TROUBLE_DISK_SMALL,
-                                        [TN_SPACE_LOW] = TN_TROUBLE_DISK_LOW,
-                                        [TN_SPACE_FULL] = TN_TROUBLE_DISK_FULL};
     struct tn_lease_status lease = {0};
     if (replica->lease != NULL) {
         tn_lease_status(replica->lease, replica->now, &lease);
     }
     return replica->health.of_world | find_troubles_of_logs(replica) |
-           of_space[replica->health.space.level] |
+           replica->health.space.trouble |
            (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
            (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : 0) |
            (tn__replica_bad_links(replica) != 0 ? TN_TROUBLE_BAD_LINK : 0) |
@@ -151,7 +148,7 @@ uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
     bool hangs = batch != 0 && batch == replica->health.awaited_batch &&
                  tn__stall_hangs(&replica->health.stall, replica->now, lease_ns);
     bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
-                     replica->health.space.level == TN_SPACE_FULL || hangs;
+                     replica->health.space.trouble == TN_TROUBLE_DISK_FULL || hangs;
     return (is_faulty ? TN_DISK_FAULTY : 0) |
            (tn__replica_is_fragile(replica) ? TN_DISK_FRAGILE : 0);
 }

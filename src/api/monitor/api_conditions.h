@@ -1,0 +1,26 @@
+/* Finds the health conditions (base/conditions.h) of a node that serves clients: those of
+ * node/node_conditions.h, and those of the client port and the key-value store. The functions run
+ * on the event loop's thread. */
+#ifndef TN_API_API_CONDITIONS_H
+#define TN_API_API_CONDITIONS_H
+
+#include <tenure/types.h>
+
+#include "base/conditions.h"
+
+struct tn__api;
+
+/* Collect the conditions that hold now. TN_CONDITION_NO_READ is never among them, because this
+ * function does not read from the store. */
+void tn__api_conditions(struct tn__api *api, struct tn__facts *conditions);
+
+/* Build the field `health` of the response to /v1/status. */
+struct json_t *tn__api_json_health(const struct tn__facts *conditions);
+
+/* Update the watch of the store's commits. Returns true if they have stalled. */
+bool tn__api_watch_commits(struct tn__api *api, tn_time now);
+
+/* Is the key-value store open, and has its first leader been elected? */
+bool tn__api_has_had_leader(const struct tn__api *api);
+
+#endif

@@ -1,0 +1,251 @@
+/* See node_conditions.h. */
+#define _GNU_SOURCE
+#include "node/node_conditions.h"
+
+#include <stdio.h>
+
+#include "node/disk/node_store_fault.h"
+#include "node/group/group_name.h"
+#include "node/group/node_group_halt.h"
+#include "node/node_internal.h"
+#include "replica/apply/executor.h"
+#include "replica/members/replica_copies.h"
+#include "replica/peers/replica_health.h"
+#include "replica/replica_give_way.h"
+
+/* Free space may cross a threshold many times a minute. */
+#define REPEAT_NS (60 * TN_SECOND)
+
+#define MIB (1ULL << 20)
+
+struct member_names {
+    char text[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + sizeof(" or "))];
+};
+
+static struct member_names names_of(const struct tn_node *node, tn_member_set members,
+                                    const char *separator)
+{
+    struct member_names names;
+    struct tn__text text;
+    tn__text_init(&text, names.text, sizeof(names.text));
+    for (; members != 0; members &= members - 1) {
+        tn__text_add(&text, "%s%s", text.length > 0 ? separator : "",
+                     node->config.members[__builtin_ctz(members)].name);
+    }
+    return names;
+}
+
+/* `cause` NULL: the condition does not hold. */
+static void note_cause(struct tn__facts *conditions, enum tn__condition condition,
+                       const char *cause)
+{
+    if (cause != NULL) {
+        tn__conditions_note(conditions, condition, TN_FIGURES(cause));
+    }
+}
+
+/* ---- This member's troubles ------------------------------------------------------------------ */
+
+static void note_stuck(const struct tn__replica *replica, struct tn__facts *conditions)
+{
+    const struct tn__replica_group *group = tn__replica_stuck_group(replica);
+    char index[32];
+    char time[32];
+    if (group == NULL) {
+        return;
+    }
+    snprintf(index, sizeof(index), "log index %llu",
+             (unsigned long long)tn__executor_executed(group->executor) + 1);
+    snprintf(time, sizeof(time), "%llu s", (unsigned long long)(TN_EXECUTOR_STUCK_NS / TN_SECOND));
+    tn__conditions_note(conditions, TN_CONDITION_STUCK,
+                        TN_FIGURES(tn__group_name(group->id & TN_GROUP_ID_MAX).text, index, time));
+}
+
+/* What is left on a disk that is full or nearly full, and what to free. */
+struct shortage {
+    char left[48];
+    char remedy[128];
+};
+
+static unsigned long long missing_mib(const struct tn__free_space *space)
+{
+    return (space->wanted_bytes - space->free_bytes + MIB - 1) / MIB;
+}
+
+static struct shortage find_shortage(const struct tn_node *node, uint32_t own)
+{
+    const struct tn__node_config *config = &node->config;
+    const struct tn__free_space *space = &node->replica->health.space;
+    const unsigned long long inodes = atomic_load(&node->file_writer.free_inodes);
+    struct shortage shortage = {.remedy = "delete other files there, or enlarge the file system"};
+    /* XFS makes inodes from its free bytes, so a lack of bytes comes first. */
+    if (inodes < TN_SPACE_LOW_INODES &&
+        atomic_load(&node->file_writer.free_bytes) >= config->log_segment_bytes) {
+        snprintf(shortage.left, sizeof(shortage.left), ", with %llu inodes left", inodes);
+        return shortage;
+    }
+    /* The size of the data is not known before it arrives, so the wanted space leaves it out. */
+    bool is_voter = (tn__roster_voters(&config->roster) >> config->self & 1U) != 0;
+    bool may_fetch = !config->is_witness && (!is_voter || (own & TN_TROUBLE_BEHIND) != 0);
+    snprintf(shortage.left, sizeof(shortage.left), ", with %llu MiB left",
+             (unsigned long long)(space->free_bytes / MIB));
+    snprintf(shortage.remedy, sizeof(shortage.remedy), "free at least %llu MiB more%s",
+             missing_mib(space),
+             may_fetch ? ", plus room for the data that it has yet to fetch" : "");
+    return shortage;
+}
+
+/* A full member with a full disk serves until its WAL has no room. A witness exists to store what
+ * may come, so it fails at once. DISK_LOW also holds while the disk is full. */
+static void note_space(const struct tn_node *node, uint32_t own, struct tn__facts *conditions)
+{
+    const struct tn__free_space *space = &node->replica->health.space;
+    bool is_full = space->trouble == TN_TROUBLE_DISK_FULL;
+    bool fails = tn__replica_waits_for_space(node->replica) ||
+                 ((own & TN_TROUBLE_DISK_FULL) != 0 && node->config.is_witness);
+    if (is_full || space->trouble == TN_TROUBLE_DISK_LOW) {
+        const struct shortage shortage = find_shortage(node, own);
+        tn__conditions_note(conditions, TN_CONDITION_DISK_LOW,
+                            TN_FIGURES(is_full ? "full" : NULL, shortage.left, shortage.remedy));
+        if (fails) {
+            tn__conditions_note(conditions, TN_CONDITION_DISK_FULL,
+                                TN_FIGURES(shortage.left, shortage.remedy));
+        }
+    } else if (fails) {
+        tn__conditions_note(conditions, TN_CONDITION_DISK_FULL, NULL);
+    }
+    if (space->trouble == TN_TROUBLE_DISK_SMALL) {
+        char missing[32];
+        snprintf(missing, sizeof(missing), "%llu MiB more", missing_mib(space));
+        tn__conditions_note(conditions, TN_CONDITION_DISK_SMALL, TN_FIGURES(missing));
+    }
+}
+
+/* First note the troubles that have figures. Each other one gets the plain words of its row. */
+static void note_troubles(const struct tn_node *node, struct tn__facts *conditions)
+{
+    uint32_t own = tn__replica_troubles(node->replica, node->config.self);
+    note_cause(conditions, TN_CONDITION_HALTED, tn__node_halt_fault(node));
+    note_cause(conditions, TN_CONDITION_DISK_FAULT, tn__node_disk_fault(node));
+    note_space(node, own, conditions);
+    note_stuck(node->replica, conditions);
+    if ((own & TN_TROUBLE_BAD_LINK) != 0) {
+        note_cause(conditions, TN_CONDITION_BAD_LINK,
+                   names_of(node, tn__replica_bad_links(node->replica), ", ").text);
+    }
+    /* A member reports these in more states than it shows them in: see their rows. */
+    own &= ~(uint32_t)(TN_TROUBLE_HALTED | TN_TROUBLE_DISK_FAULT | TN_TROUBLE_DISK_FULL |
+                       TN_TROUBLE_RESTART_WAIT);
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
+        const struct tn__condition_row *row = tn__condition_row(condition);
+        if ((own & row->trouble) != 0 && row->message != NULL &&
+            conditions->reasons[condition] == NULL) {
+            tn__conditions_note(conditions, condition, NULL);
+        }
+    }
+}
+
+void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_log *log)
+{
+    struct tn__facts conditions = {0};
+    note_troubles(node, &conditions);
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
+        const struct tn__condition_row *row = tn__condition_row(condition);
+        bool holds = row->level != 0 && conditions.reasons[condition] != NULL;
+        if (holds && !log->is_logged[condition] && node->now >= log->quiet_until[condition]) {
+            log->is_logged[condition] = true;
+            log->quiet_until[condition] = node->now + REPEAT_NS;
+            tn__node_log(node, (enum tn_level)row->level, "%s", conditions.reasons[condition]);
+        } else if (!holds && log->is_logged[condition]) {
+            log->is_logged[condition] = false;
+            if (row->ended != NULL) {
+                tn__node_log(node, TN_LEVEL_INFO, "%s", row->ended);
+            }
+        }
+    }
+}
+
+/* ---- The other members ----------------------------------------------------------------------- */
+
+static void note_members(const struct tn_node *node, struct tn__facts *conditions)
+{
+    const struct tn__node_config *config = &node->config;
+    tn_member_set connected = tn__replica_view(node->replica).connected;
+    tn_member_set away = 0;
+    char bytes[512];
+    struct tn__text troubled;
+    tn__text_init(&troubled, bytes, sizeof(bytes));
+    for (uint32_t i = 0; i < config->members_count; i++) {
+        if (i == config->self || config->ids[i] == 0) {
+            continue;
+        }
+        const struct tn__condition_row *worst =
+            tn__troubles_worst(tn__replica_troubles(node->replica, i));
+        if ((connected >> i & 1U) == 0) {
+            away |= (tn_member_set)1 << i;
+        } else if (worst != NULL) {
+            tn__text_add(&troubled, "%s%s %s", troubled.length == 0 ? "" : "; ",
+                         config->members[i].name, worst->of_member);
+        }
+    }
+    note_cause(conditions, TN_CONDITION_MEMBER_AWAY,
+               away != 0 ? names_of(node, away, ", ").text : NULL);
+    note_cause(conditions, TN_CONDITION_MEMBER_TROUBLE, troubled.length > 0 ? bytes : NULL);
+    if (!tn__replica_has_quorum(node->replica)) {
+        away &= tn__roster_voters(&config->roster);
+        tn__conditions_note(conditions, TN_CONDITION_NO_MAJORITY,
+                            TN_FIGURES(away != 0 ? names_of(node, away, " and ").text : NULL));
+    }
+}
+
+/* X5. Without witnesses each majority has the state, and a missing member is warning enough. */
+static void note_copies(const struct tn_node *node, struct tn__facts *conditions)
+{
+    if (node->config.roster.witnesses == 0) {
+        return;
+    }
+    const struct tn__copies copies = tn__replica_fewest_copies(node->replica);
+    uint32_t group = copies.group & TN_GROUP_ID_MAX;
+    /* A member that is cut off does not know what the others have written since. */
+    bool knows_copies = conditions->reasons[TN_CONDITION_NO_MAJORITY] == NULL;
+    if (copies.awaited != 0) {
+        tn__conditions_note(
+            conditions, TN_CONDITION_NO_COPY,
+            TN_FIGURES(tn__group_name(group).text, names_of(node, copies.awaited, " or ").text));
+    } else if (__builtin_popcount(copies.holders) == 1 && knows_copies) {
+        tn__conditions_note(
+            conditions, TN_CONDITION_ONE_COPY,
+            TN_FIGURES(tn__group_name(group).text, names_of(node, copies.holders, "").text));
+    }
+    /* The probes then give this reason, and not its consequence, that there is no leader. */
+    if (copies.awaited != 0 && group == TN_STORE_GROUP && !node->config.is_witness) {
+        conditions->reasons[TN_CONDITION_CATCHING_UP] = conditions->reasons[TN_CONDITION_NO_COPY];
+    }
+}
+
+void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__facts *conditions)
+{
+    struct tn_lease_status lease;
+    tn_lease_status(node->lease, now, &lease);
+    note_cause(conditions, TN_CONDITION_FAILED, node->failure.reason);
+    if (node->greeting.removed) {
+        tn__conditions_note(conditions, TN_CONDITION_OUT_OF_DATE,
+                            TN_FIGURES("this member has left the cluster", "stop its program"));
+    } else if (node->greeting.out_of_date) {
+        tn__conditions_note(conditions, TN_CONDITION_OUT_OF_DATE, NULL);
+    }
+    if (lease.ceiling_failed != 0) {
+        tn__conditions_note(conditions, TN_CONDITION_NODE_FILE, NULL);
+    }
+    note_troubles(node, conditions);
+    if (conditions->reasons[TN_CONDITION_DISK_FULL] != NULL) {
+        conditions->reasons[TN_CONDITION_DISK_LOW] = NULL;
+    }
+    note_members(node, conditions);
+    note_copies(node, conditions);
+    note_cause(conditions, TN_CONDITION_OTHER_CLUSTER, tn__node_other_cluster(node, now));
+    uint32_t store_key = tn__node_group_key(node, TN_STORE_GROUP);
+    if (tn__replica_count_leaderless(node->replica, store_key, now) > 0) {
+        tn__conditions_note(conditions, TN_CONDITION_LEADERLESS_LOG, NULL);
+    }
+}

@@ -1,0 +1,23 @@
+/* The health conditions (base/conditions.h) that a node has whether or not it serves clients. The
+ * functions run on the event loop's thread. */
+#ifndef TN_NODE_NODE_CONDITIONS_H
+#define TN_NODE_NODE_CONDITIONS_H
+
+#include <tenure/node.h>
+
+#include "base/conditions.h"
+
+/* Note the conditions that hold, with their figures. The restart wait is left to the caller, which
+ * knows the lease tables that clients use. */
+void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__facts *conditions);
+
+/* The state of tn__node_log_conditions(). Starts zeroed. */
+struct tn__condition_log {
+    bool is_logged[TN_CONDITIONS_END];      /* its beginning was logged, and its end not yet */
+    tn_time quiet_until[TN_CONDITIONS_END]; /* no further beginning is logged before */
+};
+
+/* Log each trouble that has begun or ended, if its row has a level. */
+void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_log *log);
+
+#endif
