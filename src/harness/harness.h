@@ -44,6 +44,7 @@ struct tn__harness_record {
     uint32_t member;
     bool was_proposer;
     bool was_loaded;
+    bool had_failed_call; /* a retry or a rollback came before this execution */
     char origin[TN_HARNESS_ORIGIN_BYTES];
 };
 

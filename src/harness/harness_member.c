@@ -101,13 +101,13 @@ static void report_execution(const struct tn__harness_member *member,
     char shown[TN_HARNESS_SHOWN_BYTES];
     static const char proposer[] = ", and had proposed this value";
     tn__harness_show(shown, execution->bytes, execution->bytes_count);
-    if (member->has_failed_call) {
+    if (own->had_failed_call || first->had_failed_call) {
         OBJECT(
             member, own->slot,
             "two members differ after slot %" PRIu64
             ", whose value is %s. At member %c, execute() had asked for a retry, or commit() had "
             "rolled back. They must first undo what they have done.",
-            own->slot, shown, NAME(own->member));
+            own->slot, shown, NAME(own->had_failed_call ? own->member : first->member));
     }
     OBJECT(member, own->slot,
            "two members have different %s after slot %" PRIu64
@@ -135,7 +135,8 @@ static void judge_execution(struct tn__harness_member *member, const struct tn_e
         .result = tn__harness_result(execution),
         .member = member->index,
         .was_proposer = execution->proposed_here != 0,
-        .was_loaded = member->was_loaded};
+        .was_loaded = member->was_loaded,
+        .had_failed_call = member->has_failed_call};
     memcpy(own.origin, member->origin, sizeof(own.origin));
     member->slot = execution->slot;
     const struct tn__harness_record *first = record_at(cluster, execution->slot);
