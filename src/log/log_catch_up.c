@@ -127,7 +127,9 @@ static void ask_member(struct tn__log_turn *turn, uint32_t member)
     message->slot_end = message->slot + tn__smaller(half, TN_LOG_RUN_MAX);
     log->fetch_from = member;
     log->fetch_turn = member;
-    log->fetch_at = tn__log_later(turn->now, FETCH_PATIENCE * log->options.resend_ns);
+    tn_time wait_ns =
+        tn__log_answer_ns(log, tn__log_bit(member), FETCH_PATIENCE * log->options.resend_ns);
+    log->fetch_at = tn__log_later(turn->now, wait_ns);
     tn__log_catch_up_left(turn, member);
     tn_assert(message->slot < message->slot_end);
 }

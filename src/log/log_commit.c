@@ -101,7 +101,7 @@ void tn__log_commit(struct tn__log_turn *turn)
     uint32_t governed = log->configurations.count;
     tn__log_configuration_trim(&log->configurations, tn__log_committed(log) + 1);
     if (log->configurations.count < governed) {
-        log->hurry_until = tn__log_later(turn->now, HURRY_HEARTBEATS * log->options.heartbeat_ns);
+        log->hurry_until = tn__log_later(turn->now, HURRY_HEARTBEATS * tn__log_heartbeat_ns(log));
     }
     if (log->configurations.count < governed && effects->records_count == 0) {
         /* J10: members of the former configuration may leave once it is durable (log_stored.c) */

@@ -14,6 +14,12 @@
 
 #define SILENCE_DOUBLINGS_MAX 3U
 
+static tn_time resend_ns(const struct tn_log *log, const struct tn__log_peer *peer)
+{
+    tn_member_set member = tn__log_bit((uint32_t)(peer - log->peers));
+    return tn__log_answer_ns(log, member, log->options.resend_ns);
+}
+
 void tn__log_followers_begin(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
@@ -126,7 +132,7 @@ void tn__log_on_accepted(struct tn__log_turn *turn, const struct tn_log_message 
     peer->silent = 0;
     peer->probing = 0;
     peer->resend_at = peer->acknowledged + 1 < peer->next
-                          ? tn__log_later(turn->now, log->options.resend_ns)
+                          ? tn__log_later(turn->now, resend_ns(log, peer))
                           : TN_TIME_NEVER;
     tn_assert(peer->next <= log->proposer.next);
     tn_assert(peer->acknowledged < peer->next);
@@ -191,7 +197,7 @@ static void note_sent(struct tn__log_turn *turn, struct tn__log_peer *peer, uint
     peer->next = next;
     peer->told = tn__log_committed(log);
     if (peer->resend_at == TN_TIME_NEVER) {
-        peer->resend_at = tn__log_later(turn->now, log->options.resend_ns);
+        peer->resend_at = tn__log_later(turn->now, resend_ns(log, peer));
     }
     tn_assert(peer->acknowledged < peer->next);
 }
@@ -300,7 +306,7 @@ static void resend(struct tn__log_turn *turn, uint32_t member)
     tn_assert(peer->resend_at <= turn->now);
     tn_assert(peer->acknowledged + 1 < peer->next);
     peer->silent++;
-    peer->resend_at = tn__log_later(turn->now, log->options.resend_ns << doublings);
+    peer->resend_at = tn__log_later(turn->now, resend_ns(log, peer) << doublings);
     if (member != tn__log_self(log)) {
         peer->next = peer->acknowledged + 1;
         peer->probing = 1;
@@ -370,8 +376,9 @@ static tn_time heartbeat_time(const struct tn_log *log)
     if (!tn__log_is_leased(log)) { /* so that no member takes the leader for dead */
         idle = tn__smaller(idle, log->options.election_ns / 3 + 1);
     }
-    tn_assert(idle > 0 && log->options.heartbeat_ns > 0);
-    return tn__log_later(log->heartbeat_last, quiet ? idle : log->options.heartbeat_ns);
+    tn_time busy = tn__larger(log->options.heartbeat_ns, tn__smaller(log->heartbeat_ns, idle));
+    tn_assert(idle > 0 && busy > 0);
+    return tn__log_later(log->heartbeat_last, quiet ? idle : busy);
 }
 
 /* C1: does somebody wait there for what was committed, and no accept is about to tell it? */
@@ -400,6 +407,7 @@ static void heartbeats_due(struct tn__log_turn *turn)
     if (all) {
         bool is_told = tn__log_stored(log) + 1 >= log->configurations.list[0].first_slot;
         log->heartbeat_last = turn->now > 0 ? turn->now : 1;
+        log->heartbeat_ns = tn__log_heartbeat_ns(log);
         log->hurry_until = is_told ? 0 : log->hurry_until;
     }
     tn_assert(!all || log->heartbeat_last >= turn->now);

@@ -249,8 +249,10 @@ void tn__log_on_left(struct tn__log_turn *turn)
     if (member >= log->options.nodes_count || member == tn__log_self(log)) {
         return;
     }
-    log->peers[member].silent_at =
-        tn__log_later(turn->now, LEFT_PATIENCE * log->options.heartbeat_ns);
+    tn_time wait_ns =
+        tn__log_answer_ns(log, tn__log_bit(member), LEFT_PATIENCE * log->options.heartbeat_ns);
+    log->peers[member].left_at = turn->now;
+    log->peers[member].silent_at = tn__log_later(turn->now, wait_ns);
     tn__log_catch_up_left(turn, member);
     if (log->leader == member && !tn__log_is_leased(log)) { /* this member may lead at once */
         log->leader_until = tn__smaller(log->leader_until, turn->now);
@@ -260,8 +262,7 @@ void tn__log_on_left(struct tn__log_turn *turn)
 bool tn__log_is_present(const struct tn_log *log, uint32_t member)
 {
     const struct tn__log_peer *peer = &log->peers[member];
-    return tn__log_later(peer->answered, LEFT_PATIENCE * log->options.heartbeat_ns) >
-           peer->silent_at;
+    return peer->silent_at == 0 || peer->answered > peer->left_at;
 }
 
 /* What was forwarded to a member that has gone, and that the next leader has not found. A free

@@ -3,10 +3,17 @@
  *
  * When a replica asks. A read of the latest state asks, unless the lease is held for longer than
  * half of its time. When half of it is over, the replica asks again if anything was read since the
- * last request. So a replica without reads holds no lease, and no commit waits for it.
+ * last request. So a replica without reads holds no lease, and no commit waits for it. The last
+ * round trip of a lease does not count for that half, because the next grant takes so long.
+ *
+ * How long a lease lasts. The holder counts from its request, so a lease has lost one round trip
+ * when it arrives, and its renewal takes another. So it lasts for three and a half round trips, and
+ * for three heartbeats at least. Any length is safe, because the grant names it and the leader
+ * records it (R2). The two members need not agree on the round trip.
  *
  * What it costs. A leader commits a slot when all holders have accepted it, not only a majority. A
- * holder that is silent delays commits by LENGTH_HEARTBEATS heartbeats at most.
+ * holder that does not accept a slot delays it by the length of one lease at most, even if it goes
+ * on asking. A member that is farther than the majority would delay each slot, and gets no lease.
  *
  * A holder that delays commits is *barred*: for a while it gets no lease, and reads by asking a
  * majority. Only a lease shows whether it keeps up again. So each bar that follows soon on another
@@ -15,14 +22,19 @@
 #include "log/log_machine.h"
 
 #define LENGTH_HEARTBEATS 3U
+#define LENGTH_HALF_ROUND_TRIPS 7U
 
-/* A holder is barred when commits wait for it for this part of a heartbeat, on average. The average
- * has one part of the last commit, so a single delay must be so many times as long. */
-#define DELAY_PARTS 25U
+/* Commits may wait for a holder for this part of a heartbeat, or of the round trip to it. */
+#define DELAY_HEARTBEAT_PARTS 25U
+#define DELAY_ROUND_TRIP_PARTS 10U
+
+/* A holder is barred when they wait longer on average. The average has one part of the last commit,
+ * so a single delay must be so many times as long. */
 #define AVERAGE_PARTS 8U
 
-#define BAR_HEARTBEATS_MIN 5U
-#define BAR_HEARTBEATS_MAX 160U
+/* The length of a bar, in thirds of a lease. */
+#define BAR_THIRDS_MIN 5U
+#define BAR_THIRDS_MAX 160U
 
 /* ---- The leader ------------------------------------------------------------------------------ */
 
@@ -47,6 +59,48 @@ static bool keeps_up(const struct tn_log *log, uint32_t member)
            peer->probing == 0 && peer->next > tn__log_committed(log);
 }
 
+static tn_time lease_length_ns(const struct tn_log *log, uint32_t member)
+{
+    return tn__larger(LENGTH_HEARTBEATS * log->options.heartbeat_ns,
+                      LENGTH_HALF_ROUND_TRIPS * tn__log_distance_ns(log, member) / 2);
+}
+
+static tn_time tolerated_delay_ns(const struct tn_log *log, uint32_t member)
+{
+    return tn__larger(log->options.heartbeat_ns / DELAY_HEARTBEAT_PARTS,
+                      tn__log_distance_ns(log, member) / DELAY_ROUND_TRIP_PARTS);
+}
+
+/* Would each commit wait for the member, because a majority is clearly nearer? A witness that rests
+ * accepts nothing, so it is no part of that majority (X4). */
+static bool is_farther_than_majority(const struct tn_log *log, uint32_t member)
+{
+    tn_time distance_ns = tn__log_distance_ns(log, member);
+    tn_time tolerated_ns = tolerated_delay_ns(log, member);
+    tn_member_set nearer = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        tn_time round_trip_ns = tn__log_round_trip_ns(log, tn__log_bit(i));
+        bool is_known = i == tn__log_self(log) || round_trip_ns != 0;
+        nearer |= is_known && round_trip_ns + tolerated_ns < distance_ns ? tn__log_bit(i) : 0;
+    }
+    return tn__log_configuration_quorum(tn__log_now(log), nearer & ~log->resting);
+}
+
+/* R2: the length of the member's next lease; 0: it gets none. If the next slot waits for the member
+ * already, the time that it has waited is taken off. */
+static tn_time length_to_grant(const struct tn_log *log, uint32_t member, tn_time now)
+{
+    bool is_witness = (log->witnesses & tn__log_bit(member)) != 0; /* X1 */
+    if (is_witness || member == tn__log_self(log) || !keeps_up(log, member) ||
+        now < log->peers[member].barred_until || is_farther_than_majority(log, member)) {
+        return 0;
+    }
+    bool is_awaited =
+        log->held_slot > tn__log_committed(log) && (log->held_by & tn__log_bit(member)) != 0;
+    tn_time length_ns = lease_length_ns(log, member);
+    return length_ns - (is_awaited ? tn__smaller(now - log->held_at, length_ns) : 0);
+}
+
 bool tn__log_holders_allow(struct tn_log *log, uint64_t slot, tn_time now)
 {
     struct tn__log_proposal *proposals = tn__log_proposals(log);
@@ -64,20 +118,19 @@ bool tn__log_holders_allow(struct tn_log *log, uint64_t slot, tn_time now)
     return false;
 }
 
-static void note_delay(const struct tn_log *log, struct tn__log_peer *peer, tn_time delay_ns,
-                       tn_time now)
+static void note_delay(struct tn_log *log, uint32_t member, tn_time delay_ns, tn_time now)
 {
-    tn_time heartbeat_ns = log->options.heartbeat_ns;
+    struct tn__log_peer *peer = &log->peers[member];
     peer->delay_ns = peer->delay_ns - peer->delay_ns / AVERAGE_PARTS + delay_ns / AVERAGE_PARTS;
-    if (peer->delay_ns < heartbeat_ns / DELAY_PARTS) {
+    if (peer->delay_ns < tolerated_delay_ns(log, member)) {
         return;
     }
     peer->delay_ns = 0;
     if (now >= peer->barred_until) { /* else this is the rest of its last lease */
+        tn_time third_ns = lease_length_ns(log, member) / 3;
         bool is_again = now - peer->barred_until < 4 * peer->barred_ns;
-        peer->barred_ns = is_again
-                              ? tn__smaller(2 * peer->barred_ns, BAR_HEARTBEATS_MAX * heartbeat_ns)
-                              : BAR_HEARTBEATS_MIN * heartbeat_ns;
+        peer->barred_ns = is_again ? tn__smaller(2 * peer->barred_ns, BAR_THIRDS_MAX * third_ns)
+                                   : BAR_THIRDS_MIN * third_ns;
         peer->barred_until = tn__log_later(now, peer->barred_ns);
     }
 }
@@ -89,7 +142,7 @@ void tn__log_holders_committed(struct tn_log *log, uint64_t slot, tn_time now)
     for (tn_member_set left = log->grants.holders | late; left != 0; left &= left - 1) {
         uint32_t member = (uint32_t)__builtin_ctz(left);
         bool is_late = (late & tn__log_bit(member)) != 0;
-        note_delay(log, &log->peers[member], is_late ? now - log->held_at : 0, now);
+        note_delay(log, member, is_late ? now - log->held_at : 0, now);
     }
 }
 
@@ -98,11 +151,8 @@ void tn__log_on_lease_ask(struct tn__log_turn *turn, const struct tn_log_message
     struct tn_log *log = turn->log;
     struct tn__log_leadership leadership = leadership_of(log, turn->now);
     struct tn__log_read_grant grant;
-    tn_time length = LENGTH_HEARTBEATS * log->options.heartbeat_ns;
-    bool is_witness = (log->witnesses & tn__log_bit(message->from)) != 0; /* X1 */
-    if (message->id == 0 || is_witness || message->from == tn__log_self(log) ||
-        !keeps_up(log, message->from) || turn->now < log->peers[message->from].barred_until ||
-        !tn__log_messages_room(turn, 1) ||
+    tn_time length = length_to_grant(log, message->from, turn->now);
+    if (message->id == 0 || length == 0 || !tn__log_messages_room(turn, 1) ||
         !tn__log_read_grants_give(&log->grants, &leadership, message->from, message->id, length,
                                   log->options.drift_ppm, &grant)) {
         return; /* the replica asks a majority instead */
@@ -185,7 +235,9 @@ static void ask_for_read_lease(struct tn__log_turn *turn)
         !tn__log_messages_room(turn, 1)) {
         return;
     }
-    log->ask_at = tn__log_later(turn->now, log->options.heartbeat_ns);
+    /* A new request voids the answer to this one (R3). */
+    log->ask_at = tn__log_later(
+        turn->now, tn__log_answer_ns(log, tn__log_bit(log->leader), log->options.heartbeat_ns));
     log->was_read = 0;
     tn__log_read_lease_ask(&log->read_lease, ++log->stamps, turn->now);
     tn__log_send(turn, TN_LOG_LEASE_ASK, tn__log_bit(log->leader))->id = log->stamps;
@@ -225,7 +277,10 @@ void tn__log_on_lease_grant(struct tn__log_turn *turn, const struct tn_log_messa
         log->counters.stale++;
         return;
     }
-    log->renew_at = turn->now + (log->read_lease.end - turn->now) / 2;
+    tn_time left_ns = log->read_lease.end - turn->now;
+    tn_time renewal_ns =
+        tn__smaller(tn__log_round_trip_ns(log, tn__log_bit(message->from)), left_ns);
+    log->renew_at = turn->now + (left_ns - renewal_ns) / 2;
     log->ask_at = log->renew_at;
     tn_assert(log->renew_at >= turn->now);
 }

@@ -17,6 +17,7 @@
  *   log_checksum.c    comparing chains                                            C3
  *   log_stored.c      how far a majority has the log on its disks                 G3
  *   log_witness.c     witnesses: when they get values, and their positions         X1-X6
+ *   log_round_trips.c waits that follow the measured round trips
  *   log_progress.c    what the machine waits for                                  S4
  *   log_prefetch.c    memory of the next step, for a node with many groups
  *   log_view.c        status, counters, values
@@ -42,6 +43,7 @@
 #include "log/log_learner.h"
 #include "log/log_proposer.h"
 #include "log/log_read_lease.h"
+#include "log/log_round_trips.h"
 #include "log/log_witness.h"
 
 #define TN__LOG_NOBODY TN_LOG_NODES_MAX
@@ -118,6 +120,7 @@ struct tn__log_peer {
     tn_time answered;     /* own time of sending of the heartbeat that it answered last; 0: none */
     tn_time incident_at;  /* C3: when an operator was last told */
     tn_time silent_at;    /* N4: it has left, and all that it sent is here by then; 0: not left */
+    tn_time left_at;      /* N4: when it has left; valid while `silent_at` is not 0 */
     tn_time delay_ns;     /* leader: how long commits wait for it as a holder, on average */
     tn_time barred_until; /* leader: it has delayed them, and gets no read lease before */
     tn_time barred_ns;    /* the length of that time; 0: it was never barred */
@@ -200,6 +203,8 @@ struct tn_log {
     tn_time prepare_at;      /* when PREPARE is repeated; NEVER: all were asked */
     tn_time leader_until;    /* free mode: the leader is doubted from then on */
     tn_time heartbeat_last;
+    tn_time heartbeat_ns; /* leader: tn__log_heartbeat_ns() at `heartbeat_last` */
+    const struct tn__round_trips *round_trips; /* borrowed; NULL: nothing is measured */
     tn_time poll_at;      /* C2: when a member is asked for news, while there is no leader */
     tn_time fresh_stamp;  /* Reads 4: the prefix will be as fresh as it was at the leader then */
     uint32_t guests_turn; /* whose queue is served first */

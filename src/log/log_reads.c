@@ -162,7 +162,8 @@ static void ask_voters(struct tn__log_turn *turn)
     to &= ~(reads->answered | tn__log_bit(tn__log_self(log)));
     to &= tn__log_bit(log->options.nodes_count) - 1;
     uint32_t doublings = reads->tries < TRIES_DOUBLINGS_MAX ? reads->tries : TRIES_DOUBLINGS_MAX;
-    reads->again_at = tn__log_later(turn->now, log->options.resend_ns << doublings);
+    tn_time wait_ns = tn__log_answer_ns(log, to, log->options.resend_ns);
+    reads->again_at = tn__log_later(turn->now, wait_ns << doublings);
     if (to != 0 && tn__log_messages_room(turn, 1)) {
         tn__log_send(turn, TN_LOG_READ, to)->id = reads->id;
     }
@@ -301,7 +302,8 @@ static void resolve(struct tn__log_turn *turn, uint64_t slot)
     if (log->resolve_polls++ > 0) { /* not the first time for this: is there news elsewhere? */
         tn__log_catch_up_poll(turn);
     }
-    log->resolve_at = tn__log_later(turn->now, log->options.resend_ns);
+    tn_time wait_ns = tn__log_answer_ns(log, tn__log_bit(target), log->options.resend_ns);
+    log->resolve_at = tn__log_later(turn->now, wait_ns);
     tn_assert(log->resolve_at > turn->now);
 }
 

@@ -216,7 +216,7 @@ void tn__log_witnesses_due(struct tn__log_turn *turn)
     bool are_needed = !may_rest(log);
     if (are_needed) {
         witnessing->rest_at =
-            tn__log_later(turn->now, AWAKE_HEARTBEATS * log->options.heartbeat_ns);
+            tn__log_later(turn->now, AWAKE_HEARTBEATS * tn__log_heartbeat_ns(log));
     }
     tn_member_set resting = witnessing->rest_at <= turn->now ? log->witnesses : 0;
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "log/log_round_trips.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
@@ -188,6 +189,7 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
         .look_at = TN_TIME_NEVER,
         .holders_before = replica->notes->holders_until, /* this group's, or later */
     };
+    tn__log_follow_round_trips(group->log, &replica->round_trips);
     struct tn_log_status status;
     tn_log_status(group->log, now, &status);
     group->comparison.own = (struct tn__settings){
