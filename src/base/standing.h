@@ -36,8 +36,10 @@ struct tn__standing {
      * that lease. 0: none is known. */
     uint64_t tenure;
     tn_time led_at; /* when a majority last renewed the leader lease, on this member's clock */
-    uint32_t level; /* the feature level (format version) of the applied state */
-    uint32_t loads; /* incremented when the state machines start loading a checkpoint (K2) */
+    /* The round trip to the leader, or to a majority if that is longer. 0: none is measured. */
+    tn_time round_trip_ns;
+    uint32_t level;        /* the feature level (format version) of the applied state */
+    uint32_t loads;        /* incremented when the state machines start loading a checkpoint (K2) */
     tn_member_set resting; /* at the leader: the witnesses that the log does without (X4) */
     bool is_loading;
     tn_node_id self;

@@ -1,6 +1,7 @@
 /* This member's status, for a server on top of it: see replica_view.h and base/group_view.h. */
 #include "replica/replica_view.h"
 
+#include "base/numbers.h"
 #include "lease/quorum.h"
 
 const struct tn__levels *tn__replica_levels(const struct tn__replica *replica)
@@ -40,6 +41,16 @@ static struct tn__standing_voters name_voters(const struct tn__replica *replica,
     return voters;
 }
 
+static tn_time round_trip_of(const struct tn__replica *replica, tn_member_set voters,
+                             tn_node_id leader)
+{
+    int32_t place = leader != 0 ? tn__roster_find(&replica->members.roster, leader) : -1;
+    tn_member_set to_leader = place >= 0 ? tn__member_bit((uint32_t)place) : 0;
+    return tn__larger(
+        tn__round_trips_longest(&replica->round_trips, to_leader),
+        tn__round_trips_to_majority(&replica->round_trips, voters, replica->frames.options.self));
+}
+
 /* The applier thread first publishes new voters or a new feature level (cluster version), and then
  * advances its applied slot. So the voters and the level in `standing` are at least as new as the
  * applied slot, standing->executed. */
@@ -51,6 +62,7 @@ static void read_standing(const struct tn__replica_group *group, tn_time now,
     tn__replica_known_tenure(group, now, standing);
     const struct tn__executed_voters voters = tn__executor_standing(group->executor, standing);
     standing->voters = name_voters(group->replica, &voters);
+    standing->round_trip_ns = round_trip_of(group->replica, voters.places, standing->leader);
 }
 
 static void read_log(const struct tn__replica_group *group, tn_time now,

@@ -22,14 +22,20 @@
 
 /* ---- Queued renewals (Y10) ------------------------------------------------------------------- */
 
+/* A member that gets the leader's reply at this moment has delivered its queued renewals by this
+ * time. */
+static tn_time next_batch_at(const struct tn__service *service)
+{
+    return service->now + tn__etcd_answer_ns(service, TN_KV_GRACE_NS);
+}
+
 /* Each member resends its pending batch of lease renewals to a new leader at once, but it may have
  * more renewals queued. So the new leader delays lease expiry for up to a grace period. */
 void tn__etcd_expiry_reset(struct tn__service *service)
 {
     struct tn__etcd_expiry *expiry = &service->renewals.expiry;
     for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
-        expiry->queues[place] =
-            (struct tn__etcd_remote_queue){.until = service->now + TN_KV_GRACE_NS};
+        expiry->queues[place] = (struct tn__etcd_remote_queue){.until = next_batch_at(service)};
     }
     expiry->check = (struct tn__note_id){0};
 }
@@ -49,7 +55,7 @@ void tn__etcd_expiry_take_renew(struct tn__service *service, uint32_t place,
 void tn__etcd_expiry_round_waits(struct tn__service *service, uint32_t place, tn_time came_at)
 {
     if (service->now - came_at > TN_ETCD_LONG_WAIT_NS) {
-        service->renewals.expiry.queues[place].until = service->now + TN_KV_GRACE_NS;
+        service->renewals.expiry.queues[place].until = next_batch_at(service);
     }
 }
 

@@ -159,7 +159,7 @@ static void propose_request(struct tn__service *service)
 static void send_request(struct tn__service *service)
 {
     struct tn__etcd_line *line = &service->renewals.line;
-    line->again_at = service->now + tn__etcd_again_ns(service);
+    line->again_at = service->now + tn__etcd_answer_ns(service, tn__etcd_again_ns(service));
     tn__etcd_send_note(service, tn__etcd_likely_leader(service), &line->request);
 }
 

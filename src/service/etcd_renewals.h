@@ -32,6 +32,7 @@
 #ifndef TN_SERVICE_ETCD_RENEWALS_H
 #define TN_SERVICE_ETCD_RENEWALS_H
 
+#include "base/numbers.h"
 #include "service/etcd_internal.h"
 
 /*
@@ -46,6 +47,17 @@
 static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 {
     return service->options.election_ns / 16;
+}
+
+/*
+ * How long to wait for another member's reply, if `least_ns` suits a local network. The leader's
+ * reply can take two round trips, because the leader asks the voters first. A round trip that is
+ * too long for the election timeout does not keep a client's request from timing out.
+ */
+static inline tn_time tn__etcd_answer_ns(const struct tn__service *service, tn_time least_ns)
+{
+    tn_time wait_ns = 3 * service->renewals.standing.round_trip_ns;
+    return tn__larger(least_ns, tn__smaller(wait_ns, service->options.election_ns / 2));
 }
 
 /* ---- etcd_renewals.c ------------------------------------------------------------------------- */

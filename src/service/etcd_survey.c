@@ -427,6 +427,7 @@ static void send_age_query(struct tn__service *service)
     }
     survey->again_at = tn__smaller(survey->again_at,
                                    service->now + FIRST_PAUSE_NS + service->now - survey->asked_at);
+    survey->again_at = tn__larger(survey->again_at, service->now + tn__etcd_answer_ns(service, 0));
     if (survey->state == TN_ETCD_SURVEY_ASKS_LEADER) {
         tn_node_id leader = tn__etcd_likely_leader(service);
         tn__etcd_send_note(service, leader != service->renewals.standing.self ? leader : 0,

@@ -9,14 +9,17 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
+#include "log/log_round_trips.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 
-/* How long a proposal may take before the next one. */
+/* How long a proposal may take before the next one: the longer of these two. */
 #define PROPOSAL_NS (500 * TN_MILLISECOND)
+#define PROPOSAL_ROUND_TRIPS 3U
 
 struct tn__members_view tn__replica_view(const struct tn__replica *replica)
 {
@@ -336,7 +339,9 @@ int tn__replica_decide(struct tn__replica *replica, uint8_t *bytes, uint32_t len
         return TN_ERROR_NO_MEMORY;
     }
     tn__replica_propose_value(group, &value);
-    members->proposed_until = replica->now + PROPOSAL_NS;
+    tn_time round_trip_ns = tn__log_round_trip_ns(group->log, members->roster.voters);
+    members->proposed_until =
+        replica->now + tn__larger(PROPOSAL_NS, PROPOSAL_ROUND_TRIPS * round_trip_ns);
     tn__replica_look_at_members(replica, members->proposed_until);
     return TN_ERROR_BUSY;
 }
