@@ -5,7 +5,6 @@ README.md has the method. Prints a table, and writes it to build/bench/holdings.
 the disk.
 """
 import argparse
-import asyncio
 import contextlib
 import json
 import os
@@ -14,11 +13,11 @@ import shutil
 import statistics
 import subprocess
 import tempfile
-import threading
 import time
 from typing import Any
 
 from calls import Connection, field
+from distance import Distance
 from scale import Table
 from servers import OPTIONS, cluster, key, result_of
 
@@ -44,42 +43,13 @@ def received(process: Any) -> int:
     return number_after(f"/proc/{process.pid}/net/dev", "eth0:")
 
 
-class Distance:
-    """TCP relays that delay each direction by `seconds`, which may change."""
-
-    def __init__(self, address: str) -> None:
-        self.address = address
-        self.seconds = 0.0
-        self.loop = asyncio.new_event_loop()
-        threading.Thread(target=self.loop.run_forever, daemon=True).start()
-
-    def add(self, target: str) -> str:
-        """Returns the address of a relay to the peer port of a host."""
-        async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            with contextlib.suppress(OSError), contextlib.closing(writer):  # the member is down
-                far_reader, far_writer = await asyncio.open_connection(target, 2380)
-                await asyncio.gather(self.carry(reader, far_writer), self.carry(far_reader, writer))
-
-        server = asyncio.run_coroutine_threadsafe(asyncio.start_server(serve, self.address, 0),
-                                                  self.loop).result()
-        return f"{self.address}:{server.sockets[0].getsockname()[1]}"
-
-    async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        due = 0.0
-        with contextlib.closing(writer):
-            while data := await reader.read(1 << 16):
-                due = max(due + 1e-6, self.loop.time() + self.seconds)  # keeps the order
-                self.loop.call_at(due, writer.write, data)
-            await asyncio.sleep(due - self.loop.time() + 0.001)
-
-
 class Trio:
     """The full members a and b, and the witness w. With `distance`, w's connections are delayed."""
 
     def __init__(self, network: Any, prefix: str, distance: Distance | None = None) -> None:
         self.hosts = {name: network.add(prefix + name) for name in "abw"}
         self.near = {name: f"{host.address}:2380" for name, host in self.hosts.items()}
-        self.far = {name: distance.add(host.address) if distance else self.near[name]
+        self.far = {name: distance.add(host.address, 2380) if distance else self.near[name]
                     for name, host in self.hosts.items()}
         # A stored address is dialled before the relays of --peers, so it must lead nowhere.
         self.own = {name: f"{host.address}:{2381 if distance else 2380}"

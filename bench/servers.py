@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from calls import Connection, field, integer
+from distance import Distance
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
@@ -50,13 +51,18 @@ class Servers:
     """A cluster that runs. With certificates it has mTLS on the client port and the peer port."""
 
     def __init__(self, program: str, folder: pathlib.Path, count: int,
-                 tls: Certificates | None = None, options: tuple[str, ...] = ()) -> None:
+                 tls: Certificates | None = None, options: tuple[str, ...] = (),
+                 distance: Distance | None = None) -> None:
         self.scheme = "https" if tls else "http"
         self.store = etcd_servers.Store(
             program, folder, (*OPTIONS, *options, *(tls.server_options if tls else ())),
             scheme=self.scheme)
         for each in (self.store.names, self.store.peers, self.store.hosts, self.store.processes):
             del each[count:]
+        if distance:
+            ports = [int(url.rpartition(":")[2]) for url in self.store.peers]
+            self.store.relays = [f"{self.scheme}://{distance.add('127.0.0.1', port)}"
+                                 for port in ports]
         self.folder = folder
         self.tls = tls
         self.hosts: list[str] = self.store.hosts

@@ -31,6 +31,7 @@ class Store:
         ports = ports or free_ports(6)
         self.names = ["s1", "s2", "s3"]
         self.peers = [f"{scheme}://127.0.0.1:{port}" for port in ports[:3]]
+        self.relays = None  # the URLs at which the servers reach each other, if not `peers`
         self.hosts = [f"127.0.0.1:{port}" for port in ports[3:]]
         self.processes = [None] * 3
         self.has_witness = False  # the third server is one
@@ -59,7 +60,8 @@ class Store:
         return self.hosts[:2] if self.has_witness else self.hosts
 
     def start(self, index):
-        listed = ",".join(f"{name}={url}" for name, url in zip(self.names, self.peers))
+        advertised = self.relays or self.peers
+        listed = ",".join(f"{name}={url}" for name, url in zip(self.names, advertised))
         client = f"{self.scheme}://{self.hosts[index]}"
         with open(self.folder / f"s{index + 1}.log", "a", encoding="utf-8") as log:
             self.processes[index] = start(
@@ -67,7 +69,7 @@ class Store:
                  "--data-dir", str(self.folder / f"s{index + 1}"),
                  "--listen-client-urls", client, "--advertise-client-urls", client,
                  "--listen-peer-urls", self.peers[index],
-                 "--initial-advertise-peer-urls", self.peers[index],
+                 "--initial-advertise-peer-urls", advertised[index],
                  "--initial-cluster", listed, "--initial-cluster-state", "new", *self.options,
                  *(["--witness"] if self.has_witness and index == 2 else [])],
                 stdout=log, stderr=log)
