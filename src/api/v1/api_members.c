@@ -9,10 +9,13 @@
 
 #include "api/v1/api_obstacles.h"
 #include "api/v3/etcd_host.h"
+#include "base/numbers.h"
 #include "replica/members/replica_copies.h"
 
-/* A call that waits for a removal is answered "busy" if that is not decided for so long. */
+/* A call that waits for a removal is answered "busy" if that is not decided for the longer of
+ * these two. */
 #define DECIDE_NS (500 * TN_MILLISECOND)
+#define DECIDE_ROUND_TRIPS 4U
 
 const char *tn__api_role_name(enum tn_member_role role)
 {
@@ -234,11 +237,15 @@ void tn__api_member_remove(struct tn__api_call *call)
     int32_t place = id != 0 ? tn__roster_find(&tn__node_config_of(node)->roster, id)
                             : tn__node_member_find(node, name, &id);
     bool is_named = place >= 0 && strcmp(tn__node_config_of(node)->roster.names[place], name) == 0;
+    const struct tn__replica *replica = tn__node_replica_of(node);
+    tn_time round_trip_ns =
+        tn__round_trips_longest(&replica->round_trips, replica->members.roster.voters);
+    tn_time decide_ns = tn__larger(DECIDE_NS, DECIDE_ROUND_TRIPS * round_trip_ns);
     struct tn__member_change *change = &call->connection->change;
     *change = (struct tn__member_change){
         .order = {.kind = TN_ORDER_REMOVE, .member = is_named ? id : 0},
         .version = (uint32_t)version,
-        .deadline = waits ? call->now + DECIDE_NS : 0,
+        .deadline = waits ? call->now + decide_ns : 0,
         .report = answer_removal,
     };
     tn__node_begin_change(node, change);
