@@ -255,6 +255,16 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
     }
 }
 
+/* L2: the proposer counts a refusal as final, and may give its attempt up. So a repeated Accept must
+ * not complete a majority, which other members would take for an owner. */
+static void refuse_for_good(struct tn__lease_acceptor *acceptor, struct tn_ballot ballot)
+{
+    if (tn_ballot_compare(ballot, acceptor->promised) >= 0) { /* another lease is in the way */
+        bool cleared = tn__lease_acceptor_release(acceptor, ballot); /* A3 raises the promise */
+        tn_assert(!cleared);
+    }
+}
+
 void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *message)
 {
     tn_assert(message->kind == TN_MESSAGE_ACCEPT);
@@ -288,6 +298,7 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         break;
     default:
         lease->counters.refused++;
+        refuse_for_good(acceptor, message->ballot);
         sent = answer_message(turn, message, slot, TN_MESSAGE_REFUSED);
         report(sent, acceptor, turn->now);
         break;

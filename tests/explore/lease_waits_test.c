@@ -8,6 +8,10 @@
  * A frame is not overtaken by more than RETRIES_MAX failed attempts of one member: later retries
  * would wait for the clock.
  *
+ * The search of L2 begins when two members collide. Each member makes one attempt, and member 1
+ * gets the Accept of member 2 twice. An attempt that a majority has accepted must win, because
+ * other members take these votes for an owner.
+ *
  * The search of H1 begins when member 1 hands over to member 2, which must be the next owner. These
  * members take no turns, so their timers fire: when no frame is in flight, and also in the first
  * DELAY_NS after the hand-over. */
@@ -40,6 +44,7 @@ struct setting {
     uint8_t turns[MEMBERS_MAX];    /* enum tn_turn */
     uint8_t give_ups;              /* how often a waiter gives up, in all */
     uint8_t releases;              /* how often an owner releases, in all */
+    bool repeats;                  /* the search of L2 */
     bool hands_over;               /* the search of H1 */
     bool has_rival;                /* member 3 has just sent a Prepare at the hand-over */
     uint8_t silent;                /* the member that is in its restart wait; 0: none */
@@ -54,13 +59,15 @@ struct frame {
 /* Machines and frames are stored once each, and a state has their indexes. */
 struct state {
     tn_time now;
+    uint64_t accepted; /* L2: the counter of the ballot that a majority has accepted; 0: none */
     uint32_t machines[MEMBERS_MAX];
     uint16_t links[MEMBERS_MAX][MEMBERS_MAX][LINK_FRAMES_MAX]; /* index + 1; 0: the end */
     uint8_t requests[MEMBERS_MAX];                             /* requests that are left */
     uint8_t wants[MEMBERS_MAX];
     uint8_t give_ups;
     uint8_t releases;
-    uint8_t padding[4];
+    uint16_t copy; /* L2: of an Accept, as in `links` */
+    uint8_t padding[2];
 };
 
 struct explorer {
@@ -81,6 +88,7 @@ struct reaction {
     struct frame out[MEMBERS_MAX];
     struct tn_message own[OWN_ITEMS_MAX];
     uint32_t own_count;
+    bool has_requested;
     bool has_learned; /* a notice has named an owner */
     bool is_refused;  /* a notice has confirmed one */
 };
@@ -152,6 +160,7 @@ static void run_request(struct reaction *reaction, enum tn_request_kind kind)
         .successor = kind == TN_REQUEST_DROP ? 2 : 0,
         .turn = acquires ? reaction->explorer->setting->turns[reaction->member] : TN_TURN_WAIT,
         .name = "n"};
+    reaction->has_requested = true;
     reaction->next.wants[reaction->member] = acquires;
     run_event(reaction, (struct tn_event){.kind = TN_EVENT_REQUEST, .request = &request});
 }
@@ -178,13 +187,33 @@ static void serve_try(struct reaction *reaction)
     }
 }
 
-static uint32_t retries_of(const struct tn_lease *lease)
+static const struct tn__lease_contender *contender_of(const struct tn_lease *lease)
 {
     const struct tn__lease_table *table = tn__lease_table_at(lease, 0);
-    const struct tn__lease_contender *contender =
-        table->names_used == 0 ? NULL
-                               : tn__lease_table_contender(table, tn__lease_table_name(table, 0));
-    return contender != NULL ? contender->retries : 0;
+    return table->names_used == 0
+               ? NULL
+               : tn__lease_table_contender(table, tn__lease_table_name(table, 0));
+}
+
+static uint32_t retries_of(const struct tn_lease *lease)
+{
+    return contender_of(lease) != NULL ? contender_of(lease)->retries : 0;
+}
+
+static uint64_t vote_of(const struct tn_lease *lease)
+{
+    const struct tn__lease_table *table = tn__lease_table_at(lease, 0);
+    return table->names_used == 0 ? 0 : tn__lease_table_name(table, 0)->acceptor.accepted.counter;
+}
+
+/* Of three members, two are a majority. */
+static void note_majority(struct explorer *explorer, struct state *state)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX && state->accepted == 0; i++) {
+        uint64_t vote = vote_of(search_state(&explorer->machines, state->machines[i]));
+        uint32_t next = state->machines[(i + 1) % MEMBERS_MAX];
+        state->accepted = vote == vote_of(search_state(&explorer->machines, next)) ? vote : 0;
+    }
 }
 
 static struct reaction begin(struct explorer *explorer, const struct state *from, uint32_t member)
@@ -197,7 +226,8 @@ static void finish(struct reaction *reaction, struct search_step how)
 {
     struct explorer *explorer = reaction->explorer;
     serve_try(reaction);
-    if (retries_of(explorer->lease) > RETRIES_MAX) {
+    bool tries_again = explorer->lease->counters.attempts != 0 && !reaction->has_requested;
+    if (retries_of(explorer->lease) > RETRIES_MAX || (explorer->setting->repeats && tries_again)) {
         return;
     }
     for (uint32_t to = 0; to < MEMBERS_MAX; to++) {
@@ -214,6 +244,9 @@ static void finish(struct reaction *reaction, struct search_step how)
         }
     }
     reaction->next.machines[reaction->member] = store_machine(explorer);
+    if (explorer->setting->repeats) {
+        note_majority(explorer, &reaction->next);
+    }
     (void)search_reach(&explorer->states, &reaction->next, how);
 }
 
@@ -223,11 +256,25 @@ static void deliver(struct explorer *explorer, const struct state *state, uint32
     struct reaction reaction = begin(explorer, state, to);
     uint16_t *link = reaction.next.links[from][to];
     const struct frame frame = *(const struct frame *)search_state(&explorer->frames, link[0] - 1U);
+    if (explorer->setting->repeats && from == 1 && to == 0 &&
+        frame.items[0].kind == TN_MESSAGE_ACCEPT) {
+        reaction.next.copy = link[0];
+    }
     memmove(link, link + 1, (LINK_FRAMES_MAX - 1) * sizeof(*link));
     struct tn_event event = frame_event(from, frame.items, frame.count);
     event.counter = frame.counter;
     run_event(&reaction, event);
     finish(&reaction, (struct search_step){"deliver, from and to", index, 10 * from + to + 11});
+}
+
+static void deliver_copy(struct explorer *explorer, const struct state *state, uint32_t index)
+{
+    const struct frame frame =
+        *(const struct frame *)search_state(&explorer->frames, state->copy - 1U);
+    struct reaction reaction = begin(explorer, state, 0);
+    reaction.next.copy = 0;
+    run_event(&reaction, frame_event(1, frame.items, 1));
+    finish(&reaction, (struct search_step){"deliver again, from and to", index, 21});
 }
 
 static void request(struct explorer *explorer, const struct state *state, uint32_t index,
@@ -303,6 +350,19 @@ static void reach_hand_over(struct explorer *explorer)
     }
 }
 
+/* Member 1 asks for the name. Member 2 promises its ballot, and then asks, too. */
+static void reach_collision(struct explorer *explorer)
+{
+    for (uint32_t index = 0; index < 3; index++) {
+        const struct state state = *(const struct state *)search_state(&explorer->states, index);
+        if (index == 1) {
+            deliver(explorer, &state, index, 0, 1);
+        } else {
+            request(explorer, &state, index, index / 2);
+        }
+    }
+}
+
 static const char *judge_hand_over(struct explorer *explorer, const struct state *state)
 {
     bool has_other = owns(search_state(&explorer->machines, state->machines[0]), state->now) ||
@@ -311,6 +371,19 @@ static const char *judge_hand_over(struct explorer *explorer, const struct state
     return has_other ? "the owner is not the successor"
            : is_late ? "the successor has lost its head start"
                      : NULL;
+}
+
+static const char *judge_majority(struct explorer *explorer, const struct state *state)
+{
+    if (state->accepted == 0) {
+        return NULL;
+    }
+    uint32_t member = tn_ballot_node((struct tn_ballot){.counter = state->accepted}) - 1U;
+    const struct tn__lease_proposer *proposer =
+        &contender_of(search_state(&explorer->machines, state->machines[member]))->proposer;
+    bool goes_on =
+        proposer->ballot.counter == state->accepted || proposer->active.counter == state->accepted;
+    return goes_on ? NULL : "an attempt fails although a majority has accepted it";
 }
 
 /* Returns what is wrong with the state, or NULL. */
@@ -343,6 +416,7 @@ static void start(struct explorer *explorer)
                                        .restart_word = 1,
                                        .diskless = 1,
                                        .tables = {{.names_max = 1, .back_off_ns = BACK_OFF_NS}}};
+    options.tables[0].observe = setting->repeats ? TN_OBSERVE_OWNER : TN_OBSERVE_ONLINE;
     assert_int_equal(tn_lease_options_complete(&options, NULL, 0), 0);
     size_t bytes = tn_lease_size(&options);
     explorer->lease = aligned_alloc(TN_CACHE_LINE_BYTES, bytes);
@@ -372,10 +446,14 @@ static void explore(const struct setting *setting)
     if (setting->hands_over) {
         reach_hand_over(&explorer);
     }
+    if (setting->repeats) {
+        reach_collision(&explorer);
+    }
     for (uint32_t index = explorer.states.count - 1; index < explorer.states.count; index++) {
         const struct state state = *(const struct state *)search_state(&explorer.states, index);
-        const char *wrong =
-            setting->hands_over ? judge_hand_over(&explorer, &state) : judge(&explorer, &state);
+        const char *wrong = setting->hands_over ? judge_hand_over(&explorer, &state)
+                            : setting->repeats  ? judge_majority(&explorer, &state)
+                                                : judge(&explorer, &state);
         if (wrong != NULL) {
             search_print_trace(&explorer.states, index);
             fail_msg("%s", wrong);
@@ -384,6 +462,9 @@ static void explore(const struct setting *setting)
             !owns(search_state(&explorer.machines, state.machines[1]), state.now)) {
             fire(&explorer, &state, index,
                  busy_link(&state) < 0 ? TN_TIME_NEVER : explorer.handed_over_at + DELAY_NS);
+        }
+        if (state.copy != 0) {
+            deliver_copy(&explorer, &state, index);
         }
         for (uint32_t member = 0; member < setting->members_count; member++) {
             request(&explorer, &state, index, member);
@@ -424,6 +505,12 @@ static void H7_three_members_collide(void **state)
     explore(&(struct setting){3, {1, 1, 1}, {WAIT, WAIT, WAIT}, .releases = 0});
 }
 
+static void L2_an_attempt_that_a_majority_has_accepted_wins(void **state)
+{
+    (void)state;
+    explore(&(struct setting){3, {1, 1, 1}, .repeats = true});
+}
+
 static void explore_hand_overs(bool has_rival)
 {
     for (uint8_t silent = 0; silent <= MEMBERS_MAX; silent++) {
@@ -450,6 +537,7 @@ int main(void)
         cmocka_unit_test(H7_two_members_ask_release_and_give_up_in_any_order),
         cmocka_unit_test(H7_two_of_three_members_ask_and_release),
         cmocka_unit_test(H7_three_members_collide),
+        cmocka_unit_test(L2_an_attempt_that_a_majority_has_accepted_wins),
         cmocka_unit_test(H1_the_successor_is_the_next_owner),
         cmocka_unit_test(H1_the_successor_wins_against_an_attempt_in_flight),
     };

@@ -303,6 +303,33 @@ static void L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner(void **state)
     world_free(world);
 }
 
+/* Member 0 refuses an Accept because of its own vote, which it then releases. If it accepted the
+ * repetition, a majority would report a lease that its proposer abandons at the next refusal. */
+static void L2_a_repeated_accept_does_not_undo_its_refusal(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_OWNER);
+    submit(world, 0, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+    submit(world, 2, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+    deliver_to(world, 0, 1);
+    deliver_to(world, 2, 1);
+    deliver_to(world, 1, 0); /* member 0 votes for itself */
+    deliver_to(world, 1, 2); /* and so does member 2, with a higher ballot */
+    assert_true(world_fire(world, world->now + D_P / 16));
+    assert_true(world_fire(world, world->now)); /* both have repeated their Accept */
+    uint32_t first = 0;
+    while (world->mail[first].from != 2 || world->mail[first].to != 0 ||
+           world->mail[first].message.kind != TN_MESSAGE_ACCEPT) {
+        first++;
+    }
+    world_deliver(world, first);
+    assert_int_equal(world->mail[world->mail_count - 1].message.kind, TN_MESSAGE_REFUSED);
+    submit(world, 0, TN_REQUEST_RELEASE, TN_TURN_WAIT, 0);
+    deliver_to(world, 2, 0);
+    assert_int_equal(world->mail[world->mail_count - 1].message.kind, TN_MESSAGE_REFUSED);
+    world_free(world);
+}
+
 static void L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it(void **state)
 {
     (void)state;
@@ -390,6 +417,7 @@ int main(void)
         cmocka_unit_test(H7_retries_against_votes_whose_release_was_lost_are_bounded),
         cmocka_unit_test(A4_a_try_that_begins_in_a_restart_wait_is_granted_at_its_end),
         cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
+        cmocka_unit_test(L2_a_repeated_accept_does_not_undo_its_refusal),
         cmocka_unit_test(L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it),
         cmocka_unit_test(L2_a_try_gets_a_name_whose_release_its_member_has_missed),
         cmocka_unit_test(L2_a_member_that_has_missed_the_owner_relies_on_a_majority),
