@@ -38,6 +38,12 @@ static bool is_error(const char *message, enum tn__etcd_error error)
     return strcmp(message, tn__etcd_error_text(error)) == 0;
 }
 
+/* The request has not reached its route, so it had no effect: see "cause" in api.md. */
+static json_t *with_cause(const char *cause)
+{
+    return json_pack("{s:s}", "cause", cause);
+}
+
 /* A client repeats a change after each 503. That does not help at a member that applies nothing. */
 static void refuse_unchecked(struct tn__connection *connection, bool changes_cluster,
                              const char *message)
@@ -48,10 +54,10 @@ static void refuse_unchecked(struct tn__connection *connection, bool changes_clu
     fault = fault != NULL ? fault : conditions.reasons[TN_CONDITION_STUCK];
     if (fault != NULL) {
         tn__api_fail(connection, changes_cluster ? TN_API_ERROR_CONFLICT : TN_API_ERROR_NO_QUORUM,
-                     NULL, "this member can't check the client's rights (%s). Use another member",
-                     fault);
+                     with_cause("unchecked"),
+                     "this member can't check the client's rights (%s). Use another member", fault);
     } else {
-        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, with_cause("unchecked"),
                      "the client's rights can't be checked now (%s). A majority of the members "
                      "must run, and this one must have opened its key-value store",
                      message);
@@ -73,6 +79,7 @@ static void refuse_with_explanation(struct tn__etcd_call *call, uint32_t code)
 static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
 {
     bool changes_cluster = call->route->right == TN_RIGHT_CLUSTER;
+    enum tn__etcd_error error = call->error;
     bool is_denied = code == CODE_PERMISSION_DENIED || is_error(message, TN_ETCD_ERROR_USER_EMPTY);
     if (is_denied && tn__access_explains(call->policy)) {
         refuse_with_explanation(call, code);
@@ -91,16 +98,23 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
     } else if (code == CODE_PERMISSION_DENIED) {
         tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
                      "only a user with the role root may change the members or a leader");
-    } else if (is_error(message, TN_ETCD_ERROR_STOPPED)) {
-        tn__api_fail(connection, TN_API_ERROR_STOPPING, NULL,
+    } else if (tn__etcd_error_refuses_write(error)) {
+        tn__api_fail(connection,
+                     error == TN_ETCD_ERROR_ISOLATED ? TN_API_ERROR_CONFLICT
+                                                     : TN_API_ERROR_STOPPING,
+                     with_cause(tn__etcd_error_cause(error)), "%s: ask another one",
+                     tn__etcd_error_reason(error));
+    } else if (error == TN_ETCD_ERROR_STOPPED) {
+        tn__api_fail(connection, TN_API_ERROR_STOPPING, with_cause(tn__etcd_error_cause(error)),
                      "the key-value store of this member has stopped, so it can't check the "
                      "client's rights: ask another member");
     } else if (changes_cluster &&
                !tn__replica_has_quorum(tn__node_replica_of(connection->api->node))) {
         /* Without a quorum, a change of the cluster fails for any user. */
-        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL,
-                     "no quorum: too many of the members are not connected: start them first. If "
-                     "they are lost for good, see docs/guides/lost_quorum.md");
+        tn__api_fail(connection, TN_API_ERROR_CONFLICT, with_cause("no_quorum"),
+                     "no quorum: this member is not connected to a majority. Ask another member. "
+                     "If too many are down, start them first. If they are lost for good, see "
+                     "docs/guides/lost_quorum.md");
     } else {
         refuse_unchecked(connection, changes_cluster, message);
     }

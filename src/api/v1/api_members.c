@@ -111,10 +111,16 @@ static void fail(struct tn__connection *connection, enum tn__api_error kind, int
     struct tn__text why;
     tn__text_init(&why, bytes, sizeof(bytes));
     tn__node_member_failure(node, order, name, error, &why);
+    bool lacks_quorum = error == TN_ERROR_NO_QUORUM && order->proposed_in == 0 &&
+                        !tn__replica_has_quorum(tn__node_replica_of(node));
+    bool is_outdated = error == TN_ERROR_CONFLICT && order->kind == TN_ORDER_REMOVE &&
+                       !order->is_taken && order->obstacle.kind == TN_OBSTACLE_NONE;
     tn__api_fail(connection, kind,
-                 json_pack("{s:o*, s:o}", "node",
+                 json_pack("{s:o*, s:o, s:s*, s:o*}", "node",
                            order->member != 0 ? json_integer(order->member) : NULL, "obstacle",
-                           tn__api_json_obstacle(node, order->obstacle)),
+                           tn__api_json_obstacle(node, order->obstacle), "cause",
+                           lacks_quorum ? "no_quorum" : NULL, "outdated",
+                           is_outdated ? json_true() : NULL),
                  "%s%s", bytes, kind == TN_API_ERROR_BUSY ? ", and ask again" : "");
 }
 

@@ -38,6 +38,8 @@ static void fill_view(void *context, struct tn__group_view *view)
                            &tn__node_config_of(node)->roster, tn__clock_now(), view);
     view->steps = atomic_load_explicit(&store->steps, memory_order_relaxed);
     view->was_recovered = store->was_recovered;
+    view->has_left = tn__node_greeting_of(node)->removed;
+    view->is_stopping = store->api->stop_at != 0;
 }
 
 static bool awaits_first_leader(void *context, tn_time begun_at)
