@@ -26,8 +26,11 @@ struct tn__group_view {
     bool needs_checkpoint; /* the others have compacted the slots that this member needs next */
     bool has_failed;       /* the log has stopped after an error: TN_LOG_STATE_STOPPED */
     bool has_halted;       /* the state machines execute nothing until the next restart */
+    bool is_isolated;      /* its long frames reach no majority (give_way.h) */
 
-    /* The replica does not know these two. The owner of the state machine sets them. */
+    /* The replica does not know these. The owner of the state machine sets them. */
+    bool has_left;      /* this member has learned of its own removal from the cluster */
+    bool is_stopping;   /* the node only finishes the writes that it has proposed */
     uint32_t steps;     /* incremented as a slow command makes progress; may overflow to 0 */
     bool was_recovered; /* `tenure recover` has run, and the store was not opened since */
 };

@@ -1,12 +1,16 @@
 #include "etcd/errors.h"
 
+#include <stddef.h>
+
 #include "base/assert.h"
+
+#define PREFIX "etcdserver: "
 
 static const struct {
     uint32_t code;
     const char *text;
 } errors[] = {
-#define ERROR_ROW(constant, code, message) {code, "etcdserver: " message},
+#define ERROR_ROW(constant, code, message) {code, PREFIX message},
     TN_ETCD_ERROR_TABLE(ERROR_ROW)
 #undef ERROR_ROW
 };
@@ -21,6 +25,34 @@ uint32_t tn__etcd_error_code(enum tn__etcd_error error)
 {
     tn_assert(error < TN_ETCD_ERRORS_END);
     return errors[error].code;
+}
+
+const char *tn__etcd_error_cause(enum tn__etcd_error error)
+{
+    switch (error) {
+    case TN_ETCD_ERROR_ISOLATED:
+        return "isolated";
+    case TN_ETCD_ERROR_REMOVED:
+        return "removed";
+    case TN_ETCD_ERROR_STOPPING:
+        return "stopping";
+    case TN_ETCD_ERROR_STOPPED:
+        return "stopped";
+    default:
+        return NULL;
+    }
+}
+
+bool tn__etcd_error_refuses_write(enum tn__etcd_error error)
+{
+    return error == TN_ETCD_ERROR_ISOLATED || error == TN_ETCD_ERROR_REMOVED ||
+           error == TN_ETCD_ERROR_STOPPING;
+}
+
+const char *tn__etcd_error_reason(enum tn__etcd_error error)
+{
+    tn_assert(error < TN_ETCD_ERRORS_END);
+    return errors[error].text + sizeof(PREFIX) - 1;
 }
 
 uint16_t tn__etcd_code_http(uint32_t code)

@@ -2,6 +2,7 @@
 #ifndef TN_ETCD_ERRORS_H
 #define TN_ETCD_ERRORS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* X(constant, gRPC code, message without "etcdserver: "). errors.c has the HTTP statuses. */
@@ -55,7 +56,11 @@
     X(INVALID_API_VERSION, 3, "invalid client api version")                                        \
     X(NOT_EMPTY, 9, "the store is not empty")                                                      \
     X(IMPORT_DAMAGED, 3, "the imported file is incomplete or damaged")                             \
-    X(LEARNER, 9, "rpc not supported for learner")
+    X(LEARNER, 9, "rpc not supported for learner")                                                 \
+    /* Refusals of a new write. Clients get one of etcd's texts instead: see the cause, below. */  \
+    X(ISOLATED, 14, "this member can't exchange long packets with a majority")                     \
+    X(REMOVED, 14, "this member has left the cluster")                                             \
+    X(STOPPING, 14, "this member is stopping")
 
 enum tn__etcd_error {
 #define TN_ETCD_ERROR_ENUM(constant, code, message) TN_ETCD_ERROR_##constant,
@@ -69,6 +74,16 @@ const char *tn__etcd_error_text(enum tn__etcd_error error);
 
 /* Its status code of gRPC. */
 uint32_t tn__etcd_error_code(enum tn__etcd_error error);
+
+/* The code of tenure's own reason for an error, such as "isolated"; NULL: it has none. A cause tells
+ * a client that its request had no effect, and that another member may serve it. Static. */
+const char *tn__etcd_error_cause(enum tn__etcd_error error);
+
+/* Is it one of the refusals of a new write? */
+bool tn__etcd_error_refuses_write(enum tn__etcd_error error);
+
+/* The text of an error without its prefix. Static. */
+const char *tn__etcd_error_reason(enum tn__etcd_error error);
 
 /* The HTTP status that the JSON gateway gives for a status code of gRPC. */
 uint16_t tn__etcd_code_http(uint32_t code);

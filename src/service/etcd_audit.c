@@ -44,8 +44,7 @@ static const char *audited_method(const struct tn__etcd_call *call)
     if (call->route == NULL) {
         return NULL;
     }
-    if (call->audit.error == TN_ETCD_ERROR_AUTH_FAILED &&
-        call->route->serve == tn__etcd_authenticate) {
+    if (call->error == TN_ETCD_ERROR_AUTH_FAILED && call->route->serve == tn__etcd_authenticate) {
         return "Authenticate";
     }
     if (request != NULL && call->route->serve == tn__etcd_txn && tn__kv_only_reads(request)) {
@@ -436,7 +435,7 @@ void tn__etcd_audit_end(struct tn__etcd_call *call)
     struct tn__audit_record record;
     tn__audit_begin(&record, method);
     if (call->code != 0) {
-        audit_failure(&record, call, call->code, call->audit.error);
+        audit_failure(&record, call, call->code, call->error);
     } else {
         record.outcome = TN_AUDIT_OK;
         record.count = 0;

@@ -202,8 +202,7 @@ struct tn__etcd_account {
 
 /* What the audit log needs to know of a call (etcd_audit.c). */
 struct tn__etcd_audit {
-    const void *request;       /* as the client has sent it; NULL: it was not read */
-    enum tn__etcd_error error; /* that the call has failed with; NONE: none of etcd's */
+    const void *request; /* as the client has sent it; NULL: it was not read */
     bool is_recorded;
 };
 
@@ -219,7 +218,8 @@ struct tn__etcd_call {
     tn_time begun_at;
     /* Lock and Campaign: when the key was put. The wait for the turn is no latency. 0: not yet. */
     tn_time queued_at;
-    uint32_t code; /* the status of gRPC that the answer has; 0: well */
+    uint32_t code;             /* the status of gRPC that the answer has; 0: well */
+    enum tn__etcd_error error; /* that the call has failed with; NONE: none of the table */
     struct tn__arena arena;
     struct tn__etcd_account account;
     struct tn__etcd_audit audit;

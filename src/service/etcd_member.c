@@ -36,6 +36,10 @@
  *               error is "no leader". The remaining calls continue.
  *   HALTED      Calls that need the store end with "server stopped".
  *
+ * A member that is isolated, removed or stopping could pass a write on, but might never learn its
+ * outcome. So it refuses each new write at once, and the client can safely send it to another
+ * member. A member that only lacks a leader waits for one.
+ *
  * Proposals and linearizable reads have their own timeouts (etcd_ask.c). These are suspended while
  * the member is *busy* with a long command: it knows a leader, a command has made progress since
  * the last check, and a slot that was committed then is still not executed.
@@ -276,6 +280,15 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
         return has_no_effect ? TN_ETCD_ERROR_STOPPED : TN_ETCD_ERROR_TIMEOUT;
     }
     return TN_ETCD_ERROR_NONE;
+}
+
+enum tn__etcd_error tn__etcd_write_refusal(const struct tn__service *service)
+{
+    const struct tn__group_view view = tn__etcd_view(service);
+    return view.has_left      ? TN_ETCD_ERROR_REMOVED
+           : view.is_stopping ? TN_ETCD_ERROR_STOPPING
+           : view.is_isolated ? TN_ETCD_ERROR_ISOLATED
+                              : TN_ETCD_ERROR_NONE;
 }
 
 bool tn__etcd_awaits_vote(struct tn__service *service)

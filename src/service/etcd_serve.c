@@ -86,9 +86,9 @@ static bool may_have_effect(const struct tn__etcd_call *call)
 void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error)
 {
     tn_assert(error != TN_ETCD_ERROR_NONE);
-    bool denies_effect = error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED;
+    bool denies_effect = error == TN_ETCD_ERROR_NO_LEADER || tn__etcd_error_cause(error) != NULL;
     error = denies_effect && may_have_effect(call) ? TN_ETCD_ERROR_TIMEOUT : error;
-    call->audit.error = tn__etcd_is_open(call) ? error : call->audit.error;
+    call->error = tn__etcd_is_open(call) ? error : call->error;
     if (error == TN_ETCD_ERROR_PERMISSION_DENIED && tn__etcd_is_open(call)) {
         tn__etcd_log_denial(call, call->account.key);
     }
@@ -380,6 +380,9 @@ void tn__etcd_execute(struct tn__etcd_call *call, enum tn__kv_command command,
     enum tn__etcd_error error =
         is_too_early(call) ? TN_ETCD_ERROR_LEARNER
                            : tn__kv_check(call->service->options.kv_host, command, call->request);
+    if (error == TN_ETCD_ERROR_NONE && !may_have_effect(call)) {
+        error = tn__etcd_write_refusal(call->service);
+    }
     if (tn__kv_gives_pairs(command) && call->family->take_response == NULL) {
         tn_assert(call->detail == NULL); /* the answer may need a family of its own */
         call->ask.result.whole_bytes_max = call->service->options.whole_bytes_max;
@@ -528,6 +531,19 @@ void tn__etcd_serve_route(struct tn__etcd_call *call)
     }
 }
 
+/* A change of users or members begins with a linearizable read, which could hang. So it is refused
+ * before that read, if the member refuses writes. Other writes are refused when they are known to be
+ * writes, in tn__etcd_execute(). */
+static enum tn__etcd_error find_first_obstacle(const struct tn__etcd_call *call)
+{
+    enum tn__right right = call->route->right;
+    bool is_write =
+        right == TN_RIGHT_ROOT_WRITE || right == TN_RIGHT_USERS || right == TN_RIGHT_CLUSTER;
+    enum tn__etcd_error obstacle = tn__etcd_obstacle(call, true);
+    return obstacle == TN_ETCD_ERROR_NONE && is_write ? tn__etcd_write_refusal(call->service)
+                                                      : obstacle;
+}
+
 static void serve_call(struct tn__etcd_call *call)
 {
     struct tn__service *service = call->service;
@@ -536,7 +552,7 @@ static void serve_call(struct tn__etcd_call *call)
     if ((call->route->traits & TN_ETCD_PROBE) == 0 && !service->is_open) {
         TN__HOST(service, open);
     }
-    enum tn__etcd_error obstacle = tn__etcd_obstacle(call, true);
+    enum tn__etcd_error obstacle = find_first_obstacle(call);
     if (obstacle != TN_ETCD_ERROR_NONE) {
         tn__etcd_fail(call, obstacle);
     } else if (!take_request(call)) {

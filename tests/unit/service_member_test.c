@@ -437,6 +437,45 @@ static void a_new_member_serves_only_its_own_state_until_it_votes(void **state)
     }
 }
 
+static void an_isolated_removed_or_stopping_member_refuses_a_new_write_at_once(void **state)
+{
+    (void)state;
+    const struct tn__etcd_put_request put = {.key = own_k.key};
+    const struct {
+        bool *condition;
+        enum tn__etcd_error error;
+    } rows[] = {{&world.view.is_isolated, TN_ETCD_ERROR_ISOLATED},
+                {&world.view.has_left, TN_ETCD_ERROR_REMOVED},
+                {&world.view.is_stopping, TN_ETCD_ERROR_STOPPING}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct client client;
+        *rows[i].condition = true;
+        call(&client, "kv/put", &put);
+        assert_null(world.ask);
+        expect_refusal(&client, rows[i].error);
+        call(&client, "cluster/member/remove", &(struct tn__etcd_member_id_request){.id = 2});
+        assert_null(world.ask); /* not even the read that it begins with */
+        expect_refusal(&client, rows[i].error);
+        call(&client, "kv/range", &own_k);
+        assert_int_equal(client.answers_count, 1);
+        leave(&client);
+        *rows[i].condition = false;
+    }
+}
+
+static void a_write_that_was_proposed_before_the_isolation_is_not_refused(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    end_attempt(TN_OK);
+    world.view.is_isolated = true;
+    for (uint32_t i = 0; i < 9; i++) {
+        (void)lack_slot(1, false, TN_ERROR_UNKNOWN);
+    }
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+}
+
 static void a_free_reservation_belongs_to_the_newest_member_at_its_address(void **state)
 {
     (void)state;
@@ -470,6 +509,8 @@ int main(void)
         OPEN(a_write_ends_when_the_steps_or_the_leader_do),
         OPEN(a_renewal_in_the_log_waits_and_is_repeated),
         OPEN(steps_of_short_commands_prolong_no_wait),
+        OPEN(an_isolated_removed_or_stopping_member_refuses_a_new_write_at_once),
+        OPEN(a_write_that_was_proposed_before_the_isolation_is_not_refused),
         cmocka_unit_test_setup_teardown(a_new_member_serves_only_its_own_state_until_it_votes,
                                         begin_open, end),
         cmocka_unit_test(a_free_reservation_belongs_to_the_newest_member_at_its_address),

@@ -204,8 +204,8 @@ enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right r
         return TN_API_REFUSED;
     }
     if (connection->spare && !vital) {
-        tn__api_fail(connection, (enum tn__api_error)connection->refusal, NULL, "%s",
-                     tn__api_spare_refusal(connection));
+        tn__api_fail(connection, (enum tn__api_error)connection->refusal,
+                     json_pack("{s:s}", "cause", "busy"), "%s", tn__api_spare_refusal(connection));
         return TN_API_REFUSED;
     }
     enum tn__access_user user =

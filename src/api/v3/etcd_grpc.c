@@ -292,7 +292,7 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
 #define FIXED_HEADER(name, literal) HEADER_WITH(name, literal, NGHTTP2_NV_FLAG_NO_COPY_VALUE)
 
 /* The status of the call, as headers. Returns how many. */
-static size_t write_status(const struct tn__grpc_call *own, char number[12], nghttp2_nv headers[2])
+static size_t write_status(const struct tn__grpc_call *own, char number[12], nghttp2_nv headers[3])
 {
     if (own->status == 0) {
         headers[0] = (nghttp2_nv)FIXED_HEADER("grpc-status", "0");
@@ -301,7 +301,12 @@ static size_t write_status(const struct tn__grpc_call *own, char number[12], ngh
     snprintf(number, 12, "%u", own->status);
     headers[0] = (nghttp2_nv)HEADER("grpc-status", number);
     headers[1] = (nghttp2_nv)HEADER("grpc-message", own->message);
-    return 2;
+    const char *cause = tn__etcd_error_cause(own->port.call.error);
+    if (cause == NULL) {
+        return 2;
+    }
+    headers[2] = (nghttp2_nv)HEADER("tenure-cause", cause);
+    return 3;
 }
 
 /* nghttp2 may send so many bytes of the call. */
@@ -320,7 +325,7 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
     }
     if (length == left && !tn__etcd_is_open(call)) {
         char number[12];
-        nghttp2_nv headers[2];
+        nghttp2_nv headers[3];
         size_t headers_count = write_status(own, number, headers);
         *flags = NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         return nghttp2_submit_trailer(session, id, headers, headers_count) == 0
@@ -340,7 +345,7 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
 static void send_out(struct tn__grpc_call *own)
 {
     nghttp2_session *session = own->grpc->session;
-    nghttp2_nv headers[5] = {FIXED_HEADER(":status", "200"),
+    nghttp2_nv headers[6] = {FIXED_HEADER(":status", "200"),
                              FIXED_HEADER("content-type", "application/grpc")};
     struct tn__connection *connection = own->port.connection;
     int error = 0;
@@ -485,6 +490,11 @@ static void finish(struct tn__etcd_call *call)
 static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
 {
     struct tn__grpc_call *own = grpc_of(call);
+    /* etcd's Go client repeats a write at its next endpoint after this text, but after no other
+     * one with the status UNAVAILABLE, not even "no leader" (isSafeRetryMutableRPC). */
+    if (tn__etcd_error_refuses_write(call->error)) {
+        message = "there is no connection available";
+    }
     size_t size = 3 * strlen(message) + 1;
     char *text = tn__arena_take(&call->arena, size);
     if (text != NULL) {

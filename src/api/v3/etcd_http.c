@@ -437,17 +437,29 @@ static void finish(struct tn__etcd_call *call)
 
 /* ---- Errors ---------------------------------------------------------------------------------- */
 
+/* A write that this member refuses gets "no leader", which clients know to mean "not applied". */
+static json_t *make_error(const struct tn__etcd_call *call, uint32_t code, const char *message)
+{
+    uint16_t status = tn__etcd_code_http(code);
+    const char *cause = tn__etcd_error_cause(call->error);
+    const char *reason = NULL;
+    if (tn__etcd_error_refuses_write(call->error)) {
+        message = tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER);
+        reason = tn__etcd_error_reason(call->error);
+    }
+    if (is_stream(call)) {
+        return json_pack("{s:{s:i,s:i,s:i,s:s,s:s,s:s*}}", "error", "grpc_code", (int)code, "code",
+                         (int)code, "http_code", (int)status, "message", message, "http_status",
+                         tn__http_status_phrase(status), "cause", cause);
+    }
+    return json_pack("{s:s,s:s,s:i,s:s*,s:s*}", "error", message, "message", message, "code",
+                     (int)code, "cause", cause, "reason", reason);
+}
+
 static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
 {
     uint16_t status = tn__etcd_code_http(code);
-    json_t *body;
-    if (is_stream(call)) {
-        body = json_pack("{s:{s:i,s:i,s:i,s:s,s:s}}", "error", "grpc_code", (int)code, "code",
-                         (int)code, "http_code", (int)status, "message", message, "http_status",
-                         tn__http_status_phrase(status));
-    } else {
-        body = json_pack("{s:s,s:s,s:i}", "error", message, "message", message, "code", (int)code);
-    }
+    json_t *body = make_error(call, code, message);
     char *text = json_dumps(body, JSON_COMPACT);
     json_decref(body);
     if (text == NULL) {
@@ -524,8 +536,9 @@ bool tn__etcd_answer_error(struct tn__connection *connection, enum tn__api_error
     audit_refusal(connection, error);
     enum tn__etcd_error known = (enum tn__etcd_error)port_errors[error].error;
     const char *text = known == TN_ETCD_ERROR_NONE ? message : tn__etcd_error_text(known);
-    json_t *body = json_pack("{s:s,s:s,s:i,s:s}", "error", text, "message", text, "code",
-                             (int)port_errors[error].code, "reason", message);
+    json_t *body = json_pack("{s:s,s:s,s:i,s:s,s:s*}", "error", text, "message", text, "code",
+                             (int)port_errors[error].code, "reason", message, "cause",
+                             error == TN_API_ERROR_BUSY ? "busy" : NULL);
     tn__api_answer(connection, port_errors[error].status, body);
     return true;
 }

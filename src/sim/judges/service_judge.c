@@ -177,7 +177,7 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     if (tn__judged_is_denial(error)) {
         tn__judge_denied(judge, call, error);
     }
-    bool is_away = error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED;
+    bool is_away = error == TN_ETCD_ERROR_NO_LEADER || tn__etcd_error_cause(error) != NULL;
     if (is_away && !tn__judged_is_at_faulty_member(call) &&
         call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
