@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/calls/tool_caller.h"
 #include "cmd/tenure/tool.h"
 #include "cmd/tenure/tool_former.h"
 #include "os/standard_streams.h"
@@ -65,6 +66,31 @@ static bool take_name(struct tn__tool *tool)
     return text != NULL;
 }
 
+/* Does a member answer this command from its own state, which is stale if it is cut off? */
+static bool reads_own_state(const struct tn__tool *tool, size_t command)
+{
+    switch (command) {
+    case TN_TOOL_UNLOCK:
+        return tn__flag_switch(&tool->options, "force");
+    case TN_TOOL_BACKUP:
+        return !tn__flag_given(&tool->options, "data-dir") &&
+               !tn__flag_switch(&tool->options, "verify");
+    case TN_TOOL_LEASE:
+        return strcmp(tool->options.arguments[0], "list") == 0;
+    case TN_TOOL_WHO:
+    case TN_TOOL_LOCKS:
+    case TN_TOOL_HAND_OVER:
+    case TN_TOOL_LEADER:
+    case TN_TOOL_MEMBERS:
+    case TN_TOOL_GROUPS:
+    case TN_TOOL_WATCH:
+    case TN_TOOL_DU:
+        return true;
+    default:
+        return false;
+    }
+}
+
 static int run(struct tn__tool *tool, const struct tn__former *former)
 {
     static int (*const commands[])(struct tn__tool *) = {
@@ -111,6 +137,9 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
                    (command == TN_TOOL_UNLOCK && tn__flag_switch(&tool->options, "force"));
     if (tool->options.arguments_count > 0 && by_name && !take_name(tool)) {
         return TN_CMD_USAGE;
+    }
+    if (reads_own_state(tool, command)) {
+        tn__tool_prefer_serving(tool);
     }
     if (former->command != NULL) {
         return tn__former_run(former, tool);

@@ -1,8 +1,8 @@
 /* What the commands of `tenure` share: options, endpoints, answers, and how a command ends.
  *
  * A command gets a struct tn__tool and returns a status. Calls go to the endpoint that answered
- * last. One that cannot be reached, hangs, is stopping or is a witness is passed over for the next;
- * each endpoint gets its share of --timeout. Text for people is printed by tn__cmd_print() only. */
+ * last, and calls/tool_caller.h goes on to the next. Text for people is printed by tn__cmd_print()
+ * only. */
 #ifndef TN_CMD_TOOL_H
 #define TN_CMD_TOOL_H
 
@@ -25,6 +25,9 @@
 
 /* A sentence for the user. It may have a lock's name twice, as it quotes the server. */
 #define TN_TOOL_MESSAGE_BYTES (2 * TN_LOCK_NAME_BYTES_MAX + 1024)
+
+#define TN_TOOL_MAY_BE_DONE                                                                        \
+    "The change may have been done, or may be done yet: check before you repeat it"
 
 /* Statuses of `tenure` beyond those of every program. */
 #define TN_TOOL_LOCKED 3
@@ -97,14 +100,6 @@ bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *
                       const char *certificate, const char *key);
 void tn__tool_close(struct tn__tool *tool);
 
-/* For a request that a witness answers only in part: go on to the first endpoint that answers as a
- * full member. If there is none, the current one stays. */
-void tn__tool_prefer_server(struct tn__tool *tool);
-
-/* Remove the current endpoint, which has just refused a request as a witness. If it is the only
- * one, the command fails with that refusal. Returns the command's status. */
-int tn__tool_drop_witness(struct tn__tool *tool);
-
 /* If this option is given, which names a user: get a token for all endpoints. A status other than
  * TN_CMD_DONE comes after a complaint. */
 int tn__tool_login(struct tn__tool *tool, const char *option);
@@ -149,19 +144,10 @@ void tn__tool_print(json_t *object);
 int tn__tool_call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
                        tn_time deadline, struct tn__tool_answer *answer);
 
-/* Is it the refusal of a new member that does not vote yet? Another one can serve the request. */
-bool tn__tool_is_from_learner(const struct tn__tool_answer *answer);
-
-/* Call the endpoints in turn, beginning with the current, until one serves: it answers neither 503
- * nor 429, nor the error `elsewhere` (may be NULL). If none serves, the last answer counts. TN_OK
- * or, after a complaint, an error; `*status` is then the command's status. */
+/* Short for tn__tool_request() (calls/tool_caller.h) with a repeatable request. TN_OK or, after a
+ * complaint, an error; `*status` is then the command's status. */
 int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,
                   const char *elsewhere, struct tn__tool_answer *answer, int *status);
-
-/* The same for a range of the store. If `pairs` accepts the answer, the caller frees pairs->body,
- * and answer->json is an empty object. `pairs` may be NULL. */
-int tn__tool_call_range(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
-                        struct tn__cmd_pairs *pairs, int *status);
 
 /* Fields of an answer, with a value for those that are missing or of another type. */
 const char *tn__tool_text(const json_t *object, const char *name, const char *otherwise);

@@ -248,7 +248,7 @@ void tn__tool_resume_login(struct tn__tool *tool, const char *token)
 
 static bool says_auth_is_off(const json_t *answer)
 {
-    return strstr(tn__tool_text(answer, "message", ""), "authentication is not enabled") != NULL;
+    return tn__reason_of(answer) == TN_REFUSED_AUTH_OFF;
 }
 
 int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time deadline,

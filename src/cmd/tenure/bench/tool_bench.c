@@ -623,24 +623,35 @@ int tn__tool_bench_clear(struct tn__tool *tool)
     return status;
 }
 
-/* The load is spread over all endpoints, and only a request over HTTP shows which is a witness. Any
- * other fault is reported when the connections are opened. */
-static int drop_witnesses(struct tn__tool *tool)
+/* The load is spread over all endpoints, so those that do not serve are left out. If none serves,
+ * only the witnesses are: the fault of the others is reported when the connections are opened. */
+static int keep_serving(struct tn__tool *tool)
 {
-    int status = TN_CMD_DONE;
+    bool serves[TN_TOOL_ENDPOINTS_MAX] = {0};
+    bool has_server = false;
     tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t left = tool->nodes_count; left > 0 && status == TN_CMD_DONE; left--) {
-        struct tn__tool_answer answer;
-        struct tn__http *node = &tool->nodes[left - 1];
-        (void)tn__tool_call_node(node, "GET", "/version", NULL, tn__http_share(end, left), &answer);
-        json_decref(answer.json);
-        tn__http_disconnect(node);
-        if (node->is_witness) {
-            tool->current = left - 1;
-            status = tn__tool_drop_witness(tool);
-        }
+    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+        tn_time deadline = tn__http_share(end, tool->nodes_count - i);
+        serves[i] = tn__tool_probe(&tool->nodes[i], deadline) == TN_ANSWER_FINAL;
+        has_server = has_server || serves[i];
+        tn__http_disconnect(&tool->nodes[i]);
     }
-    return status;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+        struct tn__http *node = &tool->nodes[i];
+        if (serves[i] || (!has_server && !node->is_witness)) {
+            memmove(&tool->nodes[kept++], node, sizeof(*node));
+            continue;
+        }
+        if (!node->is_witness) {
+            tn__cmd_print(stderr, "tenure: an endpoint gets no load: %s\n", node->why);
+        }
+        tn__http_close(node);
+    }
+    tool->nodes_count = kept;
+    tool->current = 0;
+    return kept > 0 ? TN_CMD_DONE
+                    : tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", tool->nodes[0].why);
 }
 
 static int run_bench(struct tn__tool *tool)
@@ -695,7 +706,7 @@ static int run_bench(struct tn__tool *tool)
 int tn__tool_bench(struct tn__tool *tool)
 {
     bool is_kubernetes = strcmp(tool->options.arguments[0], "kubernetes") == 0;
-    int status = drop_witnesses(tool);
+    int status = keep_serving(tool);
     return status != TN_CMD_DONE ? status
            : is_kubernetes       ? tn__tool_bench_kubernetes(tool)
                                  : run_bench(tool);

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/numbers.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/access/tool_settings.h"
@@ -121,36 +120,6 @@ void tn__tool_close(struct tn__tool *tool)
     json_decref(tool->user);
 }
 
-void tn__tool_prefer_server(struct tn__tool *tool)
-{
-    tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t i = 0; i < tool->nodes_count && tool->nodes_count > 1; i++) {
-        struct tn__tool_answer answer;
-        uint32_t index = (tool->current + i) % tool->nodes_count;
-        int result = tn__tool_call_node(&tool->nodes[index], "GET", "/version", NULL,
-                                        tn__http_share(end, tool->nodes_count - i), &answer);
-        json_decref(answer.json);
-        if (result == TN_OK) { /* a witness refuses this route */
-            tool->current = index;
-            return;
-        }
-    }
-}
-
-int tn__tool_drop_witness(struct tn__tool *tool)
-{
-    struct tn__http *witness = &tool->nodes[tool->current];
-    tn_assert(witness->is_witness);
-    if (tool->nodes_count == 1) {
-        return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", witness->why);
-    }
-    tn__http_close(witness);
-    tool->nodes_count--;
-    memmove(witness, witness + 1, (tool->nodes_count - tool->current) * sizeof(*witness));
-    tool->current %= tool->nodes_count;
-    return TN_CMD_DONE;
-}
-
 void tn__tool_print(json_t *object)
 {
     char *line = object == NULL ? NULL : json_dumps(object, JSON_COMPACT | JSON_ENSURE_ASCII);
@@ -247,103 +216,4 @@ int tn__tool_refused(const struct tn__tool *tool, struct tn__tool_answer *answer
     tn__cmd_print(stderr, "%stenure: %.*s\n", tn__journal_stderr(level), TN_TOOL_MESSAGE_BYTES,
                   message);
     return tn__tool_end(tool, status, error, message, answer->json);
-}
-
-static int call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
-                     tn_time deadline, struct tn__tool_answer *answer, struct tn__cmd_pairs *pairs)
-{
-    struct tn__http_answer got;
-    char *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
-    memset(answer, 0, sizeof(*answer));
-    json_decref(body);
-    int status = tn__http_call(node, method, path, text, deadline, &got);
-    free(text);
-    if (status != TN_OK) {
-        return status;
-    }
-    answer->status = got.status;
-    answer->sent = got.sent;
-    if (pairs != NULL && got.status == 200 &&
-        tn__cmd_pairs_begin(pairs, got.body, got.body_bytes)) {
-        answer->json = json_object();
-        return TN_OK;
-    }
-    answer->json = json_loadb(got.body, got.body_bytes, JSON_ALLOW_NUL, NULL);
-    free(got.body);
-    if (!json_is_object(answer->json)) {
-        json_decref(answer->json);
-        answer->json = NULL;
-        snprintf(node->why, sizeof(node->why),
-                 "%s does not answer like tenured: is it the client port%s?", node->endpoint,
-                 got.status == 404 ? ", and of this version" : "");
-        return TN_ERROR_MALFORMED;
-    }
-    return TN_OK;
-}
-
-int tn__tool_call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
-                       tn_time deadline, struct tn__tool_answer *answer)
-{
-    return call_node(node, method, path, body, deadline, answer, NULL);
-}
-
-bool tn__tool_is_from_learner(const struct tn__tool_answer *answer)
-{
-    return strstr(tn__tool_text(answer->json, "message", ""), "not supported for learner") != NULL;
-}
-
-/* Did the server do what was asked, or refuse for a reason that holds at every server? */
-static bool serves(const struct tn__tool_answer *answer, const char *elsewhere)
-{
-    return answer->status != 503 && answer->status != 429 && !tn__tool_is_from_learner(answer) &&
-           (elsewhere == NULL || strcmp(tn__tool_text(answer->json, "error", ""), elsewhere) != 0);
-}
-
-static int call_in_turn(struct tn__tool *tool, const char *method, const char *path, json_t *body,
-                        const char *elsewhere, struct tn__tool_answer *answer,
-                        struct tn__cmd_pairs *pairs, int *status)
-{
-    char why[TN_HTTP_WHY_BYTES] = "";
-    bool late = false;
-    tn_time end = tn__clock_now() + tool->timeout;
-    memset(answer, 0, sizeof(*answer));
-    for (uint32_t left = tool->nodes_count; left > 0; left--) {
-        struct tn__http *node = &tool->nodes[tool->current];
-        struct tn__tool_answer one;
-        int result = call_node(node, method, path, json_incref(body), tn__http_share(end, left),
-                               &one, pairs);
-        if (result == TN_OK) {
-            json_decref(answer->json);
-            *answer = one;
-            if (serves(&one, elsewhere)) {
-                break;
-            }
-        } else {
-            size_t length = strlen(why);
-            snprintf(why + length, sizeof(why) - length, "%s%s", length == 0 ? "" : "; ",
-                     node->why);
-            late = late || result == TN_ERROR_TIMEOUT;
-        }
-        tool->current = (tool->current + 1) % tool->nodes_count;
-    }
-    json_decref(body);
-    if (answer->json != NULL) {
-        return TN_OK;
-    }
-    *status = late ? tn__tool_fail(tool, TN_TOOL_TIMEOUT, "timeout", "%s%s", why,
-                                   tn__tool_find_cause(tool, tn__tool_timeout_advice(true)).text)
-                   : tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", why);
-    return late ? TN_ERROR_TIMEOUT : TN_ERROR_REFUSED;
-}
-
-int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,
-                  const char *elsewhere, struct tn__tool_answer *answer, int *status)
-{
-    return call_in_turn(tool, method, path, body, elsewhere, answer, NULL, status);
-}
-
-int tn__tool_call_range(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
-                        struct tn__cmd_pairs *pairs, int *status)
-{
-    return call_in_turn(tool, "POST", "/v3/kv/range", body, NULL, answer, pairs, status);
 }

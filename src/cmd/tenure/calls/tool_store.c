@@ -27,154 +27,116 @@ static void explain_denial(struct tn__tool *tool, const char *error,
     json_decref(answer.json);
 }
 
-int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
+/* What to do about a refusal. NULL: the message says all. */
+static const char *advise(enum tn__answer_reason reason)
 {
-    static const struct {
-        const char *part; /* of the message */
-        const char *advice;
-        int status;
-    } known[] = {
-        {"request timed out",
-         "It may have been done, or may be done yet: check before you repeat it", TN_TOOL_TIMEOUT},
-        {"no leader",
-         "Nothing was done. A majority of the members must run, and this one must have caught up: "
-         "try another member, and see tenure status",
-         TN_CMD_FAILED},
-        {"has been compacted", "The store has no older revisions any more: give a later --rev",
-         TN_CMD_FAILED},
-        {"future revision", "The store has not reached that revision: give an earlier --rev",
-         TN_CMD_FAILED},
-        {"lease not found", "It has ended. tenure lease grant makes a new one", TN_TOOL_NOT_SO},
-        {"database space exceeded", "The store is full. " TN_TOOL_MAKE_ROOM, TN_CMD_FAILED},
-        {"user name is empty", "Authentication is on: give --user NAME", TN_CMD_FAILED},
-        {"permission denied",
-         "No role of the user allows it: see tenure user roles NAME, and tenure role show ROLE. "
-         "Root adds rights by tenure role grant, or tenure cert NAME --write PREFIX. Backups and "
-         "changes of members or users need the role root",
-         TN_CMD_FAILED},
-        {"root user does not exist", "First: tenure user add root; tenure user grant root root",
-         TN_CMD_FAILED},
-        {"root user does not have root role", "First: tenure user grant root root", TN_CMD_FAILED},
-        {"request is too large",
-         "A key with its value has at most 1.5 MiB, unless the server has a higher "
-         "--max-request-bytes",
-         TN_CMD_FAILED},
-        {"not supported for learner",
-         "This member is new, and does not vote yet. Ask another one, or wait for its /readyz",
-         TN_CMD_FAILED},
-        {"there is no such path",
-         "This member may have no key-value store. The backup of a program's group needs --group N",
-         TN_CMD_FAILED},
-        {"too many operations",
-         "Split the transaction, or start all members with a higher --max-txn-ops", TN_CMD_FAILED},
+    static const char *const advice[TN_ANSWER_REASONS_END] = {
+        [TN_REFUSED_TIMED_OUT] =
+            "It may have been done, or may be done yet: check before you repeat it",
+        [TN_REFUSED_NO_LEADER] =
+            "A majority of the members must run, and this one must have caught "
+            "up: try another member, and see tenure status",
+        [TN_REFUSED_COMPACTED] = "The store has no older revisions any more: give a later --rev",
+        [TN_REFUSED_FUTURE_REVISION] =
+            "The store has not reached that revision: give an earlier --rev",
+        [TN_REFUSED_LEASE_NOT_FOUND] = "It has ended. tenure lease grant makes a new one",
+        [TN_REFUSED_NO_SPACE] = ("The store is full. " TN_TOOL_MAKE_ROOM),
+        [TN_REFUSED_NO_USER] = "Authentication is on: give --user NAME",
+        [TN_REFUSED_DENIED] =
+            "No role of the user allows it: see tenure user roles NAME, and tenure role show ROLE. "
+            "Root adds rights by tenure role grant, or tenure cert NAME --write PREFIX. Backups "
+            "and "
+            "changes of members or users need the role root",
+        [TN_REFUSED_NO_ROOT_USER] = "First: tenure user add root; tenure user grant root root",
+        [TN_REFUSED_NO_ROOT_ROLE] = "First: tenure user grant root root",
+        [TN_REFUSED_TOO_LARGE] =
+            "A key with its value has at most 1.5 MiB, unless the server has a "
+            "higher --max-request-bytes",
+        [TN_REFUSED_LEARNER] =
+            "This member is new, and does not vote yet. Ask another one, or wait for its /readyz",
+        [TN_REFUSED_NOT_FOUND] = "This member may have no key-value store. The backup of a "
+                                 "program's group needs --group N",
+        [TN_REFUSED_TOO_MANY_OPERATIONS] =
+            "Split the transaction, or start all members with a higher --max-txn-ops",
     };
+    return advice[reason];
+}
+
+/* `is_once`: the request was sent with `is_once`, so this refusal is all that came of it. A
+ * repeatable one may have been executed by an endpoint that did not answer. */
+static int complain(struct tn__tool *tool, json_t *error, bool is_once)
+{
     char message[TN_TOOL_MESSAGE_BYTES];
-    int status = TN_CMD_FAILED;
     const char *text = tn__tool_text(error, "message", "the server refused without a reason");
-    bool is_unserved = strstr(text, "timed out") != NULL || strstr(text, "no leader") != NULL;
-    const struct tn__tool_cause cause =
-        is_unserved ? tn__tool_find_cause(tool, "") : (struct tn__tool_cause){""};
-    snprintf(message, sizeof(message), "%.500s", text);
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-        if (strstr(text, known[i].part) != NULL) {
-            snprintf(message, sizeof(message), "%.300s%s. %s", text, cause.text, known[i].advice);
-            status = known[i].status;
-            break;
-        }
-    }
-    if (tool->tls.certificate_file != NULL &&
-        (strstr(text, "permission denied") != NULL || strstr(text, "user name is empty") != NULL)) {
-        explain_denial(tool, text, message);
-    }
-    if (tool->side != NULL && strstr(text, "user name is empty") != NULL) {
+    enum tn__answer_reason reason = tn__reason_of(error);
+    bool has_cause = json_object_get(error, "cause") != NULL;
+    bool is_unserved = reason == TN_REFUSED_TIMED_OUT || reason == TN_REFUSED_NO_LEADER;
+    const char *effect =
+        is_once && (has_cause || reason == TN_REFUSED_NO_LEADER) ? "Nothing was done. " : "";
+    if (has_cause && reason != TN_REFUSED_NO_SPACE) {
+        snprintf(message, sizeof(message), "%.100s: %.400s. %sTry another member",
+                 tool->nodes[tool->current].endpoint, tn__refusal_message(error), effect);
+    } else if (reason == TN_REFUSED_NO_USER && tool->side != NULL) {
         snprintf(message, sizeof(message), "%.500s. Authentication is on: give --%s-user NAME",
                  text, tool->side);
+    } else if (advise(reason) != NULL) {
+        snprintf(message, sizeof(message), "%.300s%s. %s%s", text,
+                 is_unserved ? tn__tool_find_cause(tool, "").text : "", effect, advise(reason));
+    } else {
+        bool is_in_doubt = is_once && tn__verdict_of(TN_OK, 500, error) == TN_ANSWER_ASK_ANOTHER;
+        snprintf(message, sizeof(message), "%.500s%s", text,
+                 is_in_doubt ? ". " TN_TOOL_MAY_BE_DONE : "");
+    }
+    if (tool->tls.certificate_file != NULL &&
+        (reason == TN_REFUSED_DENIED || (reason == TN_REFUSED_NO_USER && tool->side == NULL))) {
+        explain_denial(tool, text, message);
     }
     tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
+    int status = reason == TN_REFUSED_TIMED_OUT         ? TN_TOOL_TIMEOUT
+                 : reason == TN_REFUSED_LEASE_NOT_FOUND ? TN_TOOL_NOT_SO
+                                                        : TN_CMD_FAILED;
     return tn__tool_end(tool, status, "refused", message, error);
 }
 
-/* Errors of streams are objects within the answer. */
-static int finish(struct tn__tool *tool, struct tn__tool_answer *answer)
+int tn__tool_store_refused(struct tn__tool *tool, json_t *error)
 {
-    json_t *error = json_object_get(answer->json, "error");
-    if (answer->status == 200 && error == NULL) {
-        return TN_CMD_DONE;
+    return complain(tool, error, false);
+}
+
+static int request_store(struct tn__tool *tool, const struct tn__tool_request *request,
+                         struct tn__tool_answer *answer)
+{
+    int status = tn__tool_request(tool, request, answer);
+    if (status != TN_CMD_DONE || !tn__is_refusal(answer->status, answer->json)) {
+        return status;
     }
-    json_t *object = json_incref(json_is_object(error) ? error : answer->json);
+    json_t *error = json_deep_copy(tn__error_in(answer->json));
     json_decref(answer->json);
     answer->json = NULL;
-    return tn__tool_store_refused(tool, object);
+    return complain(tool, error, request->is_once);
 }
 
 int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
                  struct tn__tool_answer *answer)
 {
-    int status = TN_CMD_DONE;
-    return tn__tool_call(tool, "POST", path, body, NULL, answer, &status) == TN_OK
-               ? finish(tool, answer)
-               : status;
+    const struct tn__tool_request request = {.method = "POST", .path = path, .body = body};
+    return request_store(tool, &request, answer);
 }
 
 int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
                        struct tn__cmd_pairs *pairs)
 {
-    int status = TN_CMD_DONE;
-    return tn__tool_call_range(tool, body, answer, pairs, &status) == TN_OK ? finish(tool, answer)
-                                                                            : status;
+    const struct tn__tool_request request = {
+        .method = "POST", .path = "/v3/kv/range", .body = body, .pairs = pairs};
+    return request_store(tool, &request, answer);
 }
 
-/* Was the change certainly not done, so that another endpoint may be asked? */
-static bool is_undone(const struct tn__tool_answer *answer)
-{
-    return answer->status == 429 || tn__tool_is_from_learner(answer) ||
-           strstr(tn__tool_text(answer->json, "message", ""), "no leader") != NULL;
-}
-
-/* Each endpoint is first asked for its version, within its share of the time. So one that hangs is
- * passed over before the change is sent, and the change itself may take all the time left. */
 int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
                     struct tn__tool_answer *answer)
 {
-    struct tn__http *node = NULL;
-    int result = TN_OK;
-    bool sent = false;
-    tn_time end = tn__clock_now() + tool->timeout;
-    memset(answer, 0, sizeof(*answer));
-    for (uint32_t left = tool->nodes_count; left > 0; left--) {
-        struct tn__tool_answer one;
-        node = &tool->nodes[tool->current];
-        result = tn__tool_call_node(node, "GET", "/version", NULL, tn__http_share(end, left), &one);
-        if (result == TN_OK) {
-            json_decref(one.json);
-            node->used = false; /* tn__http_call() must not send the change a second time */
-            result = tn__tool_call_node(node, "POST", path, json_incref(body), end, &one);
-            sent = result != TN_OK;
-            if (!sent) {
-                json_decref(answer->json);
-                *answer = one;
-            }
-            if (sent || !is_undone(&one)) {
-                break;
-            }
-        }
-        tool->current = (tool->current + 1) % tool->nodes_count;
-    }
-    json_decref(body);
-    if (answer->json != NULL && !sent) {
-        return finish(tool, answer);
-    }
-    json_decref(answer->json);
-    answer->json = NULL;
-    bool late = result == TN_ERROR_TIMEOUT;
-    char why[sizeof(node->why)];
-    memcpy(why, node->why, sizeof(why)); /* the search for the cause may overwrite it */
-    const char *advice = tn__tool_timeout_advice(late);
-    return tn__tool_fail(
-        tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED, late ? "timeout" : "unreachable", "%s%s%s",
-        why, late && sent ? tn__tool_find_cause(tool, advice).text : advice,
-        sent ? ". The change may have been done, or may be done yet: check before you repeat it"
-             : "");
+    const struct tn__tool_request request = {
+        .method = "POST", .path = path, .body = body, .is_once = true};
+    return request_store(tool, &request, answer);
 }
 
 json_t *tn__tool_encode(const char *bytes, size_t count)

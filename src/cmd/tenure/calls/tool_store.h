@@ -3,12 +3,11 @@
  * They use the JSON form of etcd's API, so they drive etcd as well as tenured. It has keys and
  * values in base64 and 64-bit numbers as texts.
  *
- * A read is repeated at the next endpoint until one serves. A change is sent to one endpoint only,
- * because a change without an answer may have been done: see tn__tool_change(). */
+ * A read is repeatable, and a change is not: see tool_caller.h. */
 #ifndef TN_CMD_TOOL_STORE_H
 #define TN_CMD_TOOL_STORE_H
 
-#include "cmd/tenure/tool.h"
+#include "cmd/tenure/calls/tool_caller.h"
 
 /* There is no such key or lease, a condition of a transaction does not hold, or an alarm is
  * raised. */
@@ -28,7 +27,7 @@ struct tn__tool_bytes {
 int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
                  struct tn__tool_answer *answer);
 
-/* The same for a range that may be long: see tn__tool_call_range(). */
+/* The same for a range that may be long: see `pairs` in tool_caller.h. */
 int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
                        struct tn__cmd_pairs *pairs);
 

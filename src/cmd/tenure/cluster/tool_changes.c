@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include <tenure/error.h>
+#include "os/clock.h"
 
 /* The longest `wait_ms` that the tool sends. A server accepts it. */
 #define WAIT_NS_MAX (60 * TN_SECOND)
@@ -25,11 +25,54 @@ int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
     /* Let the server time out before the tool does, because the server's error names the
      * obstacle. */
     tn_time wait = tool->timeout / tool->nodes_count / 4 * 3;
-    int status = TN_CMD_FAILED;
     wait = wait < WAIT_NS_MAX ? wait : WAIT_NS_MAX;
     json_object_set_new(body, "wait_ms", json_integer((json_int_t)(wait / TN_MILLISECOND)));
-    if (tn__tool_call(tool, "POST", path, body, NULL, answer, &status) != TN_OK) {
-        return status;
+    const struct tn__tool_request request = {
+        .method = "POST", .path = path, .body = body, .is_once = true};
+    int status = tn__tool_request(tool, &request, answer);
+    return status != TN_CMD_DONE || answer->status == 200 ? status : tn__tool_refused(tool, answer);
+}
+
+/* A server that has left the cluster lists no members. etcd does not know the path. */
+static enum tn__answer_verdict judge_list(const struct tn__tool_answer *answer,
+                                          enum tn__answer_verdict verdict)
+{
+    bool is_empty = json_array_size(json_object_get(answer->json, "members")) == 0;
+    return answer->status == 200 && is_empty               ? TN_ANSWER_NOT_DONE
+           : answer->status == 404 && answer->json == NULL ? TN_ANSWER_FINAL
+                                                           : verdict;
+}
+
+bool tn__tool_list_members(struct tn__tool *tool, struct tn__tool_answer *answer,
+                           struct tn__tool_failure *failure)
+{
+    const struct tn__tool_request request = {
+        .method = "GET", .path = "/v1/members", .judge = judge_list};
+    return tn__tool_send(tool, &request, answer, failure);
+}
+
+static bool is_etcd(struct tn__tool *tool)
+{
+    struct tn__tool_answer answer;
+    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/version", NULL,
+                             tn__clock_now() + tool->timeout, &answer);
+    bool has_version = json_object_get(answer.json, "etcdserver") != NULL;
+    json_decref(answer.json);
+    return has_version;
+}
+
+int tn__tool_fetch_members(struct tn__tool *tool, struct tn__tool_answer *answer)
+{
+    struct tn__tool_failure failure;
+    if (!tn__tool_list_members(tool, answer, &failure)) {
+        return answer->status == 404 && is_etcd(tool) ? TN_CMD_DONE
+                                                      : tn__tool_unanswered(tool, &failure);
     }
-    return answer->status == 200 ? TN_CMD_DONE : tn__tool_refused(tool, answer);
+    if (answer->status != 200) {
+        return tn__tool_refused(tool, answer);
+    }
+    if (json_array_size(json_object_get(answer->json, "members")) == 0) {
+        tn__cmd_print(stderr, "tenure: this member has left the cluster: ask another one\n");
+    }
+    return TN_CMD_DONE;
 }

@@ -1,8 +1,8 @@
-/* What `tenure members` and `tenure groups` share: obstacles, and cancelling a change. */
+/* What `tenure members` and `tenure groups` share: the list of members, obstacles, and changes. */
 #ifndef TN_CMD_TENURE_TOOL_CHANGES_H
 #define TN_CMD_TENURE_TOOL_CHANGES_H
 
-#include "cmd/tenure/tool.h"
+#include "cmd/tenure/calls/tool_caller.h"
 
 struct tn__obstacle_words {
     char text[1024];
@@ -18,6 +18,10 @@ struct tn__obstacle_words tn__tool_obstacle(const json_t *object);
  * error was printed. */
 int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
                         struct tn__tool_answer *answer);
+
+/* As tn__tool_send(), for GET /v1/members. A member that has left the cluster is passed over. */
+bool tn__tool_list_members(struct tn__tool *tool, struct tn__tool_answer *answer,
+                           struct tn__tool_failure *failure);
 
 /* The answer of /v1/members, from the first endpoint that lists the members. If the endpoints are
  * servers of etcd, answer->json is NULL. A status other than TN_CMD_DONE comes after a complaint. */

@@ -14,7 +14,6 @@
 static json_t *fetch(struct tn__tool *tool, int *status)
 {
     struct tn__tool_answer answer;
-    tn__tool_prefer_server(tool);
     if (tn__tool_call(tool, "GET", "/v1/groups?limit=1", NULL, NULL, &answer, status) != TN_OK) {
         return NULL;
     }

@@ -7,6 +7,7 @@
 
 #include <tenure/error.h>
 
+#include "base/numbers.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_members_check.h"
 #include "cmd/tenure/data/tool_restore.h"
@@ -20,56 +21,6 @@
 
 /* How long one call waits for a removal. Then another endpoint can take over. */
 #define HELD_NS (30 * TN_SECOND)
-
-/* Does the first endpoint that answers have etcd's API alone? */
-static bool is_etcd(struct tn__tool *tool)
-{
-    tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t left = tool->nodes_count; left > 0; left--) {
-        struct tn__tool_answer answer;
-        int result = tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/members", NULL,
-                                        tn__http_share(end, left), &answer);
-        if (result == TN_OK) {
-            json_decref(answer.json);
-            return false;
-        }
-        if (result == TN_ERROR_MALFORMED) {
-            int status = tn__tool_call_node(&tool->nodes[tool->current], "GET", "/version", NULL,
-                                            tn__http_share(end, left), &answer);
-            bool has_version = json_object_get(answer.json, "etcdserver") != NULL;
-            json_decref(answer.json);
-            return status == TN_OK && has_version;
-        }
-        tool->current = (tool->current + 1) % tool->nodes_count;
-    }
-    return false;
-}
-
-/* A server that has left the cluster lists no members, so the next endpoint is asked. */
-static int fetch_list(struct tn__tool *tool, struct tn__tool_answer *answer)
-{
-    int status = TN_CMD_FAILED;
-    for (uint32_t left = tool->nodes_count; left > 0; left--) {
-        json_decref(answer->json);
-        if (tn__tool_call(tool, "GET", "/v1/members", NULL, NULL, answer, &status) != TN_OK) {
-            return status;
-        }
-        if (answer->status != 200) {
-            return tn__tool_refused(tool, answer);
-        }
-        if (json_array_size(json_object_get(answer->json, "members")) > 0) {
-            return TN_CMD_DONE;
-        }
-        tool->current = (tool->current + 1) % tool->nodes_count;
-    }
-    tn__cmd_print(stderr, "tenure: this member has left the cluster: ask another one\n");
-    return TN_CMD_DONE;
-}
-
-int tn__tool_fetch_members(struct tn__tool *tool, struct tn__tool_answer *answer)
-{
-    return is_etcd(tool) ? TN_CMD_DONE : fetch_list(tool, answer);
-}
 
 /* ---- Removing a member ----------------------------------------------------------------------- */
 
@@ -113,9 +64,9 @@ static int64_t id_of(const json_t *members, const char *name)
 static int look_at_removal(struct tn__tool *tool, struct removal *removal)
 {
     struct tn__tool_answer answer;
-    int status = TN_CMD_FAILED;
-    if (tn__tool_call(tool, "GET", "/v1/members", NULL, NULL, &answer, &status) != TN_OK) {
-        return status;
+    struct tn__tool_failure failure;
+    if (!tn__tool_list_members(tool, &answer, &failure)) {
+        return tn__tool_unanswered(tool, &failure);
     }
     if (answer.status != 200) {
         return tn__tool_refused(tool, &answer);
@@ -166,23 +117,24 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
     if (removal->state == REMOVAL_DECIDED) {
         json_object_set_new(body, "version", json_integer(removal->version));
     }
-    tn_time deadline = !waits ? now + tool->timeout : end - now < HELD_NS ? end : now + HELD_NS;
-    if (tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v1/members/remove", body,
-                           deadline, &answer) != TN_OK) {
-        return tool->nodes[tool->current].is_witness ? tn__tool_drop_witness(tool) : TN_CMD_DONE;
+    const struct tn__tool_request request = {
+        .method = "POST",
+        .path = "/v1/members/remove",
+        .body = body,
+        .is_once = true,
+        .each_ns = waits ? tn__smaller(end - now, HELD_NS) : 0,
+    };
+    struct tn__tool_failure failure;
+    if (!tn__tool_send(tool, &request, &answer, &failure)) {
+        return failure.may_be_done ? TN_CMD_DONE : tn__tool_unanswered(tool, &failure);
     }
-    const char *error = tn__tool_text(answer.json, "error", "");
-    /* Release afc5a8d9 has one error for all conflicts, so its message counts. */
-    bool is_outdated = removal->id != 0 &&
-                       (strcmp(error, "not_found") == 0 ||
-                        strstr(tn__tool_text(answer.json, "message", ""), "changed meanwhile"));
+    enum tn__answer_reason reason = tn__reason_of(answer.json);
+    bool is_outdated =
+        removal->id != 0 && (reason == TN_REFUSED_NOT_FOUND || reason == TN_REFUSED_OUTDATED);
     if (answer.status != 200 && answer.status != 503 && !is_outdated) {
         return tn__tool_refused(tool, &answer);
     }
     note_obstacle(removal, answer.json);
-    if (strcmp(error, "stopping") == 0) {
-        tool->current = (tool->current + 1) % tool->nodes_count;
-    }
     removal->state = tn__tool_flag(answer.json, "gone") ? REMOVAL_OVER : removal->state;
     json_decref(answer.json);
     return TN_CMD_DONE;

@@ -5,9 +5,8 @@
 #include <string.h>
 #include <time.h>
 
-#include <tenure/error.h>
-
 #include "base/text.h"
+#include "cmd/tenure/cluster/tool_changes.h"
 #include "os/clock.h"
 
 #define POLL_NS (500 * TN_MILLISECOND)
@@ -62,29 +61,22 @@ static void add_faults(struct tn__text *faults, const json_t *members, const cha
  * and stays empty if the check passes. */
 static size_t check_once(struct tn__tool *tool, const char *names, struct tn__text *faults)
 {
-    tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        struct tn__http *node = &tool->nodes[i];
-        struct tn__tool_answer answer;
-        int result = tn__tool_call_node(node, "GET", "/v1/members", NULL,
-                                        tn__http_share(end, tool->nodes_count - i), &answer);
-        const json_t *members = json_object_get(answer.json, "members");
-        size_t count = json_array_size(members);
-        tn__text_init(faults, faults->bytes, faults->size);
-        if (count > 0) {
-            add_faults(faults, members, names);
-        } else if (result == TN_OK) {
-            tn__text_add(faults, "%s: %s", node->endpoint,
-                         tn__tool_text(answer.json, "message", "it has left the cluster"));
-        } else {
-            tn__text_add(faults, "no member answers: %s", node->why);
-        }
-        json_decref(answer.json);
-        if (count > 0) {
-            return count;
-        }
+    struct tn__tool_answer answer;
+    struct tn__tool_failure failure;
+    bool is_answered = tn__tool_list_members(tool, &answer, &failure);
+    const json_t *members = json_object_get(answer.json, "members");
+    size_t count = json_array_size(members);
+    tn__text_init(faults, faults->bytes, faults->size);
+    if (count > 0) {
+        add_faults(faults, members, names);
+    } else if (is_answered) {
+        tn__text_add(faults, "%s: %s", tool->nodes[tool->current].endpoint,
+                     tn__tool_text(answer.json, "message", "it has left the cluster"));
+    } else {
+        tn__text_add(faults, "no member answers: %s", failure.why);
     }
-    return 0;
+    json_decref(answer.json);
+    return count;
 }
 
 int tn__tool_members_check(struct tn__tool *tool, const char *names)

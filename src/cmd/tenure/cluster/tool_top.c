@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/calls/tool_caller.h"
 #include "cmd/tenure/cluster/tool_report.h"
 #include "node/node_front.h"
 #include "os/clock.h"
@@ -190,7 +191,7 @@ static json_t *ask_for_report(struct tn__top *top, struct tn__http *http, const 
         return answer.json;
     }
     const char *why = result != TN_OK ? http->why : tn__tool_text(answer.json, "message", "?");
-    if (strstr(why, "user name is empty") != NULL) {
+    if (tn__reason_of(answer.json) == TN_REFUSED_NO_USER) {
         why = tn__flag_given(&top->tool->options, "user")
                   ? "no login. Wrong password, or no quorum?"
                   : "log in by --user NAME";
@@ -232,14 +233,21 @@ static void drop_report(struct tn__top *top)
     top->no_report[0] = '\0';
 }
 
+static enum tn__answer_verdict attempt_report(void *context, struct tn__http *http,
+                                              tn_time deadline)
+{
+    struct tn__top *top = context;
+    (void)deadline; /* each request has its own */
+    if (top->nodes[top->tool->current].reachable) {
+        read_report(top, http);
+    }
+    return top->sizes != NULL ? TN_ANSWER_FINAL : TN_ANSWER_NOT_DONE;
+}
+
 static void renew_report(struct tn__top *top)
 {
     drop_report(top);
-    for (uint32_t i = 0; i < top->tool->nodes_count && top->sizes == NULL; i++) {
-        if (top->nodes[i].reachable) {
-            read_report(top, &top->tool->nodes[i]);
-        }
-    }
+    tn__tool_round(top->tool, &(struct tn__tool_round){.attempt = attempt_report, .context = top});
     top->report_at = tn__clock_now() + REPORT_NS;
 }
 

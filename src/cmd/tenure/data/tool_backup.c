@@ -35,15 +35,11 @@ static bool is_for_group(const struct tn__tool *tool)
 }
 
 /* The member gives up before this command does, so that its reason arrives. */
-static int request_group(const struct tn__tool *tool, struct tn__http *node, tn_time until,
-                         struct tn__http_answer *head)
+static json_t *ask_for_group(const struct tn__tool *tool)
 {
-    char body[80];
     tn_time wait = tn__smaller(tool->timeout, 3600 * TN_SECOND) / 10 * 9;
-    snprintf(body, sizeof(body), "{\"group\":%u,\"wait_ms\":%u}",
-             (unsigned)tn__flag_number(&tool->options, "group"),
-             (unsigned)(wait / TN_MILLISECOND + 1));
-    return tn__http_begin(node, "POST", GROUP_PATH, body, until, head);
+    return json_pack("{s:I, s:I}", "group", (json_int_t)tn__flag_number(&tool->options, "group"),
+                     "wait_ms", (json_int_t)(wait / TN_MILLISECOND + 1));
 }
 
 /* Report the error in a response or in one of its lines. Takes the JSON. */
@@ -58,38 +54,29 @@ static int report_refusal(struct tn__tool *tool, json_t *answer)
     return tn__tool_store_refused(tool, object);
 }
 
-/* Ask the endpoints in turn until one begins to send. The other answers are errors, of which the
- * last is told. */
+/* Members differ in the groups that they have, so no refusal is final. */
+static enum tn__answer_verdict judge_backup(const struct tn__tool_answer *answer,
+                                            enum tn__answer_verdict verdict)
+{
+    return answer->status == 200 ? verdict : TN_ANSWER_NOT_DONE;
+}
+
+/* Find an endpoint that begins to send. A member may need all of --timeout to prepare. */
 static int begin(struct tn__tool *tool, struct tn__http **from)
 {
-    int status = TN_CMD_FAILED;
-    for (uint32_t left = tool->nodes_count; left > 0; left--) {
-        struct tn__http *node = &tool->nodes[tool->current];
-        struct tn__http_answer head;
-        tn_time until = tn__clock_now() + tool->timeout;
-        int result = is_for_group(tool)
-                         ? request_group(tool, node, until, &head)
-                         : tn__http_begin(node, "POST", SNAPSHOT_PATH, "{}", until, &head);
-        if (result == TN_OK && head.status == 200) {
-            *from = node;
-            return TN_CMD_DONE;
-        }
-        result = result == TN_OK ? tn__http_rest(node, until, &head) : result;
-        if (left > 1) {
-            free(head.body);
-            tool->current = (tool->current + 1) % tool->nodes_count;
-        } else if (result == TN_OK) {
-            json_t *error = json_loadb(head.body, head.body_bytes, 0, NULL);
-            free(head.body);
-            status = report_refusal(tool, error);
-        } else {
-            bool late = result == TN_ERROR_TIMEOUT;
-            status = tn__tool_fail(tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
-                                   late ? "timeout" : "unreachable", "%s%s", node->why,
-                                   tn__tool_timeout_advice(late));
-        }
-    }
-    return status;
+    const struct tn__tool_request request = {
+        .method = "POST",
+        .path = is_for_group(tool) ? GROUP_PATH : SNAPSHOT_PATH,
+        .body = is_for_group(tool) ? ask_for_group(tool) : json_object(),
+        .is_stream = true,
+        .each_ns = tool->timeout,
+        .judge = judge_backup,
+    };
+    struct tn__tool_answer answer;
+    int status = tn__tool_request(tool, &request, &answer);
+    *from = &tool->nodes[tool->current];
+    return status != TN_CMD_DONE || answer.status == 200 ? status
+                                                         : report_refusal(tool, answer.json);
 }
 
 /* Where a text of the answer begins; NULL: it has no such field. The lines are long, and JSON would

@@ -62,7 +62,7 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
     if (result != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", node->why);
     }
-    if (answer.status == 429 || answer.status == 503 || answer.status == 504) {
+    if (tn__verdict_of(result, answer.status, answer.json) != TN_ANSWER_FINAL) {
         /* A transient error fails the migration. If it counted as a permanent refusal of the
          * request, the migration would fall back to copying only keys and leases, although a later
          * run may be able to copy the whole snapshot. */
@@ -413,8 +413,7 @@ int tn__import_login(struct tn__tool *from, struct tn__tool *to)
         TN_OK) {
         return status;
     }
-    bool needs_user =
-        strstr(tn__tool_text(answer.json, "message", ""), "user name is empty") != NULL;
+    bool needs_user = tn__reason_of(answer.json) == TN_REFUSED_NO_USER;
     json_decref(answer.json);
     return needs_user ? log_in_as_at_source(from, to) : TN_CMD_DONE;
 }

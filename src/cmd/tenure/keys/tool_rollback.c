@@ -173,7 +173,7 @@ static bool is_compacted(const struct rollback *rollback, int64_t revision)
     (void)tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v3/kv/range",
                              make_probe(rollback, revision), tn__clock_now() + tool->timeout,
                              &answer);
-    bool is_gone = strstr(tn__tool_text(answer.json, "message", ""), "been compacted") != NULL;
+    bool is_gone = tn__reason_of(answer.json) == TN_REFUSED_COMPACTED;
     json_decref(answer.json);
     return is_gone;
 }
@@ -241,24 +241,23 @@ static int send_writes(struct rollback *rollback, const struct write *writes, si
     if (tn__tool_call(tool, "POST", "/v3/kv/txn", request, NULL, &answer, &status) != TN_OK) {
         return status;
     }
-    const char *message = tn__tool_text(answer.json, "message", "");
+    enum tn__answer_reason reason = tn__reason_of(answer.json);
     if (answer.status == 200) {
         *obstacle =
             tn__tool_flag(answer.json, "succeeded") ? TN_ROLLBACK_EQUAL : TN_ROLLBACK_CHANGED;
-    } else if (strstr(message, "too many operations") != NULL && count > 1) {
+    } else if (reason == TN_REFUSED_TOO_MANY_OPERATIONS && count > 1) {
         *obstacle = TN_ROLLBACK_TOO_LARGE;
         rollback->writes_max = count / 2;
-    } else if (answer.status == 413 || strstr(message, "request is too large") != NULL ||
-               strstr(message, "larger than max") != NULL) {
+    } else if (answer.status == 413 || reason == TN_REFUSED_TOO_LARGE) {
         size_t bytes = 0;
         for (size_t i = 0; i < count; i++) {
             bytes += bytes_of(&writes[i]);
         }
         *obstacle = TN_ROLLBACK_TOO_LARGE;
         rollback->bytes_max = count > 1 ? bytes / 2 : rollback->bytes_max;
-    } else if (strstr(message, "lease not found") != NULL) {
+    } else if (reason == TN_REFUSED_LEASE_NOT_FOUND) {
         *obstacle = TN_ROLLBACK_LEASE_ENDED;
-    } else if (strstr(message, "database space exceeded") != NULL) {
+    } else if (reason == TN_REFUSED_NO_SPACE) {
         /* The usual advice is a compaction, which would delete the values to restore. */
         status = tn__tool_fail(tool, TN_CMD_FAILED, "full",
                                "the store is full. Raise --quota-backend-bytes, or run tenure "

@@ -98,8 +98,7 @@ int tn__tool_compact(struct tn__tool *tool)
         TN_OK) {
         return status;
     }
-    if (answer.status != 200 &&
-        strstr(tn__tool_text(answer.json, "message", ""), "has been compacted") == NULL) {
+    if (answer.status != 200 && tn__reason_of(answer.json) != TN_REFUSED_COMPACTED) {
         return tn__tool_store_refused(tool, answer.json);
     }
     json_decref(answer.json);

@@ -33,42 +33,24 @@ static json_t *make_request(const struct watch *watch)
     return json_pack("{s:o}", "create_request", create);
 }
 
-/* Read the answer of a server that has refused the watch. */
-static void explain(struct tn__http *node, struct tn__http_answer *head, tn_time end,
-                    char why[TN_HTTP_WHY_BYTES])
-{
-    json_t *error = NULL;
-    if (tn__http_rest(node, end, head) == TN_OK) {
-        error = json_loadb(head->body, head->body_bytes, 0, NULL);
-        free(head->body);
-    }
-    const json_t *inner = json_object_get(error, "error"); /* of a stream */
-    snprintf(
-        why, TN_HTTP_WHY_BYTES, "%.200s: %.250s", node->endpoint,
-        tn__tool_text(json_is_object(inner) ? inner : error, "message", "it does not serve keys"));
-    json_decref(error);
-}
-
 struct tn__http *tn__tool_begin_watch(struct tn__tool *tool, const char *body, tn_time end,
                                       char why[TN_HTTP_WHY_BYTES])
 {
-    for (uint32_t left = tool->nodes_count; left > 0; left--) {
-        struct tn__http *node = &tool->nodes[tool->current];
-        struct tn__http_answer head;
-        tn_time share = tn__http_share(end, left);
-        tn__http_disconnect(node);
-        int result = tn__http_begin(node, "POST", "/v3/watch", body, share, &head);
-        if (result != TN_OK) {
-            snprintf(why, TN_HTTP_WHY_BYTES, "%.450s%s", node->why,
-                     tn__tool_timeout_advice(result == TN_ERROR_TIMEOUT));
-        } else if (head.status != 200) {
-            explain(node, &head, share, why);
-        } else {
-            return node;
-        }
-        tool->current = (tool->current + 1) % tool->nodes_count;
+    const struct tn__tool_request request = {
+        .method = "POST", .path = "/v3/watch", .text = body, .is_stream = true, .end = end};
+    struct tn__tool_answer answer;
+    struct tn__tool_failure failure;
+    bool is_answered = tn__tool_send(tool, &request, &answer, &failure);
+    struct tn__http *node = &tool->nodes[tool->current];
+    if (!is_answered) {
+        snprintf(why, TN_HTTP_WHY_BYTES, "%.450s%s", failure.why,
+                 tn__tool_timeout_advice(failure.is_late));
+    } else if (answer.status != 200) {
+        snprintf(why, TN_HTTP_WHY_BYTES, "%.200s: %.250s", node->endpoint,
+                 tn__refusal_message(answer.json));
     }
-    return NULL;
+    json_decref(answer.json);
+    return answer.status == 200 ? node : NULL;
 }
 
 /* False: `why`. */
@@ -90,7 +72,7 @@ static bool go_on(struct watch *watch, char why[TN_HTTP_WHY_BYTES])
     tn_time end = tn__clock_now() + watch->tool->timeout;
     tn__http_disconnect(watch->node);
     watch->node = NULL;
-    watch->tool->current = (watch->tool->current + 1) % watch->tool->nodes_count;
+    tn__tool_pass_over(watch->tool);
     while (!begin(watch, end, why)) {
         if (tn__clock_now() >= end) {
             return false;
@@ -176,12 +158,6 @@ static int take(struct watch *watch, json_t *message)
     return status;
 }
 
-/* The member stops or has halted, and another one may serve. */
-static bool is_unavailable(const json_t *message)
-{
-    return tn__tool_number(json_object_get(message, "error"), "http_code", 0) == 503;
-}
-
 static int follow(struct watch *watch)
 {
     char why[TN_HTTP_WHY_BYTES] = "";
@@ -195,7 +171,7 @@ static int follow(struct watch *watch)
         if (result == TN_OK) {
             json_t *message = json_loads(line, 0, NULL);
             free(line);
-            if (is_unavailable(message)) {
+            if (tn__verdict_of(TN_OK, 200, message) != TN_ANSWER_FINAL) {
                 begun = go_on(watch, why);
             } else {
                 status = take(watch, message);

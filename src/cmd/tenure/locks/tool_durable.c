@@ -16,7 +16,6 @@
 #include <string.h>
 
 #include "cmd/tenure/access/tool_auth.h"
-#include "cmd/tenure/calls/tool_refusal.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/locks/tool_will.h"
 #include "os/clock.h"
@@ -76,8 +75,9 @@ static int call(struct tn__keeper *keeper, const char *path, json_t *body, tn_ti
             keeper->has_logged_in = true;
         }
         result = tn__tool_call_node(node, "POST", path, json_incref(body), until, answer);
-        if (result != TN_OK || !tn__refusal_is_in(answer) || tool->user == NULL || attempt > 0 ||
-            tn__refusal_classify(node, answer->status, answer->json) != TN_REFUSAL_LOGIN) {
+        enum tn__answer_reason reason = tn__reason_of(answer->json);
+        bool needs_login = reason == TN_REFUSED_NO_USER || reason == TN_REFUSED_OLD_TOKEN;
+        if (!needs_login || tool->user == NULL || attempt > 0) {
             break;
         }
         json_decref(answer->json);
@@ -98,7 +98,7 @@ enum tn__keeper_outcome tn__durable_request(struct tn__keeper *keeper, const cha
     if (result != TN_OK) {
         return tn__keeper_broken(keeper, result, keeper->calls->why);
     }
-    if (!tn__refusal_is_in(answer)) {
+    if (!tn__is_refusal(answer->status, answer->json)) {
         return TN_WAIT_GRANTED;
     }
     enum tn__keeper_outcome outcome =
@@ -292,39 +292,33 @@ enum tn__keeper_state tn__durable_renew(struct tn__keeper *keeper, int wake, tn_
     enum tn__keeper_outcome outcome = tn__durable_refresh(keeper, until, &state);
     keeper->calls->wake = -1;
     if (outcome == TN_WAIT_ELSEWHERE) {
-        tool->current = (tool->current + 1) % tool->nodes_count;
-        keeper->calls = &tool->nodes[tool->current];
+        keeper->calls = tn__tool_pass_over(tool);
     }
     return state;
 }
 
-/* Ask each endpoint once, until the lease is gone. */
-static void revoke_lease(struct tn__keeper *keeper, tn_time end)
+static enum tn__answer_verdict attempt_revoke(void *context, struct tn__http *node,
+                                              tn_time deadline)
 {
-    struct tn__tool *tool = keeper->tool;
-    for (uint32_t left = tool->nodes_count; left > 0 && keeper->lease != 0; left--) {
-        struct tn__tool_answer answer;
-        json_t *body = json_pack("{s:I}", "ID", (json_int_t)keeper->lease);
-        keeper->calls = &tool->nodes[tool->current];
-        if (call(keeper, "/v3/lease/revoke", body, tn__http_share(end, left), &answer) == TN_OK) {
-            bool is_gone = answer.status == 200 || answer.status == 404;
-            if (is_gone || tn__refusal_classify(keeper->calls, answer.status, answer.json) !=
-                               TN_REFUSAL_TRANSIENT) {
-                keeper->lease = 0;
-            } else {
-                tn__http_disconnect(keeper->calls);
-            }
-            json_decref(answer.json);
-        }
-        tool->current = (tool->current + 1) % tool->nodes_count;
-    }
+    struct tn__keeper *keeper = context;
+    struct tn__tool_answer answer;
+    keeper->calls = node;
+    int result = call(keeper, "/v3/lease/revoke",
+                      json_pack("{s:I}", "ID", (json_int_t)keeper->lease), deadline, &answer);
+    bool is_over = result == TN_OK && (answer.status == 200 || answer.status == 404 ||
+                                       !tn__keeper_may_retry(node, answer.status, answer.json));
+    json_decref(answer.json);
+    return is_over ? TN_ANSWER_FINAL : TN_ANSWER_ASK_ANOTHER;
 }
 
 void tn__durable_release(struct tn__keeper *keeper)
 {
-    tn_time end = tn__clock_now() + RELEASE_NS;
-    do {
-        revoke_lease(keeper, end);
-    } while (keeper->lease != 0 && tn__keeper_await_retry(end));
+    const struct tn__tool_round round = {.attempt = attempt_revoke,
+                                         .context = keeper,
+                                         .is_repeatable = true,
+                                         .end = tn__clock_now() + RELEASE_NS};
+    while (keeper->lease != 0 && tn__tool_round(keeper->tool, &round) != TN_ANSWER_FINAL &&
+           tn__keeper_await_retry(round.end)) {
+    }
     keeper->lease = 0; /* without an answer it ends by itself */
 }

@@ -13,7 +13,6 @@
 
 #include "cmd/tenure/locks/tool_durable.h"
 #include "cmd/tenure/locks/tool_queue.h"
-#include "cmd/tenure/calls/tool_refusal.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "os/clock.h"
 

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/feature_level.h"
+#include "cmd/tenure/calls/tool_caller.h"
 #include "os/clock.h"
 
 #define TIMEOUT_PARTS 5
@@ -92,14 +93,19 @@ bool tn__holders_ask_all(struct tn__tool *tool, const json_t *status, const char
 int tn__holders_call_owner(struct tn__tool *tool, const char *path, json_t *body,
                            struct tn__tool_answer *answer, int *status)
 {
-    json_t *forwarded = json_copy(body);
-    json_object_set_new(forwarded, "forward", json_true());
-    int result = tn__tool_call(tool, "POST", path, forwarded, "not_owner", answer, status);
-    if (result == TN_OK && answer->status == 400 && /* a member of 0.4.0 or earlier */
-        strstr(tn__tool_text(answer->json, "message", ""), "\"forward\" is not a field") != NULL) {
+    struct tn__tool_request request = {.method = "POST",
+                                       .path = path,
+                                       .body = json_copy(body),
+                                       .is_once = true,
+                                       .elsewhere = "not_owner"};
+    json_object_set_new(request.body, "forward", json_true());
+    *status = tn__tool_request(tool, &request, answer);
+    if (tn__reason_of(answer->json) == TN_REFUSED_NO_FORWARDING) {
         json_decref(answer->json);
-        result = tn__tool_call(tool, "POST", path, json_incref(body), "not_owner", answer, status);
+        request.body = json_incref(body);
+        *status = tn__tool_request(tool, &request, answer);
     }
+    int result = *status == TN_CMD_DONE ? TN_OK : TN_ERROR_REFUSED;
     json_decref(body);
     const json_t *owner = result == TN_OK ? json_object_get(answer->json, "owner") : NULL;
     if (owner != NULL && strcmp(tn__tool_text(answer->json, "error", ""), "not_owner") == 0) {

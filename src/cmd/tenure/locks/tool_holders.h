@@ -25,7 +25,8 @@ bool tn__holders_ask_all(struct tn__tool *tool, const json_t *status, const char
 json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const json_t *answer,
                             const char *from, const char *url);
 
-/* As tn__tool_call(), for a POST that the owner of a lock or the leader of a group decides. */
+/* As tn__tool_call(), for a POST that the owner of a lock or the leader of a group decides. It is
+ * not repeatable, because a second one could end the next holder's lock or leadership. */
 int tn__holders_call_owner(struct tn__tool *tool, const char *path, json_t *body,
                            struct tn__tool_answer *answer, int *status);
 

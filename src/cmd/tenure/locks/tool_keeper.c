@@ -160,12 +160,7 @@ static bool renew(struct tn__keeper *keeper, int wake, tn_time until)
 /* The lock goes on at this URL. If this program does not know that endpoint, it asks the others. */
 static void begin_move(struct tn__keeper *keeper, const char *url)
 {
-    struct tn__tool *tool = keeper->tool;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        if (strcmp(tool->nodes[i].endpoint, url) == 0) { /* the next one that is asked */
-            tool->current = (i + tool->nodes_count - 1) % tool->nodes_count;
-        }
-    }
+    tn__tool_pass_over_to(keeper->tool, url);
     keeper->has_moved = keeper->is_moving = true;
     keeper->renew_at = tn__clock_now();
 }
@@ -235,6 +230,9 @@ tn_time tn__keeper_tend(struct tn__keeper *keeper, int wake)
         tn__clock_now() < term_at) {
         /* A third of the time: a connection that has gone dead leaves time for a new one. */
         tn_time until = tn__http_share(term_at, 3);
+        if (keeper->is_moving) {
+            tn__tool_pass_over(keeper->tool);
+        }
         bool renewed = keeper->is_moving ? tn__keeper_follow(keeper, wake, until) == TN_WAIT_GRANTED
                                          : renew(keeper, wake, until);
         if (renewed && keeper->state == TN_KEEPER_LOCKED) { /* an earlier fault is over */
@@ -266,30 +264,46 @@ static enum tn__keeper_outcome release_by_id(const struct tn__keeper *keeper, tn
     struct tn__tool_answer answer;
     json_t *body = json_pack("{s:s}", "holding", keeper->id);
     int result = tn__tool_call_node(keeper->calls, "POST", "/v1/release", body, until, &answer);
+    enum tn__answer_verdict verdict = tn__verdict_of(result, answer.status, answer.json);
     json_decref(answer.json);
-    if (result != TN_OK || answer.status >= 500) {
+    if (verdict != TN_ANSWER_FINAL) {
         tn__http_disconnect(keeper->calls); /* a load balancer may choose another member */
         return TN_WAIT_ELSEWHERE;
     }
     return answer.status == 200 ? TN_WAIT_GRANTED : TN_WAIT_REFUSED;
 }
 
-/* The lock may have moved, and have another id. Ask each endpoint once. */
+struct search {
+    struct tn__keeper *keeper;
+    enum tn__keeper_outcome outcome; /* the last one other than ELSEWHERE */
+};
+
+static enum tn__answer_verdict attempt_follow(void *context, struct tn__http *node,
+                                              tn_time deadline)
+{
+    struct search *search = context;
+    (void)node; /* the session has a connection of its own */
+    enum tn__keeper_outcome outcome = tn__clock_now() < deadline
+                                          ? tn__keeper_follow(search->keeper, -1, deadline)
+                                          : TN_WAIT_ELSEWHERE;
+    search->outcome = outcome != TN_WAIT_ELSEWHERE ? outcome : search->outcome;
+    return outcome == TN_WAIT_GRANTED ? TN_ANSWER_FINAL : TN_ANSWER_ASK_ANOTHER;
+}
+
+/* The lock may have moved, and have another id. Ask each endpoint once, and its own server last. */
 static enum tn__keeper_outcome release_moved(struct tn__keeper *keeper, tn_time end)
 {
-    enum tn__keeper_outcome outcome = TN_WAIT_ELSEWHERE;
+    struct search search = {keeper, TN_WAIT_ELSEWHERE};
     end = keeper->deadline < end ? keeper->deadline : end;
     if (tn__clock_now() >= end) {
         return TN_WAIT_TIMED_OUT;
     }
-    for (uint32_t left = keeper->tool->nodes_count; left > 0 && tn__clock_now() < end; left--) {
-        enum tn__keeper_outcome one = tn__keeper_follow(keeper, -1, tn__http_share(end, left));
-        if (one == TN_WAIT_GRANTED) {
-            return release_by_id(keeper, end);
-        }
-        outcome = one != TN_WAIT_ELSEWHERE ? one : outcome;
-    }
-    return outcome;
+    tn__tool_pass_over(keeper->tool);
+    tn__tool_round(keeper->tool, &(struct tn__tool_round){.attempt = attempt_follow,
+                                                          .context = &search,
+                                                          .is_repeatable = true,
+                                                          .end = end});
+    return search.outcome == TN_WAIT_GRANTED ? release_by_id(keeper, end) : search.outcome;
 }
 
 bool tn__keeper_await_retry(tn_time end)

@@ -19,7 +19,7 @@
  * SIGTERM at deadline - margin and SIGKILL at deadline - margin / 2.
  *
  * A wait ends only by a grant, by the caller's limit, by a signal, or by a refusal that every
- * repetition would meet (tool_refusal.h). A server that stops, hangs, has no majority or limits the
+ * repetition would meet (cmd_verdict.h). A server that stops, hangs, has no majority or limits the
  * wait makes the keeper ask again, there or at the next endpoint. The login is part of the wait.
  *
  * With --durable the lock is a key of the key-value store, with a lease (tool_durable.c). Then all
@@ -28,7 +28,7 @@
 #ifndef TN_CMD_TOOL_KEEPER_H
 #define TN_CMD_TOOL_KEEPER_H
 
-#include "cmd/tenure/tool.h"
+#include "cmd/tenure/calls/tool_caller.h"
 #include "locks/durable_queue.h"
 
 enum tn__keeper_state {
@@ -115,7 +115,7 @@ bool tn__keeper_wait(struct tn__keeper *keeper, tn_time until);
 /* Wait for the lock of this program's kind: a part of tn__keeper_wait(). */
 bool tn__keeper_take(struct tn__keeper *keeper, tn_time until);
 
-/* Ask one more endpoint for the lock that this program holds, which may have moved there. Part of
+/* Ask the current endpoint for the lock that this program holds, which may have moved there. Part of
  * tn__keeper_tend(). GRANTED: it is there, and the deadline has moved. */
 enum tn__keeper_outcome tn__keeper_follow(struct tn__keeper *keeper, int wake, tn_time until);
 
@@ -159,6 +159,9 @@ enum tn__keeper_outcome tn__keeper_broken(struct tn__keeper *keeper, int result,
 /* The same for an error that `node` has sent with this HTTP status. */
 enum tn__keeper_outcome tn__keeper_refused(struct tn__keeper *keeper, const struct tn__http *node,
                                            int http_status, const json_t *error);
+
+/* Could a later request for the lock succeed, at this server or at another one? */
+bool tn__keeper_may_retry(const struct tn__http *node, int http_status, const json_t *error);
 
 /* Pause before a release is tried again. False: there is no time for that before `end`. */
 bool tn__keeper_await_retry(tn_time end);

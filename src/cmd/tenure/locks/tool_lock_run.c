@@ -168,7 +168,7 @@ static void keep_for(struct tn__keeper *keeper, tn_time until)
             return;
         }
         /* Ask another member before the old time is over: it is granted when that ends. */
-        keeper->tool->current = (keeper->tool->current + 1) % keeper->tool->nodes_count;
+        tn__tool_pass_over(keeper->tool);
         if (!tn__keeper_lock(keeper, until)) {
             return;
         }

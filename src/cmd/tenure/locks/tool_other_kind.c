@@ -12,7 +12,6 @@
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/locks/tool_keeper.h"
-#include "cmd/tenure/calls/tool_refusal.h"
 #include "locks/other_kind.h"
 #include "os/clock.h"
 #include "os/entropy.h"
@@ -53,10 +52,11 @@ static int request(struct checker *checker, const char *path, json_t *body, tn_t
     int result = tn__tool_call_node(node, body != NULL ? "POST" : "GET", path, body, until, answer);
     node->wake = -1;
     node->tls.login = login;
-    bool is_refusal = answer->status >= 400 && answer->status < 500 && answer->status != 408 &&
-                      answer->status != 429;
-    if (result == TN_OK ? answer->status == 200 || is_refusal
-                        : result == TN_ERROR_MALFORMED && is_refusal) { /* a proxy's page */
+    bool is_page_of_proxy = result == TN_ERROR_MALFORMED && answer->status / 100 == 4 &&
+                            answer->status != 408 && answer->status != 429;
+    bool is_final = result == TN_OK && answer->status < 500 &&
+                    tn__verdict_of(result, answer->status, answer->json) == TN_ANSWER_FINAL;
+    if (is_final || is_page_of_proxy) {
         return answer->status;
     }
     if (result == TN_OK) {
@@ -119,9 +119,9 @@ static enum tn__kind_answer try_own_lock(struct checker *checker, tn_time wait, 
     }
     int status = request(checker, "/v1/acquire", body, until, &answer);
     const char *error = tn__tool_text(answer.json, "error", "");
-    enum tn__kind_answer outcome = status == 0 || strcmp(error, "repeated") == 0 ? TN_KIND_NO_ANSWER
-                                   : status == 200                               ? TN_KIND_FREE
-                                   : strcmp(error, "held") == 0                  ? TN_KIND_IN_USE
+    enum tn__kind_answer outcome = status == 0                  ? TN_KIND_NO_ANSWER
+                                   : status == 200              ? TN_KIND_FREE
+                                   : strcmp(error, "held") == 0 ? TN_KIND_IN_USE
                                                                 : TN_KIND_NOT_OFFERED;
     if (outcome == TN_KIND_FREE) { /* if the release fails, the lock expires */
         struct tn__tool_answer released;
@@ -197,7 +197,7 @@ static enum tn__kind_step take_step(struct checker *checker, enum tn__kind_step 
     }
     if (answer == TN_KIND_NO_ANSWER && step == TN_KIND_ASK) {
         tn__http_disconnect(checker->node); /* a load balancer may choose another member */
-        checker->node = &tool->nodes[(size_t)(checker->node - tool->nodes + 1) % tool->nodes_count];
+        checker->node = tn__tool_after(tool, checker->node);
     }
     return tn__kind_check_take(&checker->rule, answer, checker->token, tn__clock_now());
 }

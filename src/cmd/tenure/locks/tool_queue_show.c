@@ -28,14 +28,13 @@ struct search {
     bool is_optional;
 };
 
-static const char *advise(const char *refusal)
+static const char *advise(enum tn__answer_reason reason)
 {
-    if (strstr(refusal, "user name is empty") != NULL) {
+    if (reason == TN_REFUSED_NO_USER) {
         return "Give --user NAME";
     }
-    return strstr(refusal, "permission denied") != NULL
-               ? "Give a name or a --prefix that this user may read"
-               : "Try --durable";
+    return reason == TN_REFUSED_DENIED ? "Give a name or a --prefix that this user may read"
+                                       : "Try --durable";
 }
 
 /* Send a read to the store. Takes ownership of `request`. `*answer` gets the response, and is valid
@@ -60,7 +59,7 @@ static int read_store(const struct search *search, const char *path, json_t *req
     const char *why =
         result == TN_OK ? tn__tool_text(got.json, "message", "the store refuses") : node->why;
     tn__cmd_print(stderr, "tenure: durable locks may be missing here: %.300s. %s\n", why,
-                  advise(why));
+                  advise(tn__reason_of(got.json)));
     json_decref(got.json);
     return TN_CMD_FAILED;
 }

@@ -78,7 +78,6 @@ static int unlock_by_force(struct tn__tool *tool)
     const char *name = tool->name;
     char said[TN_TOOL_MESSAGE_BYTES];
     char left[24];
-    tn__tool_prefer_server(tool);
     int status = call_owner(tool, "/v1/force-release", json_pack("{s:s}", "name", name), &answer);
     if (status != TN_CMD_DONE) {
         return status;
@@ -138,7 +137,6 @@ int tn__tool_hand_over(struct tn__tool *tool)
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "name the member that gets the lock: --to MEMBER");
     }
-    tn__tool_prefer_server(tool);
     int status =
         call_owner(tool, "/v1/hand-over", json_pack("{s:s, s:s}", "name", name, "to", to), &answer);
     if (status != TN_CMD_DONE) {

@@ -12,10 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/numbers.h"
 #include "base/text.h"
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
-#include "cmd/tenure/calls/tool_refusal.h"
 #include "cmd/tenure/locks/tool_will.h"
 #include "os/clock.h"
 #include "os/entropy.h"
@@ -84,19 +84,30 @@ enum tn__keeper_outcome tn__keeper_broken(struct tn__keeper *keeper, int result,
                              late ? "timeout" : "unreachable", "%.500s", why);
 }
 
+/* Some final answers end only one attempt. The next one gets a new lease, or logs in again: the
+ * server has accepted the password, but has refused the new token at once (cmd_http.h). */
+bool tn__keeper_may_retry(const struct tn__http *node, int http_status, const json_t *error)
+{
+    enum tn__answer_reason reason = tn__reason_of(error);
+    int64_t status = tn__tool_number(tn__error_in(error), "http_code", http_status);
+    return tn__verdict_of(TN_OK, http_status, error) != TN_ANSWER_FINAL ||
+           reason == TN_REFUSED_LEASE_NOT_FOUND || reason == TN_REFUSED_LEASE_EXISTS ||
+           (status == 401 && *tn__http_token(node) != '\0');
+}
+
 enum tn__keeper_outcome tn__keeper_refused(struct tn__keeper *keeper, const struct tn__http *node,
                                            int http_status, const json_t *error)
 {
-    enum tn__refusal refusal = tn__refusal_classify(node, http_status, error);
-    bool lacks_user = refusal == TN_REFUSAL_LOGIN && keeper->tool->tls.login == NULL;
+    bool may_retry = tn__keeper_may_retry(node, http_status, error);
+    bool lacks_user = tn__reason_of(error) == TN_REFUSED_NO_USER && keeper->tool->tls.login == NULL;
     const char *word = keeper->is_durable ? "store" : tn__tool_text(error, "error", "unknown");
     int status = strcmp(word, "reserved") == 0      ? TN_TOOL_LOCKED
                  : strcmp(word, "bad_request") == 0 ? TN_CMD_USAGE
                                                     : TN_CMD_FAILED;
-    return tn__keeper_decide(
-        keeper, refusal == TN_REFUSAL_TRANSIENT ? TN_WAIT_ELSEWHERE : TN_WAIT_REFUSED, status, word,
-        "\"%s\" can't be locked through %.100s: %s%s", keeper->name, node->endpoint,
-        tn__refusal_message(error), lacks_user ? ". Authentication is on: give --user NAME" : "");
+    return tn__keeper_decide(keeper, may_retry ? TN_WAIT_ELSEWHERE : TN_WAIT_REFUSED, status, word,
+                             "\"%s\" can't be locked through %.100s: %s%s", keeper->name,
+                             node->endpoint, tn__refusal_message(error),
+                             lacks_user ? ". Authentication is on: give --user NAME" : "");
 }
 
 /* The reason of the first failed check in an answer of /readyz that matters for locks; NULL: none.
@@ -363,7 +374,6 @@ enum tn__keeper_outcome tn__keeper_follow(struct tn__keeper *keeper, int wake, t
     tn_time locked = keeper->locked;
     tn_time deadline = keeper->deadline;
     uint64_t token = keeper->token; /* it stays valid, as the old time is not over */
-    tool->current = (tool->current + 1) % tool->nodes_count;
     tn__http_close(&keeper->session);
     if (tn__http_open(&keeper->session, tool->nodes[tool->current].endpoint, &tool->tls) != TN_OK) {
         return TN_WAIT_REFUSED;
@@ -501,62 +511,78 @@ static bool draw_request_id(struct tn__keeper *keeper)
     return true;
 }
 
+/* One round of the wait. */
+struct round {
+    struct tn__keeper *keeper;
+    tn_time until;
+    tn_time asked; /* when the last attempt began */
+    uint32_t witnesses_count;
+    enum tn__keeper_outcome outcome; /* of the last attempt */
+};
+
+static bool is_wait_over(tn_time until)
+{
+    return until != TN_KEEPER_ONCE && tn__clock_now() + TN_MILLISECOND >= until;
+}
+
+/* An earlier endpoint may have used the round's time for its wait, so this one gets a full share. */
+static void ask_once(struct round *round, tn_time deadline)
+{
+    struct tn__keeper *keeper = round->keeper;
+    round->asked = tn__clock_now();
+    tn_time least = round->asked + keeper->tool->timeout / keeper->tool->nodes_count;
+    round->outcome = tn__signals_noted() != 0
+                         ? interrupted(keeper)
+                         : ask_in_turn(keeper, round->until, tn__larger(deadline, least));
+}
+
+static enum tn__answer_verdict attempt_lock(void *context, struct tn__http *node, tn_time deadline)
+{
+    struct round *round = context;
+    (void)node; /* the session has a connection of its own */
+    ask_once(round, deadline);
+    /* The lock may have been granted by an answer that was lost: ask the same server again. */
+    if (round->outcome == TN_WAIT_ELSEWHERE && round->keeper->unanswered) {
+        ask_once(round, deadline);
+    }
+    round->witnesses_count += met_witness(round->keeper);
+    bool goes_on = round->outcome == TN_WAIT_ELSEWHERE && !is_wait_over(round->until);
+    return goes_on ? TN_ANSWER_ASK_ANOTHER : TN_ANSWER_FINAL;
+}
+
 bool tn__keeper_take(struct tn__keeper *keeper, tn_time until)
 {
     struct tn__tool *tool = keeper->tool;
     char printed[sizeof(keeper->why)] = "";
-    bool once = until == TN_KEEPER_ONCE;
-    tn_time round_end = 0;  /* of --timeout, which the endpoints share */
-    uint32_t failures = 0;  /* in a row */
-    uint32_t witnesses = 0; /* in a row. If all endpoints are, waiting can't help */
-    bool repeated = false;
     if (!draw_request_id(keeper)) {
         tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_CMD_FAILED, "random",
                           "the system gives no random numbers");
         return false;
     }
-    for (;;) {
-        tn_time asked = tn__clock_now();
-        uint32_t tried = failures % tool->nodes_count; /* in this round */
-        if (tried == 0) {
-            keeper->error[0] = '\0';
-        }
-        if (tried == 0 || asked >= round_end) {
-            round_end = asked + tool->timeout;
-        }
-        enum tn__keeper_outcome outcome =
-            tn__signals_noted() != 0
-                ? interrupted(keeper)
-                : ask_in_turn(keeper, until, tn__http_share(round_end, tool->nodes_count - tried));
-        witnesses = met_witness(keeper) ? witnesses + 1 : 0;
-        if (outcome == TN_WAIT_GRANTED || outcome == TN_WAIT_REFUSED ||
-            witnesses == tool->nodes_count || (once && outcome != TN_WAIT_ELSEWHERE)) {
+    for (uint32_t failures = 0;;) { /* rounds in a row */
+        struct round round = {.keeper = keeper, .until = until};
+        keeper->error[0] = '\0';
+        tn__tool_round(tool, &(struct tn__tool_round){.attempt = attempt_lock,
+                                                      .context = &round,
+                                                      .is_repeatable = true});
+        enum tn__keeper_outcome outcome = round.outcome;
+        /* If all endpoints are witnesses, waiting can't help. */
+        if (outcome == TN_WAIT_GRANTED || outcome == TN_WAIT_REFUSED || until == TN_KEEPER_ONCE ||
+            round.witnesses_count == tool->nodes_count) {
             return outcome == TN_WAIT_GRANTED;
         }
-        /* The lock may have been granted by an answer that was lost: ask the same server again. */
-        repeated = outcome == TN_WAIT_ELSEWHERE && keeper->unanswered && !repeated;
-        if (repeated) {
-            continue;
-        }
-        tn_time now = tn__clock_now();
-        if (!once && now + TN_MILLISECOND >= until) {
+        if (is_wait_over(until)) {
             explain_end(keeper, outcome == TN_WAIT_LOCKED ? TN_WAIT_TIMED_OUT : outcome);
-            return false;
-        }
-        if (outcome == TN_WAIT_ELSEWHERE) {
-            tool->current = (tool->current + 1) % tool->nodes_count;
-        }
-        /* A server that answered at once must not be asked again at once. */
-        failures = outcome == TN_WAIT_ELSEWHERE || now - asked < PAUSE_NS_MIN ? failures + 1 : 0;
-        if (failures == 0 || failures % tool->nodes_count != 0) {
-            continue;
-        }
-        if (once) {
             return false;
         }
         if (outcome == TN_WAIT_ELSEWHERE) {
             report_trouble(keeper, printed, sizeof(printed));
         }
-        pause_after(keeper, failures / tool->nodes_count - 1, until);
+        /* A server that answered at once must not be asked again at once. */
+        if (outcome == TN_WAIT_ELSEWHERE || tn__clock_now() - round.asked < PAUSE_NS_MIN) {
+            pause_after(keeper, failures++, until);
+        } else {
+            failures = 0;
+        }
     }
 }

@@ -76,27 +76,31 @@ static void show_who(const json_t *lock)
                   token == NULL ? "" : token);
 }
 
-/* Only the owner knows which client has the lock: look for it among the other endpoints. */
+static enum tn__answer_verdict judge_owner(const struct tn__tool_answer *answer,
+                                           enum tn__answer_verdict verdict)
+{
+    bool is_owner = strcmp(tn__tool_text(answer->json, "state", ""), "owned") == 0;
+    return is_owner ? verdict : TN_ANSWER_NOT_DONE;
+}
+
+/* Only the owner knows which client has the lock: look for it among the endpoints. If it is not
+ * found, the first answer counts. */
 static void ask_for_owner(struct tn__tool *tool, const char *url, json_t **answer)
 {
-    tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t i = 1; i < tool->nodes_count; i++) {
-        struct tn__tool_answer one;
-        struct tn__http *node = &tool->nodes[(tool->current + i) % tool->nodes_count];
-        if (strcmp(tn__tool_text(*answer, "state", ""), "held") != 0) {
-            return;
-        }
-        if (tn__tool_call_node(node, "GET", url, NULL, tn__http_share(end, tool->nodes_count - i),
-                               &one) != TN_OK) {
-            continue; /* the first answer counts */
-        }
-        if (strcmp(tn__tool_text(one.json, "state", ""), "owned") == 0) {
-            json_decref(*answer);
-            *answer = one.json;
-        } else {
-            json_decref(one.json);
-        }
+    const struct tn__tool_request request = {.method = "GET", .path = url, .judge = judge_owner};
+    struct tn__tool_answer found;
+    struct tn__tool_failure failure;
+    uint32_t first = tool->current;
+    if (tool->nodes_count == 1 || strcmp(tn__tool_text(*answer, "state", ""), "held") != 0) {
+        return;
     }
+    if (tn__tool_send(tool, &request, &found, &failure) &&
+        judge_owner(&found, TN_ANSWER_FINAL) == TN_ANSWER_FINAL) {
+        json_decref(*answer);
+        *answer = json_incref(found.json);
+    }
+    json_decref(found.json);
+    tool->current = first; /* the command goes on with that member's status */
 }
 
 /* With --table the command is about tenure's own locks, so the variable of --durable gives way. */
@@ -177,7 +181,6 @@ int tn__tool_who(struct tn__tool *tool)
     char url[TN_TOOL_URL_BYTES] = "/v1/who";
     add_query(url, "name", tool->name);
     add_query(url, "table", tn__flag_text(&tool->options, "table"));
-    tn__tool_prefer_server(tool);
     if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
         return status;
     }
@@ -234,37 +237,13 @@ static void show_change(const struct tn__tool *tool, const char *line,
 /* Begin a watch at the first endpoint that serves. NULL: `*status`, after a complaint. */
 static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int *status)
 {
-    char why[TN_HTTP_WHY_BYTES] = "";
-    tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        struct tn__http *node = &tool->nodes[i];
-        struct tn__http_answer head;
-        tn_time share = tn__http_share(end, tool->nodes_count - i);
-        int result = tn__http_begin(node, "GET", url, NULL, share, &head);
-        if (result == TN_OK && head.status == 200) {
-            return node;
-        }
-        if (result == TN_OK) {
-            result = tn__http_rest(node, share, &head);
-        }
-        if (result != TN_OK) {
-            snprintf(why, sizeof(why), "%.450s%s", node->why,
-                     tn__tool_timeout_advice(result == TN_ERROR_TIMEOUT));
-            continue;
-        }
-        struct tn__tool_answer answer = {.status = head.status,
-                                         .json = json_loadb(head.body, head.body_bytes, 0, NULL)};
-        free(head.body);
-        if (head.status != 503 && head.status != 429) {
-            *status = tn__tool_refused(tool, &answer);
-            return NULL;
-        }
-        snprintf(why, sizeof(why), "%.200s: %.250s", node->endpoint,
-                 tn__tool_text(answer.json, "message", "it does not serve now"));
-        json_decref(answer.json);
+    const struct tn__tool_request request = {.method = "GET", .path = url, .is_stream = true};
+    struct tn__tool_answer answer;
+    *status = tn__tool_request(tool, &request, &answer);
+    if (*status == TN_CMD_DONE && answer.status != 200) {
+        *status = tn__tool_refused(tool, &answer);
     }
-    *status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", why);
-    return NULL;
+    return *status == TN_CMD_DONE ? &tool->nodes[tool->current] : NULL;
 }
 
 /* One run of `locks`. */
@@ -379,7 +358,6 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     if (!tool->json) {
         tn__table_init(&listing.table, columns);
     }
-    tn__tool_prefer_server(tool);
     int status = wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, url);
     if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
         status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
