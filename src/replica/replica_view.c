@@ -102,4 +102,5 @@ void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
     view->level = tn__replica_level(replica);
     view->owner = tn__replica_leader(replica, group, now);
     view->has_halted = tn__executor_halted(here->executor) != TN_HALT_NONE;
+    view->is_isolated = here->way.is_isolated;
 }
