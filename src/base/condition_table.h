@@ -62,14 +62,14 @@
         .checks = TN_CHECK_DATA_DIR, .fails = TN_FAILS_ITSELF,                                     \
         .alert = "TenureDataDirectoryFailed")                                                      \
     LOCAL(CORRUPT, .name = "alarm_corrupt", .etcd_reason = "ALARM CORRUPT",                        \
-        .message = "ALARM CORRUPT: the key-value store refuses all requests",                      \
-        .remedy = "when its data is known to be right, run: tenure alarm disarm",                  \
+        .message = "the key-value store refuses all requests, as the alarm CORRUPT is raised",     \
+        .remedy = "when its data is known to be right, run tenure alarm disarm",                   \
         .checks = TN_CHECK_DATA_CORRUPTION | TN_ALARM_CORRUPT,                                     \
         .fails = TN_FAILS_CLIENTS | TN_FAILS_READS | TN_PROBE_OWN_HEALTH | TN_PROBE_ERRORS,        \
         .alert = "TenureUnhealthy")                                                                \
     LOCAL(NOSPACE, .name = "alarm_nospace", .etcd_reason = "ALARM NOSPACE",                        \
-        .message = "ALARM NOSPACE: the key-value store is full, and refuses writes. It has "       \
-                   "reached the quota or memory limit of {a member}",                              \
+        .message = "the key-value store is full, and refuses writes: it has reached the quota or " \
+                   "memory limit of {a member}",                                                   \
         .remedy = "delete keys, or raise --quota-backend-bytes and the memory there. Then run: "   \
                   "tenure compact; tenure alarm disarm",                                           \
         .ended = "clients can write to the key-value store again",                                 \
@@ -178,6 +178,12 @@
         .checks = TN_CHECK_NON_LEARNER)                                                            \
     LOCAL(OTHER_CLUSTER, .name = "other_cluster",                                                  \
         .message = "{a member of another cluster keeps connecting}",                               \
+        .alert = "TenureUnhealthy")                                                                \
+    /* See service/etcd_timeouts.h. */                                                             \
+    LOCAL(TIMEOUTS, .name = "timeouts",                                                            \
+        .message = "requests to the key-value store time out at this member{}",                    \
+        .remedy = "check the disks of all members, and the network between them. 'tenure status "  \
+                  "--groups' shows the times of commits and disk writes",                          \
         .alert = "TenureUnhealthy")                                                                \
     LOCAL(LEADERLESS_LOG, .name = "leaderless_log",                                                \
         .message = "a log of this program has no leader",                                          \

@@ -245,6 +245,9 @@ void tn__etcd_account_end(struct tn__etcd_call *call, tn_time took)
         return;
     }
     charge_call(call);
+    if (is_timed(call->route)) {
+        tn__etcd_note_timeout(call, took);
+    }
     if (took >= TN_SLOW_NS && is_timed(call->route)) {
         record_slow_call(call, took);
     }

@@ -69,6 +69,28 @@ static void list_errors(struct tn__etcd_call *call, const struct tn__facts *cond
     }
 }
 
+const char *tn__service_name_full_members(struct tn__service *service, struct tn__text *names)
+{
+    const struct tn__roster *roster = tn__etcd_view(service).roster;
+    struct tn__etcd_alarm_response raised = {0};
+    struct tn__arena arena;
+    tn__etcd_arena_init(service, &arena);
+    tn__etcd_lock(service);
+    tn__kv_alarms(service->kv, &arena, &raised);
+    for (uint32_t place = 0; place < roster->count; place++) {
+        tn_node_id id = roster->ids[place];
+        for (size_t i = 0; i < raised.alarms.count && id != 0; i++) {
+            if (raised.alarms.at[i].alarm == TN_ETCD_ALARM_NOSPACE &&
+                raised.alarms.at[i].member_id == tn__etcd_member_number(service, id)) {
+                tn__text_add(names, "%s%s", names->length > 0 ? " and " : "", roster->names[place]);
+            }
+        }
+    }
+    tn__etcd_unlock(service);
+    tn__arena_clear(&arena);
+    return names->length > 0 ? names->bytes : NULL;
+}
+
 static void answer_status(struct tn__etcd_call *call)
 {
     if (TN__HOST_WITH(call->service, awaits_first_leader, call->begun_at)) {

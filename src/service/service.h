@@ -143,6 +143,10 @@ void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header
 /* A member's id in etcd's API: 64 bits that are never reused. The caller holds the store's lock. */
 uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id);
 
+/* Append the names of the members that have raised the alarm NOSPACE. The caller does not hold the
+ * store's lock. Returns the text, or NULL if the alarm names none of the present members. */
+const char *tn__service_name_full_members(struct tn__service *service, struct tn__text *names);
+
 /* A member that MemberAdd has announced, and that has not joined yet. */
 struct tn__announced {
     char addresses[TN_ADDRESS_BYTES_MAX + 1];

@@ -6,6 +6,7 @@
 #include "service/activity.h"
 #include "service/etcd_index.h"
 #include "service/etcd_note.h"
+#include "service/etcd_timeouts.h"
 #include "service/service_host.h"
 
 /* Queue of LeaseKeepAlive and LeaseTimeToLive calls, which are sent in batches (etcd_lease.c). */
@@ -422,6 +423,7 @@ struct tn__service {
     tn_time ticked_at;              /* when the last periodic check of all calls began */
     struct tn__etcd_call *unticked; /* next call in the periodic check; NULL: it is complete */
 
+    struct tn__etcd_timeouts timeouts;
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
     struct tn__activity activity;

@@ -50,6 +50,7 @@ static bool note_name(void *visitor, const char *name)
     const struct inspection *inspection = visitor;
     struct tn__directory *directory = inspection->directory;
     directory->has_node_file |= is_node_file(name);
+    directory->has_data |= tn__node_file_is_data(name);
     directory->has_fence |= strcmp(name, TN_NODE_FILE_FENCE) == 0;
     directory->has_prepared |= strcmp(name, TN_NODE_FILE_PREPARED) == 0;
     directory->is_duplicate |= strcmp(name, TN_DIRECTORY_DUPLICATE_FILE) == 0;
@@ -126,17 +127,32 @@ int tn__directory_inspect(struct tn__directory *directory, const struct tn__file
     return error;
 }
 
-int tn__directory_refuse_parent(const struct tn__files *files, const char *path, char *why,
-                                size_t why_size)
+int tn__directory_require_data(const struct tn__files *files, const char *path, char *why,
+                               size_t why_size)
 {
     struct tn__directory directory;
-    if (tn__directory_inspect(&directory, files, path) != TN_OK || directory.nested[0] == '\0') {
+    struct tn__text text;
+    if (!tn__directory_exists(files, path, NULL) ||
+        tn__directory_inspect(&directory, files, path) != TN_OK) {
         return TN_OK; /* the caller's own attempt reports what can't be read */
     }
-    struct tn__text text;
     tn__text_init(&text, why, why_size);
-    tn__text_add(&text, "%s has no member's data, but %s/%s has: name that directory", path, path,
-                 directory.nested);
+    if (directory.nested[0] != '\0') {
+        tn__text_add(&text, "%s has no member's data, but %s/%s has: name that directory", path,
+                     path, directory.nested);
+    } else if (directory.has_etcd && !directory.has_node_file && !directory.has_fence) {
+        tn__text_add(&text,
+                     "%s has etcd's data, which tenured has not taken over. Use etcd's tools, or "
+                     "start tenured on this directory first",
+                     path);
+    } else if (!directory.has_data && !directory.has_prepared) {
+        tn__text_add(&text,
+                     "%s has no member's data: name the --data-dir of a member that has run, and "
+                     "check that its disk is mounted",
+                     path);
+    } else {
+        return TN_OK;
+    }
     return TN_ERROR_NOT_FOUND;
 }
 

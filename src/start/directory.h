@@ -27,6 +27,7 @@ struct tn__directory {
     bool has_prepared;
     /* The directory has a node file (a member's identity), in any format, even a damaged one. */
     bool has_node_file;
+    bool has_data; /* it has a file that only a member or etcd has */
     /* The directory has TN_DIRECTORY_DUPLICATE_FILE: it was initialized for a new cluster, but an
      * earlier startup found a running cluster with the same cluster name. */
     bool is_duplicate;
@@ -53,10 +54,10 @@ bool tn__directory_is_unnamed(const struct tn__node_record *record);
 bool tn__directory_find_restored(const struct tn__files *files, const char *path, const char *name,
                                  char found[TN_PATH_BYTES]);
 
-/* For the commands that read a member's data: fail if `path` has none, but a directory directly
- * below it has. Errors: TN_ERROR_NOT_FOUND, with that directory's path in `why`. */
-int tn__directory_refuse_parent(const struct tn__files *files, const char *path, char *why,
-                                size_t why_size);
+/* For the commands that read a member's data: fail if the directory `path` has none. Errors:
+ * TN_ERROR_NOT_FOUND, with the reason and what to do in `why`. */
+int tn__directory_require_data(const struct tn__files *files, const char *path, char *why,
+                               size_t why_size);
 
 /* Whether the directory `path`/`folder` exists, or `path` itself if `folder` is NULL. */
 bool tn__directory_exists(const struct tn__files *files, const char *path, const char *folder);

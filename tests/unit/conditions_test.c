@@ -50,11 +50,14 @@ static void released_names_and_bits_stay(void **state)
                     "nothing_commits lease_ages_unknown read_fails lacks_vote no_voter "
                     "other_cluster leaderless_log no_copy one_copy obstacle member_away "
                     "member_trouble audit_log";
+    char *rest;
     uint32_t bit = 1;
-    for (char *name = strtok(by_bit, " "); name != NULL; name = strtok(NULL, " "), bit <<= 1) {
+    for (char *name = strtok_r(by_bit, " ", &rest); name != NULL;
+         name = strtok_r(NULL, " ", &rest), bit <<= 1) {
         assert_int_equal(tn__condition_row(named(name))->trouble, bit);
     }
-    for (char *name = strtok(others, " "); name != NULL; name = strtok(NULL, " ")) {
+    for (char *name = strtok_r(others, " ", &rest); name != NULL;
+         name = strtok_r(NULL, " ", &rest)) {
         assert_int_equal(tn__condition_row(named(name))->trouble, 0);
     }
 }

@@ -6,6 +6,7 @@
 
 #include "api/port/audit_file.h"
 #include "api/v3/etcd_form.h"
+#include "base/numbers.h"
 #include "lease/lease_view.h"
 #include "node/node_conditions.h"
 #include "os/clock.h"
@@ -97,6 +98,29 @@ static void note_no_commits(struct tn__facts *conditions)
                             : NULL);
 }
 
+void tn__api_note_full_store(struct tn__service *service, struct tn__facts *conditions)
+{
+    char bytes[256];
+    struct tn__text names;
+    tn__text_init(&names, bytes, sizeof(bytes));
+    tn__conditions_note(conditions, TN_CONDITION_NOSPACE,
+                        TN_FIGURES(tn__service_name_full_members(service, &names)));
+}
+
+static void note_timeouts(const struct tn__etcd_timeouts *timeouts, tn_time now,
+                          struct tn__facts *conditions)
+{
+    char bytes[64];
+    struct tn__text text;
+    if (now >= timeouts->until) {
+        return;
+    }
+    tn__text_init(&text, bytes, sizeof(bytes));
+    tn__text_add(&text, " (%llu, the last one %llu s ago)", (unsigned long long)timeouts->count,
+                 (unsigned long long)((now - tn__smaller(now, timeouts->last_at)) / TN_SECOND));
+    tn__conditions_note(conditions, TN_CONDITION_TIMEOUTS, TN_FIGURES(bytes));
+}
+
 /* Say what a store that is not open waits for. */
 static void note_opening(const struct tn__api *api, struct tn__facts *conditions)
 {
@@ -122,7 +146,9 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *con
     bool is_new =
         conditions->reasons[TN_CONDITION_NO_VOTER] != NULL && atomic_load(&store->is_wanted);
     note(conditions, TN_CONDITION_CORRUPT, status.corrupt);
-    note(conditions, TN_CONDITION_NOSPACE, status.no_space);
+    if (status.no_space) {
+        tn__api_note_full_store(&store->service, conditions);
+    }
     if (conditions->reasons[TN_CONDITION_CATCHING_UP] == NULL && !store->service.is_open &&
         (store->had_log || is_new)) {
         note_opening(api, conditions);
@@ -133,6 +159,7 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *con
     if (tn__api_watch_commits(api, now)) {
         note_no_commits(conditions);
     }
+    note_timeouts(&store->service.timeouts, now, conditions);
     note(conditions, TN_CONDITION_UNSURE,
          status.leases_count > 0 && !tn__service_is_sure(&store->service));
 }

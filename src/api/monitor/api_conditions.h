@@ -9,10 +9,14 @@
 #include "base/conditions.h"
 
 struct tn__api;
+struct tn__service;
 
 /* Collect the conditions that hold now. TN_CONDITION_NO_READ is never among them, because this
  * function does not read from the store. */
 void tn__api_conditions(struct tn__api *api, struct tn__facts *conditions);
+
+/* Note TN_CONDITION_NOSPACE, with the members that have raised the alarm. */
+void tn__api_note_full_store(struct tn__service *service, struct tn__facts *conditions);
 
 /* Build the field `health` of the response to /v1/status. */
 struct json_t *tn__api_json_health(const struct tn__facts *conditions);

@@ -87,16 +87,16 @@ static bool measure(void *context, const struct tn__kv_status *status)
 
 static void report_alarm(void *context, bool is_raised)
 {
-    const struct tn__etcd_store *store = context;
+    struct tn__etcd_store *store = context;
     tn__node_event(store->node, TN_NODE_EVENT_ALARM, "the alarm NOSPACE %s",
                    is_raised ? "is raised" : "has ended");
     if (is_raised) {
-        tn__node_log(store->node, TN_LEVEL_ERROR,
-                     "the key-value store is full: clients can't write. Delete keys or raise "
-                     "--quota-backend-bytes, "
-                     "then end the alarm NOSPACE: tenure compact; tenure alarm disarm");
+        struct tn__facts conditions = {0};
+        tn__api_note_full_store(&store->service, &conditions);
+        tn__node_log(store->node, TN_LEVEL_ERROR, "%s", conditions.reasons[TN_CONDITION_NOSPACE]);
     } else {
-        tn__node_log(store->node, TN_LEVEL_INFO, "clients can write to the key-value store again");
+        tn__node_log(store->node, TN_LEVEL_INFO, "%s",
+                     tn__condition_row(TN_CONDITION_NOSPACE)->ended);
     }
 }
 

@@ -34,28 +34,28 @@ const slowestRecent = () => Math.max(0,
 /** @param {Json} group */
 const nameOfGroup = group => group.group === STORE ? "key-value store" : `log ${group.group}`;
 
+/** @param {string} words of the member */
+const asSentence = words => `${words[0].toUpperCase()}${words.slice(1)}.`;
+
 /**
- * The page's own words for a condition of the member's health, as [CSS class, sentence].
+ * The summary for a condition of the member's health, as [CSS class, sentence].
  * @param {Json} condition
  */
-function explain({name, verdict, reason}) {
+function explain({name, verdict, reason, remedy}) {
     const voters = cluster.members.filter(member => member.role === "voter");
     const up = voters.filter(member => member.connected || member.self);
     const gone = cluster.members.filter(member => !member.connected && !member.self);
     switch (name) {
     case "no_majority":
         return ["bad", `No majority: this member reaches ${up.length} of ${voters.length} ` +
-            "voters, itself included. Locks can't be granted, and the store can't be written."];
-    case "alarm_corrupt":
-        return ["bad", "Alarm CORRUPT: the key-value store refuses all requests."];
-    case "alarm_nospace":
-        return ["bad", "Alarm NOSPACE: the key-value store is full and takes no new values."];
+            "voters, itself included. Locks can't be granted, and the store can't be written. " +
+            asSentence(remedy)];
     case "restart_wait": case "restart_wait_unused": case "restart_wait_alone":
-        return ["warn", "This member started a moment ago, and does not vote yet."];
+        return ["warn", asSentence(reason)];
     case "no_leader":
         return ["bad", "No member leads the key-value store."];
-    case "no_copy":
-        return ["bad", `${reason[0].toUpperCase()}${reason.slice(1)}.`];
+    case "alarm_corrupt": case "alarm_nospace": case "no_copy":
+        return ["bad", asSentence(reason)];
     case "member_away":
         return ["warn", `Working, without ${gone.map(member => member.name).join(", ")}.`];
     default:
@@ -117,7 +117,7 @@ function changeLines()
 {
     const {count, list} = cluster.status.changes ?? {count : 0, list : []};
     const lines = list.map((/** @type {Json} */ change) => element(
-                               "p", `${change.text[0].toUpperCase()}${change.text.slice(1)}.`,
+                               "p", asSentence(change.text),
                                change.warning ? "warn" : ""));
     const more = count > list.length ? `${count - list.length} more: see tenure groups.` : "";
     return element("div", [...lines, more ? element("p", more) : "" ]);

@@ -1,11 +1,12 @@
 /* The command `tenure status`. */
-#include "cmd/tenure/tool.h"
+#include "cmd/tenure/cluster/tool_show.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/tenure/calls/tool_store.h"
+#include "cmd/tenure/tool.h"
 #include "os/clock.h"
 
 /* A node has at most 1,024 groups, 1,000 a page; it may open some meanwhile. */
@@ -216,13 +217,30 @@ static void show_groups(const json_t *node)
     show_latencies(json_object_get(node, "latencies"));
 }
 
-/* The status has only the first reason for "not ready". The probe lists all of them. */
+const json_t *tn__tool_condition(const json_t *status, enum tn__condition condition)
+{
+    const json_t *item;
+    size_t i;
+    json_array_foreach(json_object_get(json_object_get(status, "health"), "conditions"), i, item)
+    {
+        if (strcmp(tn__tool_text(item, "name", ""), tn__condition_row(condition)->name) == 0) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+/* A former release without `health` has only the first reason for "not ready" in its status. Its
+ * probe lists all of them. */
 static bool lacks_majority(struct tn__http *node, const json_t *status, tn_time deadline)
 {
     struct tn__http_answer probe;
     const char *fault = tn__tool_text(status, "not_ready", NULL);
     if (fault == NULL || json_object_get(status, "members") == NULL) {
         return false; /* it is ready, or no member yet */
+    }
+    if (json_object_get(status, "health") != NULL) {
+        return tn__tool_condition(status, TN_CONDITION_NO_MAJORITY) != NULL;
     }
     if (strstr(fault, "not connected to a majority") != NULL) {
         return true;

@@ -236,7 +236,7 @@ int tn__tool_recover(struct tn__tool *tool)
         return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "out of memory");
     }
     int error = tn__node_refuse_later(path, why, sizeof(why));
-    error = error == TN_OK ? tn__directory_refuse_parent(&files, path, why, sizeof(why)) : error;
+    error = error == TN_OK ? tn__directory_require_data(&files, path, why, sizeof(why)) : error;
     error = error == TN_OK ? tn__node_file_look(file, &files, path, why, sizeof(why)) : error;
     int status = TN_CMD_FAILED;
     if (error == TN_OK) {

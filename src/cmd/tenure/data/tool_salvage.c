@@ -286,7 +286,7 @@ int tn__salvage_read(struct tn__salvage *salvage, const char *path, struct tn__k
         return TN_ERROR_NO_MEMORY;
     }
     int error = tn__node_refuse_later(path, why, why_size);
-    error = error == TN_OK ? tn__directory_refuse_parent(&files, path, why, why_size) : error;
+    error = error == TN_OK ? tn__directory_require_data(&files, path, why, why_size) : error;
     error = error == TN_OK ? tn__node_file_look(&reader->file, &files, path, why, why_size) : error;
     if (error == TN_OK) {
         const struct tn__node_record *record = &reader->file.record;

@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+"""Three servers on hosts: status, members and errors name the true cause, and a remedy for it."""
+# needs: bin/tenured bin/tenure tests/slow_disk.so
+# timeout: 300
+import pathlib
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import cluster  # noqa: E402
+import hosts  # noqa: E402
+import tap  # noqa: E402
+from cluster import wait_for  # noqa: E402
+from three_hosts import DISK, NAMES, ThreeHosts  # noqa: E402
+
+SLOW_FILE = "/run/slow"
+SLOW_DISK = {"LD_PRELOAD": cluster.BUILD / "tests" / "slow_disk.so", "NO_RING": 1,
+             "SLOW_FILE": SLOW_FILE, "SLOW_MS": 900, "ASAN_OPTIONS": "verify_asan_link_order=0"}
+
+hosts.enter()
+suite = tap.Suite()
+three = ThreeHosts(disk_mib=100)
+
+
+def said(name, *words):
+    return "".join(three.tool(name, *words)[1:])
+
+
+def check_says(title, read, *parts):
+    suite.check(title, wait_for(lambda: all(part in read() for part in parts)), read())
+
+
+def a_directory_without_data():
+    three.must("a", f"mkdir -p {DISK}/empty {DISK}/etcd/member/snap")
+    for folder, reason in (("empty", "has no member's data"), ("etcd", "has etcd's data")):
+        for words in (("recover", "--yes"), ("backup", f"{DISK}/backup", "--data-dir")):
+            status, _, error = three.tool("a", *words, f"{DISK}/{folder}")
+            suite.check(f"{words[0]}_says_what_the_{folder}_directory_has",
+                        status == 1 and reason in error and "vote" not in error, error)
+    suite.check("and_writes_nothing_there", three.must("a", f"ls -A {DISK}/empty") == "")
+
+
+def one_quota_is_too_small():
+    for _ in range(10):
+        three.put("c", 50000)
+    limit = "quota or memory limit of c"
+    check_says("status_names_the_member_with_the_small_quota", lambda: said("a", "status"), limit)
+    check_says("so_does_the_list_of_alarms", lambda: said("a", "alarm", "list"), "NOSPACE", limit)
+    check_says("so_does_the_log_of_another_member", lambda: three.log("b"), limit)
+    three.tool("a", "compact")
+    three.tool("a", "alarm", "disarm")
+
+
+def all_disks_are_slow():
+    """Each write is slow, but none hangs, and commits go on."""
+    for host in three.hosts.values():
+        host.write(SLOW_FILE, "")
+    suite.check("a_put_times_out",
+                wait_for(lambda: three.tool("a", "put", "k", "v", "--timeout", "1500ms")[0] == 124))
+    for host in three.hosts.values():
+        host.path(SLOW_FILE).unlink()
+    check_says("status_warns_of_timeouts", lambda: said("a", "status"),
+               "warning: requests to the key-value store time out", "check the disks of all")
+    suite.check("quick_writes_end_the_warning",
+                wait_for(lambda: three.put("a") and "timeouts" not in three.conditions("a")))
+
+
+def two_of_three_are_dead():
+    three.kill("b")
+    three.kill("c")
+    way_out = ("start b and c", "tenure recover", "lost_quorum.md")
+    check_says("status_names_the_way_out", lambda: said("a", "status"), *way_out)
+    check_says("so_does_a_put", lambda: said("a", "put", "k", "v"), *way_out)
+    for name in "bc":
+        three.start(name)
+
+
+def main():
+    a_directory_without_data()
+    for name in NAMES:
+        three.start(name, *(("--quota-backend-bytes", "300000") if name == "c" else ()),
+                    **SLOW_DISK)
+    for step in (one_quota_is_too_small, all_disks_are_slow, two_of_three_are_dead):
+        if not three.await_health():
+            raise RuntimeError(f"no health before {step.__name__}\n{three.logs()}")
+        step()
+
+
+cluster.play(main, suite, tempfile.mkdtemp(prefix="reasons-"))
