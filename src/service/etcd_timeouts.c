@@ -12,7 +12,7 @@ static bool has_timed_out(const struct tn__etcd_call *call)
     bool is_given_up = call->ask.state != TN_ETCD_ASK_IDLE &&
                        service->now >= call->ask.begun_at + service->options.election_ns;
     bool is_about_members = (call->route->traits & TN_ETCD_ADMIN) != 0;
-    return is_given_up || (call->audit.error == TN_ETCD_ERROR_TIMEOUT && !is_about_members);
+    return is_given_up || (call->error == TN_ETCD_ERROR_TIMEOUT && !is_about_members);
 }
 
 void tn__etcd_note_timeout(const struct tn__etcd_call *call, tn_time took)
