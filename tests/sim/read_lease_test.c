@@ -22,6 +22,7 @@ static void read_everywhere(void)
 }
 
 static uint32_t ended;
+static uint32_t grants;
 
 /* R5: readers see the end of the lease before the message leaves that tells of it. */
 static void see(void *context, const struct tn__sight *sight)
@@ -31,6 +32,7 @@ static void see(void *context, const struct tn__sight *sight)
         assert_false(judged_is_current(sight->process));
         ended++;
     }
+    grants += sight->kind == TN_SIGHT_SENT && sight->message->kind == TN_LOG_LEASE_GRANT;
 }
 
 static int begin(void **state)
@@ -130,6 +132,78 @@ static void R5_R6_a_leader_that_is_moved_waits_for_read_leases(void **state)
     assert_int_equal(ended, 12); /* two members, each time */
 }
 
+/* ---- Across regions -------------------------------------------------------------------------- */
+
+#define ROUND_TRIP_NS (80 * TN_MILLISECOND)
+
+static uint32_t hanging; /* the process whose log is not written any more */
+
+static void send_far(void *context, struct tn__world_frame *frame)
+{
+    (void)context;
+    tn__world_plan_frame(world, frame, world->now + ROUND_TRIP_NS / 2);
+}
+
+static tn_time end_of_job(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                          struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)faults;
+    return process == hanging && job == TN_JOB_WRITE ? TN_TIME_NEVER : due;
+}
+
+/* Returns a member that does not lead, and has held a read lease without a gap for a while. */
+static uint32_t begin_distant_reader(void)
+{
+    uint32_t reader = (judged_leader() + 1) % 3;
+    hanging = TN_WORLD_NONE;
+    world->hooks.sent = send_far;
+    world->hooks.when = end_of_job;
+    for (uint32_t i = 0; i < 3 * TN_ROUND_TRIP_SAMPLES; i++) {
+        tn__world_round_trip(world, i % 3, (i + 1) % 3, ROUND_TRIP_NS);
+        tn__world_round_trip(world, i % 3, (i + 2) % 3, ROUND_TRIP_NS);
+    }
+    tn__world_read(world, reader, 0, TN_READ_LATEST, TN_SECOND, 0);
+    judged_run(ROUND_TRIP_NS);
+    for (uint32_t i = 0; i < 300; i++) {
+        judged_run(10 * TN_MILLISECOND);
+        assert_true(judged_is_current(reader));
+    }
+    for (uint32_t before = grants; grants == before;) { /* the worst moment for a fault */
+        assert_true(judged_is_current(reader));
+        judged_run(TN_MILLISECOND);
+    }
+    return reader;
+}
+
+/* The judge has the bound. */
+static void expect_commit_beside(uint32_t reader)
+{
+    uint32_t leader = judged_leader();
+    uint64_t committed = tn__world_log_status(world, leader, 0).committed;
+    judged_put(leader, 1);
+    for (uint32_t i = 0; i < 10 * 8; i++) {
+        (void)judged_is_current(reader);
+        judged_run(ROUND_TRIP_NS / 8);
+    }
+    assert_int_equal(tn__world_log_status(world, leader, 0).committed, committed + 1);
+}
+
+static void R4_a_distant_holder_that_freezes_delays_a_write_by_four_round_trips(void **state)
+{
+    (void)state;
+    uint32_t reader = begin_distant_reader();
+    tn__world_pause(world, reader);
+    expect_commit_beside(reader);
+}
+
+static void R4_so_does_one_that_renews_its_lease_while_its_disk_hangs(void **state)
+{
+    (void)state;
+    hanging = begin_distant_reader();
+    expect_commit_beside(hanging);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +214,10 @@ int main(void)
                                         judged_end),
         cmocka_unit_test_setup_teardown(R5_R6_a_leader_that_is_moved_waits_for_read_leases, begin,
                                         judged_end),
+        cmocka_unit_test_setup_teardown(
+            R4_a_distant_holder_that_freezes_delays_a_write_by_four_round_trips, begin, judged_end),
+        cmocka_unit_test_setup_teardown(R4_so_does_one_that_renews_its_lease_while_its_disk_hangs,
+                                        begin, judged_end),
     };
     return cmocka_run_group_tests_name("read_lease", tests, NULL, NULL);
 }

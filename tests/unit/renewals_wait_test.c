@@ -178,6 +178,50 @@ static void Y10_a_renewal_that_is_queued_at_its_member_keeps_the_lease(void **st
     leave(&second);
 }
 
+static void set_round_trip(tn_time round_trip_ns)
+{
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        world.members[i].standing.round_trip_ns = round_trip_ns;
+    }
+    pass(1);
+}
+
+static void Y10_so_does_one_whose_member_is_far_away(void **state)
+{
+    (void)state;
+    struct client first;
+    struct client second;
+    set_round_trip(300 * TN_MILLISECOND);
+    block_the_queue_of_b(&first);
+    send_renewal(&second, B);
+    pass(2 * TTL);
+    world.links[B][A] = SLOW;
+    end_long_command(A);
+    pass_ms(450);
+    world.links[B][A] = OPEN;
+    pass(1);
+    assert_true(second.answers_count == 1 && second.ttl == TTL);
+    leave(&first);
+    leave(&second);
+}
+
+static void a_renewal_is_not_repeated_while_its_answer_is_on_the_way(void **state)
+{
+    (void)state;
+    struct client client;
+    set_round_trip(100 * TN_MILLISECOND);
+    world.links[B][A] = SLOW;
+    send_renewal(&client, B);
+    pass_ms(290);
+    assert_int_equal(world.flights_count, 1);
+    pass_ms(20);
+    assert_int_equal(world.flights_count, 2);
+    world.links[B][A] = OPEN;
+    pass_ms(10);
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+}
+
 static void Y10_so_does_one_that_is_behind_another_on_its_stream(void **state)
 {
     (void)state;
@@ -320,6 +364,8 @@ int main(void)
         STORY(Y10_a_client_has_time_to_come_again_after_a_long_command),
         STORY(Y10_a_lease_ends_beside_long_commands),
         STORY(Y10_a_renewal_that_is_queued_at_its_member_keeps_the_lease),
+        STORY(Y10_so_does_one_whose_member_is_far_away),
+        STORY(a_renewal_is_not_repeated_while_its_answer_is_on_the_way),
         STORY(Y10_so_does_one_that_is_behind_another_on_its_stream),
         STORY(Y10_so_does_one_whose_client_has_timed_out),
         STORY(Y12_a_lease_does_not_end_without_a_majority),

@@ -393,6 +393,8 @@ static void see_sent(struct tn__log_judge *judge, const struct tn__sight *sight)
         see_promise(judge, sight);
     } else if (message->kind == TN_LOG_ACCEPTED) {
         see_accepted(judge, sight);
+    } else if (message->kind == TN_LOG_LEASE_GRANT) {
+        tn__judge_read_lease(judge, sight);
     } else if (message->kind == TN_LOG_PREPARE &&
                judge->world->options.modes[sight->group] == TN_LOG_MODE_LEASED &&
                (message->ballot.token != node->token || node->deadline <= sight->local)) {
@@ -495,6 +497,7 @@ static void see_status(struct tn__log_judge *judge, const struct tn__sight *sigh
         node->ready = status.ballot;
         see_ready(judge, sight, judged, &status);
     }
+    tn__judge_commit_delay(judge, sight, key, &status);
 }
 
 /* A witness loads its position again after a start. log.md: "It takes the place of a checkpoint",
@@ -511,6 +514,7 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
         BROKEN("G5.key", "the group of key %u gets a message of key %u", sight->key,
                sight->event->message->group);
     }
+    tn__judge_leader_step(judge, sight);
     if (sight->word == TN_LOG_EVENT_FOUND) { /* G5: slot 1 is decided by the cluster log */
         const struct tn_log_entry *first = &sight->event->entries[0];
         struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, 1);

@@ -28,6 +28,7 @@
  *   G5.key   a group that is founded anew begins with nothing, and gets no message of another key
  *   G7       a member that has the record uses its window and its mode, whatever its options are
  *   K4       a reader of the log sees a value only if it had an effect
+ *   R4       a read lease delays a commit by four round trips or three heartbeats at most
  *   Reads 3  a quorum read shows the state at its slot (and its place in time)
  *
  * Every completed operation has a slot. After the run: in the order of slots none comes before one

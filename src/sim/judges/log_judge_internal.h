@@ -2,6 +2,7 @@
  *
  *   log_judge.c          life, what is seen, acceptors and their disks
  *   log_judge_replay.c   the committed log executed once more, and what clients were told
+ *   log_judge_delays.c   how long commits wait for the holders of read leases
  */
 #ifndef TN_SIM_LOG_JUDGE_INTERNAL_H
 #define TN_SIM_LOG_JUDGE_INTERNAL_H
@@ -56,7 +57,18 @@ struct tn__judged_client {
     bool has_result;
 };
 
+/* R4: a leader's wait for its next slot. */
+struct tn__judged_wait {
+    struct tn_log_ballot ballot;
+    uint64_t accepted[TN_WORLD_NODES_MAX]; /* each member's votes have arrived up to this slot */
+    uint64_t slot;
+    tn_time majority_at;   /* since when a majority has accepted `slot`; 0: not yet */
+    tn_time stepped_at;    /* the last event of its log */
+    tn_time round_trip_ns; /* the longest one to a member that it has granted a read lease */
+};
+
 struct tn__judged_node {
+    struct tn__judged_wait wait;
     struct tn_log_ballot durable; /* the promise on its disk */
     struct tn_log_ballot said;    /* the highest promise that left it */
     struct tn_log_ballot seen;    /* its promise in memory */
@@ -65,7 +77,7 @@ struct tn__judged_node {
     uint64_t executed;
     uint64_t token; /* of its tenure */
     tn_time deadline;
-    bool has_left;  /* it has deleted its part (G10), and has not voted or been found whole since */
+    bool has_left; /* it has deleted its part (G10), and has not voted or been found whole since */
     bool was_damaged; /* at its last opening */
 };
 
@@ -95,8 +107,8 @@ struct tn__judged_group {
     uint32_t level;      /* the highest feature level of an envelope */
     struct tn__judged_configuration configurations[TN__JUDGED_CONFIGURATIONS_MAX];
     uint32_t configurations_count;
-    uint32_t founded_by;   /* G5: by the members of this version; 0: not yet, or by the options */
-    uint32_t placed_in;    /* G8: the version of its first placement; 0: it has none */
+    uint32_t founded_by; /* G5: by the members of this version; 0: not yet, or by the options */
+    uint32_t placed_in;  /* G8: the version of its first placement; 0: it has none */
     struct tn__placement placement; /* the newest one that is decided; version 0: none */
     uint64_t names;        /* of all members that it has had since, by tn__judged_name_bit() */
     uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */
@@ -149,5 +161,17 @@ void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
 /* One of the entries that the process has committed. */
 void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
                       const struct tn_log_entry *entry);
+
+/* ---- log_judge_delays.c ---------------------------------------------------------------------- */
+
+/* The process grants a read lease. */
+void tn__judge_read_lease(struct tn__log_judge *judge, const struct tn__sight *sight);
+
+/* A log of the process gets an event. */
+void tn__judge_leader_step(struct tn__log_judge *judge, const struct tn__sight *sight);
+
+/* A turn of the process has ended, and the log of this key has this status. */
+void tn__judge_commit_delay(struct tn__log_judge *judge, const struct tn__sight *sight,
+                            uint32_t key, const struct tn_log_status *status);
 
 #endif
