@@ -1,0 +1,98 @@
+/* See links.h. */
+#include "replica/peers/links.h"
+
+#include "base/numbers.h"
+#include "lease/quorum.h"
+
+void tn__bulk_link_arriving(struct tn__bulk_link *link, uint64_t bytes, bool is_whole, tn_time now)
+{
+    link->heard_at = bytes >= TN_PROBE_BYTES ? now : link->heard_at;
+    link->busy_at = bytes > TN_PROBE_BYTES ? now : link->busy_at;
+    link->received += is_whole ? bytes : 0;
+    link->partial = is_whole ? 0 : bytes;
+}
+
+uint64_t tn__bulk_links_stamp(struct tn__bulk_links *links, uint32_t member, tn_time now)
+{
+    struct tn__bulk_link *link = &links->to[member];
+    links->stamp = tn__larger(now, links->stamp + 1);
+    link->sent = links->stamp;
+    link->unconfirmed_since = link->unconfirmed_since != 0 ? link->unconfirmed_since : link->sent;
+    return link->sent;
+}
+
+tn_time tn__bulk_link_lateness(const struct tn__bulk_link *link, tn_time now)
+{
+    return link->unconfirmed_since != 0 ? now - tn__smaller(now, link->unconfirmed_since) : 0;
+}
+
+struct tn__receipt tn__bulk_links_receipt(const struct tn__bulk_links *links, uint32_t member,
+                                          tn_time now)
+{
+    const struct tn__bulk_link *link = &links->to[member];
+    bool is_asked = (links->asked >> member & 1U) != 0;
+    return (struct tn__receipt){
+        .stamp = link->arrived,
+        .received = link->received + link->partial,
+        .late_ns = tn__bulk_link_lateness(link, now),
+        .request = is_asked ? links->request : (struct tn__speed_request){0},
+        .test_id = link->test.id,
+        .passed = link->test.passed,
+    };
+}
+
+tn_member_set tn__bulk_links_take_receipt(struct tn__bulk_links *links, uint32_t member,
+                                          const struct tn__receipt *receipt, tn_time distance_ns,
+                                          tn_time now)
+{
+    struct tn__bulk_link *link = &links->to[member];
+    link->receipt = *receipt;
+    link->receipt_at = now;
+    /* The probe after the confirmed one was sent at most L / 2 later. */
+    link->unconfirmed_since =
+        receipt->stamp >= link->sent ? 0 : tn__larger(link->unconfirmed_since, receipt->stamp);
+    tn_member_set requesters = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        struct tn__speed_test *test = &links->to[i].test;
+        if (((test->targets & ~test->passed) >> member & 1U) != 0 &&
+            receipt->stamp >= test->stamp && now < test->ends_at + distance_ns) {
+            test->passed |= tn__member_bit(member);
+            requesters |= tn__member_bit(i);
+        }
+    }
+    return requesters;
+}
+
+void tn__bulk_links_begin_test(struct tn__bulk_links *links, uint32_t requester,
+                               const struct tn__speed_request *request, tn_time now)
+{
+    links->to[requester].test = (struct tn__speed_test){.id = request->id,
+                                                        .stamp = links->stamp + 1,
+                                                        .ends_at = now + request->lease_ns / 2,
+                                                        .targets = request->targets};
+}
+
+tn_member_set tn__bulk_links_passed(const struct tn__bulk_links *links, uint32_t member)
+{
+    const struct tn__receipt *receipt = &links->to[member].receipt;
+    return receipt->test_id == links->request.id ? receipt->passed : 0;
+}
+
+tn_member_set tn__bulk_links_tested(const struct tn__bulk_links *links)
+{
+    tn_member_set tested = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX && links->roster_version != 0; i++) {
+        tested |= links->to[i].receipt.stamp > links->roster_stamp ? tn__member_bit(i) : 0;
+    }
+    return tested;
+}
+
+void tn__bulk_links_disconnected(struct tn__bulk_links *links, uint32_t member)
+{
+    struct tn__bulk_link *link = &links->to[member];
+    *link = (struct tn__bulk_link){.heard_at = link->heard_at,
+                                   .busy_at = link->busy_at,
+                                   .probed_at = link->probed_at,
+                                   .received = link->received};
+    links->asked &= ~tn__member_bit(member);
+}

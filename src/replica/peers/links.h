@@ -1,0 +1,118 @@
+/*
+ * What a member knows about its bulk connections, for S4 (give_way.h) and the planner.
+ * replica_links.h has the messages. No safety rule depends on it. L is the lease time.
+ *
+ * A *probe* is a long frame without content. It waits behind all that was sent before it. From
+ * TN_FEATURE_DELAYS on it has a *stamp*, and the receiver returns a *receipt* with the newest stamp
+ * and the number of bytes that have arrived. So the sender knows how *late* its probes are, and at
+ * which rate a busy link delivers.
+ *
+ * A *speed test* shows that a link is quicker than a given rate. A member requests it from others.
+ * Each of them sends the requested number of bytes, as probes, to each target. It *passes* for the
+ * targets whose receipts come within L / 2 and the distance. There are two uses:
+ *
+ *   - A leader whose probes are late asks whether the links between the others are quicker.
+ *   - A member that has lost the lead against its will *lacks bandwidth*, until tests in both
+ *     directions pass between it and a majority. It tries that at once, and then every 10 L.
+ *
+ * Pure. Sets have the members by their places.
+ */
+#ifndef TN_REPLICA_LINKS_H
+#define TN_REPLICA_LINKS_H
+
+#include <stdbool.h>
+
+#include <tenure/limits.h>
+#include <tenure/types.h>
+
+/* The length of a probe's frame. It exceeds a jumbo packet. */
+#define TN_PROBE_BYTES 10240U
+
+/* A member sends at most so much for one speed test, to all targets together. */
+#define TN_SPEED_TEST_BYTES_MAX (4U << 20)
+
+/* A speed test is valid, and is not repeated, for so many lease times. */
+#define TN_SPEED_TEST_LEASES 10U
+
+struct tn__speed_request {
+    uint64_t id; /* when it was made, by the clock of the member that makes it; 0: none */
+    tn_time lease_ns;
+    uint32_t bytes; /* for each target */
+    tn_member_set targets;
+};
+
+/* A speed test that this member runs. */
+struct tn__speed_test {
+    uint64_t id;     /* of the request; 0: none */
+    uint64_t stamp;  /* no probe before the test has this stamp, or a higher one */
+    tn_time ends_at; /* plus the distance of the target */
+    tn_member_set targets;
+    tn_member_set passed;
+};
+
+struct tn__receipt {
+    uint64_t stamp;    /* the newest that has arrived from the receiver of this receipt */
+    uint64_t received; /* the bytes that have arrived from it, since the start of the process */
+    tn_time late_ns;   /* of the sender's probes to it */
+    struct tn__speed_request request; /* the last one that it was asked for */
+    uint64_t test_id;                 /* the last one that it has asked for */
+    tn_member_set passed;             /* of that test */
+};
+
+/* The two directions between this member and another one. Times of 0 mean never. */
+struct tn__bulk_link {
+    tn_time heard_at;  /* when a frame as long as a probe has last arrived, or such a part */
+    tn_time busy_at;   /* the same for a longer one */
+    tn_time probed_at; /* when the member was last sent a probe */
+    uint64_t received; /* the bytes of whole frames that have arrived */
+    uint64_t partial;  /* those of the frame that is arriving */
+    uint64_t arrived;  /* the newest stamp that has arrived */
+    uint64_t sent;     /* the newest stamp that was sent */
+    tn_time unconfirmed_since;  /* about when the oldest probe without a receipt was sent */
+    struct tn__receipt receipt; /* the member's last one, */
+    tn_time receipt_at;         /* and when it came */
+    struct tn__speed_test test; /* that the member has asked for. In the own entry: this member */
+};
+
+/* Starts zeroed. */
+struct tn__bulk_links {
+    struct tn__bulk_link to[TN_MEMBERS_MAX];
+    uint64_t stamp; /* the last one. It is the time of sending, but never repeats */
+    struct tn__speed_request request; /* this member's last one */
+    tn_member_set asked;              /* for that request */
+    uint32_t lacking_bytes;  /* not 0: it lacks bandwidth, until a test of so many bytes passes */
+    uint32_t roster_version; /* for which the links are tested */
+    uint64_t roster_stamp;   /* the last stamp before that roster; valid with a version */
+};
+
+/* A part of a frame has arrived, `bytes` so far; or a whole frame. */
+void tn__bulk_link_arriving(struct tn__bulk_link *link, uint64_t bytes, bool is_whole, tn_time now);
+
+/* A probe is sent to the member. Returns its stamp. */
+uint64_t tn__bulk_links_stamp(struct tn__bulk_links *links, uint32_t member, tn_time now);
+
+/* For how long a probe has had no receipt; 0: each one has. */
+tn_time tn__bulk_link_lateness(const struct tn__bulk_link *link, tn_time now);
+
+/* The receipt for a member. */
+struct tn__receipt tn__bulk_links_receipt(const struct tn__bulk_links *links, uint32_t member,
+                                          tn_time now);
+
+/* A receipt has come. Returns the members whose speed tests have passed for `member` with it. */
+tn_member_set tn__bulk_links_take_receipt(struct tn__bulk_links *links, uint32_t member,
+                                          const struct tn__receipt *receipt, tn_time distance_ns,
+                                          tn_time now);
+
+/* Begin the speed test of `requester`. The caller sends the probes next. */
+void tn__bulk_links_begin_test(struct tn__bulk_links *links, uint32_t requester,
+                               const struct tn__speed_request *request, tn_time now);
+
+/* The targets for which `member` has passed this member's last request. */
+tn_member_set tn__bulk_links_passed(const struct tn__bulk_links *links, uint32_t member);
+
+/* The members that have confirmed a probe since the roster `roster_version`. */
+tn_member_set tn__bulk_links_tested(const struct tn__bulk_links *links);
+
+void tn__bulk_links_disconnected(struct tn__bulk_links *links, uint32_t member);
+
+#endif
