@@ -147,4 +147,12 @@
  * them (locks/lease_forward.h). */
 #define TN_FEATURE_FORWARDING 5U
 
+/* From this feature level on, members report their delays (replica/peers/delays.h), confirm probes,
+ * and test the speed of their links (replica/peers/links.h). */
+#define TN_FEATURE_DELAYS 5U
+
+/* From this feature level on, nothing long travels on the control connection where there is a bulk
+ * connection (replica/peers/frames.h). */
+#define TN_FEATURE_SHORT_CONTROL 5U
+
 #endif

@@ -84,7 +84,7 @@ static uint32_t find_better_leader(const struct tn__way *way, const struct tn__w
                                    tn_member_set served, tn_member_set waiting)
 {
     uint32_t best = TN_WAY_NOBODY;
-    uint32_t most = tn__members_in(served);
+    uint32_t best_rank = 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         const struct tn__way_report report = report_of(way, view, i);
         if (i == view->self || !report.can_lead || !report.is_quick) {
@@ -93,10 +93,12 @@ static uint32_t find_better_leader(const struct tn__way *way, const struct tn__w
         tn_member_set serves = report.hears | tn__member_bit(i);
         tn_member_set partners = find_partners(way, view, i) & ~tn__member_bit(view->self);
         uint64_t needed = tn__smaller(view->own.committed, most_committed(way, view, partners));
+        uint32_t rank = 2 * tn__members_in(serves) - (view->poor >> i & 1U);
         if (is_majority_of(partners, view->voters) && (serves & waiting & ~served) != 0 &&
-            tn__members_in(serves) > most && report.committed + view->window_slots >= needed) {
+            tn__members_in(serves) > tn__members_in(served) && rank > best_rank &&
+            report.committed + view->window_slots >= needed) {
             best = i;
-            most = tn__members_in(serves);
+            best_rank = rank;
         }
     }
     return best;

@@ -77,6 +77,17 @@ struct tn__way_report {
     bool can_lead;
 };
 
+/* What the receipts for its probes tell a leader (peers/links.h). */
+struct tn__way_traffic {
+    uint64_t proposed;       /* the highest slot that it has proposed */
+    uint64_t delivered;      /* the bytes that the others have got from it, since some time */
+    uint64_t received;       /* the same from them to it */
+    tn_member_set late_to;   /* its probes to these members are late by L / 2 */
+    tn_member_set late_from; /* those of these members to it */
+    uint32_t tested_bytes;   /* of the speed test among the others; 0: none is valid */
+    tn_member_set passed[TN_MEMBERS_MAX]; /* by member: the targets for which that has passed */
+};
+
 /* What a member knows at one check, apart from the reports of the others. */
 struct tn__way_view {
     tn_time now;
@@ -87,8 +98,10 @@ struct tn__way_view {
     uint32_t window_slots;
     tn_member_set voters;
     tn_member_set guests; /* members whose values wait in this leader's queue */
+    tn_member_set poor;   /* another better leader goes before these (peers/replica_delays.h) */
     bool leads;           /* or is about to */
     bool is_cluster_log;  /* only that log looks for bad links */
+    struct tn__way_traffic traffic;
 };
 
 /* Why a leader gives way. */
@@ -97,6 +110,15 @@ enum tn__way_cause {
     TN_WAY_NO_COMMIT,    /* it has committed nothing */
     TN_WAY_NO_FORWARDS,  /* the values of another member do not reach it */
     TN_WAY_NO_FETCH,     /* the others can't fetch a slot that it has committed */
+    TN_WAY_SLOW_LINKS,   /* the links between the others are much quicker than its own */
+};
+
+/* The rate of a congested leader's links. */
+struct tn__way_congestion {
+    tn_time since;       /* 0: it is not congested */
+    uint64_t bytes;      /* `delivered` or `received` at that time */
+    uint32_t test_bytes; /* a speed test of so many bytes shows quicker links; 0: none is needed */
+    bool is_inbound;
 };
 
 /* The state of one member in one group. Starts zeroed. */
@@ -106,13 +128,16 @@ struct tn__way {
     tn_time waits_since;              /* when that position was first seen */
     tn_time waited_at;                /* when it was last seen */
     tn_time better_since;             /* a better leader has been in sight since; 0: none is */
-    tn_time isolated_since;  /* the condition of `is_isolated` has held since; 0: it does not */
-    tn_time suspects_since;  /* when `suspects` last changed */
-    tn_time lacked_since;    /* a better leader has lacked the slot `lacked` since; 0: none does */
-    uint64_t lacked;         /* 0: none */
-    tn_time kept_up_since;   /* GAVE WAY; 0: it does not keep up */
-    uint64_t mark;           /* the others' commit index at `kept_up_since` */
-    tn_time test_at;         /* the next test of the links */
+    tn_time isolated_since; /* the condition of `is_isolated` has held since; 0: it does not */
+    tn_time suspects_since; /* when `suspects` last changed */
+    tn_time lacked_since;   /* a better leader has lacked the slot `lacked` since; 0: none does */
+    uint64_t lacked;        /* 0: none */
+    tn_time kept_up_since;  /* GAVE WAY; 0: it does not keep up */
+    uint64_t mark;          /* the others' commit index at `kept_up_since` */
+    tn_time test_at;        /* the next test of the links */
+    uint64_t backlog;       /* the highest slot that this leader had proposed at `backlog_since` */
+    tn_time backlog_since;  /* 0: that slot is committed */
+    struct tn__way_congestion congestion;
     uint32_t successor;      /* GAVE WAY: the place of the better leader */
     uint32_t cause;          /* enum tn__way_cause; not 0: GAVE WAY */
     tn_member_set suspects;  /* the links to these members were bad at the last check */

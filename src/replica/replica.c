@@ -6,7 +6,9 @@
 
 #include "base/assert.h"
 #include "lease/quorum.h"
+#include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_health.h"
+#include "replica/peers/replica_links.h"
 #include "replica/replica_give_way.h"
 #include "wire/codec.h"
 
@@ -355,6 +357,26 @@ static enum tn__frame_fault take_items(struct tn__replica *replica, uint32_t mem
     return TN_FRAME_FAULT_NONE;
 }
 
+/* False: the note is malformed. */
+static bool take_note_frame(struct tn__replica *replica, uint32_t member, struct tn__span note)
+{
+    if (tn__is_way_note(note)) {
+        return tn__replica_take_way_note(replica, member, note);
+    }
+    if (tn__is_link_note(note)) {
+        return tn__replica_take_link_note(replica, member, note);
+    }
+    if (tn__is_delay_report(note)) {
+        return tn__replica_take_delay_report(replica, member, note);
+    }
+    if (tn__health_is_note(note) || tn__is_group_report(note)) {
+        return member < TN_MEMBERS_MAX && tn__replica_take_report(replica, member, note);
+    }
+    return replica->world.note == NULL ||
+           replica->world.note(replica->world.context, replica->frames.options.members[member],
+                               note);
+}
+
 enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t member,
                                        const uint8_t *bytes, const struct tn__frame_header *header,
                                        tn_time now, uint64_t random)
@@ -390,13 +412,7 @@ enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t mem
     if (header->kind == TN_FRAME_NOTE) {
         const struct tn__span note = {bytes + TN_FRAME_HEADER_BYTES,
                                       header->length - TN_FRAME_HEADER_BYTES};
-        bool is_taken =
-            tn__is_way_note(note) ? tn__replica_take_way_note(replica, member, note)
-            : tn__health_is_note(note) || tn__is_group_report(note)
-                ? member < TN_MEMBERS_MAX && tn__replica_take_report(replica, member, note)
-                : replica->world.note == NULL ||
-                      replica->world.note(replica->world.context, header->sender, note);
-        return is_taken ? TN_FRAME_FAULT_NONE : TN_FRAME_FAULT_ITEM;
+        return take_note_frame(replica, member, note) ? TN_FRAME_FAULT_NONE : TN_FRAME_FAULT_ITEM;
     }
     return TN_FRAME_FAULT_KIND;
 }
@@ -408,6 +424,10 @@ void tn__replica_connected(struct tn__replica *replica, uint32_t member, uint64_
     tn_assert(restart_word != 0);
     tn__replica_enter(replica, now, random);
     tn__frames_connected(&replica->frames, member, TN_CHANNEL_CONTROL);
+    if (member < TN_MEMBERS_MAX) {
+        tn__link_delay_connected(&replica->delays.links[member], restart_word, replica->now,
+                                 tn__replica_shortest_lease(replica));
+    }
     tn__replica_announced(replica, member, program);
     memcpy(replica->asked_ns[member], program->asked_ns, sizeof(program->asked_ns));
     tn__replica_follow_times(replica);
@@ -432,6 +452,8 @@ void tn__replica_disconnected(struct tn__replica *replica, uint32_t member)
         replica->members.seen_at[member] = replica->now;
         tn__health_forget(&replica->health, member);
         tn__round_trips_forget(&replica->round_trips, member);
+        tn__bulk_links_disconnected(&replica->links, member);
+        replica->delays.have_reported &= ~tn__member_bit(member);
         replica->left |= tn__member_bit(member);
     }
 }
@@ -442,6 +464,9 @@ void tn__replica_round_trip(struct tn__replica *replica, uint32_t member, tn_tim
     tn_assert(member != tn__replica_self(replica));
     tn__replica_enter(replica, now, random);
     tn__round_trips_add(&replica->round_trips, member, sample_ns);
+    tn__link_delay_sample(&replica->delays.links[member], sample_ns,
+                          replica->round_trips.to[member].median_ns, replica->now,
+                          tn__replica_shortest_lease(replica));
 }
 
 void tn__replica_flush(struct tn__replica *replica)

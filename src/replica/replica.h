@@ -72,12 +72,14 @@
 #include "base/group_view.h"
 #include "base/round_trips.h"
 #include "replica/peers/crash.h"
+#include "replica/peers/delays.h"
 #include "replica/peers/frames.h"
 #include "replica/peers/group_report.h"
 #include "replica/peers/health.h"
 #include "replica/apply/lag.h"
 #include "replica/apply/latest.h"
 #include "replica/peers/levels.h"
+#include "replica/peers/links.h"
 #include "replica/durable/log_writer.h"
 #include "replica/peers/outbox.h"
 #include "replica/apply/payload.h"
@@ -315,14 +317,6 @@ struct tn__replica_members {
     tn_time seen_at[TN_MEMBERS_MAX]; /* when its connection ended, or the start of this node */
 };
 
-/* S4, by member: when its last long frame arrived, and one that was longer than a probe; and when
- * it was last sent a probe. 0: never. */
-struct tn__long_frames {
-    tn_time heard_at[TN_MEMBERS_MAX];
-    tn_time busy_at[TN_MEMBERS_MAX];
-    tn_time probed_at[TN_MEMBERS_MAX];
-};
-
 struct tn__replica {
     struct tn__replica_world world;
     struct tn__replica_watch watch;
@@ -331,7 +325,8 @@ struct tn__replica {
     struct tn__replica_members members;
     struct tn__levels levels;
     struct tn__health health;
-    struct tn__long_frames long_frames;
+    struct tn__bulk_links links;
+    struct tn__delays delays;
     struct tn__round_trips round_trips;
     struct tn__member_changes changes;
     const struct tn__recovery *recovery; /* NULL: no group was added yet */

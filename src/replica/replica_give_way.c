@@ -8,15 +8,15 @@
 #include "replica/durable/replica_witness.h"
 #include "replica/members/planner.h"
 #include "replica/members/replica_placements.h"
+#include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_health.h"
+#include "replica/peers/replica_links.h"
 #include "replica/peers/replica_status.h"
 
 enum { WAY_IS_QUICK = 1, WAY_CAN_LEAD = 2, WAY_IS_QUERY = 4 };
 
 /* No time or slot in a report is beyond this, so that sums never overflow. */
 #define WAY_NUMBER_MAX (1ULL << 62)
-
-_Static_assert(TN_WAY_PROBE_BYTES <= TN_FRAME_BYTES_MAX, "a probe is a note");
 
 /* L of give_way.h. A witness does not know the lease of a group. */
 static tn_time lease_time_of(const struct tn__replica_group *group)
@@ -33,23 +33,9 @@ static bool takes_part_in_way(const struct tn__replica_group *group)
 
 /* ---- The own report -------------------------------------------------------------------------- */
 
-void tn__replica_receiving(struct tn__replica *replica, uint32_t member, size_t bytes, tn_time now)
+static bool is_within(tn_time at, tn_time now, tn_time span)
 {
-    if (bytes >= TN_WAY_PROBE_BYTES && member < TN_MEMBERS_MAX) {
-        replica->long_frames.heard_at[member] = now;
-    }
-    if (bytes > TN_WAY_PROBE_BYTES && member < TN_MEMBERS_MAX) {
-        replica->long_frames.busy_at[member] = now;
-    }
-}
-
-static tn_member_set find_recent(const tn_time times[TN_MEMBERS_MAX], tn_time now, tn_time span)
-{
-    tn_member_set members = 0;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        members |= times[i] != 0 && now < times[i] + span ? tn__member_bit(i) : 0;
-    }
-    return members;
+    return at != 0 && now < at + span;
 }
 
 static bool could_lead(const struct tn__replica_group *group, const struct tn_log_status *status)
@@ -69,42 +55,28 @@ static struct tn__way_report make_own_report(const struct tn__replica_group *gro
 {
     const struct tn__replica *replica = group->replica;
     tn_time now = replica->now;
-    bool is_writing = group->line.appended > group->line.durable;
     bool votes = tn__log_is_able(group->log) && replica->disk == TN_LOG_DISK_SOUND;
-    return (struct tn__way_report){
+    struct tn__way_report own = {
         .at = now,
         .waits_ns = tn__way_forward_wait(&group->way, tn__log_progress(group->log), now, lease_ns),
         .committed = status->committed,
         .voters = status->voters,
-        .hears = find_recent(replica->long_frames.heard_at, now, lease_ns) & group->peers,
-        .busy = find_recent(replica->long_frames.busy_at, now, lease_ns) & group->peers,
-        .is_quick = votes && tn__stall_is_quick(&group->stall, is_writing, now, lease_ns),
+        .is_quick = votes && tn__replica_writes_quickly(replica, lease_ns),
         .can_lead = could_lead(group, status),
     };
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        const struct tn__bulk_link *link = &replica->links.to[i];
+        own.hears |= is_within(link->heard_at, now, lease_ns) ? group->peers & 1U << i : 0;
+        own.busy |= is_within(link->busy_at, now, lease_ns) ? group->peers & 1U << i : 0;
+    }
+    return own;
 }
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
 static tn_member_set find_way_peers(const struct tn__replica_group *group)
 {
-    const struct tn__frames *frames = &group->replica->frames;
-    return group->peers & frames->connected[TN_CHANNEL_CONTROL] &
-           tn__members_all(frames->options.members_count) & ~tn__member_bit(frames->options.self);
-}
-
-static void send_probes(const struct tn__replica_group *group, tn_time lease_ns)
-{
-    struct tn__replica *replica = group->replica;
-    tn_time *probed_at = replica->long_frames.probed_at;
-    tn_time gap = tn__way_probe_gap(lease_ns, tn__log_drift_ppm(group->log));
-    tn_member_set to = find_way_peers(group) & ~find_recent(probed_at, replica->now, gap);
-    uint8_t probe[TN_WAY_PROBE_BYTES - TN_FRAME_HEADER_BYTES] = {0};
-    tn__put_u64(probe, TN_WAY_PROBE_KIND);
-    for (; to != 0; to &= to - 1) {
-        uint32_t member = (uint32_t)__builtin_ctz(to);
-        probed_at[member] = replica->now;
-        tn__frames_send_note_on(&replica->frames, member, TN_CHANNEL_BULK, probe, sizeof(probe));
-    }
+    return group->peers & tn__replica_connected_peers(group->replica);
 }
 
 static void send_way_report(const struct tn__replica_group *group, tn_member_set to, uint32_t flags,
@@ -126,18 +98,19 @@ static void send_way_report(const struct tn__replica_group *group, tn_member_set
     tn__put_u32(note + 40, own.hears);
     tn__put_u32(note + 44, own.busy);
     tn__put_u32(note + 48, own.voters);
+    tn__replica_send_receipts(replica, to);
     for (; to != 0; to &= to - 1) {
         tn__frames_send_note(&replica->frames, (uint32_t)__builtin_ctz(to), note, sizeof(note));
     }
-    send_probes(group, lease_ns);
+    tn__replica_probe(replica, find_way_peers(group),
+                      tn__way_probe_gap(lease_ns, tn__log_drift_ppm(group->log)));
 }
 
 /* Do long frames pass in both directions, according to the member's newest report? */
 static bool is_partner(const struct tn__replica_group *group, uint32_t member, tn_time lease_ns)
 {
     const struct tn__replica *replica = group->replica;
-    tn_member_set hears = find_recent(replica->long_frames.heard_at, replica->now, lease_ns);
-    return (hears >> member & 1U) != 0 &&
+    return is_within(replica->links.to[member].heard_at, replica->now, lease_ns) &&
            (group->way.reports[member].hears >> tn__replica_self(replica) & 1U) != 0;
 }
 
@@ -155,17 +128,12 @@ static void note_leaving(struct tn__replica_group *group, uint32_t member)
 
 bool tn__is_way_note(struct tn__span note)
 {
-    return note.count >= 8 && (tn__get_u64(note.at) == TN_WAY_REPORT_KIND ||
-                               tn__get_u64(note.at) == TN_WAY_PROBE_KIND);
+    return note.count >= 8 && tn__get_u64(note.at) == TN_WAY_REPORT_KIND;
 }
 
 bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, struct tn__span note)
 {
     const uint8_t *at = note.at;
-    if (tn__get_u64(at) == TN_WAY_PROBE_KIND) {
-        tn__replica_receiving(replica, member, TN_FRAME_HEADER_BYTES + note.count, replica->now);
-        return true;
-    }
     if (note.count != TN_WAY_REPORT_BYTES || tn__replica_level(replica) < TN_FEATURE_GIVING_WAY ||
         (tn__get_u64(at + 16) | tn__get_u64(at + 24) | tn__get_u64(at + 32)) >= WAY_NUMBER_MAX) {
         return false;
@@ -234,11 +202,16 @@ static void infer_reports(struct tn__replica_group *group, struct tn__way_view *
     }
 }
 
-/* A member whose disk hangs in the cluster log executes no roster and no placement. */
+/* A member whose disk hangs in the cluster log executes no roster and no placement. It does not
+ * matter if the other disks are as slow. */
 static bool hangs_in(const struct tn__replica_group *cluster)
 {
+    const struct tn__replica *replica = cluster->replica;
+    tn_member_set voters = tn__roster_voters(&replica->members.roster);
     return cluster->line.appended > cluster->line.durable &&
-           tn__stall_hangs(&cluster->stall, cluster->replica->now, lease_time_of(cluster));
+           tn__stall_hangs(&cluster->stall, replica->now, lease_time_of(cluster)) &&
+           (tn__replica_level(replica) < TN_FEATURE_DELAYS ||
+            (tn__replica_slow_members(replica, voters) >> tn__replica_self(replica) & 1U) != 0);
 }
 
 /* Has this member reported neither isolation nor a faulty disk? */
@@ -363,6 +336,7 @@ void tn__replica_check_way(struct tn__replica_group *group)
                                 .window_slots = status.window_slots,
                                 .voters = find_way_voters(group, &status),
                                 .guests = tn__log_guest_members(group->log),
+                                .poor = tn__replica_poor_leaders(replica),
                                 .leads = tn__log_is_proposer(group->log),
                                 .is_cluster_log = group->id == replica->members.group};
     bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;

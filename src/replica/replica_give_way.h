@@ -1,8 +1,7 @@
 /*
  * The replica's part of give_way.h: it runs the checks, exchanges reports and probes, and acts on
- * the result. For replica*.c only. From TN_FEATURE_GIVING_WAY on, members send two kinds of note.
- *
- * A report, over the control connection:
+ * the result. For replica*.c only. From TN_FEATURE_GIVING_WAY on, members send probes
+ * (peers/replica_links.h), and this report over the control connection:
  *
  *   offset  bytes  field
  *        0      8  TN_WAY_REPORT_KIND
@@ -15,9 +14,8 @@
  *       44      4  busy
  *       48      4  voters
  *
- * A probe, over the bulk connection: TN_WAY_PROBE_KIND, then zeros up to TN_WAY_PROBE_BYTES. One
- * probe serves all groups. Both may be lost. A group in which nothing waits sends neither, except
- * for tests of the links.
+ * One probe serves all groups. Reports may be lost. A group in which nothing waits sends neither,
+ * except for tests of the links.
  */
 #ifndef TN_REPLICA_REPLICA_GIVE_WAY_H
 #define TN_REPLICA_REPLICA_GIVE_WAY_H
@@ -25,11 +23,7 @@
 #include "replica/replica.h"
 
 #define TN_WAY_REPORT_KIND 520U
-#define TN_WAY_PROBE_KIND 521U
 #define TN_WAY_REPORT_BYTES 52U
-
-/* The length of a probe's frame. It exceeds a jumbo packet. */
-#define TN_WAY_PROBE_BYTES 10240U
 
 bool tn__is_way_note(struct tn__span note);
 

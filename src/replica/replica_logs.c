@@ -14,6 +14,8 @@
 #include "base/random.h"
 #include "log/log_round_trips.h"
 #include "replica/members/replica_placements.h"
+#include "replica/peers/replica_delays.h"
+#include "replica/peers/replica_links.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/replica_give_way.h"
@@ -335,6 +337,7 @@ static void write_all(struct tn__replica *replica, struct tn__replica_group *gro
         tn_assert(record->entries_first + record->entries_count <= effects->entries_count);
         if (group->line.appended == group->line.durable) {
             tn__stall_begin(&group->stall, replica->now);
+            tn__replica_begin_writing(replica);
         }
         group->line.appended = record->write;
         record->group = group->id;
@@ -565,6 +568,9 @@ static void take_written(struct tn__replica *replica, struct tn__replica_group *
                          uint64_t write)
 {
     tn_assert(write <= written->line.appended);
+    if (write == written->line.appended && write > written->line.durable) {
+        tn__replica_end_writing(replica);
+    }
     if (written->presence == TN__GROUP_LEAVING) {
         if (write == written->line.appended) {
             free_group(replica, written);
@@ -595,6 +601,7 @@ void tn__replica_written(struct tn__replica *replica, const struct tn__replica_w
                          uint32_t count, tn_time now, uint64_t random)
 {
     tn__replica_enter(replica, now, random);
+    tn__replica_time_batch(replica);
     tn__sweep_begin(&replica->sweep, TN_LOG_EVENT_WRITTEN);
     for (uint32_t i = 0; i < count; i++) {
         tn__sweep_add(&replica->sweep, group_with_id(replica, writes[i].group));
@@ -614,6 +621,7 @@ void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_ti
     tn_assert(replica->disk != TN_LOG_DISK_FAILED || disk == TN_LOG_DISK_FAILED); /* W2 */
     tn__replica_enter(replica, now, random);
     replica->disk = disk;
+    replica->delays.writes_since = replica->now; /* a wait for space is no delay */
     for (uint32_t i = 0; i < replica->groups_max; i++) {
         struct tn__replica_group *group = &replica->groups[i];
         if (group->presence == TN__GROUP_HERE) {
@@ -710,6 +718,7 @@ void tn__replica_connected_bulk(struct tn__replica *replica, uint32_t member, tn
 {
     tn__replica_enter(replica, now, random);
     tn__frames_connected(&replica->frames, member, TN_CHANNEL_BULK);
+    tn__replica_test_links(replica);
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_event event = {.kind = TN_LOG_EVENT_CONNECTED, .from = member};

@@ -43,7 +43,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     }
     uint32_t missed = is_of_group ? deaf | (first.kind != TN_LOG_HEARTBEAT ? starved : 0) : 0;
     missed |= is_of_log && first.group != 0 ? deaf_in_cluster : 0;
-    missed |= frame->bytes_count == TN_WAY_PROBE_BYTES ? cut_off | cut_in_group : 0;
+    missed |= frame->bytes_count == TN_PROBE_BYTES ? cut_off | cut_in_group : 0;
     missed |= is_of_group && first.entries_count != 0 ? cut_in_group : 0;
     missed |= is_of_log && first.entries_count != 0 ? cut_off : 0;
     if ((missed >> frame->to & 1U) != 0) {

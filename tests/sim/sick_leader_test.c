@@ -49,7 +49,7 @@ static void on_frame(void *context, struct tn__world_frame *frame)
 {
     (void)context;
     tn_time at = world->now + 100 * TN_MICROSECOND;
-    faults.probes += frame->bytes_count == TN_WAY_PROBE_BYTES;
+    faults.probes += frame->bytes_count == TN_PROBE_BYTES;
     if (frame->bytes_count > faults.short_bytes &&
         (faults.is[frame->to] == GETS_NO_LONG || faults.is[frame->from] == SENDS_NO_LONG ||
          faults.is_bad[frame->from][frame->to])) {

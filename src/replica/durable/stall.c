@@ -20,13 +20,6 @@ tn_time tn__stall_next_look(const struct tn__stall *stall, tn_time now, tn_time 
     return now - stall->since >= step ? now + step : TN_TIME_NEVER;
 }
 
-bool tn__stall_is_quick(const struct tn__stall *stall, bool is_writing, tn_time now,
-                        tn_time lease_ns)
-{
-    bool was_slow = stall->last_ns >= lease_ns / 2 && !tn__stall_hangs(stall, now, lease_ns);
-    return !was_slow && (!is_writing || now - stall->since < lease_ns / 2);
-}
-
 enum tn__stall_verdict tn__stall_look(const struct tn__stall *stall, tn_time now, tn_time lease_ns,
                                       bool leads)
 {

@@ -46,10 +46,6 @@ static inline void tn__stall_end(struct tn__stall *stall, tn_time now)
     *stall = (struct tn__stall){.since = now, .last_ns = now - stall->since};
 }
 
-/* Do the write in flight, if there is one, and a write that has just ended take less than L / 2? */
-bool tn__stall_is_quick(const struct tn__stall *stall, bool is_writing, tn_time now,
-                        tn_time lease_ns);
-
 /* The functions below require that a disk write is in flight. */
 
 bool tn__stall_hangs(const struct tn__stall *stall, tn_time now, tn_time lease_ns);

@@ -21,6 +21,7 @@
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
 #include "replica/peers/replica_health.h"
+#include "replica/peers/replica_links.h"
 #include "replica/peers/replica_status.h"
 
 /* A learner is ready when it has kept up for this long (G3). */
@@ -312,6 +313,7 @@ void tn__replica_do_members(struct tn__replica *replica)
         tn__replica_want_group(replica, tn__replica_closed_group(replica));
     }
     compare_settings(replica, connected);
+    tn__replica_test_links(replica);
     tn__replica_report_news(replica);
     if (update_own_entry(replica, &next)) {
         (void)tn__replica_propose_members(replica, &next); /* this schedules the next poll */

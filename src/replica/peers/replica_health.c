@@ -14,6 +14,8 @@
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "replica/peers/replica_delays.h"
+#include "replica/peers/replica_links.h"
 #include "replica/replica_give_way.h"
 
 static uint32_t find_troubles_of_logs(const struct tn__replica *replica)
@@ -136,17 +138,14 @@ static uint64_t find_awaited_batch(const struct tn__replica *replica)
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
 {
     struct tn_lease_status lease = {0};
-    tn_time lease_ns = TN_TIME_NEVER;
+    tn_time lease_ns = tn__replica_shortest_lease(replica);
     if (replica->lease != NULL) {
         tn_lease_status(replica->lease, replica->now, &lease);
     }
-    for (uint32_t i = 0; i < TN_TABLES_MAX; i++) {
-        lease_ns =
-            replica->lease_ns[i] != 0 ? tn__smaller(lease_ns, replica->lease_ns[i]) : lease_ns;
-    }
     uint64_t batch = find_awaited_batch(replica);
     bool hangs = batch != 0 && batch == replica->health.awaited_batch &&
-                 tn__stall_hangs(&replica->health.stall, replica->now, lease_ns);
+                 tn__stall_hangs(&replica->health.stall, replica->now, lease_ns) &&
+                 !tn__replica_is_equally_slow(replica);
     bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
                      replica->health.space.trouble == TN_TROUBLE_DISK_FULL || hangs;
     return (is_faulty ? TN_DISK_FAULTY : 0) |
@@ -243,6 +242,8 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
         tn__stall_begin(&replica->health.stall, replica->now);
     }
     tn__replica_follow_isolation(replica);
+    tn__replica_test_links(replica);
+    tn__replica_report_delays(replica);
     tn__replica_seek_configurations(replica);
     send_reports(replica, true);
 }

@@ -5,7 +5,6 @@
 
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
-#include "replica/replica_give_way.h"
 #include "wire/log_codec.h"
 
 /* The payloads of the message that was read go into one block, which the group's list holds, and
@@ -61,12 +60,14 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
     struct tn_node_counters *counters = replica->frames.options.counters;
     struct tn__log_reader reader;
     struct tn_log_message message;
+    bool is_counted = false; /* the frame, as traffic of the bulk connection */
     tn__log_reader_begin(&reader, bytes, header);
     begin_sweep(replica, reader);
     while (tn__log_reader_next(&reader, &message, replica->entries, replica->payloads)) {
         (void)tn__sweep_next(&replica->sweep); /* only the checked message names the group */
-        if (header->length > TN_WAY_PROBE_BYTES && tn__frames_is_bulk(message.kind)) {
-            tn__replica_receiving(replica, member, header->length, replica->now);
+        if (!is_counted && tn__frames_is_bulk(message.kind) && member < TN_MEMBERS_MAX) {
+            tn__bulk_link_arriving(&replica->links.to[member], header->length, true, replica->now);
+            is_counted = true;
         }
         struct tn__replica_group *group = tn__replica_here(replica, message.group);
         if (group == NULL && replica->world.stray != NULL) {

@@ -1,0 +1,237 @@
+/* See replica_links.h. */
+#include "replica/peers/replica_links.h"
+
+#include "base/bytes.h"
+#include "base/feature_level.h"
+#include "base/numbers.h"
+#include "lease/quorum.h"
+#include "replica/peers/replica_delays.h"
+
+/* No time or count in a receipt is beyond this, so that sums never overflow. */
+#define RECEIPT_NUMBER_MAX (1ULL << 58)
+
+_Static_assert(TN_PROBE_BYTES <= TN_FRAME_BYTES_MAX, "a probe is a note");
+
+tn_member_set tn__replica_connected_peers(const struct tn__replica *replica)
+{
+    const struct tn__frames *frames = &replica->frames;
+    return frames->connected[TN_CHANNEL_CONTROL] & tn__members_all(frames->options.members_count) &
+           ~tn__member_bit(frames->options.self);
+}
+
+static bool has_receipts(const struct tn__replica *replica)
+{
+    return tn__replica_level(replica) >= TN_FEATURE_DELAYS &&
+           replica->frames.options.members_count <= TN_MEMBERS_MAX;
+}
+
+/* ---- Probes and receipts --------------------------------------------------------------------- */
+
+void tn__replica_receiving(struct tn__replica *replica, uint32_t member, size_t bytes, tn_time now)
+{
+    if (member < TN_MEMBERS_MAX) {
+        tn__bulk_link_arriving(&replica->links.to[member], bytes, false, now);
+    }
+}
+
+/* Send at least `bytes` as probes. The last one has a stamp. */
+static void send_probes(struct tn__replica *replica, uint32_t member, uint32_t bytes)
+{
+    uint8_t probe[TN_PROBE_BYTES - TN_FRAME_HEADER_BYTES] = {0};
+    tn__put_u64(probe, TN_PROBE_KIND);
+    for (; bytes > TN_PROBE_BYTES; bytes -= TN_PROBE_BYTES) {
+        tn__frames_send_note_on(&replica->frames, member, TN_CHANNEL_BULK, probe, sizeof(probe));
+    }
+    if (has_receipts(replica)) {
+        tn__put_u64(probe + 8, tn__bulk_links_stamp(&replica->links, member, replica->now));
+    }
+    replica->links.to[member].probed_at = replica->now;
+    tn__frames_send_note_on(&replica->frames, member, TN_CHANNEL_BULK, probe, sizeof(probe));
+}
+
+void tn__replica_probe(struct tn__replica *replica, tn_member_set to, tn_time gap_ns)
+{
+    for (to &= replica->frames.connected[TN_CHANNEL_BULK]; to != 0; to &= to - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(to);
+        tn_time probed_at = replica->links.to[member].probed_at;
+        if (probed_at == 0 || replica->now >= probed_at + gap_ns) {
+            send_probes(replica, member, TN_PROBE_BYTES);
+        }
+    }
+}
+
+void tn__replica_send_receipts(struct tn__replica *replica, tn_member_set to)
+{
+    for (to = has_receipts(replica) ? to : 0; to != 0; to &= to - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(to);
+        const struct tn__receipt receipt =
+            tn__bulk_links_receipt(&replica->links, member, replica->now);
+        uint8_t note[TN_RECEIPT_BYTES];
+        tn__put_u64(note, TN_RECEIPT_KIND);
+        tn__put_u64(note + 8, receipt.stamp);
+        tn__put_u64(note + 16, receipt.received);
+        tn__put_u64(note + 24, receipt.late_ns);
+        tn__put_u64(note + 32, receipt.request.id);
+        tn__put_u64(note + 40, receipt.request.lease_ns);
+        tn__put_u32(note + 48, receipt.request.bytes);
+        tn__put_u32(note + 52, receipt.request.targets);
+        tn__put_u64(note + 56, receipt.test_id);
+        tn__put_u32(note + 64, receipt.passed);
+        tn__frames_send_note(&replica->frames, member, note, sizeof(note));
+    }
+}
+
+/* ---- Tests ----------------------------------------------------------------------------------- */
+
+static void run_speed_test(struct tn__replica *replica, uint32_t requester,
+                           struct tn__speed_request request)
+{
+    request.targets &=
+        tn__replica_connected_peers(replica) & replica->frames.connected[TN_CHANNEL_BULK];
+    tn__bulk_links_begin_test(&replica->links, requester, &request, replica->now);
+    for (tn_member_set to = request.targets; to != 0; to &= to - 1) {
+        uint32_t most = TN_SPEED_TEST_BYTES_MAX / tn__members_in(request.targets);
+        send_probes(replica, (uint32_t)__builtin_ctz(to),
+                    (uint32_t)tn__smaller(request.bytes, most));
+    }
+}
+
+void tn__replica_request_speed_test(struct tn__replica *replica, tn_member_set members,
+                                    uint32_t bytes, tn_time lease_ns)
+{
+    struct tn__bulk_links *links = &replica->links;
+    links->asked = members;
+    links->request = (struct tn__speed_request){
+        .id = tn__larger(replica->now, links->request.id + 1),
+        .lease_ns = lease_ns,
+        .bytes = bytes,
+        .targets = members,
+    };
+}
+
+/* Test both directions between this member and each other one. */
+static void test_own_speed(struct tn__replica *replica)
+{
+    struct tn__bulk_links *links = &replica->links;
+    uint32_t self = tn__replica_self(replica);
+    tn__replica_request_speed_test(replica, tn__replica_connected_peers(replica),
+                                   links->lacking_bytes, tn__replica_shortest_lease(replica));
+    const struct tn__speed_request outbound = links->request;
+    links->request.targets = tn__member_bit(self);
+    tn__replica_send_receipts(replica, links->asked);
+    run_speed_test(replica, self, outbound);
+}
+
+static bool has_passed_own_test(const struct tn__replica *replica)
+{
+    const struct tn__bulk_links *links = &replica->links;
+    uint32_t self = tn__replica_self(replica);
+    const struct tn__speed_test *test = &links->to[self].test;
+    tn_member_set partners = tn__member_bit(self);
+    for (tn_member_set left = test->passed; left != 0; left &= left - 1) {
+        bool is_mutual =
+            (tn__bulk_links_passed(links, (uint32_t)__builtin_ctz(left)) >> self & 1U) != 0;
+        partners |= is_mutual ? tn__first_member(left) : 0;
+    }
+    tn_member_set voters = tn__roster_voters(&replica->members.roster);
+    return test->id == links->request.id && tn__quorum_reached(partners & voters, voters);
+}
+
+void tn__replica_doubt_links(struct tn__replica *replica, uint32_t bytes)
+{
+    struct tn__bulk_links *links = &replica->links;
+    bytes = (uint32_t)tn__larger(bytes, TN_PROBE_BYTES);
+    if (has_receipts(replica) && !tn__replica_is_alone(replica) && bytes > links->lacking_bytes) {
+        links->lacking_bytes = bytes;
+        tn__replica_report_tests(replica);
+        test_own_speed(replica);
+    }
+}
+
+void tn__replica_test_links(struct tn__replica *replica)
+{
+    struct tn__bulk_links *links = &replica->links;
+    tn_time lease_ns = tn__replica_shortest_lease(replica);
+    if (links->lacking_bytes != 0 &&
+        replica->now >= links->request.id + TN_SPEED_TEST_LEASES * lease_ns) {
+        test_own_speed(replica);
+    }
+    if (!has_receipts(replica) || replica->members.roster.version == 0) {
+        return;
+    }
+    if (links->roster_version != replica->members.roster.version) {
+        links->roster_version = replica->members.roster.version;
+        links->roster_stamp = links->stamp;
+    }
+    tn_member_set untested = tn__replica_connected_peers(replica) & ~tn__bulk_links_tested(links);
+    for (; untested != 0; untested &= untested - 1) {
+        bool awaits_receipt = links->to[__builtin_ctz(untested)].unconfirmed_since != 0;
+        tn__replica_probe(replica, tn__first_member(untested), awaits_receipt ? lease_ns : 0);
+    }
+}
+
+/* ---- What arrives ---------------------------------------------------------------------------- */
+
+bool tn__is_link_note(struct tn__span note)
+{
+    return note.count >= 8 &&
+           (tn__get_u64(note.at) == TN_PROBE_KIND || tn__get_u64(note.at) == TN_RECEIPT_KIND);
+}
+
+static void take_probe(struct tn__replica *replica, uint32_t member, struct tn__span note)
+{
+    struct tn__bulk_link *link = &replica->links.to[member];
+    uint64_t stamp = note.count >= 16 ? tn__get_u64(note.at + 8) : 0;
+    tn__bulk_link_arriving(link, TN_FRAME_HEADER_BYTES + note.count, true, replica->now);
+    if (stamp > link->arrived) {
+        link->arrived = stamp;
+        tn__replica_send_receipts(replica, tn__member_bit(member));
+    }
+}
+
+static void take_receipt(struct tn__replica *replica, uint32_t member,
+                         const struct tn__receipt *receipt)
+{
+    struct tn__bulk_links *links = &replica->links;
+    tn_member_set requesters = tn__bulk_links_take_receipt(
+        links, member, receipt, replica->round_trips.to[member].distance_ns, replica->now);
+    tn__replica_send_receipts(replica, requesters & tn__replica_connected_peers(replica));
+    if (receipt->request.id > links->to[member].test.id) {
+        run_speed_test(replica, member, receipt->request);
+    }
+    if (links->lacking_bytes != 0 && has_passed_own_test(replica)) {
+        links->lacking_bytes = 0;
+    }
+    tn__replica_test_links(replica); /* the probe may have been one for a former roster */
+    tn__replica_report_tests(replica);
+}
+
+bool tn__replica_take_link_note(struct tn__replica *replica, uint32_t member, struct tn__span note)
+{
+    const uint8_t *at = note.at;
+    if (tn__get_u64(at) == TN_PROBE_KIND) {
+        if (member < TN_MEMBERS_MAX) {
+            take_probe(replica, member, note);
+        }
+        return true;
+    }
+    if (note.count != TN_RECEIPT_BYTES || !has_receipts(replica)) {
+        return false;
+    }
+    const struct tn__receipt receipt = {
+        .stamp = tn__get_u64(at + 8),
+        .received = tn__get_u64(at + 16),
+        .late_ns = tn__get_u64(at + 24),
+        .request = {.id = tn__get_u64(at + 32),
+                    .lease_ns = tn__get_u64(at + 40),
+                    .bytes = tn__get_u32(at + 48),
+                    .targets = tn__get_u32(at + 52)},
+        .test_id = tn__get_u64(at + 56),
+        .passed = tn__get_u32(at + 64),
+    };
+    if ((receipt.received | receipt.late_ns | receipt.request.lease_ns) >= RECEIPT_NUMBER_MAX) {
+        return false;
+    }
+    take_receipt(replica, member, &receipt);
+    return true;
+}

@@ -1,0 +1,185 @@
+/* Members measure, report and remember their delays (delays.h), with whole simulated nodes. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/feature_level.h"
+#include "replica/members/planner.h"
+#include "replica/peers/replica_delays.h"
+#include "support/judged_world.h"
+
+#define NODES 3U
+#define ALL 7U
+#define LEASE TN_SECOND
+
+static struct {
+    tn_time write_ns[NODES];
+    tn_member_set loses_long[NODES]; /* by sender: the receivers */
+    tn_member_set cut_off;
+} faults;
+
+static bool are_parted(void *context, uint32_t one, uint32_t other)
+{
+    (void)context;
+    return ((faults.cut_off >> one ^ faults.cut_off >> other) & 1U) != 0;
+}
+
+static void on_frame(void *context, struct tn__world_frame *frame)
+{
+    bool is_long = frame->bytes_count >= TN_PROBE_BYTES;
+    if (are_parted(context, frame->from, frame->to) ||
+        (is_long && (faults.loses_long[frame->from] >> frame->to & 1U) != 0)) {
+        tn__world_drop_frame(world, frame);
+    } else {
+        tn__world_plan_frame(world, frame, world->now + 100 * TN_MICROSECOND);
+    }
+}
+
+static tn_time when(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                    struct tn__sim_disk_plan *plan)
+{
+    (void)context;
+    (void)plan;
+    return job == TN_JOB_WRITE ? world->now + TN_MILLISECOND + faults.write_ns[process] : due;
+}
+
+static void rest_for(tn_time span)
+{
+    for (tn_time end = world->now + span; world->now < end; judged_run(LEASE / 10)) {
+        tn__world_keep_connections(world);
+    }
+}
+
+static void begin(uint32_t level)
+{
+    struct tn__world_options options = {.seed = 7,
+                                        .nodes_count = NODES,
+                                        .groups_count = 2,
+                                        .modes = {TN_LOG_MODE_LEASED, TN_LOG_MODE_FREE},
+                                        .once_max = 30,
+                                        .changes = 1,
+                                        .level = level};
+    options.lease.tables_count = 1;
+    options.lease.tables[0].proposer_ns = LEASE;
+    memset(&faults, 0, sizeof(faults));
+    judged_begin(&options, on_frame);
+    world->hooks.when = when;
+    world->hooks.are_parted = are_parted;
+    judged_start();
+    rest_for(10 * LEASE);
+    assert_int_not_equal(judged_leader(), TN_WORLD_NONE);
+}
+
+/* All members give this verdict for `span`. */
+static void expect_slow(tn_member_set slow, tn_time span)
+{
+    for (tn_time end = world->now + span; world->now < end; rest_for(LEASE / 10)) {
+        for (uint32_t at = 0; at < NODES; at++) {
+            assert_int_equal(tn__replica_slow_members(world->processes[at].replica, ALL), slow);
+        }
+    }
+}
+
+/* One value is written. The member's own test writes show the rest. */
+static void a_slow_disk_counts_again_when_it_has_been_well_for_a_while(void **state)
+{
+    begin(TN_FEATURE_LEVEL);
+    faults.write_ns[2] = 8 * LEASE;
+    judged_put(0, 1);
+    rest_for(3 * LEASE / 2);
+    expect_slow(4, 40 * LEASE);
+    assert_in_range(tn__replica_write_time(world->processes[0].replica, 2), 8 * LEASE, 9 * LEASE);
+    faults.write_ns[2] = 0;
+    expect_slow(4, 10 * LEASE);
+    rest_for(9 * LEASE);
+    expect_slow(0, LEASE);
+    assert_in_range(tn__replica_write_time(world->processes[0].replica, 2), 1, LEASE / 100);
+    judged_end(state);
+}
+
+static void equally_slow_disks_all_count(void **state)
+{
+    begin(TN_FEATURE_LEVEL);
+    uint32_t leader = judged_leader();
+    faults.write_ns[0] = faults.write_ns[1] = faults.write_ns[2] = 3 * LEASE;
+    judged_put(leader, 1);
+    rest_for(2 * LEASE);
+    for (uint32_t i = 0; i < 30; i++) {
+        expect_slow(0, LEASE);
+        assert_int_equal(judged_leader(), leader);
+    }
+    judged_end(state);
+}
+
+static void a_member_that_was_cut_off_has_flapped(void **state)
+{
+    begin(TN_FEATURE_LEVEL);
+    faults.cut_off = 4;
+    for (uint32_t i = 0; i < 2; i++) {
+        (void)tn__world_end_connection(world, i, 2);
+        (void)tn__world_end_connection(world, 2, i);
+    }
+    judged_run(4 * LEASE);
+    faults.cut_off = 0;
+    rest_for(LEASE);
+    assert_int_equal(tn__replica_slow_links(world->processes[1].replica, 0), 4);
+    expect_slow(4, 8 * LEASE);
+    rest_for(2 * LEASE);
+    expect_slow(0, LEASE);
+    judged_end(state);
+}
+
+static void a_restart_is_no_flap(void **state)
+{
+    begin(TN_FEATURE_LEVEL);
+    tn__world_crash(world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    rest_for(4 * LEASE);
+    assert_int_equal(tn__world_start(world, 2), TN_OK);
+    expect_slow(0, 4 * LEASE);
+    assert_int_equal(tn__replica_slow_links(world->processes[1].replica, 0), 0);
+    judged_end(state);
+}
+
+static void each_roster_tests_the_links_anew(void **state)
+{
+    begin(TN_FEATURE_LEVEL);
+    const struct tn__replica *replica = world->processes[0].replica;
+    assert_int_equal(tn__replica_tested_links(replica, 1), ALL);
+    faults.loses_long[1] = 4;
+    assert_int_equal(tn__world_remove(world, 0, "a"), TN_ERROR_BUSY);
+    tn_time until = world->now + LEASE;
+    while (tn__replica_tested_links(replica, 1) != 3 ||
+           tn__replica_tested_links(replica, 2) != ALL) {
+        assert_true(tn__world_step(world, until));
+    }
+    assert_true(tn__plan_changing(&replica->members.roster) != 0);
+    judged_end(state);
+}
+
+static void a_former_level_has_no_reports(void **state)
+{
+    begin(TN_FEATURE_DELAYS - 1);
+    faults.write_ns[2] = 8 * LEASE;
+    judged_put(0, 1);
+    expect_slow(0, 10 * LEASE);
+    assert_int_equal(tn__replica_write_time(world->processes[0].replica, 2), 0);
+    assert_int_equal(tn__replica_tested_links(world->processes[0].replica, 1) & ALL, ALL);
+    judged_end(state);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_slow_disk_counts_again_when_it_has_been_well_for_a_while),
+        cmocka_unit_test(equally_slow_disks_all_count),
+        cmocka_unit_test(a_member_that_was_cut_off_has_flapped),
+        cmocka_unit_test(a_restart_is_no_flap),
+        cmocka_unit_test(each_roster_tests_the_links_anew),
+        cmocka_unit_test(a_former_level_has_no_reports),
+    };
+    return cmocka_run_group_tests_name("slow_member", tests, NULL, NULL);
+}
