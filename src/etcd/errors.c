@@ -27,11 +27,19 @@ uint32_t tn__etcd_error_code(enum tn__etcd_error error)
     return errors[error].code;
 }
 
+enum tn__condition tn__etcd_error_condition(enum tn__etcd_error error)
+{
+    return error == TN_ETCD_ERROR_DISK_FULL  ? TN_CONDITION_DISK_FULL
+           : error == TN_ETCD_ERROR_ISOLATED ? TN_CONDITION_ISOLATED
+                                             : TN_CONDITIONS_END;
+}
+
 const char *tn__etcd_error_cause(enum tn__etcd_error error)
 {
+    if (tn__etcd_error_condition(error) != TN_CONDITIONS_END) {
+        return tn__condition_row(tn__etcd_error_condition(error))->name;
+    }
     switch (error) {
-    case TN_ETCD_ERROR_ISOLATED:
-        return "isolated";
     case TN_ETCD_ERROR_REMOVED:
         return "removed";
     case TN_ETCD_ERROR_STOPPING:

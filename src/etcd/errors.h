@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/conditions.h"
+
 /* X(constant, gRPC code, message without "etcdserver: "). errors.c has the HTTP statuses. */
 #define TN_ETCD_ERROR_TABLE(X)                                                                     \
     X(NONE, 0, "")                                                                                 \
@@ -57,6 +59,7 @@
     X(NOT_EMPTY, 9, "the store is not empty")                                                      \
     X(IMPORT_DAMAGED, 3, "the imported file is incomplete or damaged")                             \
     X(LEARNER, 9, "rpc not supported for learner")                                                 \
+    X(DISK_FULL, 8, "the disk of the data directory is full") /* etcd has no such error */         \
     /* Refusals of a new write. Clients get one of etcd's texts instead: see the cause, below. */  \
     X(ISOLATED, 14, "this member can't exchange long packets with a majority")                     \
     X(REMOVED, 14, "this member has left the cluster")                                             \
@@ -78,6 +81,10 @@ uint32_t tn__etcd_error_code(enum tn__etcd_error error);
 /* The code of tenure's own reason for an error, such as "isolated"; NULL: it has none. A cause tells
  * a client that its request had no effect, and that another member may serve it. Static. */
 const char *tn__etcd_error_cause(enum tn__etcd_error error);
+
+/* The health condition that causes the error; TN_CONDITIONS_END: none does. The error's text is then
+ * a part of that condition's message, and its cause is the condition's name. */
+enum tn__condition tn__etcd_error_condition(enum tn__etcd_error error);
 
 /* Is it one of the refusals of a new write? */
 bool tn__etcd_error_refuses_write(enum tn__etcd_error error);

@@ -80,7 +80,7 @@ static enum tn__etcd_error verdict_of(const struct tn__etcd_ask *ask, int error)
     case TN_ERROR_TOO_LARGE:
         return TN_ETCD_ERROR_TOO_LARGE;
     case TN_ERROR_DISK_FULL:
-        return TN_ETCD_ERROR_NO_SPACE;
+        return TN_ETCD_ERROR_DISK_FULL;
     case TN_ERROR_UNKNOWN: /* of a registration */
     case TN_ERROR_TIMEOUT:
     case TN_ERROR_NO_QUORUM:

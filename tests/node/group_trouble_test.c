@@ -451,7 +451,7 @@ static void W4_a_full_disk_stops_one_member_until_there_is_space(void **state)
     int error = tn_group_propose_wait(cluster.groups[2], "", 0, &options, NULL, 0, &result);
     assert_true(error == TN_ERROR_UNKNOWN || error == TN_ERROR_DISK_FULL);
     assert_int_equal(result.cause, TN_ERROR_DISK_FULL);
-    assert_non_null(strstr(result.why, "the disk of this member is full"));
+    assert_non_null(strstr(result.why, "is full at this member"));
     atomic_store(&allocate_error, 0);
     cluster_await_log(&cluster.cluster, 2, "there is space for the log again");
     assert_int_equal(group_cluster_add(&cluster, 2, 'd', 1), 3);

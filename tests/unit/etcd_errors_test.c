@@ -5,6 +5,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <string.h>
+
 #include "etcd/errors.h"
 
 static void an_error_has_its_text_and_both_codes(void **state)
@@ -38,10 +40,24 @@ static void an_error_has_its_text_and_both_codes(void **state)
     }
 }
 
+static void an_error_has_the_words_of_its_health_condition(void **state)
+{
+    (void)state;
+    assert_string_equal(tn__etcd_error_cause(TN_ETCD_ERROR_DISK_FULL), "disk_full");
+    for (enum tn__etcd_error error = 0; error < TN_ETCD_ERRORS_END; error++) {
+        enum tn__condition condition = tn__etcd_error_condition(error);
+        if (condition != TN_CONDITIONS_END) {
+            const char *message = tn__condition_row(condition)->message;
+            assert_non_null(strstr(message, tn__etcd_error_reason(error)));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_error_has_its_text_and_both_codes),
+        cmocka_unit_test(an_error_has_the_words_of_its_health_condition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

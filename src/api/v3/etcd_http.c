@@ -447,6 +447,13 @@ static json_t *make_error(const struct tn__etcd_call *call, uint32_t code, const
         message = tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER);
         reason = tn__etcd_error_reason(call->error);
     }
+    char bytes[256];
+    struct tn__text with_remedy;
+    if (tn__etcd_error_condition(call->error) != TN_CONDITIONS_END) {
+        tn__text_init(&with_remedy, bytes, sizeof(bytes));
+        (void)tn__condition_describe(tn__etcd_error_condition(call->error), NULL, &with_remedy);
+        reason = bytes;
+    }
     if (is_stream(call)) {
         return json_pack("{s:{s:i,s:i,s:i,s:s,s:s,s:s*}}", "error", "grpc_code", (int)code, "code",
                          (int)code, "http_code", (int)status, "message", message, "http_status",

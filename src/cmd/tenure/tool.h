@@ -121,7 +121,7 @@ const char *tn__tool_timeout_advice(bool is_late);
 /* What to append to a failure at the current endpoint: the reason why that member is not healthy,
  * or else `otherwise`. etcd's errors can't carry it, because clients compare them to the letter. */
 struct tn__tool_cause {
-    char text[400];
+    char text[640];
 };
 struct tn__tool_cause tn__tool_find_cause(struct tn__tool *tool, const char *otherwise);
 

@@ -38,7 +38,9 @@ void tn__group_explain(struct tn_group *group, const struct tn__call *call,
     int error = result->error;
     tn__text_init(&text, result->why, sizeof(result->why));
     if (result->cause == TN_ERROR_DISK_FULL) {
-        tn__text_add(&text, "the disk of this member is full: free space, or use another member");
+        (void)tn__condition_describe(
+            TN_CONDITION_DISK_FULL,
+            TN_FIGURES(" at this member", "free space there, or use another member"), &text);
     } else if (result->cause == TN_ERROR_IO) {
         tn__text_add(&text,
                      "this member cannot write its log: check its disk, or use another member");

@@ -177,7 +177,7 @@ struct tn__tool_cause tn__tool_find_cause(struct tn__tool *tool, const char *oth
     (void)tn__tool_call_node(node, "GET", "/health?exclude=NOSPACE", NULL, end, &answer);
     const char *reason = tn__tool_text(answer.json, "reason", "");
     if (reason[0] != '\0' && strstr(reason, "etcdserver: ") == NULL) {
-        snprintf(cause.text, sizeof(cause.text), ". %.100s is not healthy: %.250s", node->endpoint,
+        snprintf(cause.text, sizeof(cause.text), ". %.100s is not healthy: %.500s", node->endpoint,
                  reason);
     } else {
         snprintf(cause.text, sizeof(cause.text), "%s", otherwise);

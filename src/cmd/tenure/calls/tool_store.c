@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "cmd/tenure/cluster/tool_show.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
@@ -27,6 +28,29 @@ static void explain_denial(struct tn__tool *tool, const char *error,
     json_decref(answer.json);
 }
 
+/* The member's status names the member whose quota is reached. Releases up to 0.4.0 name none, and
+ * give the same error for a full disk. */
+static void explain_no_space(struct tn__tool *tool, const char *error,
+                             char message[TN_TOOL_MESSAGE_BYTES])
+{
+    struct tn__tool_answer answer;
+    struct tn__text text;
+    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/status", NULL,
+                             tn__clock_now() + tool->timeout, &answer);
+    const json_t *alarm = tn__tool_condition(answer.json, TN_CONDITION_NOSPACE);
+    const json_t *disk = tn__tool_condition(answer.json, TN_CONDITION_DISK_FULL);
+    tn__text_init(&text, message, TN_TOOL_MESSAGE_BYTES);
+    tn__text_add(&text, "%.300s: ", error);
+    if (alarm == NULL && disk != NULL) {
+        tn__text_add(&text, "%s", tn__tool_text(disk, "reason", "?"));
+    } else if (json_object_get(alarm, "remedy") != NULL) {
+        tn__text_add(&text, "%s", tn__tool_text(alarm, "reason", "?"));
+    } else {
+        (void)tn__condition_describe(TN_CONDITION_NOSPACE, NULL, &text);
+    }
+    json_decref(answer.json);
+}
+
 /* What to do about a refusal. NULL: the message says all. */
 static const char *advise(enum tn__answer_reason reason)
 {
@@ -40,7 +64,6 @@ static const char *advise(enum tn__answer_reason reason)
         [TN_REFUSED_FUTURE_REVISION] =
             "The store has not reached that revision: give an earlier --rev",
         [TN_REFUSED_LEASE_NOT_FOUND] = "It has ended. tenure lease grant makes a new one",
-        [TN_REFUSED_NO_SPACE] = ("The store is full. " TN_TOOL_MAKE_ROOM),
         [TN_REFUSED_NO_USER] = "Authentication is on: give --user NAME",
         [TN_REFUSED_DENIED] =
             "No role of the user allows it: see tenure user roles NAME, and tenure role show ROLE. "
@@ -73,7 +96,9 @@ static int complain(struct tn__tool *tool, json_t *error, bool is_once)
     bool is_unserved = reason == TN_REFUSED_TIMED_OUT || reason == TN_REFUSED_NO_LEADER;
     const char *effect =
         is_once && (has_cause || reason == TN_REFUSED_NO_LEADER) ? "Nothing was done. " : "";
-    if (has_cause && reason != TN_REFUSED_NO_SPACE) {
+    if (reason == TN_REFUSED_NO_SPACE) {
+        explain_no_space(tool, text, message);
+    } else if (has_cause) {
         snprintf(message, sizeof(message), "%.100s: %.400s. %sTry another member",
                  tool->nodes[tool->current].endpoint, tn__refusal_message(error), effect);
     } else if (reason == TN_REFUSED_NO_USER && tool->side != NULL) {

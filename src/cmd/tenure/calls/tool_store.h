@@ -13,9 +13,6 @@
  * raised. */
 #define TN_TOOL_NOT_SO 3
 
-#define TN_TOOL_MAKE_ROOM                                                                          \
-    "Delete keys or raise --quota-backend-bytes, then: tenure compact; tenure alarm disarm"
-
 /* Bytes from the API, terminated; free `at`. */
 struct tn__tool_bytes {
     char *at;

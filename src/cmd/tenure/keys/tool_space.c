@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "cmd/tenure/calls/tool_store.h"
+#include "cmd/tenure/cluster/tool_show.h"
+#include "os/clock.h"
 
 /* ---- status ---------------------------------------------------------------------------------- */
 
@@ -24,13 +26,31 @@ static struct size size_of(const json_t *store, const char *field)
     return size;
 }
 
-static const char *meaning_of(const char *alarm)
+struct meaning {
+    char text[512];
+};
+
+/* The words after the name of an alarm. `member` has raised it; NULL: that is not known. */
+static struct meaning meaning_of(const char *alarm, const char *member)
 {
-    return strcmp(alarm, "NOSPACE") == 0
-               ? ": the store is full, and refuses writes. " TN_TOOL_MAKE_ROOM
-           : strcmp(alarm, "CORRUPT") == 0 ? ": the store refuses all requests. When its data is "
-                                             "known to be right: tenure alarm disarm"
-                                           : "";
+    struct meaning meaning;
+    struct tn__text text;
+    bool is_full = strcmp(alarm, "NOSPACE") == 0;
+    tn__text_init(&text, meaning.text, sizeof(meaning.text));
+    if (is_full || strcmp(alarm, "CORRUPT") == 0) {
+        tn__text_add(&text, ": ");
+        (void)tn__condition_describe(is_full ? TN_CONDITION_NOSPACE : TN_CONDITION_CORRUPT,
+                                     TN_FIGURES(member), &text);
+    }
+    return meaning;
+}
+
+/* Does the status explain the alarm among its conditions? Before 0.5.0 they have only its name. */
+static bool is_explained(const json_t *node, const char *alarm)
+{
+    enum tn__condition condition =
+        strcmp(alarm, "NOSPACE") == 0 ? TN_CONDITION_NOSPACE : TN_CONDITION_CORRUPT;
+    return json_object_get(tn__tool_condition(node, condition), "remedy") != NULL;
 }
 
 void tn__tool_show_store(const json_t *node)
@@ -50,7 +70,8 @@ void tn__tool_show_store(const json_t *node)
     json_array_foreach(json_object_get(node, "alarms"), i, alarm)
     {
         const char *name = json_is_string(alarm) ? json_string_value(alarm) : "?";
-        tn__cmd_print(stdout, "  alarm  %s%s\n", name, meaning_of(name));
+        tn__cmd_print(stdout, "  alarm  %s%s\n", name,
+                      is_explained(node, name) ? "" : meaning_of(name, NULL).text);
     }
 }
 
@@ -120,6 +141,26 @@ static const char *end_of(const char *alarm)
                : " has ended";
 }
 
+/* Print an alarm with the name of its member. Without the member list it lacks only that name. */
+static void show_alarm(struct tn__tool *tool, const json_t *alarm)
+{
+    const char *name = tn__tool_text(alarm, "alarm", "?");
+    const char *raiser = NULL;
+    struct tn__tool_answer list = {0};
+    const json_t *member;
+    size_t i;
+    (void)tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v3/cluster/member/list",
+                             json_object(), tn__clock_now() + tool->timeout, &list);
+    json_array_foreach(json_object_get(list.json, "members"), i, member)
+    {
+        if (json_equal(json_object_get(member, "ID"), json_object_get(alarm, "memberID"))) {
+            raiser = tn__tool_text(member, "name", NULL);
+        }
+    }
+    tn__cmd_print(stdout, "%s%s\n", name, meaning_of(name, raiser).text);
+    json_decref(list.json);
+}
+
 static int disarm(struct tn__tool *tool, const json_t *alarm)
 {
     struct tn__tool_answer answer;
@@ -149,8 +190,10 @@ int tn__tool_alarm(struct tn__tool *tool)
         const json_t *alarm = json_array_get(alarms, i);
         const char *name = tn__tool_text(alarm, "alarm", "?");
         status = disarms ? disarm(tool, alarm) : status;
-        if (status == TN_CMD_DONE && !tool->json) {
-            tn__cmd_print(stdout, "%s%s\n", name, disarms ? end_of(name) : meaning_of(name));
+        if (status == TN_CMD_DONE && !tool->json && disarms) {
+            tn__cmd_print(stdout, "%s%s\n", name, end_of(name));
+        } else if (status == TN_CMD_DONE && !tool->json) {
+            show_alarm(tool, alarm);
         }
     }
     if (status == TN_CMD_DONE && tool->json) {
