@@ -26,6 +26,16 @@ static int propose_plan(struct tn__replica *replica, const struct tn__order_plan
                                                : result;
 }
 
+/* G4: the survivor of a recovery raises the revision of its store while it opens that. A newcomer
+ * that joined earlier would serve revisions that clients know from the lost cluster. */
+static bool is_opening_recovered_store(const struct tn__replica *replica)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    return roster->founded > 1 && tn__roster_members(roster) == roster->founders &&
+           replica->world.calling != NULL &&
+           replica->world.calling(replica->world.context) == TN_CALLING_UNKNOWN;
+}
+
 int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer,
                       struct tn__obstacle *obstacle, tn_time now, uint64_t random)
 {
@@ -38,6 +48,9 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
     }
     if (replica->members.roster.version == 0 || replica->members.is_gone) {
         return TN_ERROR_WRONG_CONFIGURATION;
+    }
+    if (is_opening_recovered_store(replica)) {
+        return TN_ERROR_BUSY;
     }
     tn__replica_see(replica, &seen);
     int result = tn__plan_admission(&seen, newcomer, false, &plan);
