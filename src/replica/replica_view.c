@@ -14,6 +14,11 @@ const struct tn__latencies *tn__replica_latencies(const struct tn__replica *repl
     return &replica->latencies;
 }
 
+tn_time tn__replica_longest_round_trip(const struct tn__replica *replica)
+{
+    return tn__round_trips_longest(&replica->round_trips, replica->members.roster.voters);
+}
+
 tn_time tn__replica_lease_time(const struct tn__replica *replica, uint32_t table)
 {
     return replica->lease_ns[table];

@@ -9,6 +9,9 @@ const struct tn__levels *tn__replica_levels(const struct tn__replica *replica);
 
 const struct tn__latencies *tn__replica_latencies(const struct tn__replica *replica);
 
+/* The longest round trip to a voter; 0: none is measured. */
+tn_time tn__replica_longest_round_trip(const struct tn__replica *replica);
+
 /* Q5: the lease time D_P that this member uses in the table. */
 tn_time tn__replica_lease_time(const struct tn__replica *replica, uint32_t table);
 
