@@ -19,6 +19,7 @@ SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR", pathlib.Path(__file__).res
 sys.path.insert(0, str(SOURCE / "bench"))
 import peer_rows  # noqa: E402
 import rows  # noqa: E402
+import sites  # noqa: E402
 import tables  # noqa: E402
 
 UNITS = {"µs": 1, "ms": 1e3, "s": 1e6, "/s": 1}
@@ -199,6 +200,7 @@ else:
     suite.skip("the_writer", "git is not installed")
 tables.check_markers(SOURCE, tables.BESIDE_ETCD)
 tables.check_markers(SOURCE, peer_rows.REPORT)
+tables.check_markers(SOURCE, sites.REPORT)
 differing = not_in_the_page(SOURCE) + peers_not_in_the_page(SOURCE)
 suite.check("the_readme_agrees_with_the_page", not differing, differing)
 sys.exit(suite.finish())
