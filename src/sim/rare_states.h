@@ -17,6 +17,7 @@ enum tn__scope {
     TN_SCOPE_STORE,
     TN_SCOPE_VOTERS,   /* a model of the log changes the voters */
     TN_SCOPE_RECOVERY, /* a majority is lost when the faults end */
+    TN_SCOPE_SLOW,     /* a slow world with clients of logs, and trials of leaders */
     TN_SCOPES_COUNT,
 };
 
@@ -55,7 +56,9 @@ enum tn__scope {
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \
     X(BESIDE_LASTING, VOTERS, 150, "the voters of leases change beside a lasting fault")           \
-    X(RETIMED, TIMES, 400, "a member begins to use another lease time")
+    X(RETIMED, TIMES, 400, "a member begins to use another lease time")                            \
+    X(SLOW_LEADER, SLOW, 0, "a leader gets a slow uplink, and a long value")                       \
+    X(LOAD, SLOW, 0, "a sound member writes for long beside a faulty one")
 
 enum tn__change {
 #define TN_CHANGE_ENUM(name, scope, floor, sentence) TN_CHANGE_##name,

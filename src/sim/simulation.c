@@ -17,6 +17,7 @@
 #include "sim/judges/members_judge.h"
 #include "sim/judges/placement_judge.h"
 #include "sim/judges/progress_judge.h"
+#include "sim/judges/recovered_store_judge.h"
 #include "sim/judges/recovery_judge.h"
 #include "sim/judges/step_judge.h"
 #include "sim/simulation_internal.h"
@@ -111,6 +112,17 @@ static bool may_move_to_preferred(const struct tn__simulation *simulation)
     return simulation->swarm.faults.priorities != 0;
 }
 
+/* The members that can win a name, and then fail to renew it: their links are slow or flap. */
+static tn_member_set may_lose_names(const struct tn__simulation *simulation)
+{
+    const struct tn__conditions *conditions = &simulation->world->conditions;
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < simulation->world->nodes_count; i++) {
+        members |= tn__conditions_slow_links(conditions, i) ? 1U << i : 0;
+    }
+    return members;
+}
+
 /* The same when all that time is over, so that the owners have come to rest. */
 static void await_owners(struct tn__simulation *simulation, const char *rule)
 {
@@ -118,14 +130,26 @@ static void await_owners(struct tn__simulation *simulation, const char *rule)
         return;
     }
     run_for(simulation, patience_of(simulation));
-    tn_time more = may_move_to_preferred(simulation)
+    tn_time more = may_move_to_preferred(simulation) || may_lose_names(simulation) != 0
                        ? stretched(simulation, 2 * table_of(simulation)->acceptor_ns)
                        : 0;
     await(simulation, more, are_owned, rule,
           "a name has no owner long after all faults have ended");
 }
 
-/* No alternation: whoever owns goes on owning. With different priorities a name may move to the
+/* Count the tenures that end at a member with sound links. */
+static void see_tenure_end(void *context, const struct tn__sight *sight)
+{
+    struct tn__simulation *simulation = context;
+    const struct tn_notice *notice = sight->lease;
+    if (notice != NULL && (notice->kind == TN_NOTICE_LOST || notice->kind == TN_NOTICE_RELEASED) &&
+        notice->name_bytes == 1 &&
+        (uint32_t)(notice->name[0] - 'a') < simulation->swarm.faults.names_count) {
+        simulation->ended_tenures += (may_lose_names(simulation) >> sight->process & 1U) == 0;
+    }
+}
+
+/* No alternation: an owner with sound links goes on owning. With different priorities a name may move to the
  * preferred node, which takes a while, and no further. */
 static void await_steadiness(struct tn__simulation *simulation)
 {
@@ -133,11 +157,11 @@ static void await_steadiness(struct tn__simulation *simulation)
     if (has_failed(simulation) || names == 0) {
         return;
     }
-    uint64_t before = all_tenures(simulation);
+    tn__world_observe(simulation->world, see_tenure_end, simulation);
     begin_phase(simulation, TN_SIMULATION_STEADY);
     run_for(simulation, STEADY_LEASES * stretched(simulation, table_of(simulation)->proposer_ns));
     uint64_t allowed = may_move_to_preferred(simulation) ? 3ULL * names : 0;
-    if (all_tenures(simulation) - before > allowed) {
+    if (simulation->ended_tenures > allowed) {
         tn__world_object(simulation->world, TN_WORLD_NONE, "steady",
                          "owners change although nothing is wrong");
     }
@@ -363,15 +387,28 @@ static bool run_recovery(struct tn__simulation *simulation)
         tn__world_end_observing(simulation->world, of_one_cluster[i]);
     }
     tn__recovery_judge_begin(simulation->recovery, survivor);
+    bool has_store = simulation->swarm.world.store != 0;
+    if (has_store) {
+        simulation->recovered_store = tn__recovered_store_judge_new(
+            simulation->service, survivor, simulation->truth->processes[survivor].stored[0]);
+    }
     tn__operator_recover(simulation->faults);
+    tn__service_clients_rest(simulation->callers, false);
     begin_phase(simulation, TN_SIMULATION_RESTARTED);
     await(simulation, PATIENCE_NS + 4 * patience_of(simulation), has_new_members, "G4.joined",
           "new members get no vote after a recovery");
     tn__faults_want_all(simulation->faults);
     await_progress(simulation);
+    if (has_store) {
+        tn__simulation_await_callers(simulation, "G4.served");
+        tn__service_clients_rest(simulation->callers, true);
+    }
     await(simulation, PATIENCE_NS, is_recovery_at_rest, "G4.equal", "members do not become equal");
     if (!has_failed(simulation)) {
         tn__recovery_judge_end(simulation->recovery);
+    }
+    if (!has_failed(simulation) && has_store) {
+        tn__recovered_store_judge_end(simulation->recovered_store);
     }
     return true;
 }
@@ -518,6 +555,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     free(simulation.steps);
     free(simulation.member_answers);
     tn__recovery_judge_free(simulation.recovery);
+    free(simulation.recovered_store);
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);

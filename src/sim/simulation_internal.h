@@ -17,15 +17,17 @@ struct tn__simulation {
     struct tn__members_truth *truth;
     struct tn__step_judge *steps;
     struct tn__answer_judge *member_answers;
-    struct tn__recovery_judge *recovery; /* NULL: the seed has none */
+    struct tn__recovery_judge *recovery;               /* NULL: the seed has none */
+    struct tn__recovered_store_judge *recovered_store; /* NULL: no store was recovered */
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
     struct tn__lock_trials *lock_trials;
     struct tn__log_clients *clients;
     struct tn__service_judge *service;
     struct tn__service_clients *callers;
-    uint64_t answers; /* that clients had when the wait for more of them began */
-    uint64_t hash[2]; /* of all that was seen so far */
+    uint64_t answers;       /* that clients had when the wait for more of them began */
+    uint64_t ended_tenures; /* in the steady phase */
+    uint64_t hash[2];       /* of all that was seen so far */
     tn_time healed_at;
     struct tn__swarm swarm;
     const struct tn__simulation_sabotage *sabotage;

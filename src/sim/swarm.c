@@ -477,13 +477,6 @@ static void pick_slow_world(uint64_t *random, struct tn__swarm *swarm)
 
 /* ---- The whole swarm ------------------------------------------------------------------------- */
 
-/* The judge of etcd's server knows no store that raises its revision and drops its history.
- * simulation.md: "In an eighth of these seeds, except with the store". */
-static bool can_judge_recovery(const struct tn__world_options *world)
-{
-    return world->store == 0;
-}
-
 /* What the run is about, and how many nodes and groups it has. */
 static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_request *request,
                                     struct tn__world_options *world)
@@ -562,7 +555,7 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     draw_lasting(&random, swarm);
     draw_pace(&random, swarm);
     swarm->recovers = request->workload == TN_WORKLOAD_MEMBERS && world->changes != 0 &&
-                      can_judge_recovery(world) && tn__random_below(&random, 8) == 0;
+                      tn__random_below(&random, 8) == 0;
     if (request->prepares && world->level >= TN_FEATURE_PREPARED_VALUES) {
         world->prepares = (uint32_t)PICK(&random, UINT32_MAX, 0x55555555); /* all, or half */
     }
@@ -576,10 +569,12 @@ uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)
 {
     const struct tn__world_options *world = &swarm->world;
     uint32_t has_model = world->standby_count != 0 && world->changes == 0;
-    return (uint32_t)swarm->recovers << TN_SCOPE_RECOVERY | has_model << TN_SCOPE_VOTERS |
-           world->changes << TN_SCOPE_MEMBERS | world->has_witnesses << TN_SCOPE_WITNESSES |
-           world->moves_groups << TN_SCOPE_GROUPS | swarm->faults.upgrades << TN_SCOPE_UPGRADES |
-           swarm->faults.retimes << TN_SCOPE_TIMES | world->store << TN_SCOPE_STORE;
+    uint32_t tries_slow = swarm->is_slow && swarm->clients.count > 0 && !swarm->spares_lease_trials;
+    return tries_slow << TN_SCOPE_SLOW | (uint32_t)swarm->recovers << TN_SCOPE_RECOVERY |
+           has_model << TN_SCOPE_VOTERS | world->changes << TN_SCOPE_MEMBERS |
+           world->has_witnesses << TN_SCOPE_WITNESSES | world->moves_groups << TN_SCOPE_GROUPS |
+           swarm->faults.upgrades << TN_SCOPE_UPGRADES | swarm->faults.retimes << TN_SCOPE_TIMES |
+           world->store << TN_SCOPE_STORE;
 }
 
 static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)

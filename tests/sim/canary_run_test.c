@@ -235,6 +235,45 @@ static void G4_a_survivor_that_has_not_read_the_cluster_log_names_the_recovery(v
     assert_int_equal(result.counts.changes[TN_CHANGE_RECOVERED], 1);
 }
 
+/* The survivor's store is opened as if no recovery had happened. */
+static void forget_recovery(void *context, struct tn__world *world, enum tn__simulation_phase phase)
+{
+    (void)context;
+    for (uint32_t i = 0; i < world->nodes_count && phase == TN_SIMULATION_RESTARTED; i++) {
+        world->processes[i].data.was_recovered = false;
+    }
+}
+
+/* Run the seeds that recover a store, until `count` have done so. Returns the violations of `rule`,
+ * or of all rules if that is NULL. */
+static uint32_t recover_stores(uint32_t count, const char *rule,
+                               const struct tn__simulation_sabotage *by)
+{
+    struct tn__simulation_request request = {
+        .swarm.workload = TN_WORKLOAD_MEMBERS, .events_max = 2000, .sabotage = by};
+    uint32_t violations = 0;
+    while (count > 0) {
+        struct tn__swarm swarm;
+        struct tn__simulation_result result;
+        assert_true(++request.swarm.seed < 5000);
+        tn__swarm_draw(&request.swarm, &swarm);
+        if (swarm.recovers && swarm.world.store != 0) {
+            tn__simulation_run(&request, &result);
+            count -= result.counts.changes[TN_CHANGE_RECOVERED] != 0;
+            violations += rule != NULL ? count_of(&result, rule) : result.violations.count;
+        }
+    }
+    return violations;
+}
+
+static void G4_a_recovered_store_must_raise_its_revision(void **state)
+{
+    (void)state;
+    const struct tn__simulation_sabotage by = {NULL, forget_recovery};
+    assert_int_equal(recover_stores(6, NULL, NULL), 0);
+    assert_int_not_equal(recover_stores(2, "G4.revision", &by), 0);
+}
+
 static void Z4_a_run_that_does_not_converge_prints_the_obstacle(void **state)
 {
     (void)state;
@@ -254,6 +293,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G4_a_recovery_that_breaks_a_promise),
         cmocka_unit_test(G4_a_survivor_that_has_not_read_the_cluster_log_names_the_recovery),
+        cmocka_unit_test(G4_a_recovered_store_must_raise_its_revision),
         cmocka_unit_test(A_cluster_that_finds_no_owner_is_seen_by_liveness),
         cmocka_unit_test(A_name_that_goes_round_is_seen_by_steady),
         cmocka_unit_test(A_cluster_that_does_not_come_back_is_seen_by_restart),

@@ -24,6 +24,7 @@ static const char *const sight_names[TN_SIGHT_KINDS_END] = {
     [TN_SIGHT_RECOVERED] = "recovered",
     [TN_SIGHT_CRASHED] = "crashed",
     [TN_SIGHT_HARMED] = "harmed",
+    [TN_SIGHT_FAULT] = "fault",
     [TN_SIGHT_PAUSED] = "paused",
     [TN_SIGHT_RESUMED] = "resumed",
     [TN_SIGHT_EVENT] = "event",

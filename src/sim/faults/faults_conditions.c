@@ -1,6 +1,7 @@
 /* The choice of distances, bandwidths, write times and periods of flapping (world/conditions.h).
  * Each follows the lease time, because the product's limits do. */
-#include "lease/quorum.h"
+#include <inttypes.h>
+
 #include "sim/faults/faults_internal.h"
 
 /* A connection ends after 3 s of silence (faults_connections.c). */
@@ -88,6 +89,26 @@ void tn__faults_set_condition(struct tn__faults *faults, enum tn__fault fault, u
     } else if (fault == TN_FAULT_DISK_FLAPS) {
         own->disk = pick_flapping(faults, 10 * lease);
     }
+}
+
+void tn__faults_show_condition(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
+{
+    const struct tn__member_conditions *own = &faults->world->conditions.of[process];
+    const struct tn__flapping *flapping = own->links.down_ns != 0 ? &own->links : &own->disk;
+    char bytes[128];
+    struct tn__text text;
+    tn__text_init(&text, bytes, sizeof(bytes));
+    tn__text_add(&text, "%s", tn__fault_words[fault].name);
+    if (own->uplink_rate != 0) {
+        tn__text_add(&text, ": %" PRIu64 " bytes a second, and %" PRIu64 " ns in the router",
+                     own->uplink_rate, faults->router_queue_ns);
+    } else if (own->write_ns != 0) {
+        tn__text_add(&text, ": %" PRIu64 " ns", own->write_ns);
+    } else if (flapping->down_ns != 0) {
+        tn__text_add(&text, ": down for %" PRIu64 " ns, up for %" PRIu64, flapping->down_ns,
+                     flapping->up_ns);
+    }
+    tn__world_show_fault(faults->world, process, bytes);
 }
 
 void tn__faults_clear_conditions(struct tn__faults *faults, uint32_t process)

@@ -195,6 +195,7 @@ tn__happening tn__faults_network_end;
 void tn__faults_conditions_begin(struct tn__faults *faults);
 /* Pick how slow the fault makes the process. Other faults than TN_SLOW_FAULTS change nothing. */
 void tn__faults_set_condition(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
+void tn__faults_show_condition(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 /* The distances stay. */
 void tn__faults_clear_conditions(struct tn__faults *faults, uint32_t process);
 

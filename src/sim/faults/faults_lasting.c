@@ -74,6 +74,7 @@ static void afflict(struct tn__faults *faults, enum tn__fault fault, uint32_t pr
     }
     faults->ailing[fault] |= tn__member_bit(process);
     tn__faults_set_condition(faults, fault, process);
+    tn__faults_show_condition(faults, fault, process);
 }
 
 static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
@@ -101,6 +102,7 @@ void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t p
     world->bad_links &= ~tn__member_bit(process);
     faults->ailing[fault] &= ~tn__member_bit(process);
     tn__faults_clear_conditions(faults, process);
+    tn__world_show_fault(world, process, "ends");
     for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END && tn__world_runs(world, process); job++) {
         if (job != TN_JOB_SERVE && world->processes[process].jobs[job].at == TN_TIME_NEVER) {
             tn__world_do(world, process, job, &(struct tn__sim_disk_plan){0});
@@ -177,6 +179,9 @@ void tn__faults_lasting_heal(struct tn__faults *faults)
 
 static void end_fault(struct tn__faults *faults, uint32_t process)
 {
+    if (tn__world_stays_faulty(faults->world, process)) {
+        tn__world_show_fault(faults->world, process, "ends");
+    }
     tn__faults_clear_conditions(faults, process);
     faults->world->lasting &= ~tn__member_bit(process);
     faults->world->bad_links &= ~tn__member_bit(process);

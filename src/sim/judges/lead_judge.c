@@ -17,6 +17,12 @@
 /* A slow uplink needs so many lease times to send the long value of a trial to all followers. */
 #define TRANSFER_LEASES 8U
 
+/* The length of the trial of a steady load, in lease times. */
+#define LOAD_LEASES 14U
+
+/* While all links are slow, each carries so many bytes in a lease time. */
+#define SLOW_LINK_BYTES 125000U
+
 struct trial {
     struct tn__world *world;
     struct tn__log_judge *judge;
@@ -263,6 +269,7 @@ struct writer {
     tn_time unit_ns; /* L */
     tn_time next_at;
     uint64_t name;       /* of its last command */
+    tn_time served_at;   /* when one of its commands last succeeded */
     uint32_t more_bytes; /* its next value is so much longer than the others */
 };
 
@@ -307,6 +314,13 @@ static bool is_free(const struct trial *trial, uint32_t process)
     return tn__world_log_status(trial->world, process, trial->group).mode == TN_LOG_MODE_FREE;
 }
 
+static struct writer make_writer(const struct trial *trial, uint32_t process)
+{
+    return (struct writer){.process = process,
+                           .unit_ns = is_free(trial, process) ? trial->times.timeout_ns
+                                                              : trial->times.lease_ns};
+}
+
 /* log.md, S4: "If a member's values wait". A successor with a lasting fault need not give way while
  * it commits them. On a full disk it can do so until its WAL segment ends. */
 static bool serves_despite_fault(const struct trial *trial, uint32_t leader,
@@ -316,11 +330,19 @@ static bool serves_despite_fault(const struct trial *trial, uint32_t leader,
            tn__log_judge_operation(trial->judge, writer->name)->slot != 0;
 }
 
-static void try_sick_leader(const struct trial *trial, uint32_t sick, struct writer *writer)
+/* log.md, S4: "another member leads within three lease times. A free group needs four election
+ * timeouts." */
+static tn_time time_to_give_way(const struct trial *trial, const struct writer *writer)
+{
+    return 2 * writer->unit_ns + trial->times.election_ns +
+           (is_free(trial, writer->process) ? 2 * writer->unit_ns : trial->times.acceptor_ns);
+}
+
+static void try_sick_leader(const struct trial *trial, enum tn__fault fault, uint32_t sick,
+                            struct writer *writer)
 {
     struct tn__world *world = trial->world;
-    tn_time bound = 2 * writer->unit_ns + trial->times.election_ns +
-                    (is_free(trial, sick) ? 2 * writer->unit_ns : trial->times.acceptor_ns);
+    tn_time bound = time_to_give_way(trial, writer);
     tn_time until = world->now + bound;
     struct splits splits = {.refusals = count_refusals(world)};
     uint32_t leader = sick;
@@ -330,7 +352,8 @@ static void try_sick_leader(const struct trial *trial, uint32_t sick, struct wri
         if (world->now > until + time_for_splits(trial, &splits, bound)) {
             if (leader == sick || world->now > successor_until) {
                 tn__world_object(world, sick, "S4",
-                                 "it holds up group %u, and no other member leads", trial->group);
+                                 "it holds up group %u by %s, and no other member leads",
+                                 trial->group, tn__fault_words[fault].name);
             }
             return;
         }
@@ -361,7 +384,8 @@ static void try_sound_leader(const struct trial *trial, uint32_t leader, struct 
 {
     struct tn__world *world = trial->world;
     const struct tn_log_ballot ballot = tn__world_log_status(world, leader, trial->group).ballot;
-    for (tn_time until = world->now + 5 * writer->unit_ns; world->now < until;) {
+    tn_time span = (writer->more_bytes != 0 ? TRANSFER_LEASES : 5) * writer->unit_ns;
+    for (tn_time until = world->now + span; world->now < until;) {
         write_and_poll(trial, writer);
     }
     if (!tn_log_ballot_equal(tn__world_log_status(world, leader, trial->group).ballot, ballot)) {
@@ -369,6 +393,91 @@ static void try_sound_leader(const struct trial *trial, uint32_t leader, struct 
                          fault);
     }
 }
+
+/* ---- A steady load beside slow members ------------------------------------------------------- */
+
+static void see_success(void *context, const struct tn__sight *sight)
+{
+    struct writer *writer = context;
+    if (sight->kind == TN_SIGHT_ENDED && sight->process == writer->process &&
+        sight->outcome->error == TN_OK) {
+        writer->served_at = sight->real;
+    }
+}
+
+/* How often a sound leader may lose the lead. lease.md, H3: "An owner that gets a
+ * Prepare of a more preferred node hands over to it". That may happen once for each better
+ * priority, and again whenever a preferred member that flaps has kept up. */
+static uint32_t count_hand_overs(const struct trial *trial, uint32_t leader)
+{
+    const struct tn__world *world = trial->world;
+    uint32_t better = 0;
+    for (uint32_t i = 0; i < world->nodes_count && !is_free(trial, leader); i++) {
+        const struct tn__member_conditions *own = &world->conditions.of[i];
+        uint8_t priority = world->processes[i].groups[trial->group].priority;
+        if (priority >= world->processes[leader].groups[trial->group].priority) {
+            continue;
+        }
+        if (own->links.down_ns != 0 || own->disk.down_ns != 0) {
+            return UINT32_MAX;
+        }
+        better |= 1U << priority;
+    }
+    return tn__members_in(better);
+}
+
+static void try_load(const struct trial *trial, struct writer *writer, tn_member_set imposed)
+{
+    struct tn__world *world = trial->world;
+    tn_member_set sick = imposed | world->lasting;
+    tn_time bound = time_to_give_way(trial, writer);
+    tn_time until = world->now + LOAD_LEASES * writer->unit_ns;
+    struct splits splits = {.refusals = count_refusals(world)};
+    uint32_t leader = TN_WORLD_NONE; /* the last one that was seen */
+    uint32_t allowed = 0;
+    uint32_t deposed = 0;
+    writer->served_at = world->now;
+    world->counts.changes[TN_CHANGE_LOAD] += sick != 0;
+    tn__world_observe(world, see_success, writer);
+    while (world->now < until && world->violations.count == 0) {
+        write_and_poll(trial, writer);
+        note_splits(trial, &splits);
+        uint32_t next = find_proposer(trial);
+        if (next != TN_WORLD_NONE && leader != TN_WORLD_NONE && next != leader &&
+            (sick >> leader & 1U) == 0) {
+            allowed = (uint32_t)tn__larger(allowed, count_hand_overs(trial, leader));
+            deposed++;
+        }
+        leader = next != TN_WORLD_NONE ? next : leader;
+        if (deposed > allowed) {
+            tn__world_object(world, leader, "S4.steady",
+                             "sound leaders have lost group %u %u times", trial->group, deposed);
+        } else if (world->now > writer->served_at + writer->unit_ns + bound +
+                                    time_for_splits(trial, &splits, bound)) {
+            tn__world_object(world, writer->process, "S4.writes",
+                             "a quick majority exists, and no write succeeds in group %u",
+                             trial->group);
+        }
+    }
+    tn__world_end_observing(world, writer);
+}
+
+/* The load begins at any sound member, whoever leads. */
+static void try_load_beside_lasting(const struct trial *trial)
+{
+    struct tn__world *world = trial->world;
+    uint32_t process = tn__world_someone(world, &world->random);
+    if (process == TN_WORLD_NONE || tn__world_stays_faulty(world, process) ||
+        !tn__world_serves(world, process, trial->group) ||
+        tn__world_is_outside(world, process, trial->group) ||
+        tn__world_decides_members(&world->options, trial->group)) {
+        return;
+    }
+    struct writer writer = make_writer(trial, process);
+    try_load(trial, &writer, 0);
+}
+
+/* ---- Imposed faults -------------------------------------------------------------------------- */
 
 /* former_releases.md: "Finding a bad link needs feature level 4." */
 static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
@@ -402,6 +511,9 @@ static void impose(const struct trial *trial, enum tn__fault fault, uint32_t pro
         uint32_t followers =
             tn__members_in(tn__world_log_status(trial->world, process, trial->group).voters) - 1;
         own->uplink_rate = own->uplink_rate * trial->times.lease_ns / writer->unit_ns;
+        if (tn__random_below(&trial->world->random, 2) == 0) { /* probes pass without trouble */
+            own->uplink_rate = followers * (SLOW_LINK_BYTES / 2) * TN_SECOND / writer->unit_ns;
+        }
         writer->more_bytes = (uint32_t)(TRANSFER_LEASES * own->uplink_rate * writer->unit_ns /
                                         TN_SECOND / followers);
     } else if (fault == TN_FAULT_SLOW_WRITES) {
@@ -418,19 +530,31 @@ static void try_sickness(const struct trial *trial)
     if (!can_be_replaced(trial, leader, full) || !takes_calls) {
         return;
     }
-    struct writer writer = {.process = (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)),
-                            .unit_ns = is_free(trial, leader) ? trial->times.timeout_ns
-                                                              : trial->times.lease_ns};
+    struct writer writer =
+        make_writer(trial, (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)));
     enum tn__fault fault = pick_sickness(trial, leader);
     uint64_t kind = has_best_priority(trial, leader) ? tn__random_below(&world->random, 3) : 0;
+    if (trial->times.tries_slow && tn__random_below(&world->random, 2) == 0) {
+        kind = 0; /* few slow worlds have a voter to spare */
+    }
     if (kind == 0 && has_spare_voter(trial, leader)) {
         impose(trial, fault, leader, &writer);
-        try_sick_leader(trial, leader, &writer);
+        world->counts.changes[TN_CHANGE_SLOW_LEADER] += fault == TN_FAULT_SLOW_UPLINK;
+        try_sick_leader(trial, fault, leader, &writer);
+        if (trial->times.tries_slow) {
+            try_load(trial, &writer, tn__member_bit(leader));
+        }
         tn__faults_lift(trial->faults, fault, leader);
     } else if (kind == 1 && has_spare_voter(trial, leader)) {
         impose(trial, fault, writer.process, &writer);
         try_sound_leader(trial, leader, &writer, "one follower is sick");
         tn__faults_lift(trial->faults, fault, writer.process);
+    } else if (kind == 2 && fault == TN_FAULT_SLOW_UPLINK) {
+        uint64_t rate = world->conditions.link_rate;
+        world->conditions.link_rate = SLOW_LINK_BYTES * TN_SECOND / writer.unit_ns;
+        writer.more_bytes = 3 * SLOW_LINK_BYTES;
+        try_sound_leader(trial, leader, &writer, "all links are slow");
+        world->conditions.link_rate = rate;
     } else if (kind == 2) {
         tn__faults_slow_disks(trial->faults, 3 * writer.unit_ns);
         try_sound_leader(trial, leader, &writer, "all disks are slow");
@@ -481,6 +605,12 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
         .times = *times};
     await_aftermath(&trial, healed_at);
     await_acceptors(world, times->lease_ns);
+    if (times->tries_slow && (world->lasting != 0 || tn__random_below(&world->random, 4) == 0)) {
+        try_load_beside_lasting(&trial);
+    }
+    if (world->violations.count != 0) {
+        return;
+    }
     if (tn__random_below(&world->random, times->tries_slow ? 4 : 2) == 0) {
         try_stuck(&trial);
     } else {

@@ -9,7 +9,16 @@
  *                            writes. Within 3 L (4 L in a free group) another member must lead and
  *                            commit that member's writes. The sick one must not lead again
  *   a follower is sick       in the same ways, and only it writes. The leader must not change
- *   all disks are slow       each write takes 3 L. The leader must not change */
+ *   all disks are slow       each write takes 3 L. The leader must not change
+ *
+ * Slow worlds have more trials. A sick member may also have a slow disk, or an uplink that needs
+ * 8 L for the writer's first value.
+ *
+ *   all links are slow       a value needs 3 L on each link. The leader must not change
+ *   a steady load            one sound member writes for 14 L, beside the lasting faults and beside
+ *                            a leader that has given way. Its writes never pause for longer than a
+ *                            leader may need to give way (S4.writes). A sound leader loses the lead
+ *                            only to a better priority, and not again and again (S4.steady) */
 #ifndef TN_SIM_LEAD_JUDGE_H
 #define TN_SIM_LEAD_JUDGE_H
 
@@ -29,7 +38,7 @@ struct tn__lead_times {
     tn_time election_ns;
     tn_time attempt_ns; /* two round trips: one attempt to get the leader lease */
     tn_time timeout_ns; /* the election timeout of a free group */
-    bool tries_slow;    /* the sickness may also be a slow disk or a slow uplink */
+    bool tries_slow;    /* run the trials of slow worlds, too */
 };
 
 /* Run a random trial in a random group (replicated log), if that has a leader and a second voter

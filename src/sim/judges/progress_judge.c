@@ -59,10 +59,22 @@ static void call(struct tn__progress_judge *judge, uint32_t process, uint32_t gr
     }
 }
 
+/* The ends of a missing link must serve, too, unless the other end leads. log.md, S4: "A member that
+ * has no connection to the leader at all cannot report to it." */
+static bool is_excused(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    tn_member_set missing = world->conditions.of[process].missing;
+    if (missing == 0) {
+        return tn__world_stays_faulty(world, process);
+    }
+    uint32_t other = (uint32_t)__builtin_ctz(missing);
+    return tn__world_log_status(world, other, group).ready != 0;
+}
+
 /* Is this a sound full member of the group? One that has deleted the group is none. */
 static bool must_serve(const struct tn__world *world, uint32_t process, uint32_t group)
 {
-    return tn__world_is_full(world, process) && !tn__world_stays_faulty(world, process) &&
+    return tn__world_is_full(world, process) && !is_excused(world, process, group) &&
            (!tn__world_is_up(world, process) || tn__world_serves(world, process, group)) &&
            !tn__world_is_outside(world, process, group);
 }

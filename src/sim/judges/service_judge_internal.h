@@ -221,6 +221,7 @@ struct tn__service_judge {
     tn_time steady_at;
     uint32_t leader; /* index of the leader's simulated process at the judge's last check */
     uint64_t leader_version;
+    bool has_ended; /* its cluster is lost (recovered_store_judge.h) */
 };
 
 /* Report that the member which serves `call` has violated a rule. */
@@ -246,6 +247,17 @@ static inline const struct tn__etcd_header *tn__judged_header(const struct tn__w
  * advances by `span`. */
 tn_time tn__judged_real_span(const struct tn__service_judge *judge, tn_time span);
 tn_time tn__judged_election(const struct tn__service_judge *judge);
+
+/* An upper bound on the latency of a command. log.md, S4: if values wait, "another member leads
+ * within three lease times". Until then a leader with a slow or flapping disk or link may hold them
+ * up. */
+static inline tn_time tn__judged_command_ns(const struct tn__service_judge *judge)
+{
+    const struct tn__conditions *conditions = &judge->world->conditions;
+    bool is_slow = tn__conditions_slow_disk(conditions, judge->leader) ||
+                   tn__conditions_slow_links(conditions, judge->leader);
+    return judge->command_ns + (is_slow ? 3 * tn__judged_election(judge) : 0);
+}
 
 /* ---- service_judge_log.c --------------------------------------------------------------------- */
 

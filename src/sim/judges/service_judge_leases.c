@@ -267,7 +267,7 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
     uint32_t drift = judge->world->options.lease.drift_ppm;
     tn_time restarted_at = ttls_restarted_at(judge);
     tn_time slack =
-        tn__judged_real_span(judge, TN_KV_GRACE_NS + EXPIRY_POLL_NS) + judge->command_ns;
+        tn__judged_real_span(judge, TN_KV_GRACE_NS + EXPIRY_POLL_NS) + tn__judged_command_ns(judge);
     for (uint32_t i = 0; i < judge->leases_count; i++) {
         const struct tn__judged_lease *lease = &judge->leases[i];
         tn_time begins = lease->touched_at >= judge->calm_at

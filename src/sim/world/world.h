@@ -246,6 +246,7 @@ enum tn__sight_kind {
     TN_SIGHT_OBSTACLE,     /* obstacle of a refusal or a time-out; order, unless a node joins */
     TN_SIGHT_FOUNDED_ANEW, /* group: the process is the first that knows this key */
     TN_SIGHT_LOCK_NOTE,    /* note: one of locks/lease_forward.h arrives; word: its sender's id */
+    TN_SIGHT_FAULT,        /* text: a lasting or imposed fault of the process begins or ends */
     TN_SIGHT_KINDS_END,
 };
 
@@ -340,8 +341,9 @@ struct tn__world_directory {
     struct tn__wal_position latest;  /* of entries in the last batch that had some */
     struct tn__wal_position vouched; /* in the one before: a later batch says that it was synced */
     struct tn__sim_disk *disk;
-    uint64_t starts; /* that it has counted */
-    bool is_new;     /* a node may begin in it (V4) */
+    uint64_t starts;    /* that it has counted */
+    bool is_new;        /* a node may begin in it (V4) */
+    bool was_recovered; /* `tenure recover` has run, and the store was not opened since */
 };
 
 /* What one turn or several have put together to be written. */
@@ -612,6 +614,8 @@ void tn__world_swap_directory(struct tn__world *world, uint32_t process,
 /* Give the extra process a copy of this member's directory and start it (fault.C9). Returns the
  * process, or TN_WORLD_NONE: it is running already, or would not start. */
 uint32_t tn__world_start_copy(struct tn__world *world, uint32_t process);
+/* Show the observers that a lasting or imposed fault begins or ends. */
+void tn__world_show_fault(struct tn__world *world, uint32_t process, const char *text);
 /* A reporter speaks to this process. False: the process does not know that member. */
 bool tn__world_report(struct tn__world *world, uint32_t to, const struct tn__crash *crash);
 

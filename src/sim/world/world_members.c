@@ -130,6 +130,7 @@ int tn__world_recover(struct tn__world *world, uint32_t process)
         error = tn__node_file_recover(&file, &roster);
         tn__node_file_close(&file);
     }
+    world->processes[process].data.was_recovered = error == TN_OK;
     return error;
 }
 

@@ -372,7 +372,9 @@ void tn__sim_add_group(struct tn__world_group *group)
 static enum tn__calling on_calling(void *context)
 {
     const struct tn__world_process *process = context;
-    return process->world->options.service.has_operator != 0 && process->groups[0].service != NULL
+    bool asks_store =
+        process->world->options.service.has_operator != 0 || process->data.was_recovered;
+    return asks_store && process->groups[0].service != NULL
                ? tn__sim_service_calling(process->groups[0].service)
                : (enum tn__calling)process->calling;
 }
@@ -668,6 +670,11 @@ void tn__world_harmed(struct tn__world *world, uint32_t index)
 {
     tn_assert(!tn__world_is_up(world, index));
     TN__TELL(&world->processes[index], .kind = TN_SIGHT_HARMED);
+}
+
+void tn__world_show_fault(struct tn__world *world, uint32_t index, const char *text)
+{
+    tn__world_tell(world, &(struct tn__sight){.kind = TN_SIGHT_FAULT, .text = text}, index);
 }
 
 struct tn__world_directory tn__world_copy_directory(struct tn__world *world, uint32_t process)

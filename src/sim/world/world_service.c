@@ -277,6 +277,7 @@ static void fill_view(void *context, struct tn__group_view *view)
     tn__replica_group_view(process->replica, 0, tn__sim_service_roster(context), now_of(context),
                            view);
     view->steps = host->steps;
+    view->was_recovered = process->data.was_recovered;
     if (process->world->options.service.has_operator == 0) {
         /* Roles are then assigned without MemberAdd, so the store does not know them. */
         memset(view->awaits_vote, 0, sizeof(view->awaits_vote));
@@ -289,11 +290,15 @@ static bool awaits_first_leader(void *context, tn_time begun_at)
     return false;
 }
 
-/* The service's callbacks `open` and `report_open` have nothing to do: in the simulation, the
- * replicated log of the key-value store is open from the start. */
+/* In the simulation, the replicated log of the key-value store is open from the start. */
 static void do_nothing(void *context)
 {
     (void)context;
+}
+
+static void report_open(void *context)
+{
+    group_of(context)->process->data.was_recovered = false;
 }
 
 static bool is_free(void *context)
@@ -487,7 +492,7 @@ static void check_line(void *context, bool is_warning, const char *text)
 
 static const struct tn__service_host host_table = {
     .open = do_nothing,
-    .report_open = do_nothing,
+    .report_open = report_open,
     .view = fill_view,
     .awaits_first_leader = awaits_first_leader,
     .hold = tn__sim_service_hold,
