@@ -48,6 +48,7 @@ def one_quota_is_too_small():
     check_says("status_names_the_member_with_the_small_quota", lambda: said("a", "status"), limit)
     check_says("so_does_the_list_of_alarms", lambda: said("a", "alarm", "list"), "NOSPACE", limit)
     check_says("so_does_the_log_of_another_member", lambda: three.log("b"), limit)
+    check_says("so_does_a_refused_put", lambda: said("a", "put", "k", "v"), "space exceeded", limit)
     three.tool("a", "compact")
     three.tool("a", "alarm", "disarm")
 
@@ -71,9 +72,28 @@ def two_of_three_are_dead():
     three.kill("c")
     way_out = ("start b and c", "tenure recover", "lost_quorum.md")
     check_says("status_names_the_way_out", lambda: said("a", "status"), *way_out)
-    check_says("so_does_a_put", lambda: said("a", "put", "k", "v"), *way_out)
+    check_says("so_does_a_put_without_a_quorum", lambda: said("a", "put", "k", "v"), *way_out)
     for name in "bc":
         three.start(name)
+
+
+def all_disks_are_full():
+    """A single member refuses a write at once, so it stands for all."""
+    three.wipe()
+    three.members["a"] = three.hosts["a"].start(
+        [cluster.TENURED, "--data-dir", f"{DISK}/data", "--insecure", "--listen-client",
+         "0.0.0.0:2379"], log="tenured.log")
+    wait_for(lambda: three.put("a"))
+    three.fill("a")
+    wait_for(lambda: not three.put("a", 1 << 20) and "disk_full" in three.conditions("a"))
+    wait_for(lambda: not three.put("a"))
+    for words in (("put", "k", "v"), ("del", "k")):
+        error = said("a", *words)
+        suite.check(f"{words[0]}_names_the_full_disk",
+                    "data directory is full: free space" in error and "quota" not in error, error)
+    answer = three.ask("a", "/v3/kv/put", {"key": "aw=="})[1]
+    suite.check("etcd_s_clients_read_of_the_disk_too",
+                "data directory is full" in answer and "space exceeded" not in answer, answer)
 
 
 def main():
@@ -81,7 +101,8 @@ def main():
     for name in NAMES:
         three.start(name, *(("--quota-backend-bytes", "300000") if name == "c" else ()),
                     **SLOW_DISK)
-    for step in (one_quota_is_too_small, all_disks_are_slow, two_of_three_are_dead):
+    for step in (one_quota_is_too_small, all_disks_are_slow, two_of_three_are_dead,
+                 all_disks_are_full):
         if not three.await_health():
             raise RuntimeError(f"no health before {step.__name__}\n{three.logs()}")
         step()
