@@ -1,7 +1,7 @@
 /*
- * The answers of a member's health probes. A probe is an endpoint such as /livez, or one of the named
- * checks that make up /readyz. base/conditions.h says which probes a health condition fails. This
- * module does no I/O: api/monitor/api_conditions.c finds out which conditions hold.
+ * The answers of a member's health probes. A probe is an endpoint such as /livez, or one of the
+ * named checks that make up /readyz. base/conditions.h says which probes a health condition fails.
+ * This module does no I/O: api/monitor/api_conditions.c finds out which conditions hold.
  */
 #ifndef TN_ETCD_PROBES_H
 #define TN_ETCD_PROBES_H

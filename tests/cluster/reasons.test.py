@@ -3,6 +3,7 @@
 # needs: bin/tenured bin/tenure tests/slow_disk.so
 # timeout: 300
 import pathlib
+import re
 import sys
 import tempfile
 
@@ -53,6 +54,27 @@ def one_quota_is_too_small():
     three.tool("a", "alarm", "disarm")
 
 
+def one_disk_is_slow():
+    def times():
+        rows = [line.split() for line in three.tool("a", "members")[1].splitlines()[1:]]
+        return {row[0]: row[-2:] for row in rows}
+
+    def seconds(metric):
+        pattern = rf'^tenure_member_{metric}_seconds{{node="\d+",name="(\w)"}} (\S+)$'
+        found = re.findall(pattern, three.ask("a", "/metrics")[1], re.MULTILINE)
+        return {name: float(value) for name, value in found}
+
+    three.lead("a")
+    three.hosts["c"].write(SLOW_FILE, "")
+    suite.check("members_shows_the_write_time_of_another_member", wait_for(
+        lambda: three.put("a") and re.fullmatch(r"9\d0ms|[\d.]+s", times()["c"][1])), times())
+    suite.check("and_the_round_trips_to_the_others",
+                times()["a"][0] == "-" and times()["b"][0].endswith("s"), times())
+    suite.check("so_do_the_metrics", sorted(seconds("round_trip")) == ["b", "c"] and wait_for(
+        lambda: three.put("a") and seconds("write").get("c", 0) >= 0.9), seconds("write"))
+    three.hosts["c"].path(SLOW_FILE).unlink()
+
+
 def all_disks_are_slow():
     """Each write is slow, but none hangs, and commits go on."""
     for host in three.hosts.values():
@@ -101,8 +123,8 @@ def main():
     for name in NAMES:
         three.start(name, *(("--quota-backend-bytes", "300000") if name == "c" else ()),
                     **SLOW_DISK)
-    for step in (one_quota_is_too_small, all_disks_are_slow, two_of_three_are_dead,
-                 all_disks_are_full):
+    for step in (one_quota_is_too_small, one_disk_is_slow, all_disks_are_slow,
+                 two_of_three_are_dead, all_disks_are_full):
         if not three.await_health():
             raise RuntimeError(f"no health before {step.__name__}\n{three.logs()}")
         step()

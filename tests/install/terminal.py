@@ -16,8 +16,8 @@ NAMESPACES = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-
 PATIENCE = 60
 # A block of commands, and the block `text` that may follow it.
 EXAMPLE = re.compile(r"^```\n(.*?)^```\n(?:\n?```text\n(.*?)^```$)?", re.MULTILINE | re.DOTALL)
-# Tokens, port numbers that the kernel picks, and the version with its feature level.
-VARIES = re.compile(r"\b\d{5,}\b|(?<= )\d+\.\d+\.\d+ +\d+$", re.MULTILINE)
+# Tokens, port numbers that the kernel picks, and the version with its feature level and times.
+VARIES = re.compile(r"\b\d{5,}\b|(?<= )\d+\.\d+\.\d+ +\d+(?: +(?:-|[\d.]+m?s))*$", re.MULTILINE)
 
 
 def enter(*programs):

@@ -90,6 +90,9 @@ static size_t write_some(void)
                                   .connections = 7,
                                   .watchers = 8,
                                   .version = "1.2.3"};
+    for (uint32_t i = 1; i < TN_MEMBERS_MAX; i++) {
+        metrics.delays[i] = (struct tn__member_delays){UINT64_MAX, UINT64_MAX};
+    }
     return tn__metrics_write(&metrics, text, sizeof(text));
 }
 

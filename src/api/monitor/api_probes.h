@@ -1,6 +1,6 @@
 /*
- * A node's health endpoints: /livez, /readyz and /health. etcd/probes.h decides which of them
- * fail, from the conditions of api_conditions.h. The key-value store is started on first use, and a probe
+ * A node's health endpoints: /livez, /readyz and /health. etcd/probes.h decides which of them fail,
+ * from the conditions of api_conditions.h. The key-value store is started on first use, and a probe
  * does not count as a use. The probes run on the event loop's thread.
  */
 #ifndef TN_API_API_PROBES_H

@@ -33,11 +33,26 @@ static void value(struct tn__text *text, const char *name, const char *help, uin
 }
 
 /* A span, as seconds with all their digits. */
+static void add_seconds(struct tn__text *text, tn_time span)
+{
+    tn__text_add(text, " %llu.%09llu\n", (unsigned long long)(span / TN_SECOND),
+                 (unsigned long long)(span % TN_SECOND));
+}
+
 static void seconds(struct tn__text *text, const char *name, const char *help, tn_time span)
 {
     head(text, name, help);
-    tn__text_add(text, "%s %llu.%09llu\n", name, (unsigned long long)(span / TN_SECOND),
-                 (unsigned long long)(span % TN_SECOND));
+    tn__text_add(text, "%s", name);
+    add_seconds(text, span);
+}
+
+/* The beginning of a line about one member. */
+static void add_member(struct tn__text *text, const char *name,
+                       const struct tn_node_member_status *member)
+{
+    tn__text_add(text, "%s{node=\"%u\",name=\"", name, (unsigned)member->id);
+    tn__metric_label(text, member->name);
+    tn__text_add(text, "\"}");
 }
 
 static void write_build(struct tn__text *text, const struct tn__metrics *metrics)
@@ -78,9 +93,28 @@ static void write_node(struct tn__text *text, const struct tn_node_status *statu
     for (uint32_t i = 0; i < status->members_count; i++) {
         const struct tn_node_member_status *member = &status->members[i];
         bool connected = member->state == TN_MEMBER_SELF || member->state == TN_MEMBER_CONNECTED;
-        tn__text_add(text, "tenure_member_connected{node=\"%u\",name=\"", (unsigned)member->id);
-        tn__metric_label(text, member->name);
-        tn__text_add(text, "\"} %d\n", connected);
+        add_member(text, "tenure_member_connected", member);
+        tn__text_add(text, " %d\n", connected);
+    }
+}
+
+/* A time that is not known has no line. */
+static void write_delays(struct tn__text *text, const struct tn__metrics *metrics)
+{
+    const struct tn_node_status *status = metrics->status;
+    head(text, "tenure_member_round_trip_seconds", "from this node to that member and back");
+    for (uint32_t i = 0; i < status->members_count; i++) {
+        if (metrics->delays[i].round_trip_ns != 0) {
+            add_member(text, "tenure_member_round_trip_seconds", &status->members[i]);
+            add_seconds(text, metrics->delays[i].round_trip_ns);
+        }
+    }
+    head(text, "tenure_member_write_seconds", "the last write to the disk of that member");
+    for (uint32_t i = 0; i < status->members_count; i++) {
+        if (metrics->delays[i].write_ns != 0) {
+            add_member(text, "tenure_member_write_seconds", &status->members[i]);
+            add_seconds(text, metrics->delays[i].write_ns);
+        }
     }
 }
 
@@ -304,6 +338,7 @@ size_t tn__metrics_write(const struct tn__metrics *metrics, char *bytes, size_t 
     tn__text_init(&text, bytes, size);
     write_build(&text, metrics);
     write_node(&text, metrics->status);
+    write_delays(&text, metrics);
     write_health(&text, metrics->facts);
     write_certificates(&text, metrics);
     write_counters(&text, metrics);

@@ -6,6 +6,7 @@
 #include "api/port/api.h"
 #include "base/text.h"
 #include "os/process.h"
+#include "node/node_delays.h"
 
 /* More than all lines together: each metric has a line of help, of type, and few of values. */
 #define TN_METRICS_BYTES_MAX (512U << 10)
@@ -46,6 +47,7 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
 struct tn__metrics {
     const struct tn_node_status *status;
     const struct tn__facts *facts;
+    struct tn__member_delays delays[TN_MEMBERS_MAX]; /* in the order of status->members */
     const struct tn__latencies *latencies;
     const struct tn__metrics_groups *groups;
     const struct tn__lease_clients_status *clients;

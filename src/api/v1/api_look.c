@@ -396,6 +396,9 @@ void tn__api_metrics(struct tn__api_call *call)
         .started_at = call->api->started_at,
         .etcd = call->api->store != NULL ? &etcd : NULL,
     };
+    for (uint32_t i = 0; i < status->members_count; i++) {
+        metrics.delays[i] = tn__node_member_delays(call->api->node, status->members[i].id);
+    }
     char *text = malloc(TN_METRICS_BYTES_MAX);
     size_t length = text != NULL ? tn__metrics_write(&metrics, text, TN_METRICS_BYTES_MAX) : 0;
     if (text != NULL) {

@@ -10,7 +10,9 @@
 #include "api/v1/api_obstacles.h"
 #include "api/v3/etcd_host.h"
 #include "base/numbers.h"
+#include "node/node_delays.h"
 #include "replica/members/replica_copies.h"
+#include "replica/peers/replica_health.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for the longer of
  * these two. */
@@ -22,6 +24,15 @@ const char *tn__api_role_name(enum tn_member_role role)
     static const char *const roles[] = {
         [TN_ROLE_FOLLOWER] = "follower", [TN_ROLE_LEARNER] = "learner", [TN_ROLE_VOTER] = "voter"};
     return roles[role];
+}
+
+/* Leave out a time that is not known. */
+static void set_microseconds(json_t *object, const char *field, tn_time time)
+{
+    if (time != 0) {
+        json_object_set_new(object, field,
+                            json_integer((json_int_t)((time - 1) / TN_MICROSECOND + 1)));
+    }
 }
 
 static json_t *member_of(const struct tn_node *node, const struct tn_member *member)
@@ -37,6 +48,9 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
         "version", release[0] != '\0' ? release : NULL);
     tn_member_set held = tn__node_config_of(node)->roster.held;
     json_object_set_new(shown, "held", json_boolean(held >> place & 1U));
+    const struct tn__member_delays delays = tn__node_member_delays(node, member->id);
+    set_microseconds(shown, "round_trip_us", delays.round_trip_ns);
+    set_microseconds(shown, "write_us", delays.write_ns);
     if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
         uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), (uint32_t)place);
         json_t *names = json_array();
@@ -244,8 +258,8 @@ void tn__api_member_remove(struct tn__api_call *call)
                             : tn__node_member_find(node, name, &id);
     bool is_named = place >= 0 && strcmp(tn__node_config_of(node)->roster.names[place], name) == 0;
     const struct tn__replica *replica = tn__node_replica_of(node);
-    tn_time round_trip_ns =
-        tn__round_trips_longest(&replica->round_trips, replica->members.roster.voters);
+    tn_time round_trip_ns = tn__round_trips_longest(tn__replica_round_trips(replica),
+                                                    tn__node_config_of(node)->roster.voters);
     tn_time decide_ns = tn__larger(DECIDE_NS, DECIDE_ROUND_TRIPS * round_trip_ns);
     struct tn__member_change *change = &call->connection->change;
     *change = (struct tn__member_change){

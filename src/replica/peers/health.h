@@ -8,8 +8,8 @@
  *       16  8 * n  the ids of the members to which the sender has no connection, or a bad link
  *
  * Reports may be lost, so the runtime repeats them. A report is valid until its connection ends. No
- * safety rule depends on reports. They decide what operators are shown (base/conditions.h), and when
- * the members change (members/planner.h).
+ * safety rule depends on reports. They decide what operators are shown (base/conditions.h), and
+ * when the members change (members/planner.h).
  */
 #ifndef TN_REPLICA_HEALTH_H
 #define TN_REPLICA_HEALTH_H

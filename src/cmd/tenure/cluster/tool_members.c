@@ -316,6 +316,23 @@ static void fill_in_first_level(json_t *answer)
     }
 }
 
+/* Round up to two digits. 0: the time is not known. */
+static void add_time(struct tn__table *table, int64_t microseconds)
+{
+    char bytes[32] = "-";
+    int64_t step = 10;
+    while (microseconds / step >= 100) {
+        step *= 10;
+    }
+    if (microseconds > 0) {
+        tn_time steps = (tn_time)((microseconds - 1) / step + 1);
+        struct tn__text text;
+        tn__text_init(&text, bytes, sizeof(bytes));
+        tn__text_add_duration(&text, steps * (tn_time)step * TN_MICROSECOND);
+    }
+    tn__table_add(table, "%s", bytes);
+}
+
 static void print_members(const json_t *members, int64_t level)
 {
     static const struct tn__column columns[] = {
@@ -326,7 +343,9 @@ static void print_members(const json_t *members, int64_t level)
         {"MAY STOP", .piped_bytes = 8},
         {"ADDRESS", .piped_bytes = 21},
         {"VERSION", .piped_bytes = 8},
-        {"LEVEL", .is_optional = true},
+        {"LEVEL", .piped_bytes = 5, .is_optional = true},
+        {"RTT", .piped_bytes = 7, .is_optional = true},
+        {"WRITE", .is_optional = true},
         {0}};
     struct tn__table table;
     const json_t *member;
@@ -342,6 +361,8 @@ static void print_members(const json_t *members, int64_t level)
         tn__table_add(&table, "%s", tn__tool_text(member, "address", ""));
         tn__table_add(&table, "%s", tn__tool_text(member, "version", "?"));
         tn__table_add(&table, "%lld", (long long)level);
+        add_time(&table, tn__tool_number(member, "round_trip_us", 0));
+        add_time(&table, tn__tool_number(member, "write_us", 0));
     }
     tn__table_print(&table);
 }
