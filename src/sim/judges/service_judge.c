@@ -385,7 +385,7 @@ static void check_waiting_call(struct tn__service_judge *judge, struct tn__judge
     } else if (follows && stuck > 3 * election + 2 * TICK_NS + slack) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns at a member that executes nothing",
                     stuck);
-    } else if (call->owed > election + TICK_NS + options->read_ns + judge->command_ns) {
+    } else if (call->owed > election + TICK_NS + options->read_ns + tn__judged_command_ns(judge)) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns in a steady cluster", call->owed);
     } else if (options->timeout_ns != 0 &&
                call->waited > tn__judged_real_span(judge, options->timeout_ns) + slack) {
@@ -432,6 +432,9 @@ static void check_periodically(void *context, uint64_t word)
 {
     struct tn__service_judge *judge = context;
     struct tn__world *world = judge->world;
+    if (judge->has_ended) {
+        return;
+    }
     check_members(judge);
     while (judge->first_open < judge->calls_count &&
            judge->calls[judge->first_open].stream->is_over &&
