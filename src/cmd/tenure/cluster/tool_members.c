@@ -9,6 +9,7 @@
 #include <tenure/limits.h>
 
 #include "base/feature_level.h"
+#include "base/text.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/cmd_table.h"
 #include "cmd/tenure/calls/tool_store.h"
