@@ -1,5 +1,6 @@
-/* Why a membership change waits, or why it is refused. The planner finds the obstacle
- * (replica/members/planner.h). replica/members/obstacle_text.h has its reason and its remedy. */
+/* Why a membership change waits or is refused, or why a member may not stop. The planner finds the
+ * obstacle (replica/members/planner.h). replica/members/obstacle_text.h has its reason and its
+ * remedy. */
 #ifndef TN_BASE_OBSTACLE_H
 #define TN_BASE_OBSTACLE_H
 
@@ -9,41 +10,57 @@
 
 #include "base/group_keys.h"
 
-/* X(kind, its name in the API). The comments are about the obstacle's `member` and `group`. */
+/* What ends an obstacle. */
+enum tn__obstacle_class {
+    TN_CLASS_DELAY,    /* it ends by itself */
+    TN_CLASS_OPERATOR, /* it needs an operator */
+    TN_CLASS_REFUSAL,  /* no change waits for it: it is the reason of a refusal, or of MAY STOP */
+};
+
+/* How far off the step is that has this obstacle. MAY STOP has to allow for that step (Z5). */
+enum tn__obstacle_distance {
+    TN_DISTANCE_NEAR,    /* the step may be proposed at any moment, or is proposed already */
+    TN_DISTANCE_BLOCKED, /* it may have been proposed just before the obstacle arose */
+    TN_DISTANCE_FAR,
+};
+
+/* X(kind, its name in the API, class, distance). The order of the rows has no meaning. The comments
+ * are about the obstacle's `member` and `group`. */
 #define TN_OBSTACLE_TABLE(X)                                                                       \
-    /* These end by themselves. */                                                                 \
-    X(UNDER_WAY, "under_way")       /* a step is proposed, or is being stored */                   \
-    X(READING, "reading")           /* this node has not executed the cluster log yet */           \
-    X(LEASE_WAIT, "lease_wait")     /* the voters have changed a moment ago (J6) */                \
-    X(RESTART_WAIT, "restart_wait") /* the member has just restarted (A4) */                       \
-    X(UNCONFIRMED, "unconfirmed")   /* the member has not reported that it has the last step */    \
-    X(CATCHING_UP, "catching_up")                                                                  \
-    X(REPAIRING, "repairing") /* the member's log is being repaired (W3) */                        \
-    X(TURN, "turn")           /* the change of that member comes first */                          \
-    /* These need an operator. */                                                                  \
-    X(NOT_CONNECTED, "not_connected")                                                              \
-    X(DISK, "disk")           /* full, failed or hanging; or a promise is lost (V4) */             \
-    X(ISOLATED, "isolated")   /* its long frames reach no majority (S4) */                         \
-    X(LINK, "link")           /* no voter would reach a majority after the step */                 \
-    X(CLOSED, "closed")       /* the member does not have the group open */                        \
-    X(DELETED, "deleted")     /* the member has deleted the group, with its promise */             \
-    X(SETTINGS, "settings")   /* G7 */                                                             \
-    X(NO_QUORUM, "no_quorum") /* the member is one of the voters that are missing */               \
-    X(THIRD_MEMBER, "third_member")                                                                \
-    X(WITNESS_MAJORITY, "witness_majority") /* witnesses would be a majority (X2) */               \
-    X(LAST_VOTER, "last_voter")                                                                    \
-    X(OLD_LIST, "old_list") /* an old member list risks a split brain (G1) */                      \
-    /* These are only reasons of refusals. */                                                      \
-    X(ONLY_COPY, "only_copy")                                                                      \
-    X(HAS_LEADER, "has_leader")         /* a group that works is not dissolved */                  \
-    X(TOO_LATE, "too_late")             /* the member's vote has changed already */                \
-    X(REPLACED, "replaced")             /* a new member has taken the member's name */             \
-    X(LEAVES_CLUSTER, "leaves_cluster") /* the member leaves the whole cluster */                  \
-    X(NOTHING_PENDING, "nothing_pending")
+    X(UNDER_WAY, "under_way", DELAY, NEAR)   /* a step is proposed, or is being stored */          \
+    X(READING, "reading", DELAY, NEAR)       /* this node has not executed the cluster log yet */  \
+    X(LEASE_WAIT, "lease_wait", DELAY, NEAR) /* the voters have changed a moment ago (J6) */       \
+    X(RESTART_WAIT, "restart_wait", DELAY, NEAR) /* the member has just restarted (A4) */          \
+    X(UNCONFIRMED, "unconfirmed", DELAY, NEAR) /* it has not reported that it has the last step */ \
+    X(CATCHING_UP, "catching_up", DELAY, FAR)                                                      \
+    X(REPAIRING, "repairing", DELAY, BLOCKED) /* the member's log is being repaired (W3) */        \
+    X(TURN, "turn", DELAY, BLOCKED)           /* the change of that member comes first */          \
+    X(JOINING, "joining", DELAY, BLOCKED)     /* NOT_CONNECTED, just after its admission */        \
+    X(OPENING, "opening", DELAY, BLOCKED)     /* CLOSED, just after its start or its addition */   \
+    X(NOT_CONNECTED, "not_connected", OPERATOR, BLOCKED)                                           \
+    X(DISK, "disk", OPERATOR, BLOCKED) /* full, failed or hanging; or a promise is lost (V4) */    \
+    X(ISOLATED, "isolated", OPERATOR, BLOCKED)   /* its long frames reach no majority (S4) */      \
+    X(LINK, "link", OPERATOR, BLOCKED)           /* its link to `other` is down or bad */          \
+    X(CLOSED, "closed", OPERATOR, BLOCKED)       /* the member does not have the group open */     \
+    X(DELETED, "deleted", OPERATOR, BLOCKED)     /* it has deleted the group, with its promise */  \
+    X(SETTINGS, "settings", OPERATOR, BLOCKED)   /* G7 */                                          \
+    X(NO_QUORUM, "no_quorum", OPERATOR, BLOCKED) /* it is one of the voters that are missing */    \
+    X(THIRD_MEMBER, "third_member", OPERATOR, FAR)                                                 \
+    X(WITNESS_MAJORITY, "witness_majority", OPERATOR, FAR) /* X2 */                                \
+    X(LAST_VOTER, "last_voter", OPERATOR, FAR)                                                     \
+    X(OLD_LIST, "old_list", OPERATOR, FAR) /* an old member list risks a split brain (G1) */       \
+    X(ONLY_COPY, "only_copy", REFUSAL, FAR)                                                        \
+    X(HAS_LEADER, "has_leader", REFUSAL, FAR) /* a group that works is not dissolved */            \
+    X(TOO_LATE, "too_late", REFUSAL, FAR)     /* the member's vote has changed already */          \
+    X(REPLACED, "replaced", REFUSAL, FAR)     /* a new member has taken the member's name */       \
+    X(LEAVES_CLUSTER, "leaves_cluster", REFUSAL, FAR) /* the member leaves the whole cluster */    \
+    X(NOTHING_PENDING, "nothing_pending", REFUSAL, FAR)                                            \
+    X(UNHEALTHY, "unhealthy", REFUSAL, FAR) /* it still votes, but has the problem `trouble` */    \
+    X(TOO_FEW_VOTERS, "too_few_voters", REFUSAL, FAR) /* there is no quorum without the member */
 
 enum tn__obstacle_kind {
     TN_OBSTACLE_NONE = 0,
-#define TN_OBSTACLE_ENUM(kind, name) TN_OBSTACLE_##kind,
+#define TN_OBSTACLE_ENUM(kind, name, class, distance) TN_OBSTACLE_##kind,
     TN_OBSTACLE_TABLE(TN_OBSTACLE_ENUM)
 #undef TN_OBSTACLE_ENUM
         TN_OBSTACLES_END
@@ -56,15 +73,35 @@ struct tn__obstacle {
     /* Only for the words of NO_QUORUM. DISK: a repair of disks restores the quorum, and the
      * member's is one of them. DELETED: nothing restores it. Else NONE. */
     enum tn__obstacle_kind cause;
+    tn_node_id other; /* LINK: the member at the other end. Else 0 */
+    uint32_t
+        trouble; /* the member's health problem (conditions.h), if that is the reason. Else 0 */
 };
 
 /* The remedy of NO_QUORUM with the cause DISK begins so. A node that is refused gets only the
  * words, and recognizes the cause by these. */
 #define TN_OBSTACLE_FREE_SPACE "Free space on that disk, or repair it"
 
+/* TN_OBSTACLE_NONE counts as a delay, with a step that is far off. */
+static inline enum tn__obstacle_class tn__obstacle_class(enum tn__obstacle_kind kind)
+{
+#define TN_OBSTACLE_CLASS(kind, name, class, distance) TN_CLASS_##class,
+    static const uint8_t classes[] = {TN_CLASS_DELAY, TN_OBSTACLE_TABLE(TN_OBSTACLE_CLASS)};
+#undef TN_OBSTACLE_CLASS
+    return (enum tn__obstacle_class)classes[kind];
+}
+
+static inline enum tn__obstacle_distance tn__obstacle_distance(enum tn__obstacle_kind kind)
+{
+#define TN_OBSTACLE_DISTANCE(kind, name, class, distance) TN_DISTANCE_##distance,
+    static const uint8_t distances[] = {TN_DISTANCE_FAR, TN_OBSTACLE_TABLE(TN_OBSTACLE_DISTANCE)};
+#undef TN_OBSTACLE_DISTANCE
+    return (enum tn__obstacle_distance)distances[kind];
+}
+
 static inline bool tn__obstacle_needs_operator(enum tn__obstacle_kind kind)
 {
-    return kind >= TN_OBSTACLE_NOT_CONNECTED;
+    return tn__obstacle_class(kind) != TN_CLASS_DELAY;
 }
 
 #endif

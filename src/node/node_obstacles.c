@@ -41,9 +41,10 @@ static bool follows_changes(const struct tn_node *node)
 void tn__node_member_obstacles(const struct tn_node *node,
                                struct tn__obstacle obstacles[TN_MEMBERS_MAX])
 {
+    const struct tn__roster *roster = &node->config.roster;
     struct tn__seen seen;
     memset(obstacles, 0, TN_MEMBERS_MAX * sizeof(obstacles[0]));
-    if (!follows_changes(node) || tn__plan_changing(&node->config.roster) == 0) {
+    if (!follows_changes(node) || (tn__plan_changing(roster) | roster->held) == 0) {
         return;
     }
     tn__replica_see(node->replica, &seen);
@@ -144,9 +145,10 @@ static void add_pending(struct tn__pending_changes *pending, struct tn__pending_
 static struct tn__pending_change of_member(const struct tn__seen *seen, uint32_t place)
 {
     const struct tn__obstacle obstacle = tn__plan_member_status(seen, place);
+    bool needs_another =
+        obstacle.kind == TN_OBSTACLE_THIRD_MEMBER || obstacle.kind == TN_OBSTACLE_WITNESS_MAJORITY;
     bool may_stay_so = (seen->roster->leaving >> place & 1U) == 0 &&
-                       (obstacle.kind == TN_OBSTACLE_THIRD_MEMBER ||
-                        obstacle.kind == TN_OBSTACLE_WITNESS_MAJORITY);
+                       (needs_another || (seen->roster->held >> place & 1U) != 0);
     return (struct tn__pending_change){.member = seen->roster->ids[place],
                                        .is_blocked = tn__obstacle_needs_operator(obstacle.kind) &&
                                                      !may_stay_so,
@@ -159,7 +161,7 @@ static struct tn__pending_change of_group(const struct tn__seen *seen,
                                           const struct tn__seen_group *group)
 {
     const struct tn__obstacle obstacle = group->placement.version != 0
-                                             ? tn__plan_obstacle(seen, group, TN_ALL_MEMBERS)
+                                             ? tn__plan_status(seen, group, TN_ALL_MEMBERS)
                                              : tn__plan_quorum(seen, group);
     return (struct tn__pending_change){.group = group->placement.key & TN_GROUP_ID_MAX,
                                        .is_blocked = tn__obstacle_needs_operator(obstacle.kind),

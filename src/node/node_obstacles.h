@@ -27,8 +27,8 @@ void tn__node_member_failure(const struct tn_node *node, const struct tn__member
 struct tn__pending_change {
     tn_node_id member; /* 0: the entry is about `group` */
     uint32_t group;    /* the group's id */
-    /* The change needs an operator. False for a learner that only waits for a third member, or that
-     * would be one witness too many, because a cluster may stay like that on purpose. */
+    /* The change needs an operator. False for a learner that is held, only waits for a third
+     * member, or would be one witness too many, because a cluster may stay like that on purpose. */
     bool is_blocked;
     struct tn__obstacle obstacle;
 };

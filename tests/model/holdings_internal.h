@@ -1,6 +1,7 @@
 /* Internals of holdings_model.h.
  *
- *   holdings_view.c      queries of the model's state, and the planner's view of it
+ *   holdings_state.c     queries of the model's state
+ *   holdings_node.c      what a node gets from its logs and from the other members
  *   holdings_model.c     the steps of members and logs, and the faults
  *   holdings_operator.c  the operator's membership changes, and its reactions to obstacles
  *   holdings_judge.c     the invariants */
@@ -32,7 +33,7 @@ static inline bool has_quorum(const struct holdings *state)
     return is_majority(up_of(state), state->roster.voters);
 }
 
-/* ---- holdings_view.c. Pointers are valid until the next call. -------------------------------- */
+/* ---- holdings_state.c. Pointers are valid until the next call. ------------------------------- */
 
 const struct tn__roster *holdings_roster(const struct holdings *state);
 struct tn__placement holdings_placement(const struct holdings *state, uint32_t group);
@@ -49,6 +50,8 @@ bool holdings_has_leader(const struct holdings *state, uint32_t group);
 
 /* G1: the list that a member of this name is started with. */
 struct tn__listed holdings_list(const struct holdings *state, uint8_t name);
+
+/* ---- holdings_node.c ------------------------------------------------------------------------- */
 
 /* Return the planner's view at member `self`. That member leads the cluster log if it can, and also
  * group `led` if that exists. seen->groups has each group at its index. */

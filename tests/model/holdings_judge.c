@@ -60,11 +60,12 @@ void holdings_judge_step(struct holdings *state, const struct tn__placement *pla
 /* Z5: if any member reports that another one may stop, the rest can go on without that one. */
 static bool may_stop_is_true(const struct holdings *state)
 {
+    struct tn__obstacle why[TN_MEMBERS_MAX];
     tn_member_set may_stop = 0;
     for (tn_member_set left = up_of(state) & ~(tn_member_set)state->witnesses; left != 0;
          left &= left - 1) {
-        may_stop |=
-            tn__plan_may_stop(holdings_see(state, (uint32_t)__builtin_ctz(left), HOLDINGS_GROUPS));
+        may_stop |= tn__plan_may_stop(
+            holdings_see(state, (uint32_t)__builtin_ctz(left), HOLDINGS_GROUPS), why);
     }
     for (may_stop &= up_of(state); may_stop != 0; may_stop &= may_stop - 1) {
         tn_member_set rest = up_of(state) & ~tn__first_member(may_stop);

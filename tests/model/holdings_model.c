@@ -34,7 +34,7 @@ static bool step_cluster(struct holdings *state, uint32_t member)
         seen->groups_count = 0;
     }
     const struct tn__step step = tn__plan_next(seen, &seen->cluster, TN_ALL_MEMBERS);
-    if (step.kind <= TN_STEP_WAIT) {
+    if (!tn__step_acts(step)) {
         return false;
     }
     struct tn__roster next = *seen->roster;
@@ -77,7 +77,7 @@ static bool step_group(struct holdings *state, uint32_t key)
         group.soundness.closed = group.placement.leaving;
     }
     const struct tn__step step = tn__plan_next(seen, &group, TN_ALL_MEMBERS);
-    if (step.kind <= TN_STEP_WAIT) {
+    if (!tn__step_acts(step)) {
         return false;
     }
     note_risk(state);

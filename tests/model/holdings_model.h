@@ -1,8 +1,9 @@
 /* A model of a cluster and two of its groups. In each group, a member either holds all data, or
  * only votes (a witness), or takes no part.
  *
- * Two decisions use the real code: the next step of a membership change
- * (replica/members/planner.h), and how much of the log a witness may drop (X3, log/log_witness.h).
+ * The real code makes a member's view of its logs and of the others' reports
+ * (replica/members/seen.h). It also decides the next step of a membership change (planner.h), and
+ * how much of the log a witness may drop (X3, log/log_witness.h).
  *
  * The logs are modelled. The log of the cluster's membership commits at once while a majority of
  * the voters is up. Each slot of a group's log holds the configuration that is in effect after that

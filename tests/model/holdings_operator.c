@@ -13,7 +13,7 @@ enum role { FULL, WITNESS, FOLLOWER, CALLED_VOTER, CALLED_LEARNER };
 
 /* ---- Requests for membership changes. Each returns whether it is accepted -------------------- */
 
-static struct tn__order_plan plan;
+static struct tn__proposal proposal;
 static struct tn__obstacle refusal; /* why the last request was refused */
 
 /* The operator asks a full member, a voter if one is up. */
@@ -24,25 +24,25 @@ static struct tn__seen *ask(const struct holdings *state)
     return holdings_see(state, full != 0 ? (uint32_t)__builtin_ctz(full) : 0, HOLDINGS_GROUPS);
 }
 
-static bool decide(struct holdings *state)
+static bool decide(struct holdings *state, struct tn__order_verdict verdict)
 {
-    refusal = plan.why;
-    if (plan.proposes == TN_PROPOSE_NOTHING || !has_quorum(state)) {
+    refusal = verdict.why;
+    if (!tn__order_proposes(verdict) || !has_quorum(state)) {
         return false;
     }
-    if (plan.proposes == TN_PROPOSE_ROSTER) {
-        holdings_decide_roster(state, &plan.roster);
+    if (verdict.kind == TN_PLAN_PROPOSE_ROSTER) {
+        holdings_decide_roster(state, &proposal.roster);
         return true;
     }
-    struct holdings_group *group = &state->groups[plan.placement.key];
+    struct holdings_group *group = &state->groups[proposal.placement.key];
     tn_member_set added =
-        plan.placement.members & ~holdings_placement(state, plan.placement.key).members;
+        proposal.placement.members & ~holdings_placement(state, proposal.placement.key).members;
     for (uint32_t i = 0; i < PLACES; i++) {
         if ((added & BIT(i)) != 0 && group->stored[i] != 0) {
             group->outside_in[i] = (uint8_t)group->placed.version;
         }
     }
-    holdings_decide_placement(state, &plan.placement);
+    holdings_decide_placement(state, &proposal.placement);
     return true;
 }
 
@@ -61,10 +61,11 @@ static bool admit(struct holdings *state, uint8_t name, enum role role)
     if (place == PLACES) {
         return false; /* the remedies go on for ever */
     }
-    if (tn__plan_admission(ask(state), &newcomer, false, &plan) == TN_ERROR_CONFLICT) {
-        plan.why.kind = TN_OBSTACLE_OLD_LIST;
+    struct tn__order_verdict verdict = tn__plan_admission(ask(state), &newcomer, false, &proposal);
+    if (verdict.error == TN_ERROR_CONFLICT) {
+        verdict.why.kind = TN_OBSTACLE_OLD_LIST;
     }
-    if (!decide(state)) {
+    if (!decide(state, verdict)) {
         return false;
     }
     state->names[place] = name;
@@ -79,8 +80,7 @@ static bool order_member(struct holdings *state, enum tn__order_kind kind, uint3
                                        .is_strict = kind == TN_ORDER_PROMOTE};
     struct tn__seen *seen = ask(state);
     seen->groups_count = state->lack == LACKS_DRY_RUN ? 0 : seen->groups_count;
-    (void)tn__plan_member_order(seen, &change, &plan);
-    return decide(state);
+    return decide(state, tn__plan_member_order(seen, &change, &proposal));
 }
 
 static bool order_group(struct holdings *state, enum tn__order_kind kind, uint32_t group,
@@ -91,8 +91,7 @@ static bool order_group(struct holdings *state, enum tn__order_kind kind, uint32
         .kind = kind,
         .added = added != 0 ? seen->roster->names[__builtin_ctz(added)] : NULL,
         .removed = removed != 0 ? seen->roster->names[__builtin_ctz(removed)] : NULL};
-    (void)tn__plan_group_order(seen, &seen->groups[group], true, &order, &plan);
-    return decide(state);
+    return decide(state, tn__plan_group_order(seen, &seen->groups[group], true, &order, &proposal));
 }
 
 /* G4, X11: the survivor votes alone in a group if it is in it. Else the group is dissolved. */

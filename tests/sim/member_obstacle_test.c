@@ -90,6 +90,18 @@ static int32_t missing_at(uint32_t process)
     return why.kind == TN_OBSTACLE_NO_QUORUM ? (int32_t)why.member : -1;
 }
 
+static tn_member_set only_copies_at(uint32_t process)
+{
+    const struct tn__replica *replica = story.world->processes[process].replica;
+    struct tn__placement placement;
+    struct tn__seen seen;
+    assert_int_equal(tn__replica_placement(replica, 0, &placement), TN_OK);
+    tn__replica_see(replica, &seen);
+    tn_member_set only_copies = tn__replica_see_group(replica, &seen, &placement).only_copy;
+    tn__replica_free_seen(replica, &seen);
+    return only_copies;
+}
+
 static tn_member_set voters_at(uint32_t process)
 {
     return tn__world_log_status(story.world, process, 0).voters;
@@ -582,9 +594,8 @@ static void Z6_a_server_that_is_cut_off_does_not_call_the_other_one_the_only_cop
     uint32_t follower = 1U - heartbeat.from;
     part_a_from_b();
     const struct tn__replica *replica = story.world->processes[follower].replica;
-    tn_member_set unheard;
     assert_int_equal(tn__replica_fewest_copies(replica).holders, 1U << (1 - follower));
-    assert_int_equal(tn__replica_only_copies(tn__replica_here(replica, 0), &unheard), 0);
+    assert_int_equal(only_copies_at(follower), 0);
     story_end(&story);
 }
 
@@ -856,7 +867,6 @@ static void Z5_no_voter_may_stop_while_the_vote_of_a_failed_newcomer_is_undecide
 static void Z6_a_returning_member_counts_the_copy_that_it_still_reaches(void **state)
 {
     (void)state;
-    tn_member_set unheard;
     begin(3, "a,b,c");
     story_join_witness(&story, "w");
     story_pass(&story, 10 * TN_SECOND);
@@ -868,8 +878,7 @@ static void Z6_a_returning_member_counts_the_copy_that_it_still_reaches(void **s
     order_change("b", NULL);
     story_pass(&story, TN_SECOND);
     assert_true(tn__world_end_connection(story.world, 1, heartbeat.from));
-    const struct tn__replica_group *group = tn__replica_here(story.world->processes[1].replica, 0);
-    assert_int_equal(tn__replica_only_copies(group, &unheard), 0);
+    assert_int_equal(only_copies_at(1), 0);
     story_end(&story);
 }
 

@@ -150,7 +150,9 @@ static void W3_a_log_is_healed_once_what_was_fetched_is_durable(void **state)
     assert_true(writer.damaged);
     tn__log_writer_whole(&writer);
     carry_out(TN_LOG_JOB_WRITE, TN_OK, TN_LOG_JOB_NONE, 1);
-    carry_out(TN_LOG_JOB_HEAL, TN_OK, TN_LOG_JOB_NONE, 1);
+    expect(TN_LOG_JOB_NONE, 1); /* each try creates a file, and each turn reports the groups */
+    assert_true(tn__log_writer_due(&writer) <= 1 + TN_SECOND);
+    carry_out(TN_LOG_JOB_HEAL, TN_OK, TN_LOG_JOB_NONE, 1 + TN_SECOND);
     assert_false(writer.damaged);
     tn__log_writer_whole(&writer);
     expect(TN_LOG_JOB_NONE, 1);

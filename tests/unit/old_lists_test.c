@@ -122,17 +122,17 @@ static void G1_a_removal_is_not_cancelled_if_the_list_would_be_outvoted(void **s
 {
     (void)state;
     struct model model;
-    static struct tn__order_plan plan;
+    static struct tn__proposal proposal;
     found(&model, 5);
     model.listed = model.list.count = 2;
     model.roster.leaving = 1;
     struct tn__seen seen = tn__plan_ideal_view(&model.roster, view_of(&model, 0));
     struct tn__member_change change = {.order = {.kind = TN_ORDER_CANCEL, .member = 1}};
-    assert_int_equal(tn__plan_member_order(&seen, &change, &plan), TN_ERROR_CONFLICT);
-    assert_int_equal(plan.why.kind, TN_OBSTACLE_OLD_LIST);
+    const struct tn__order_verdict verdict = tn__plan_member_order(&seen, &change, &proposal);
+    assert_int_equal(verdict.error, TN_ERROR_CONFLICT);
+    assert_int_equal(verdict.why.kind, TN_OBSTACLE_OLD_LIST);
     model.lists[1].count = 0;
-    assert_int_equal(tn__plan_member_order(&seen, &change, &plan), TN_ERROR_BUSY);
-    assert_int_equal(plan.proposes, TN_PROPOSE_ROSTER);
+    assert_int_equal(tn__plan_member_order(&seen, &change, &proposal).kind, TN_PLAN_PROPOSE_ROSTER);
 }
 
 int main(void)

@@ -1,20 +1,9 @@
 /* The planner, as tables of before and after. tests/explore/holdings_test.c searches the interplay.
  *
- * A cluster or a group is written as its members. A member is a letter; "C" is a further member of
- * the name "c". It is a sound full voter, unless marks follow:
- *
- *   w witness   f follower   l learner   r ready learner   h held   + wanted   - leaving
- *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
- *   < has not caught up      = has the only copy   & a restart would find damage
- *   _ not in the log's configuration               @ this node, which has not read the cluster log
- *   | isolated   $ has lost its promise in a further group, which is on all members
- *   ; has lost its promise in the cluster log alone   x has deleted the group
- *   m votes on leases in an older version   n has never voted   q answers no heartbeat
- *   o this node, which acts for no other member     1 or 3: it has that feature level
- *
- * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
- * s not stored, c a configuration is undecided, g its members' settings differ. ^ marks a member
- * whose vote differs in its log. In a cluster, / means that this node has the group closed. */
+ * A cluster or a group is written as its members, such as "a b c(leaving,absent) C(learner)". "C"
+ * is a further member of the name "c". A member is a sound full voter, unless words follow. A group
+ * may begin with words of its own, as in "[on_all,unstored] a b". The two lists below explain
+ * them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,6 +15,7 @@
 
 #include <tenure/error.h>
 
+#include "base/conditions.h"
 #include "base/crc32c.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/planner_dry_run.h"
@@ -54,49 +44,129 @@ static tn_member_set member_of(char letter)
     return 1U << (at - scene.letters);
 }
 
-/* The members of `text` that have one of these marks; "" gives all. */
-static tn_member_set marked(const char *text, const char *marks)
+/* clang-format off */
+static const char *const member_words[] = {
+    "witness", "follower", "learner", "ready", "held", "wanted", "leaving", /* as in the roster */
+    "absent", "isolated", "damaged", "restarting",
+    "deleted",            /* it has deleted the group */
+    "disk",               /* its disk is faulty */
+    "closed",             /* the group is closed there. In a cluster: at this node */
+    "unconfirmed",        /* it has not reported the newest roster, or a witness its position */
+    "lagging",            /* it has not caught up */
+    "only_copy",
+    "fragile",            /* a restart would find damage */
+    "lost_promise",       /* in the cluster log alone */
+    "lost_other_promise", /* in a further group, which is on all members */
+    "unmoved",            /* it votes on leases in an older version */
+    "never_voted",
+    "silent",             /* it answers no heartbeat */
+    "unnamed",            /* the log's configuration lacks it */
+    "differs",            /* it votes in the log and not in the placement, or the other way round */
+    "cut",                /* the link between the two members with this word is down */
+    "starting",           /* it was admitted or started a moment ago */
+    "announced",          /* an operator has added it before its start */
+    "low_space",          /* it reports a nearly full disk */
+    "self",               /* this node, which acts for no other member */
+    "reading",            /* this node, which has not read the cluster log */
+    "level_1", "level_3", /* this node has that feature level */
+};
+
+static const char *const group_words[] = {
+    "on_all",     /* it has no members of its own */
+    "store",      /* it is the key-value store */
+    "unfollowed", /* its placement is not marked as followed */
+    "unstored",   /* its configuration is not stored */
+    "changing",   /* a configuration is undecided */
+    "settings",   /* those of its members differ */
+};
+/* clang-format on */
+
+static bool is_word(const char *at, const char *word, size_t length)
+{
+    return strcspn(at, ",)]") == length && strncmp(at, word, length) == 0;
+}
+
+/* Does the list in brackets at `list` have one of the words "this|that"? An unknown word fails. */
+static bool has_word(const char *list, const char *words)
+{
+    const char *const *known = list[0] == '[' ? group_words : member_words;
+    size_t count = list[0] == '[' ? COUNT(group_words) : COUNT(member_words);
+    bool has = false;
+    for (; *list == '(' || *list == '[' || *list == ','; list += 1 + strcspn(list + 1, ",)]")) {
+        size_t i = 0;
+        while (i < count && !is_word(list + 1, known[i], strlen(known[i]))) {
+            i++;
+        }
+        assert_true(i < count);
+        for (const char *at = words; *at != '\0'; at += strcspn(at, "|"), at += strspn(at, "|")) {
+            has = has || is_word(list + 1, at, strcspn(at, "|"));
+        }
+    }
+    return has;
+}
+
+/* The members of `text` that have one of these words. NULL: all. */
+static tn_member_set marked(const char *text, const char *words)
 {
     tn_member_set members = 0;
     for (; *text != '\0'; text += strcspn(text, " "), text += strspn(text, " ")) {
-        bool has = marks[0] == '\0' || strcspn(text + 1, marks) < strcspn(text + 1, " ");
-        members |= has ? member_of(*text) : 0;
+        members |=
+            *text != '[' && (words == NULL || has_word(text + 1, words)) ? member_of(*text) : 0;
     }
     return members;
+}
+
+static tn_member_set listed(const char *text)
+{
+    return marked(text, NULL);
 }
 
 static void read_group(const char *text)
 {
     struct tn__seen_group *group = &scene.groups[0];
-    const char *members = strchr(text, ':') + 2;
-    bool is_on_all = text[0] == '*';
-#define HAS(mark) (strcspn(text, mark) < strcspn(text, ":"))
     *group = scene.seen.cluster;
-    group->placement.key = GROUP;
-    if (!is_on_all) {
+    group->placement.key = has_word(text, "store") ? TN_STORE_GROUP : GROUP;
+    if (!has_word(text, "on_all")) {
         group->placement = (struct tn__placement){GROUP,
                                                   1,
-                                                  marked(members, ""),
-                                                  marked(members, "") & ~marked(members, "l"),
-                                                  marked(members, "-"),
-                                                  !HAS("u")};
+                                                  listed(text),
+                                                  listed(text) & ~marked(text, "learner"),
+                                                  marked(text, "leaving"),
+                                                  !has_word(text, "unfollowed")};
         group->placement = tn__placement_resolve(&group->placement, &scene.roster);
     }
-    group->soundness.damaged = marked(members, "%");
-    group->soundness.closed = marked(members, "/");
-    group->soundness.faulty |= marked(members, "#x");
-    group->soundness.deleted = marked(members, "x");
-    group->only_copy = marked(members, "=");
-    group->unheard = marked(members, "?");
-    group->log.voters = group->placement.voters ^ marked(members, "^");
-    group->log.is_followed = marked(members, "^") == 0;
-    group->log.unnamed = marked(members, "_");
-    group->log.caught_up = ~marked(members, "<");
-    group->log.is_stored = group->log.is_known = !HAS("s");
-    group->log.is_changing = HAS("c");
-    group->log.able = ~marked(members, "q");
-    group->log.settings = HAS("g") ? TN_OBSTACLE_SETTINGS : TN_OBSTACLE_NONE;
+    group->soundness.damaged = marked(text, "damaged");
+    group->soundness.closed = marked(text, "closed");
+    group->soundness.faulty |= marked(text, "disk|deleted");
+    group->soundness.deleted = marked(text, "deleted");
+    group->only_copy = marked(text, "only_copy");
+    group->unheard = marked(text, "unconfirmed");
+    group->log.voters = group->placement.voters ^ marked(text, "differs");
+    group->log.is_followed = marked(text, "differs") == 0;
+    group->log.unnamed = marked(text, "unnamed");
+    group->log.caught_up = ~marked(text, "lagging");
+    group->log.is_stored = group->log.is_known = !has_word(text, "unstored");
+    group->log.is_changing = has_word(text, "changing");
+    group->log.able = ~marked(text, "silent");
+    group->log.settings = has_word(text, "settings") ? TN_OBSTACLE_SETTINGS : TN_OBSTACLE_NONE;
     scene.seen.groups_count = 1;
+}
+
+static void read_reports(const char *text)
+{
+    struct tn__seen *seen = &scene.seen;
+    tn_member_set ends = marked(text, "cut");
+    seen->starting = seen->loading = marked(text, "starting");
+    seen->unfit = marked(text, "restarting|low_space");
+    for (uint32_t i = 0; i < scene.roster.count; i++) {
+        tn_member_set member = 1U << i;
+        bool reports = ends != 0 && (seen->view.connected & member) != 0;
+        seen->reached[i] = reports ? member | ((ends & member) != 0 ? ~ends : TN_ALL_MEMBERS) : 0;
+        seen->troubles[i] =
+            ((marked(text, "restarting") & member) != 0 ? TN_TROUBLE_RESTART_WAIT : 0) |
+            ((marked(text, "low_space") & member) != 0 ? TN_TROUBLE_DISK_LOW : 0);
+        scene.roster.disk_ids[i][8] = (marked(text, "announced") & member) != 0;
+    }
 }
 
 /* This node is the actor of each step. */
@@ -113,44 +183,47 @@ static struct tn__seen *see(const struct row *row)
         roster->count++;
     }
     roster->version = roster->voter_version = roster->founded = roster->founders = 1;
-    roster->voters = marked(text, "") & ~marked(text, "flrh");
-    roster->witnesses = marked(text, "w");
-    roster->followers = marked(text, "f");
-    roster->ready = marked(text, "rh");
-    roster->held = marked(text, "h");
-    roster->wanted = marked(text, "+");
-    roster->leaving = marked(text, "-");
+    roster->voters = listed(text) & ~marked(text, "follower|learner|ready|held");
+    roster->witnesses = marked(text, "witness");
+    roster->followers = marked(text, "follower");
+    roster->ready = marked(text, "ready|held");
+    roster->held = marked(text, "held");
+    roster->wanted = marked(text, "wanted");
+    roster->leaving = marked(text, "leaving");
     assert_true(tn__roster_valid(roster));
-    const struct tn__members_view view = {.connected = ~marked(text, "!"),
+    const struct tn__members_view view = {.connected = ~marked(text, "absent"),
                                           .places = TN_MEMBERS_MAX};
     scene.seen = tn__plan_ideal_view(roster, view);
-    scene.seen.cluster.soundness.faulty = marked(text, "#|");
-    scene.seen.cluster.soundness.isolated = marked(text, "|");
-    scene.seen.cluster.only_copy = marked(text, "=");
-    scene.seen.unconfirmed = scene.seen.unreported = marked(text, "?");
-    scene.seen.moved = ~marked(text, "m");
-    scene.seen.has_never_voted = marked(text, "n") != 0;
-    scene.seen.own = marked(text, "o") != 0 ? marked(text, "o") : TN_ALL_MEMBERS;
-    scene.seen.level = marked(text, "1") != 0 ? 1 : marked(text, "3") != 0 ? 3 : scene.seen.level;
-    scene.seen.closed_group = marked(text, "/") != 0 ? GROUP : TN_NO_GROUP;
+    scene.seen.cluster.soundness.faulty = marked(text, "disk|isolated");
+    scene.seen.cluster.soundness.isolated = marked(text, "isolated");
+    scene.seen.cluster.only_copy = marked(text, "only_copy");
+    scene.seen.unconfirmed = scene.seen.unreported = marked(text, "unconfirmed");
+    scene.seen.moved = ~marked(text, "unmoved");
+    scene.seen.has_never_voted = marked(text, "never_voted") != 0;
+    scene.seen.own = marked(text, "self") != 0 ? marked(text, "self") : TN_ALL_MEMBERS;
+    scene.seen.level = marked(text, "level_1") != 0   ? 1
+                       : marked(text, "level_3") != 0 ? 3
+                                                      : scene.seen.level;
+    scene.seen.closed_group = marked(text, "closed") != 0 ? GROUP : TN_NO_GROUP;
     scene.seen.closed_of_all = scene.seen.closed_group;
-    scene.seen.fragile = marked(text, "&");
-    scene.seen.restarting = scene.seen.unfit = marked(text, "~");
-    scene.seen.calling = marked(text, "<") != 0 ? TN_CALLING_UNKNOWN : TN_CALLING_OWN;
-    scene.seen.is_current = marked(text, "@") == 0;
+    scene.seen.fragile = marked(text, "fragile");
+    scene.seen.restarting = marked(text, "restarting");
+    scene.seen.calling = marked(text, "lagging") != 0 ? TN_CALLING_UNKNOWN : TN_CALLING_OWN;
+    scene.seen.is_current = marked(text, "reading") == 0;
     scene.seen.gone = 0;
     scene.seen.groups = scene.groups;
     scene.seen.scratch = scene.groups + 2;
+    read_reports(text);
     if (row->group != NULL) {
         read_group(row->group);
     }
-    if (marked(text, "$") != 0) {
+    if (marked(text, "lost_other_promise") != 0) {
         struct tn__seen_group *further = &scene.groups[scene.seen.groups_count++];
         *further = scene.seen.cluster;
         further->placement.key = GROUP + 1;
-        further->soundness.faulty |= marked(text, "$");
+        further->soundness.faulty |= marked(text, "lost_other_promise");
     }
-    scene.seen.cluster.soundness.faulty |= marked(text, ";");
+    scene.seen.cluster.soundness.faulty |= marked(text, "lost_promise");
     return &scene.seen;
 }
 
@@ -166,6 +239,7 @@ static void add_obstacle(struct tn__text *text, struct tn__obstacle why)
     if (why.kind != TN_OBSTACLE_NONE) {
         tn__text_add(text, " %s%s", tn__obstacle_name(why.kind), why.group == GROUP ? " 7" : "");
         add_members(text, why.member != 0 ? 1U << (why.member - 1) : 0);
+        add_members(text, why.other != 0 ? 1U << (why.other - 1) : 0);
     }
 }
 
@@ -174,7 +248,7 @@ static void check_rows(const struct row *rows, size_t count,
 {
     uint32_t wrong = 0;
     for (const struct row *row = rows; row < rows + count; row++) {
-        char bytes[100];
+        char bytes[200];
         struct tn__text text;
         tn__text_init(&text, bytes, sizeof(bytes));
         tell(see(row), row->order, &text);
@@ -207,54 +281,57 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
     (void)state;
     static const struct row rows[] = {
         {"a b c", NULL, "cluster", "done"},
-        {"a b c dl", NULL, "cluster", "ready d"},
-        {"a b c dl<", NULL, "cluster", "wait catching_up d"},
-        {"a b c dl~", NULL, "cluster", "wait restart_wait d"},
-        {"a b c dh~", NULL, "cluster", "fall behind d"},
-        {"a b c! dwl<", "*: c^", "cluster", "wait not_connected c"},
-        {"a b c- dr", NULL, "cluster", "give d"},
-        {"a b c-! dr", NULL, "cluster", "take c"},
-        {"a b c-# dr", NULL, "cluster", "take c"},
-        {"a b c d e-! fr", NULL, "cluster", "take e"},
-        {"a b c-! dr", NULL, "d", "wait under_way"},
-        {"a b c! dr", NULL, "cluster", "wait not_connected c"},
-        {"a b c d! er", NULL, "cluster", "give e"},
-        {"a b c dr#", NULL, "cluster", "wait disk d"},
-        {"a b- c#", NULL, "cluster", "wait disk c"},
-        {"a b- c|", NULL, "cluster", "wait isolated c"},
-        {"a b- c?", NULL, "cluster", "wait unconfirmed c"},
-        {"a b- c&", NULL, "cluster", "wait repairing c"},
-        {"a b- c&", "*: c#", "cluster", "wait disk c"},
-        {"a b-! c&", NULL, "cluster", "wait repairing c"},
-        {"a b-! c&", "*: a b c%", "cluster", "wait no_quorum 7 b"},
-        {"a b c& dr", NULL, "cluster", "give d"},
-        {"a b c? d- e&", NULL, "cluster", "wait unconfirmed c"},
-        {"a b- c~", NULL, "cluster", "wait restart_wait c"},
-        {"a~ b-~ c~", NULL, "cluster", "take b"},
-        {"a b! c! dr", NULL, "cluster", "wait no_quorum b"},
-        {"a b- c", "*: c%", "cluster", "wait repairing 7 c"},
-        {"a b- c", "*: c/", "cluster", "wait closed 7 c"},
-        {"a/ b- c", NULL, "cluster", "wait closed 7 a"},
-        {"a b c dl<", "*: d/", "cluster", "wait closed 7 d"},
-        {"a b- c", "*g: ", "cluster", "wait settings 7"},
-        {"a b c", "*: b/ c^", "group", "wait closed 7 b"},
-        {"a b c d", "*: cq d^q", "group", "wait unconfirmed 7 c"},
-        {"a b c dr", "*: d/", "cluster", "give d"},
-        {"a b c dr", "*: d%", "cluster", "wait repairing 7 d"},
-        {"a b c- d", "*: d^", "cluster", "wait under_way 7"},
-        {"a b c-! d", "*: d^/", "cluster", "take c"},
-        {"a br", NULL, "cluster", "wait third_member b"},
-        {"a br cr", NULL, "cluster", "give b"},
-        {"a br cr!", NULL, "cluster", "wait not_connected c"},
-        {"a br+", NULL, "cluster", "give b"},
-        {"a bh cr", NULL, "cluster", "wait third_member c"},
-        {"a- br", NULL, "cluster", "give b"},
-        {"a b c dwr er", NULL, "cluster", "give e"},
-        {"a b cw dwr", NULL, "cluster", "give d"},
-        {"a b! cw dwr", NULL, "cluster", "wait not_connected b"},
-        {"a b- cw dwr", NULL, "d", "wait witness_majority d"},
-        {"a-! b cw dw Ar", NULL, "cluster", "give A"},
-        {"a-! b cw dw Al<", NULL, "a", "wait catching_up A"},
+        {"a b c d(learner)", NULL, "cluster", "ready d"},
+        {"a b c d(learner,lagging)", NULL, "cluster", "wait catching_up d"},
+        {"a b c d(learner,restarting)", NULL, "cluster", "wait restart_wait d"},
+        {"a b c d(held,restarting)", NULL, "cluster", "fall behind d"},
+        {"a b c(absent) d(witness,learner,lagging)", "[on_all] c(differs)", "cluster",
+         "wait not_connected c"},
+        {"a b c(leaving) d(ready)", NULL, "cluster", "give d"},
+        {"a b c(leaving,absent) d(ready)", NULL, "cluster", "take c"},
+        {"a b c(leaving,disk) d(ready)", NULL, "cluster", "take c"},
+        {"a b c d e(leaving,absent) f(ready)", NULL, "cluster", "take e"},
+        {"a b c(leaving,absent) d(ready)", NULL, "d", "wait under_way"},
+        {"a b c(absent) d(ready)", NULL, "cluster", "wait not_connected c"},
+        {"a b c d(absent) e(ready)", NULL, "cluster", "give e"},
+        {"a b c d(ready,disk)", NULL, "cluster", "wait disk d"},
+        {"a b(leaving) c(disk)", NULL, "cluster", "wait disk c"},
+        {"a b(leaving) c(isolated)", NULL, "cluster", "wait isolated c"},
+        {"a b(leaving) c(unconfirmed)", NULL, "cluster", "wait unconfirmed c"},
+        {"a b(leaving) c(fragile)", NULL, "cluster", "wait repairing c"},
+        {"a b(leaving) c(fragile)", "[on_all] c(disk)", "cluster", "wait disk c"},
+        {"a b(leaving,absent) c(fragile)", NULL, "cluster", "wait repairing c"},
+        {"a b(leaving,absent) c(fragile)", "[on_all] a b c(damaged)", "cluster",
+         "wait no_quorum 7 b"},
+        {"a b c(fragile) d(ready)", NULL, "cluster", "give d"},
+        {"a b c(unconfirmed) d(leaving) e(fragile)", NULL, "cluster", "wait unconfirmed c"},
+        {"a b(leaving) c(restarting)", NULL, "cluster", "wait restart_wait c"},
+        {"a(restarting) b(leaving,restarting) c(restarting)", NULL, "cluster", "take b"},
+        {"a b(absent) c(absent) d(ready)", NULL, "cluster", "wait no_quorum b"},
+        {"a b(leaving) c", "[on_all] c(damaged)", "cluster", "wait repairing 7 c"},
+        {"a b(leaving) c", "[on_all] c(closed)", "cluster", "wait closed 7 c"},
+        {"a(closed) b(leaving) c", NULL, "cluster", "wait closed 7 a"},
+        {"a b c d(learner,lagging)", "[on_all] d(closed)", "cluster", "wait closed 7 d"},
+        {"a b(leaving) c", "[on_all,settings]", "cluster", "wait settings 7"},
+        {"a b c", "[on_all] b(closed) c(differs)", "group", "wait closed 7 b"},
+        {"a b c d", "[on_all] c(silent) d(differs,silent)", "group", "wait unconfirmed 7 c"},
+        {"a b c d(ready)", "[on_all] d(closed)", "cluster", "give d"},
+        {"a b c d(ready)", "[on_all] d(damaged)", "cluster", "wait repairing 7 d"},
+        {"a b c(leaving) d", "[on_all] d(differs)", "cluster", "wait under_way 7"},
+        {"a b c(leaving,absent) d", "[on_all] d(differs,closed)", "cluster", "take c"},
+        {"a b(ready)", NULL, "cluster", "wait third_member b"},
+        {"a b(ready) c(ready)", NULL, "cluster", "give b"},
+        {"a b(ready) c(ready,absent)", NULL, "cluster", "wait not_connected c"},
+        {"a b(ready,wanted)", NULL, "cluster", "give b"},
+        {"a b(held) c(ready)", NULL, "cluster", "wait third_member c"},
+        {"a(leaving) b(ready)", NULL, "cluster", "give b"},
+        {"a b c d(witness,ready) e(ready)", NULL, "cluster", "give e"},
+        {"a b c(witness) d(witness,ready)", NULL, "cluster", "give d"},
+        {"a b(absent) c(witness) d(witness,ready)", NULL, "cluster", "wait not_connected b"},
+        {"a b(leaving) c(witness) d(witness,ready)", NULL, "d", "wait witness_majority d"},
+        {"a(leaving,absent) b c(witness) d(witness) A(ready)", NULL, "cluster", "give A"},
+        {"a(leaving,absent) b c(witness) d(witness) A(learner,lagging)", NULL, "a",
+         "wait catching_up A"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -263,29 +340,31 @@ static void Z2_a_replacement_keeps_the_copies(void **state)
 {
     (void)state;
     static const struct row rows[] = {
-        {"a b c d", ": a- b c dl<", "group", "wait catching_up 7 d"},
-        {"a b c d", ": a- b c dl", "group", "give d"},
-        {"a b c d!", ": a- b c dl", "group", "wait not_connected 7 d"},
-        {"a b c d", ": a- b c dl/", "group", "wait closed 7 d"},
-        {"a! b c d", ": a- b c dl", "group", "take a"},
-        {"a b c d", ": a- b c dlx", "group", "wait deleted 7 d"},
-        {"a# b c d", ": a- b c dl", "group", "take a"},
-        {"a b c d!", ": al- b c dl", "group", "wait not_connected 7 d"},
-        {"a b c! d", ": a- b c dl", "group", "wait not_connected 7 c"},
-        {"a b cw dw!", ": a b c- dl", "group", "take c"},
-        {"a br", ": a- bl", "group", "wait third_member b"},
-        {"a br", ": a bl", "group", "done"},
-        {"a b cw dw ewr", ": a b el", "group", "done"},
-        {"a bl- cr", ": a b- cl", "group", "wait third_member c"},
-        {"a bl- cwr", ": a b- cl", "group", "take b"},
-        {"a bl- cr", ": a bl cl", "group", "release b"},
-        {"a& b c", ": a b- c", "group", "wait repairing a"},
-        {"a&; b c", ": a b- c", "group", "wait disk a"},
-        {"a b c", ": a- b<", "group", "wait catching_up 7 b"},
-        {"a b c dl-", ": a- d", "group", "take d"},
-        {"a bl- c d!", ": a- b- dl", "group", "wait not_connected 7 d"},
-        {"a b c- Cl<", NULL, "c", "wait catching_up C"},
-        {"a b c- dl<", NULL, "cluster", "take c"},
+        {"a b c d", "a(leaving) b c d(learner,lagging)", "group", "wait catching_up 7 d"},
+        {"a b c d", "a(leaving) b c d(learner)", "group", "give d"},
+        {"a b c d(absent)", "a(leaving) b c d(learner)", "group", "wait not_connected 7 d"},
+        {"a b c d", "a(leaving) b c d(learner,closed)", "group", "wait closed 7 d"},
+        {"a(absent) b c d", "a(leaving) b c d(learner)", "group", "take a"},
+        {"a b c d", "a(leaving) b c d(learner,deleted)", "group", "wait deleted 7 d"},
+        {"a(disk) b c d", "a(leaving) b c d(learner)", "group", "take a"},
+        {"a b c d(absent)", "a(learner,leaving) b c d(learner)", "group", "wait not_connected 7 d"},
+        {"a b c(absent) d", "a(leaving) b c d(learner)", "group", "wait not_connected 7 c"},
+        {"a b c(witness) d(witness,absent)", "a b c(leaving) d(learner)", "group", "take c"},
+        {"a b(ready)", "a(leaving) b(learner)", "group", "wait third_member b"},
+        {"a b(ready)", "a b(learner)", "group", "done"},
+        {"a b c(witness) d(witness) e(witness,ready)", "a b e(learner)", "group", "done"},
+        {"a b(learner,leaving) c(ready)", "a b(leaving) c(learner)", "group",
+         "wait third_member c"},
+        {"a b(learner,leaving) c(witness,ready)", "a b(leaving) c(learner)", "group", "take b"},
+        {"a b(learner,leaving) c(ready)", "a b(learner) c(learner)", "group", "release b"},
+        {"a(fragile) b c", "a b(leaving) c", "group", "wait repairing a"},
+        {"a(fragile,lost_promise) b c", "a b(leaving) c", "group", "wait disk a"},
+        {"a b c", "a(leaving) b(lagging)", "group", "wait catching_up 7 b"},
+        {"a b c d(learner,leaving)", "a(leaving) d", "group", "take d"},
+        {"a b(learner,leaving) c d(absent)", "a(leaving) b(leaving) d(learner)", "group",
+         "wait not_connected 7 d"},
+        {"a b c(leaving) C(learner,lagging)", NULL, "c", "wait catching_up C"},
+        {"a b c(leaving) d(learner,lagging)", NULL, "cluster", "take c"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -294,28 +373,30 @@ static void a_change_ends_when_the_voters_have_stored_it(void **state)
 {
     (void)state;
     static const struct row rows[] = {
-        {"a b c", "us: al- b c", "group", "wait under_way 7"},
-        {"a b c", "u: al- b c", "group", "release a"},
-        {"a b c", "us: b c", "group", "wait under_way 7"},
-        {"a b c", "u: b c", "group", "confirm"},
-        {"a! b cw", "us: a b c", "group", "wait not_connected 7 a"},
-        {"a b c", "u: a b c^", "group", "configure"},
-        {"a b c", "uc: a b c^", "group", "wait under_way 7"},
-        {"a b c!", "u: a b c^", "group", "undo"},
-        {"a b cl-", "*s: ", "cluster", "wait under_way 7"},
-        {"a b cl-", "*: ", "cluster", "release c"},
-        {"al-% b", NULL, "cluster", "release a"},
-        {"a b cl-", ": a b cl", "cluster", "wait under_way 7"},
-        {"a b c-", "us: a cl", "cluster", "wait under_way 7"},
-        {"a! b cw dl-", "*s: ", "cluster", "wait not_connected a"},
-        {"a b cl-! Cl<", "*s: ", "c", "release c"},
-        {"a b+", "*s: ", "cluster", "wait under_way 7"},
-        {"a b+", "*: ", "cluster", "confirm b"},
-        {"a b c+m", "*: ", "cluster", "wait under_way"},
-        {"a b cl-n", "*s: ", "cluster", "release c"},
-        {"a/ b cl-", NULL, "cluster", "wait closed 7 a"},
-        {"ao b cl-#", NULL, "cluster", "release c"},
-        {"ao1 b cl-#", NULL, "cluster", "wait under_way"},
+        {"a b c", "[unfollowed,unstored] a(learner,leaving) b c", "group", "wait under_way 7"},
+        {"a b c", "[unfollowed] a(learner,leaving) b c", "group", "release a"},
+        {"a b c", "[unfollowed,unstored] b c", "group", "wait under_way 7"},
+        {"a b c", "[unfollowed] b c", "group", "confirm"},
+        {"a(absent) b c(witness)", "[unfollowed,unstored] a b c", "group",
+         "wait not_connected 7 a"},
+        {"a b c", "[unfollowed] a b c(differs)", "group", "configure"},
+        {"a b c", "[unfollowed,changing] a b c(differs)", "group", "wait under_way 7"},
+        {"a b c(absent)", "[unfollowed] a b c(differs)", "group", "undo"},
+        {"a b c(learner,leaving)", "[on_all,unstored]", "cluster", "wait under_way 7"},
+        {"a b c(learner,leaving)", "[on_all]", "cluster", "release c"},
+        {"a(learner,leaving,damaged) b", NULL, "cluster", "release a"},
+        {"a b c(learner,leaving)", "a b c(learner)", "cluster", "wait under_way 7"},
+        {"a b c(leaving)", "[unfollowed,unstored] a c(learner)", "cluster", "wait under_way 7"},
+        {"a(absent) b c(witness) d(learner,leaving)", "[on_all,unstored]", "cluster",
+         "wait not_connected a"},
+        {"a b c(learner,leaving,absent) C(learner,lagging)", "[on_all,unstored]", "c", "release c"},
+        {"a b(wanted)", "[on_all,unstored]", "cluster", "wait under_way 7"},
+        {"a b(wanted)", "[on_all]", "cluster", "confirm b"},
+        {"a b c(wanted,unmoved)", "[on_all]", "cluster", "wait under_way"},
+        {"a b c(learner,leaving,never_voted)", "[on_all,unstored]", "cluster", "release c"},
+        {"a(closed) b c(learner,leaving)", NULL, "cluster", "wait closed 7 a"},
+        {"a(self) b c(learner,leaving,disk)", NULL, "cluster", "release c"},
+        {"a(self,level_1) b c(learner,leaving,disk)", NULL, "cluster", "wait under_way"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -324,21 +405,26 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
 {
     (void)state;
     static const struct row rows[] = {
-        {"a b c", ": b c%", "group", "wait no_quorum 7 c"},
-        {"a b c dr", ": b c%", "cluster", "give d"},
-        {"a b c dr", "*: b% c%", "cluster", "give d"},
-        {"a b c d", "*: d^_", "group", "enrol"},
-        {"a b c-! Cr", ": b c", "cluster", "take c"},
-        {"a b c-! Cl-", ": b c", "cluster", "take c"},
-        {"a b cl-! C", ": b c", "cluster", "wait no_quorum 7 c"},
-        {"a b c-!", ": b c", "cluster", "wait no_quorum 7 c"},
-        {"a b c-!", ": a b c", "cluster", "take c"},
-        {"a b- c dw e!", ": a b- d el", "cluster", "wait not_connected 7 e"},
-        {"a b c dw-", ": a b d", "cluster", "take d"},
-        {"a b c- dl- el-", ": a cl- d- e-", "c", "take c"},
-        {"a b-$ cw dr", ": b- c dl", "cluster", "wait last_voter 7 b"},
-        {"a b-$ cw dr", ": al b- c dl", "group", "give a"},
-        {"a b-$ cw dr", ": a b- c dl", "cluster", "take b"},
+        {"a b c", "b c(damaged)", "group", "wait no_quorum 7 c"},
+        {"a b c d(ready)", "b c(damaged)", "cluster", "give d"},
+        {"a b c d(ready)", "[on_all] b(damaged) c(damaged)", "cluster", "give d"},
+        {"a b c d", "[on_all] d(differs,unnamed)", "group", "enrol"},
+        {"a b c(leaving,absent) C(ready)", "b c", "cluster", "take c"},
+        {"a b c(leaving,absent) C(learner,leaving)", "b c", "cluster", "take c"},
+        {"a b c(learner,leaving,absent) C", "b c", "cluster", "wait no_quorum 7 c"},
+        {"a b c(leaving,absent)", "b c", "cluster", "wait no_quorum 7 c"},
+        {"a b c(leaving,absent)", "a b c", "cluster", "take c"},
+        {"a b(leaving) c d(witness) e(absent)", "a b(leaving) d e(learner)", "cluster",
+         "wait not_connected 7 e"},
+        {"a b c d(witness,leaving)", "a b d", "cluster", "take d"},
+        {"a b c(leaving) d(learner,leaving) e(learner,leaving)",
+         "a c(learner,leaving) d(leaving) e(leaving)", "c", "take c"},
+        {"a b(leaving,lost_other_promise) c(witness) d(ready)", "b(leaving) c d(learner)",
+         "cluster", "wait last_voter 7 b"},
+        {"a b(leaving,lost_other_promise) c(witness) d(ready)",
+         "a(learner) b(leaving) c d(learner)", "group", "give a"},
+        {"a b(leaving,lost_other_promise) c(witness) d(ready)", "a b(leaving) c d(learner)",
+         "cluster", "take b"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -348,16 +434,23 @@ static void G11_a_lost_group_on_all_members_keeps_a_leader(void **state)
 {
     (void)state;
     static const struct row rows[] = {
-        {"a b- cl-!", "*: a% c^", "b", "wait no_quorum 7 c"},
-        {"a b- cl-!", "*: a# c^", "b", "wait no_quorum 7 c"},
-        {"a b- cl-!", "*: a% b/ c^", "b", "wait no_quorum 7 c"},
-        {"a! b- cl-! d e", "*: c^ d^ e^", "b", "wait no_quorum 7 a"},
-        {"a b-! cl-! d", "*: a% c^ d^", "b", "wait no_quorum 7 b"},
-        {"a b-! cl-! d", "*: c^ d^", "b", "take b"},
-        {"a b- cl-!", "*: b% c^", "b", "take b"},
-        {"a b- cl-!", "*: a% b% c^", "b", "take b"},
-        {"a b c-!", "*: a%", "c", "take c"},
-        {"a b c-!", "*: a% b%", "c", "take c"},
+        {"a b(leaving) c(learner,leaving,absent)", "[on_all] a(damaged) c(differs)", "b",
+         "wait no_quorum 7 c"},
+        {"a b(leaving) c(learner,leaving,absent)", "[on_all] a(disk) c(differs)", "b",
+         "wait no_quorum 7 c"},
+        {"a b(leaving) c(learner,leaving,absent)", "[on_all] a(damaged) b(closed) c(differs)", "b",
+         "wait no_quorum 7 c"},
+        {"a(absent) b(leaving) c(learner,leaving,absent) d e",
+         "[on_all] c(differs) d(differs) e(differs)", "b", "wait no_quorum 7 a"},
+        {"a b(leaving,absent) c(learner,leaving,absent) d",
+         "[on_all] a(damaged) c(differs) d(differs)", "b", "wait no_quorum 7 b"},
+        {"a b(leaving,absent) c(learner,leaving,absent) d", "[on_all] c(differs) d(differs)", "b",
+         "take b"},
+        {"a b(leaving) c(learner,leaving,absent)", "[on_all] b(damaged) c(differs)", "b", "take b"},
+        {"a b(leaving) c(learner,leaving,absent)", "[on_all] a(damaged) b(damaged) c(differs)", "b",
+         "take b"},
+        {"a b c(leaving,absent)", "[on_all] a(damaged)", "c", "take c"},
+        {"a b c(leaving,absent)", "[on_all] a(damaged) b(damaged)", "c", "take c"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -368,7 +461,7 @@ static void G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added(voi
     static const enum tn__calling callings[] = {TN_CALLING_OWN, TN_CALLING_LEARNER,
                                                 TN_CALLING_VOTER};
     for (size_t i = 0; i < COUNT(callings); i++) {
-        struct tn__seen *seen = see(&(struct row){.cluster = "a bl"});
+        struct tn__seen *seen = see(&(struct row){.cluster = "a b(learner)"});
         struct tn__roster next = scene.roster;
         seen->calling = callings[i];
         tn__plan_apply_to_roster(seen, tn__plan_next(seen, &seen->cluster, TN_ALL_MEMBERS), &next);
@@ -381,18 +474,20 @@ static void G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added(voi
 static void G9_a_step_that_is_taken_back_restores_the_voters_of_the_log(void **state)
 {
     (void)state;
-    const struct tn__seen *seen = see(&(struct row){.cluster = "a b c!", .group = "u: a b c^"});
+    const struct tn__seen *seen =
+        see(&(struct row){.cluster = "a b c(absent)", .group = "[unfollowed] a b c(differs)"});
     const struct tn__step step = tn__plan_next(seen, seen->groups, TN_ALL_MEMBERS);
     const struct tn__placement next = tn__plan_apply_to_placement(seen->groups, step);
-    assert_int_equal(next.voters, marked("a b", ""));
-    assert_int_equal(next.members, marked("a b c", ""));
+    assert_int_equal(next.voters, listed("a b"));
+    assert_int_equal(next.members, listed("a b c"));
 }
 
 /* ---- Orders ---------------------------------------------------------------------------------- */
 
 /* "remove c", "strict c" (etcd's removal), "promote c", "cancel c", "join c", "witness c";
  * "group +d -a", "group cancel", "group dissolve". */
-static int give_order(struct tn__seen *seen, const char *order, struct tn__order_plan *plan)
+static struct tn__order_verdict give_order(struct tn__seen *seen, const char *order,
+                                           struct tn__proposal *proposal)
 {
     const char name[] = {order[strlen(order) - 1], '\0'};
     if (order[0] == 'j' || order[0] == 'w') {
@@ -400,7 +495,7 @@ static int give_order(struct tn__seen *seen, const char *order, struct tn__order
                                               .address = name,
                                               .disk_id = (uint8_t[16]){1},
                                               .is_witness = order[0] == 'w'};
-        return tn__plan_admission(seen, &newcomer, false, plan);
+        return tn__plan_admission(seen, &newcomer, false, proposal);
     }
     if (order[0] == 'g') {
         char added[2] = "";
@@ -412,7 +507,7 @@ static int give_order(struct tn__seen *seen, const char *order, struct tn__order
                                                                        : TN_ORDER_CHANGE_GROUP,
                                              .added = added,
                                              .removed = strchr(order, '-') != NULL ? name : NULL};
-        return tn__plan_group_order(seen, seen->groups, true, &of_group, plan);
+        return tn__plan_group_order(seen, seen->groups, true, &of_group, proposal);
     }
     struct tn__member_change change = {
         .order = {.kind = order[0] == 'c'   ? TN_ORDER_CANCEL
@@ -420,24 +515,27 @@ static int give_order(struct tn__seen *seen, const char *order, struct tn__order
                                             : TN_ORDER_REMOVE,
                   .member = (tn_node_id)(__builtin_ctz(member_of(name[0])) + 1)},
         .is_strict = order[0] == 's' || order[0] == 'p'};
-    return tn__plan_member_order(seen, &change, plan);
+    return tn__plan_member_order(seen, &change, proposal);
 }
 
 /* An accepted order is shown as the members that are then leaving. */
 static void tell_order(struct tn__seen *seen, const char *order, struct tn__text *text)
 {
-    static struct tn__order_plan plan;
-    int result = give_order(seen, order, &plan);
-    if (plan.proposes == TN_PROPOSE_NOTHING) {
+    static struct tn__proposal proposal;
+    const struct tn__order_verdict verdict = give_order(seen, order, &proposal);
+    assert_int_equal(verdict.error != TN_OK, verdict.kind == TN_PLAN_REFUSED);
+    if (!tn__order_proposes(verdict)) {
         tn__text_add(text, "%s",
-                     result == TN_OK ? "OK" : tn_err_name(result) + strlen("TN_ERROR_"));
-        add_obstacle(text, plan.why);
+                     verdict.kind == TN_PLAN_DONE ? "OK"
+                     : verdict.kind == TN_PLAN_WAIT
+                         ? "wait"
+                         : tn_err_name(verdict.error) + strlen("TN_ERROR_"));
+        add_obstacle(text, verdict.why);
         return;
     }
-    assert_int_equal(result, TN_ERROR_BUSY);
     tn__text_add(text, "leaving:");
-    add_members(text,
-                plan.proposes == TN_PROPOSE_ROSTER ? plan.roster.leaving : plan.placement.leaving);
+    add_members(text, verdict.kind == TN_PLAN_PROPOSE_ROSTER ? proposal.roster.leaving
+                                                             : proposal.placement.leaving);
 }
 
 static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
@@ -445,60 +543,68 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
     (void)state;
     static const struct row rows[] = {
         {"a", NULL, "remove a", "LAST_VOTER last_voter a"},
-        {"a br", NULL, "remove a", "LAST_VOTER last_voter a"},
-        {"a- b! c- dr", NULL, "remove b", "leaving: a b c"},
-        {"a b c!", NULL, "remove b", "NO_QUORUM not_connected c"},
-        {"a b c#", NULL, "remove b", "NO_QUORUM disk c"},
-        {"a b c|", NULL, "remove b", "NO_QUORUM isolated c"},
-        {"a b c~?", NULL, "remove b", "leaving: b"},
-        {"a b c#", NULL, "remove c", "leaving: c"},
-        {"a b c-!", NULL, "remove b", "leaving: b c"},
-        {"a b c-", NULL, "remove c", "BUSY under_way"},
-        {"a b! c! dl", NULL, "remove d", "NO_QUORUM no_quorum b"},
-        {"a b c!", NULL, "join d", "leaving:"},
-        {"a b cw dw", NULL, "remove a", "LAST_VOTER witness_majority a"},
-        {"a b cw dw", NULL, "remove c", "leaving: c"},
-        {"a b cw dw", NULL, "witness e", "LAST_VOTER"},
-        {"a-! b cw dw Al", NULL, "remove A", "LAST_VOTER witness_majority a"},
-        {"a b c", ": a", "remove a", "ONLY_COPY last_voter 7 a"},
-        {"a b c!", ": a- cl", "remove c", "ONLY_COPY last_voter 7 a"},
-        {"a b c d!", ": a b c- dl", "remove d", "CONFLICT not_connected 7 d"},
-        {"a b c d#", ": a b c- dl", "remove d", "CONFLICT disk 7 d"},
-        {"a b c dl!", ": a b c- dl", "cancel d", "CONFLICT not_connected 7 d"},
-        {"a b c d!", ": a b c dl", "remove d", "leaving: d"},
-        {"a b c d!", ": a b c- dl-", "remove d", "leaving: d"},
-        {"a b c d!", ": a% b% c- dl", "remove d", "leaving: d"},
-        {"a b c!", ": b c", "remove c", "NO_QUORUM no_quorum 7 c"},
-        {"a b cl-!", "*: a% c^", "remove b", "NO_QUORUM no_quorum 7 c"},
-        {"a b c!", ": b c", "join c", "leaving: c"},
-        {"a b c!", ": c", "join c", "ONLY_COPY only_copy 7 c"},
-        {"a b c-!", ": c al", "join c", "ONLY_COPY only_copy 7 c"},
-        {"a! b cw", "*: a=", "remove a", "ONLY_COPY only_copy 7 a"},
-        {"a b! cw", "*: b= c?", "join b", "BUSY unconfirmed 7 c"},
-        {"a b! cw", ": a bl= c?", "join b", "leaving: b"},
-        {"a b! cw", ": a% bl= c?", "join b", "BUSY unconfirmed 7 c"},
-        {"a b c! d e", ": a b c", "remove b", "NO_QUORUM not_connected 7 c"},
-        {"a b c dw ew", ": a b d e", "remove a", "ONLY_COPY witness_majority 7 a"},
-        {"a b$ cw dr", ": b c dl", "remove b", "ONLY_COPY last_voter 7 b"},
-        {"a b! c! dw ew fr", "u: a b d e fl", "remove b", "ONLY_COPY witness_majority 7 b"},
-        {"a b c dw", ": a d", "group -a", "ONLY_COPY last_voter 7 a"},
-        {"a b c dw", ": a d", "group +b -a", "leaving: a"},
-        {"a b cw dw", ": a b c d", "group -a", "LAST_VOTER witness_majority 7 a"},
-        {"a b cw dw", ": a c", "group +d", "LAST_VOTER witness_majority 7 d"},
-        {"a b c! d", ": a b c", "group -a", "NO_QUORUM not_connected 7 c"},
-        {"a b c! d", ": a b c", "group +d -a", "leaving: a"},
-        {"a b! c", ": a b", "group +c -b", "leaving: b"}, /* it waits for the quorum */
-        {"a b c-! Cl", ": a b c", "group -c", "CONFLICT replaced 7 C"},
-        {"a b c-! Cl!", ": a b c", "group -c", "leaving: c C"},
-        {"a b c", "*: ", "group -a", "leaving: a"},
-        {"a bl", ": a", "group +b -a", "leaving: a"},
-        {"a b c", ": a b", "group +b -c", "OK"},
-        {"a b c", "u: a b", "group +b -c", "BUSY under_way 7"},
-        {"a b c", ": b c", "group dissolve", "HELD has_leader 7"},
-        {"a b c!", ": b c", "group dissolve", "leaving:"},
-        {"a b! c!", ": b c", "group dissolve", "NO_QUORUM no_quorum b"},
-        {"a b c", ": a b cl-x", "group +c", "CONFLICT deleted 7 c"},
-        {"a/ b!= cw", NULL, "remove b", "ONLY_COPY closed 7 a"},
+        {"a b(ready)", NULL, "remove a", "LAST_VOTER last_voter a"},
+        {"a(leaving) b(absent) c(leaving) d(ready)", NULL, "remove b", "leaving: a b c"},
+        {"a b c(absent)", NULL, "remove b", "NO_QUORUM not_connected c"},
+        {"a b c(disk)", NULL, "remove b", "NO_QUORUM disk c"},
+        {"a b c(isolated)", NULL, "remove b", "NO_QUORUM isolated c"},
+        {"a b c(restarting,unconfirmed)", NULL, "remove b", "leaving: b"},
+        {"a b c(disk)", NULL, "remove c", "leaving: c"},
+        {"a b c(leaving,absent)", NULL, "remove b", "leaving: b c"},
+        {"a b c(leaving)", NULL, "remove c", "wait under_way"},
+        {"a b(absent) c(absent) d(learner)", NULL, "remove d", "NO_QUORUM no_quorum b"},
+        {"a b c(absent)", NULL, "join d", "leaving:"},
+        {"a b c(witness) d(witness)", NULL, "remove a", "LAST_VOTER witness_majority a"},
+        {"a b c(witness) d(witness)", NULL, "remove c", "leaving: c"},
+        {"a b c(witness) d(witness)", NULL, "witness e", "LAST_VOTER"},
+        {"a(leaving,absent) b c(witness) d(witness) A(learner)", NULL, "remove A",
+         "LAST_VOTER witness_majority a"},
+        {"a b c", "a", "remove a", "ONLY_COPY last_voter 7 a"},
+        {"a b c(absent)", "a(leaving) c(learner)", "remove c", "ONLY_COPY last_voter 7 a"},
+        {"a b c d(absent)", "a b c(leaving) d(learner)", "remove d", "CONFLICT not_connected 7 d"},
+        {"a b c d(disk)", "a b c(leaving) d(learner)", "remove d", "CONFLICT disk 7 d"},
+        {"a b c d(learner,absent)", "a b c(leaving) d(learner)", "cancel d",
+         "CONFLICT not_connected 7 d"},
+        {"a b c d(absent)", "a b c d(learner)", "remove d", "leaving: d"},
+        {"a b c d(absent)", "a b c(leaving) d(learner,leaving)", "remove d", "leaving: d"},
+        {"a b c d(absent)", "a(damaged) b(damaged) c(leaving) d(learner)", "remove d",
+         "leaving: d"},
+        {"a b c(absent)", "b c", "remove c", "NO_QUORUM no_quorum 7 c"},
+        {"a b c(learner,leaving,absent)", "[on_all] a(damaged) c(differs)", "remove b",
+         "NO_QUORUM no_quorum 7 c"},
+        {"a b c(absent)", "b c", "join c", "leaving: c"},
+        {"a b c(absent)", "c", "join c", "ONLY_COPY only_copy 7 c"},
+        {"a b c(leaving,absent)", "c a(learner)", "join c", "ONLY_COPY only_copy 7 c"},
+        {"a(absent) b c(witness)", "[on_all] a(only_copy)", "remove a", "ONLY_COPY only_copy 7 a"},
+        {"a b(absent) c(witness)", "[on_all] b(only_copy) c(unconfirmed)", "join b",
+         "wait unconfirmed 7 c"},
+        {"a b(absent) c(witness)", "a b(learner,only_copy) c(unconfirmed)", "join b", "leaving: b"},
+        {"a b(absent) c(witness)", "a(damaged) b(learner,only_copy) c(unconfirmed)", "join b",
+         "wait unconfirmed 7 c"},
+        {"a b c(absent) d e", "a b c", "remove b", "NO_QUORUM not_connected 7 c"},
+        {"a b c d(witness) e(witness)", "a b d e", "remove a", "ONLY_COPY witness_majority 7 a"},
+        {"a b(lost_other_promise) c(witness) d(ready)", "b c d(learner)", "remove b",
+         "ONLY_COPY last_voter 7 b"},
+        {"a b(absent) c(absent) d(witness) e(witness) f(ready)", "[unfollowed] a b d e f(learner)",
+         "remove b", "ONLY_COPY witness_majority 7 b"},
+        {"a b c d(witness)", "a d", "group -a", "ONLY_COPY last_voter 7 a"},
+        {"a b c d(witness)", "a d", "group +b -a", "leaving: a"},
+        {"a b c(witness) d(witness)", "a b c d", "group -a", "LAST_VOTER witness_majority 7 a"},
+        {"a b c(witness) d(witness)", "a c", "group +d", "LAST_VOTER witness_majority 7 d"},
+        {"a b c(absent) d", "a b c", "group -a", "NO_QUORUM not_connected 7 c"},
+        {"a b c(absent) d", "a b c", "group +d -a", "leaving: a"},
+        {"a b(absent) c", "a b", "group +c -b", "leaving: b"}, /* it waits for the quorum */
+        {"a b c(leaving,absent) C(learner)", "a b c", "group -c", "CONFLICT replaced 7 C"},
+        {"a b c(leaving,absent) C(learner,absent)", "a b c", "group -c", "leaving: c C"},
+        {"a b c", "[on_all]", "group -a", "leaving: a"},
+        {"a b(learner)", "a", "group +b -a", "leaving: a"},
+        {"a b c", "a b", "group +b -c", "OK"},
+        {"a b c", "[unfollowed] a b", "group +b -c", "wait under_way 7"},
+        {"a b c", "b c", "group dissolve", "HELD has_leader 7"},
+        {"a b c(absent)", "b c", "group dissolve", "leaving:"},
+        {"a b(absent) c(absent)", "b c", "group dissolve", "NO_QUORUM no_quorum b"},
+        {"a b c", "a b c(learner,leaving,deleted)", "group +c", "CONFLICT deleted 7 c"},
+        {"a(closed) b(absent,only_copy) c(witness)", NULL, "remove b", "ONLY_COPY closed 7 a"},
     };
     check_rows(rows, COUNT(rows), tell_order);
 }
@@ -509,12 +615,17 @@ static void Z6_a_failed_new_voter_blocks_no_order_that_its_removal_needs(void **
 {
     (void)state;
     static const struct row rows[] = {
-        {"a-! b cw dw A!", "*: A^", "remove A", "LAST_VOTER witness_majority A"},
-        {"a-! b cw dw A!", "*: A^", "remove c", "leaving: a c"},
-        {"a-! b cw dw A#", "*: A^", "remove c", "leaving: a c"},
-        {"a-! b cw- dw A!", "*: A^", "remove A", "leaving: a c A"},
-        {"a-! b cw- dw A!", "*: A^", "remove d", "NO_QUORUM not_connected A"},
-        {"a b cw d!", "*: d^", "strict c", "HELD not_connected d"},
+        {"a(leaving,absent) b c(witness) d(witness) A(absent)", "[on_all] A(differs)", "remove A",
+         "LAST_VOTER witness_majority A"},
+        {"a(leaving,absent) b c(witness) d(witness) A(absent)", "[on_all] A(differs)", "remove c",
+         "leaving: a c"},
+        {"a(leaving,absent) b c(witness) d(witness) A(disk)", "[on_all] A(differs)", "remove c",
+         "leaving: a c"},
+        {"a(leaving,absent) b c(witness,leaving) d(witness) A(absent)", "[on_all] A(differs)",
+         "remove A", "leaving: a c A"},
+        {"a(leaving,absent) b c(witness,leaving) d(witness) A(absent)", "[on_all] A(differs)",
+         "remove d", "NO_QUORUM not_connected A"},
+        {"a b c(witness) d(absent)", "[on_all] d(differs)", "strict c", "HELD not_connected d"},
     };
     check_rows(rows, COUNT(rows), tell_order);
 }
@@ -523,18 +634,19 @@ static void Z6_a_failed_new_voter_blocks_no_order_that_its_removal_needs(void **
 static void Z1_a_removal_is_checked_in_each_group(void **state)
 {
     (void)state;
-    static const char *const groups[] = {": a b cl", ": a b dl"};
-    static struct tn__order_plan plan;
+    static const char *const groups[] = {"a b c(learner)", "a b d(learner)"};
+    static struct tn__proposal proposal;
     for (uint32_t first = 0; first < 2; first++) {
-        struct tn__seen *seen =
-            see(&(struct row){.cluster = "a b cr! dl!", .group = groups[1 - first]});
+        struct tn__seen *seen = see(&(struct row){
+            .cluster = "a b c(ready,absent) d(learner,absent)", .group = groups[1 - first]});
         scene.groups[1] = scene.groups[0];
         scene.groups[1].placement.key = GROUP + 1;
         read_group(groups[first]);
         seen->groups_count = 2;
-        assert_int_equal(give_order(seen, "remove b", &plan), TN_ERROR_NO_QUORUM);
-        assert_int_equal(plan.why.kind, TN_OBSTACLE_NOT_CONNECTED);
-        assert_int_equal(plan.why.group, GROUP + 1 - first);
+        const struct tn__order_verdict verdict = give_order(seen, "remove b", &proposal);
+        assert_int_equal(verdict.error, TN_ERROR_NO_QUORUM);
+        assert_int_equal(verdict.why.kind, TN_OBSTACLE_NOT_CONNECTED);
+        assert_int_equal(verdict.why.group, GROUP + 1 - first);
     }
 }
 
@@ -543,19 +655,19 @@ static void G6_a_strict_order_is_accepted_only_if_it_is_the_next_change(void **s
     (void)state;
     static const struct row rows[] = {
         {"a b c", NULL, "strict b", "leaving: b"},
-        {"a b c dr", NULL, "strict b", "HELD under_way"},
-        {"a b c dr", NULL, "strict d", "leaving: d"},
-        {"a b c d", "*: d^", "strict b", "HELD under_way 7"},
-        {"a b c dw", ": a b d", "strict b", "leaving: b"},
-        {"a bh", NULL, "promote b", "leaving:"},
-        {"a bl", NULL, "promote b", "HELD catching_up b"},
-        {"a b c! dh", NULL, "promote d", "HELD not_connected c"},
-        {"a b+", NULL, "promote b", "BUSY under_way"},
-        {"a b", "*: b^", "promote b", "BUSY under_way 7"},
-        {"a@ b", NULL, "promote b", "BUSY reading"},
-        {"a@ b! c!", NULL, "remove b", "BUSY no_quorum b"},
-        {"a b", "*: ", "promote b", "OK"},
-        {"a b-", NULL, "promote b", "NOT_FOUND"},
+        {"a b c d(ready)", NULL, "strict b", "HELD under_way"},
+        {"a b c d(ready)", NULL, "strict d", "leaving: d"},
+        {"a b c d", "[on_all] d(differs)", "strict b", "HELD under_way 7"},
+        {"a b c d(witness)", "a b d", "strict b", "leaving: b"},
+        {"a b(held)", NULL, "promote b", "leaving:"},
+        {"a b(learner)", NULL, "promote b", "HELD catching_up b"},
+        {"a b c(absent) d(held)", NULL, "promote d", "HELD not_connected c"},
+        {"a b(wanted)", NULL, "promote b", "wait under_way"},
+        {"a b", "[on_all] b(differs)", "promote b", "wait under_way 7"},
+        {"a(reading) b", NULL, "promote b", "wait reading"},
+        {"a(reading) b(absent) c(absent)", NULL, "remove b", "wait no_quorum b"},
+        {"a b", "[on_all]", "promote b", "OK"},
+        {"a b(leaving)", NULL, "promote b", "NOT_FOUND"},
     };
     check_rows(rows, COUNT(rows), tell_order);
 }
@@ -564,23 +676,26 @@ static void Z4_a_change_can_be_cancelled_until_the_vote_is_lost(void **state)
 {
     (void)state;
     static const struct row rows[] = {
-        {"a b- c!", NULL, "cancel b", "leaving:"},
-        {"a3 b- c!", NULL, "cancel b", "VERSION"},
-        {"a bl- c", NULL, "cancel b", "CONFLICT too_late b"},
-        {"a b c! dr", NULL, "cancel d", "leaving: d"},
+        {"a b(leaving) c(absent)", NULL, "cancel b", "leaving:"},
+        {"a(level_3) b(leaving) c(absent)", NULL, "cancel b", "VERSION"},
+        {"a b(learner,leaving) c", NULL, "cancel b", "CONFLICT too_late b"},
+        {"a b c(absent) d(ready)", NULL, "cancel d", "leaving: d"},
         {"a b c", NULL, "cancel b", "CONFLICT nothing_pending b"},
-        {"a b c-! Cl", NULL, "cancel C", "CONFLICT replaced C"},
-        {"a b cl-! C", NULL, "cancel C", "CONFLICT replaced C"},
-        {"a b c-! Cl", NULL, "cancel c", "CONFLICT replaced c"},
-        {"a- b cw- dw", NULL, "cancel c", "LAST_VOTER witness_majority a"},
-        {"a b c d!", ": a- b c dl", "group cancel", "leaving: d"},
-        {"a b c d!", ": al- b c dl", "group cancel", "CONFLICT too_late 7 a"},
-        {"a- b c", ": a b c", "group cancel", "CONFLICT leaves_cluster 7 a"},
-        {"a- b# c", ": a bl", "group cancel", "CONFLICT leaves_cluster 7 a"},
-        {"a- b# c dw e", ": a bl dw", "group cancel", "CONFLICT leaves_cluster 7 a"},
-        {"a- b# c", ": a bl c", "group cancel", "leaving: a b"},
-        {"a b c", ": a b c", "group cancel", "CONFLICT nothing_pending 7"},
-        {"a b c", ": a b c-x", "group cancel", "CONFLICT deleted 7 c"},
+        {"a b c(leaving,absent) C(learner)", NULL, "cancel C", "CONFLICT replaced C"},
+        {"a b c(learner,leaving,absent) C", NULL, "cancel C", "CONFLICT replaced C"},
+        {"a b c(leaving,absent) C(learner)", NULL, "cancel c", "CONFLICT replaced c"},
+        {"a(leaving) b c(witness,leaving) d(witness)", NULL, "cancel c",
+         "LAST_VOTER witness_majority a"},
+        {"a b c d(absent)", "a(leaving) b c d(learner)", "group cancel", "leaving: d"},
+        {"a b c d(absent)", "a(learner,leaving) b c d(learner)", "group cancel",
+         "CONFLICT too_late 7 a"},
+        {"a(leaving) b c", "a b c", "group cancel", "CONFLICT leaves_cluster 7 a"},
+        {"a(leaving) b(disk) c", "a b(learner)", "group cancel", "CONFLICT leaves_cluster 7 a"},
+        {"a(leaving) b(disk) c d(witness) e", "a b(learner) d(witness)", "group cancel",
+         "CONFLICT leaves_cluster 7 a"},
+        {"a(leaving) b(disk) c", "a b(learner) c", "group cancel", "leaving: a b"},
+        {"a b c", "a b c", "group cancel", "CONFLICT nothing_pending 7"},
+        {"a b c", "a b c(leaving,deleted)", "group cancel", "CONFLICT deleted 7 c"},
     };
     check_rows(rows, COUNT(rows), tell_order);
 }
@@ -588,64 +703,68 @@ static void Z4_a_change_can_be_cancelled_until_the_vote_is_lost(void **state)
 static void Z4_a_cancelled_removal_fails_and_the_member_stays_in_its_groups(void **state)
 {
     (void)state;
-    static struct tn__order_plan plan;
+    static struct tn__proposal proposal;
     struct tn__member_change removal = {.order = {.kind = TN_ORDER_REMOVE, .member = 2}};
     struct tn__member_change cancel = {.order = {.kind = TN_ORDER_CANCEL, .member = 2}};
-    const struct tn__seen *seen = see(&(struct row){.cluster = "a b- c", .group = ": a b- c"});
-    assert_int_equal(tn__plan_member_order(seen, &removal, &plan), TN_ERROR_BUSY);
-    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_ERROR_BUSY);
-    assert_int_equal(plan.proposes, TN_PROPOSE_ROSTER);
+    const struct tn__seen *seen =
+        see(&(struct row){.cluster = "a b(leaving) c", .group = "a b(leaving) c"});
+    assert_int_equal(tn__plan_member_order(seen, &removal, &proposal).kind, TN_PLAN_WAIT);
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &proposal).kind, TN_PLAN_PROPOSE_ROSTER);
 
-    seen = see(&(struct row){.cluster = "a@ b c"});
-    assert_int_equal(tn__plan_member_order(seen, &removal, &plan), TN_ERROR_CONFLICT);
-    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_ERROR_BUSY);
+    seen = see(&(struct row){.cluster = "a(reading) b c"});
+    assert_int_equal(tn__plan_member_order(seen, &removal, &proposal).error, TN_ERROR_CONFLICT);
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &proposal).kind, TN_PLAN_WAIT);
 
-    seen = see(&(struct row){.cluster = "a b c", .group = ": a b- c"});
-    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_ERROR_BUSY);
-    assert_int_equal(plan.proposes, TN_PROPOSE_PLACEMENT);
-    scene.groups[0].placement = plan.placement;
-    assert_int_equal(tn__plan_member_order(seen, &cancel, &plan), TN_OK);
+    seen = see(&(struct row){.cluster = "a b c", .group = "a b(leaving) c"});
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &proposal).kind,
+                     TN_PLAN_PROPOSE_PLACEMENT);
+    scene.groups[0].placement = proposal.placement;
+    assert_int_equal(tn__plan_member_order(seen, &cancel, &proposal).kind, TN_PLAN_DONE);
 }
 
 static void Z4_the_cancellation_of_a_group_succeeds_when_it_is_decided(void **state)
 {
     (void)state;
-    static struct tn__order_plan plan;
+    static struct tn__proposal proposal;
     struct tn__members_order order = {.kind = TN_ORDER_CANCEL_GROUP};
-    const struct tn__seen *seen = see(&(struct row){.cluster = "a b c!", .group = ": a- b cl"});
-    assert_int_equal(tn__plan_group_order(seen, seen->groups, true, &order, &plan), TN_ERROR_BUSY);
+    const struct tn__seen *seen =
+        see(&(struct row){.cluster = "a b c(absent)", .group = "a(leaving) b c(learner)"});
+    assert_int_equal(tn__plan_group_order(seen, seen->groups, true, &order, &proposal).kind,
+                     TN_PLAN_PROPOSE_PLACEMENT);
     order.proposed_in = scene.roster.version;
-    scene.groups[0].placement = plan.placement;
-    assert_int_equal(tn__plan_group_order(seen, seen->groups, true, &order, &plan), TN_OK);
+    scene.groups[0].placement = proposal.placement;
+    assert_int_equal(tn__plan_group_order(seen, seen->groups, true, &order, &proposal).kind,
+                     TN_PLAN_DONE);
 }
 
 static void G1_a_removal_is_not_cancelled_if_an_old_list_would_be_outvoted(void **state)
 {
     (void)state;
-    static struct tn__order_plan plan;
+    static struct tn__proposal proposal;
     const struct tn__listed list = {.count = 2,
                                     .names = {tn__crc32c(0, "a", 1), tn__crc32c(0, "b", 1)}};
     const struct tn__listed lists[TN_MEMBERS_MAX] = {list, list};
-    struct tn__seen *seen = see(&(struct row){.cluster = "a- b c d e"});
+    struct tn__seen *seen = see(&(struct row){.cluster = "a(leaving) b c d e"});
     seen->view.lists = lists;
-    assert_int_equal(give_order(seen, "cancel a", &plan), TN_ERROR_CONFLICT);
-    assert_int_equal(plan.why.kind, TN_OBSTACLE_OLD_LIST);
+    const struct tn__order_verdict verdict = give_order(seen, "cancel a", &proposal);
+    assert_int_equal(verdict.error, TN_ERROR_CONFLICT);
+    assert_int_equal(verdict.why.kind, TN_OBSTACLE_OLD_LIST);
 }
 
 static void an_address_of_an_operator_is_pinned(void **state)
 {
     (void)state;
-    static struct tn__order_plan plan;
+    static struct tn__proposal proposal;
     struct tn__member_change change = {
         .order = {.kind = TN_ORDER_MOVE, .member = 2, .address = "new:1"}, .is_strict = true};
     const struct tn__seen *seen = see(&(struct row){.cluster = "a b c"});
-    assert_int_equal(tn__plan_member_order(seen, &change, &plan), TN_ERROR_BUSY);
-    assert_string_equal(plan.roster.addresses[1], "new:1");
-    assert_int_equal(plan.roster.pinned, 2);
-    scene.roster = plan.roster;
-    assert_int_equal(tn__plan_member_order(seen, &change, &plan), TN_OK);
+    assert_int_equal(tn__plan_member_order(seen, &change, &proposal).kind, TN_PLAN_PROPOSE_ROSTER);
+    assert_string_equal(proposal.roster.addresses[1], "new:1");
+    assert_int_equal(proposal.roster.pinned, 2);
+    scene.roster = proposal.roster;
+    assert_int_equal(tn__plan_member_order(seen, &change, &proposal).kind, TN_PLAN_DONE);
     change.order.address = "";
-    assert_int_equal(tn__plan_member_order(seen, &change, &plan), TN_ERROR_INVALID);
+    assert_int_equal(tn__plan_member_order(seen, &change, &proposal).error, TN_ERROR_INVALID);
 }
 
 /* ---- MAY STOP -------------------------------------------------------------------------------- */
@@ -653,8 +772,9 @@ static void an_address_of_an_operator_is_pinned(void **state)
 static void tell_may_stop(struct tn__seen *seen, const char *proposal, struct tn__text *text)
 {
     seen->may_be_deciding = strcmp(proposal, "undecided") == 0;
+    struct tn__obstacle why[TN_MEMBERS_MAX];
     tn__text_add(text, "yes:");
-    add_members(text, tn__plan_may_stop(seen));
+    add_members(text, tn__plan_may_stop(seen, why));
 }
 
 static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
@@ -662,29 +782,114 @@ static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
     (void)state;
     static const struct row rows[] = {
         {"a b c", NULL, "", "yes: a b c"},
-        {"a@ b c", NULL, "", "yes:"},
-        {"a b c!", NULL, "", "yes: c"},
-        {"a b c~", NULL, "", "yes: c"},
-        {"a b c-", NULL, "", "yes: c"},
-        {"a b! c-", NULL, "", "yes:"}, /* the step may have been proposed before b failed */
-        {"a b c-!", NULL, "", "yes: c"},
-        {"a b c d", ": a b# c-", "", "yes: d"},
-        {"a br", NULL, "", "yes: b"},
-        {"a br+", NULL, "", "yes:"},
-        {"a b c dr!", NULL, "", "yes: a b c d"},
-        {"a b c dr!", NULL, "undecided", "yes: d"},
-        {"a b c! dr", NULL, "undecided", "yes: c"},
-        {"a b c d!", ": a b c dl", "undecided", "yes: d"},
-        {"a b cw", "*s: ", "", "yes:"},
-        {"a b c dl- ef", "*s: ", "", "yes: e"},
-        {"a b c", "*: c%", "", "yes: c"},
-        {"a b c", "*: b/ c/", "", "yes: a b c"},
-        {"a b c d", ": a b", "", "yes: c d"},
-        {"a b c d", "u: a b c", "", "yes: d"},
-        {"a b c d", ": a- b c dl<", "", "yes: a b c d"},
-        {"a b cw", "*: a=", "", "yes: b c"},
+        {"a(reading) b c", NULL, "", "yes:"},
+        {"a b c(absent)", NULL, "", "yes: c"},
+        {"a b c(restarting)", NULL, "", "yes: c"},
+        {"a b c(leaving)", NULL, "", "yes: c"},
+        {"a b(absent) c(leaving)", NULL, "",
+         "yes:"}, /* the step may have been proposed before b failed */
+        {"a b c(leaving,absent)", NULL, "", "yes: c"},
+        {"a b c d", "a b(disk) c(leaving)", "", "yes: d"},
+        {"a b(ready)", NULL, "", "yes: b"},
+        {"a b(ready,wanted)", NULL, "", "yes:"},
+        {"a b c d(ready,absent)", NULL, "", "yes: a b c d"},
+        {"a b c d(ready,absent)", NULL, "undecided", "yes: d"},
+        {"a b c(absent) d(ready)", NULL, "undecided", "yes: c"},
+        {"a b c d(absent)", "a b c d(learner)", "undecided", "yes: d"},
+        {"a b c(witness)", "[on_all,unstored]", "", "yes:"},
+        {"a b c d(learner,leaving) e(follower)", "[on_all,unstored]", "", "yes: e"},
+        {"a b c", "[on_all] c(damaged)", "", "yes: c"},
+        {"a b c", "[on_all] b(closed) c(closed)", "", "yes: a b c"},
+        {"a b c d", "a b", "", "yes: c d"},
+        {"a b c d", "[unfollowed] a b c", "", "yes: d"},
+        {"a b c d", "a(leaving) b c d(learner,lagging)", "", "yes: a b c d"},
+        {"a b c(witness)", "[on_all] a(only_copy)", "", "yes: b c"},
     };
     check_rows(rows, COUNT(rows), tell_may_stop);
+}
+
+static void tell_stop_reason(struct tn__seen *seen, const char *member, struct tn__text *text)
+{
+    struct tn__obstacle why[TN_MEMBERS_MAX];
+    assert_int_equal(tn__plan_may_stop(seen, why) & member_of(member[0]), 0);
+    tn__obstacle_add_reason(text, why[__builtin_ctz(member_of(member[0]))], seen->roster);
+}
+
+static void Z6_may_stop_says_why_it_is_no(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c(absent)", NULL, "a", "c is not connected"},
+        {"a b c(disk)", NULL, "a", "the disk of c is full, hangs or has lost data"},
+        {"a b c(restarting)", NULL, "a", "c started a moment ago, and does not vote yet"},
+        {"a b c(low_space)", NULL, "a", "c has a nearly full disk"},
+        {"a b c(unmoved)", NULL, "a", "leases from before the last change may still run"},
+        {"a b(cut) c(cut)", NULL, "a",
+         "the cluster needs the link between b and c, which is down or loses long packets"},
+        {"a b", NULL, "a", "the cluster has too few voters to go on without a"},
+        {"a b c", "a b", "b", "group 7 has too few voters to go on without b"},
+        {"a b c(leaving)", NULL, "a", "the change of c comes first"},
+        {"a(reading) b c", NULL, "b", "this member has not read the log of members yet"},
+        {"a b c(witness)", "[on_all] a(only_copy)", "a", "a has the only copy of group 7"},
+        {"a b c(witness)", "[on_all,unstored]", "a", "group 7 is applying a step"},
+        {"a b c", "[on_all] c(damaged)", "a", "c repairs its damaged log from the other members"},
+        {"a b c(starting)", "[on_all,store] c(closed)", "a", "the store is not open at c yet"},
+        {"a b c(restarting)", "a b", "a", "group 7 has too few voters to go on without a"},
+    };
+    check_rows(rows, COUNT(rows), tell_stop_reason);
+}
+
+/* ---- The status of a member ------------------------------------------------------------------ */
+
+static void tell_member_status(struct tn__seen *seen, const char *member, struct tn__text *text)
+{
+    seen->cluster.log.leads = false;
+    tn__text_add(text, "shows:");
+    add_obstacle(text, tn__plan_member_status(seen, (uint32_t)__builtin_ctz(member_of(member[0]))));
+}
+
+static void Z4_a_wait_that_a_missing_link_keeps_from_ending_names_it(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b(self) c d(learner)", NULL, "d", "shows: catching_up d"},
+        {"a(cut) b(self) c d(learner,cut)", NULL, "d", "shows: link d a"},
+        {"a(cut,absent) b c d(self,learner,lagging,cut)", NULL, "d", "shows: link d a"},
+        {"a(self,cut) b c d(learner,cut,absent)", NULL, "d", "shows: link d a"},
+        {"a(cut) b(self) c d(ready,cut)", NULL, "d", "shows: link d a"},
+        {"a(cut) b(self) c(cut) d(learner)", NULL, "d", "shows: catching_up d"},
+        {"a(cut) b(self) c d(learner,cut,starting)", NULL, "d", "shows: catching_up d"},
+        {"a b(self) c(witness,cut) d(learner,cut)", NULL, "d", "shows: catching_up d"},
+    };
+    check_rows(rows, COUNT(rows), tell_member_status);
+}
+
+static void Z4_a_held_learner_shows_why_its_promotion_would_be_refused(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c d(held)", NULL, "d", "shows:"},
+        {"a b c(restarting) d(held)", NULL, "d", "shows:"},
+        {"a b c(absent) d(held)", NULL, "d", "shows: not_connected c"},
+        {"a b c d(held)", "[on_all] c(disk)", "d", "shows: disk c"},
+        {"a b c d(absent) e(held)", NULL, "e", "shows:"},
+    };
+    check_rows(rows, COUNT(rows), tell_member_status);
+}
+
+static void Z4_a_member_that_is_starting_needs_no_operator(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a(self) b c d(learner,absent,starting)", NULL, "d", "shows: joining d"},
+        {"a(self) b c d(learner,absent)", NULL, "d", "shows: not_connected d"},
+        {"a(self) b c d(learner,absent,starting,announced)", NULL, "d", "shows: not_connected d"},
+        {"a(self) b c(absent,starting) d(ready)", NULL, "d", "shows: not_connected c"},
+        {"a(self) b c d(learner,starting)", "[on_all] d(closed)", "d", "shows: opening 7 d"},
+        {"a(self) b c d(learner,starting)", "[on_all,store] d(closed)", "d", "shows: opening d"},
+        {"a(self) b c d(learner)", "[on_all] d(closed)", "d", "shows: closed 7 d"},
+    };
+    check_rows(rows, COUNT(rows), tell_member_status);
 }
 
 /* ---- The status of a group. "former": this node still serves a dissolved group of its id. ---- */
@@ -701,16 +906,16 @@ static void Z5_a_group_is_settled_only_if_it_can_commit(void **state)
 {
     (void)state;
     static const struct row rows[] = {
-        {"a b c!", "*: ", "", "settled"},
-        {"a b c!", "*: b%", "", "wait no_quorum 7 c"},
-        {"a b! c!", "*: ", "", "wait no_quorum b"},
-        {"a b c", "*: cx", "", "wait deleted 7 c"},
-        {"a b- c!", "*: ", "", "wait not_connected c"},
-        {"a b c!", ": b c", "", "wait no_quorum 7 c"},
-        {"a b c?", ": a b c", "", "settled"},
-        {"a b c?", ": b c", "", "wait unconfirmed 7 c"},
-        {"ao b c", ": a b", "former", "wait closed 7 a"},
-        {"ao b c", ": b c", "former", "settled"},
+        {"a b c(absent)", "[on_all]", "", "settled"},
+        {"a b c(absent)", "[on_all] b(damaged)", "", "wait no_quorum 7 c"},
+        {"a b(absent) c(absent)", "[on_all]", "", "wait no_quorum b"},
+        {"a b c", "[on_all] c(deleted)", "", "wait deleted 7 c"},
+        {"a b(leaving) c(absent)", "[on_all]", "", "wait not_connected c"},
+        {"a b c(absent)", "b c", "", "wait no_quorum 7 c"},
+        {"a b c(unconfirmed)", "a b c", "", "settled"},
+        {"a b c(unconfirmed)", "b c", "", "wait unconfirmed 7 c"},
+        {"a(self) b c", "a b", "former", "wait closed 7 a"},
+        {"a(self) b c", "b c", "former", "settled"},
     };
     check_rows(rows, COUNT(rows), tell_status);
 }
@@ -723,19 +928,21 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     static const uint32_t keys[] = {TN_NO_GROUP, TN_STORE_GROUP, TN_GROUP_KEY_STEP + 65533};
     char bytes[TN_WHY_BYTES_MAX + 1];
     struct tn__text text;
-    (void)see(&(struct row){.cluster = "a b-"});
+    (void)see(&(struct row){.cluster = "a b(leaving)"});
     memcpy(scene.roster.names[0], "db-eu-1", sizeof("db-eu-1"));
     memcpy(scene.roster.names[1], "db-eu-2", sizeof("db-eu-2"));
     for (uint32_t i = 0; i < (TN_OBSTACLES_END - 1) * COUNT(keys); i++) {
-        const struct tn__obstacle why = {1 + i / COUNT(keys), keys[i % COUNT(keys)], 1, 0};
+        const struct tn__obstacle why = {
+            1 + i / COUNT(keys), keys[i % COUNT(keys)], .member = 1, .other = 2,
+            .trouble = 1 + i / COUNT(keys) == TN_OBSTACLE_UNHEALTHY ? TN_TROUBLE_HALTED : 0};
         tn__text_init(&text, bytes, sizeof(bytes));
         tn__text_add(&text, "group 65533: the change is not complete yet: ");
         tn__obstacle_add(&text, why, &scene.roster);
         assert_false(text.cut);
-        assert_null(strpbrk(bytes, "@&#"));
+        assert_null(strpbrk(bytes, "@&#%!"));
     }
     tn__text_init(&text, bytes, sizeof(bytes));
-    tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1, 0},
+    tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], .member = 1},
                      &scene.roster);
     assert_string_equal(bytes,
                         "group 65533 has no quorum without db-eu-1. Bring that member back "
@@ -750,25 +957,26 @@ static void Z6_a_lost_quorum_names_the_member_and_the_remedy_that_help(void **st
         struct row row;     /* its order: the members that have deleted the group */
         const char *remedy; /* a part of it */
     } rows[] = {
-        {{"a b! cw#", NULL, "", "disk of c is full"}, "see recovery.md"},
-        {{"a b# c!", NULL, "", "disk of b is full"}, "see recovery.md"},
-        {{"a# b! c!", NULL, "", "no quorum without b. Bring"}, "tenure recover"},
-        {{"a b! c|", NULL, "", "no quorum without b. Bring"}, "tenure recover"},
-        {{"a b! c#", ": a b c", "", "disk of c is full"}, "dissolve 7"},
-        {{"aw# b# c! d e", ": a b c", "", "disk of a is full"}, "dissolve 7"},
-        {{"a b! c", ": a b c#", "", "no quorum without b. Bring"}, "dissolve 7"},
-        {{"a bl-! c! d B", ": a b c", "", "no quorum without c. Bring"}, "dissolve 7"},
-        {{"a b c", ": a b#", "b", "without b, which has deleted it. That"}, "dissolve 7"},
-        {{"a b c!", ": a b# c", "b", "no quorum without c. Bring"}, "dissolve 7"},
-        {{"a b# c!", ": a b# c", "b", "no quorum without c. Bring"}, "dissolve 7"},
+        {{"a b(absent) c(witness,disk)", NULL, "", "disk of c is full"}, "see recovery.md"},
+        {{"a b(disk) c(absent)", NULL, "", "disk of b is full"}, "see recovery.md"},
+        {{"a(disk) b(absent) c(absent)", NULL, "", "no quorum without b. Bring"}, "tenure recover"},
+        {{"a b(absent) c(isolated)", NULL, "", "no quorum without b. Bring"}, "tenure recover"},
+        {{"a b(absent) c(disk)", "a b c", "", "disk of c is full"}, "dissolve 7"},
+        {{"a(witness,disk) b(disk) c(absent) d e", "a b c", "", "disk of a is full"}, "dissolve 7"},
+        {{"a b(absent) c", "a b c(disk)", "", "no quorum without b. Bring"}, "dissolve 7"},
+        {{"a b(learner,leaving,absent) c(absent) d B", "a b c", "", "no quorum without c. Bring"},
+         "dissolve 7"},
+        {{"a b c", "a b(disk)", "b", "without b, which has deleted it. That"}, "dissolve 7"},
+        {{"a b c(absent)", "a b(disk) c", "b", "no quorum without c. Bring"}, "dissolve 7"},
+        {{"a b(disk) c(absent)", "a b(disk) c", "b", "no quorum without c. Bring"}, "dissolve 7"},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         char bytes[TN_WHY_BYTES_MAX + 1];
         struct tn__text text;
         struct tn__seen *seen = see(&rows[i].row);
         struct tn__seen_group *group = rows[i].row.group != NULL ? seen->groups : &seen->cluster;
-        seen->common.faulty = marked(rows[i].row.cluster, "#");
-        group->soundness.deleted = marked(rows[i].row.order, "");
+        seen->common.faulty = marked(rows[i].row.cluster, "disk");
+        group->soundness.deleted = listed(rows[i].row.order);
         tn__text_init(&text, bytes, sizeof(bytes));
         tn__text_add(&text, "group 65533: the change is not complete yet: ");
         tn__obstacle_add(&text, tn__plan_quorum(seen, group), &scene.roster);
@@ -785,15 +993,16 @@ static void texts_tell_two_members_of_one_name_apart(void **state)
         struct tn__obstacle why;
         const char *expected;
     } rows[] = {
-        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 3, 0},
+        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, .member = 3},
          "the new b is not connected. Start it, or remove it: tenure groups remove 7 b."},
-        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, 2, 0}, "the former b is not connected. It is leaving"},
-        {{TN_OBSTACLE_NO_QUORUM, GROUP, 2, 0},
+        {{TN_OBSTACLE_NOT_CONNECTED, GROUP, .member = 2},
+         "the former b is not connected. It is leaving"},
+        {{TN_OBSTACLE_NO_QUORUM, GROUP, .member = 2},
          "group 7 has no quorum without the former b. Bring that"},
-        {{TN_OBSTACLE_REPLACED, TN_NO_GROUP, 2, 0}, "a new member has taken the name b,"},
-        {{TN_OBSTACLE_CATCHING_UP, GROUP, 1, 0}, "a is catching up"},
+        {{TN_OBSTACLE_REPLACED, TN_NO_GROUP, .member = 2}, "a new member has taken the name b,"},
+        {{TN_OBSTACLE_CATCHING_UP, GROUP, .member = 1}, "a is catching up"},
     };
-    (void)see(&(struct row){.cluster = "a b-! Bl"});
+    (void)see(&(struct row){.cluster = "a b(leaving,absent) B(learner)"});
     for (size_t i = 0; i < COUNT(rows); i++) {
         char bytes[TN_WHY_BYTES_MAX + 1];
         struct tn__text text;
@@ -809,17 +1018,17 @@ static void Z4_a_group_is_lost_while_its_only_copy_is_away(void **state)
     (void)state;
     /* The order has the members that are behind. The result is the member that the group needs. */
     static const struct row rows[] = {
-        {"a! b cw", ": a b c", "b", "a"},
-        {"a! b cw", "*: a b c", "b", "a"},
-        {"aw! b! c dw e", ": a b c d e", "c e", "b"},
-        {"a! b cw", ": a b c", "", ""},
-        {"a b cw", ": a b c", "b", ""},
-        {"a! b cw d", ": a b c dl", "b", ""},
-        {"a! b c", ": a b c", "b c", ""},
+        {"a(absent) b c(witness)", "a b c", "b", "a"},
+        {"a(absent) b c(witness)", "[on_all] a b c", "b", "a"},
+        {"a(witness,absent) b(absent) c d(witness) e", "a b c d e", "c e", "b"},
+        {"a(absent) b c(witness)", "a b c", "", ""},
+        {"a b c(witness)", "a b c", "b", ""},
+        {"a(absent) b c(witness) d", "a b c d(learner)", "b", ""},
+        {"a(absent) b c", "a b c", "b c", ""},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct tn__seen *seen = see(&rows[i]);
-        seen->groups[0].soundness.behind = marked(rows[i].order, "");
+        seen->groups[0].soundness.behind = listed(rows[i].order);
         const struct tn__obstacle why = tn__plan_quorum(seen, seen->groups);
         bool is_lost = why.kind == TN_OBSTACLE_NO_QUORUM;
         assert_string_equal(is_lost ? scene.roster.names[why.member - 1] : "", rows[i].expected);
@@ -835,15 +1044,31 @@ static void Z6_a_remedy_names_a_cancellation_only_while_it_is_possible(void **st
         struct tn__obstacle why; /* of a */
         const char *last_command;
     } rows[] = {
-        {"a! b- c", {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, 1, 0}, ": tenure members cancel b"},
-        {"a# b- c", {TN_OBSTACLE_DISK, TN_NO_GROUP, 1, 0}, ": tenure members cancel b"},
-        {"a! bl- c", {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, 1, 0}, ": tenure members remove a"},
-        {"a! b- c Bl", {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, 1, 0}, ": tenure members remove a"},
-        {"a! b c", {TN_OBSTACLE_NOT_CONNECTED, GROUP, 1, 0}, ": tenure groups cancel 7"},
-        {"a! bl- c", {TN_OBSTACLE_NOT_CONNECTED, GROUP, 1, 0}, ": tenure groups add 7 NAME"},
-        {"a- b c", {TN_OBSTACLE_LEAVES_CLUSTER, GROUP, 1, 0}, ": tenure members cancel a"},
-        {"al- b c", {TN_OBSTACLE_LEAVES_CLUSTER, GROUP, 1, 0}, ": tenure groups add 7 NAME"},
-        {"a b c", {TN_OBSTACLE_CLOSED, GROUP, 1, 0}, ": tenure groups dissolve 7"},
+        {"a(absent) b(leaving) c",
+         {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, .member = 1},
+         ": tenure members cancel b"},
+        {"a(disk) b(leaving) c",
+         {TN_OBSTACLE_DISK, TN_NO_GROUP, .member = 1},
+         ": tenure members cancel b"},
+        {"a(absent) b(learner,leaving) c",
+         {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, .member = 1},
+         ": tenure members remove a"},
+        {"a(absent) b(leaving) c B(learner)",
+         {TN_OBSTACLE_NOT_CONNECTED, TN_NO_GROUP, .member = 1},
+         ": tenure members remove a"},
+        {"a(absent) b c",
+         {TN_OBSTACLE_NOT_CONNECTED, GROUP, .member = 1},
+         ": tenure groups cancel 7"},
+        {"a(absent) b(learner,leaving) c",
+         {TN_OBSTACLE_NOT_CONNECTED, GROUP, .member = 1},
+         ": tenure groups add 7 NAME"},
+        {"a(leaving) b c",
+         {TN_OBSTACLE_LEAVES_CLUSTER, GROUP, .member = 1},
+         ": tenure members cancel a"},
+        {"a(learner,leaving) b c",
+         {TN_OBSTACLE_LEAVES_CLUSTER, GROUP, .member = 1},
+         ": tenure groups add 7 NAME"},
+        {"a b c", {TN_OBSTACLE_CLOSED, GROUP, .member = 1}, ": tenure groups dissolve 7"},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         char bytes[TN_WHY_BYTES_MAX + 1];
@@ -872,6 +1097,10 @@ int main(void)
         cmocka_unit_test(Z4_a_change_can_be_cancelled_until_the_vote_is_lost),
         cmocka_unit_test(an_address_of_an_operator_is_pinned),
         cmocka_unit_test(Z5_a_member_may_stop_if_the_others_go_on_at_once),
+        cmocka_unit_test(Z6_may_stop_says_why_it_is_no),
+        cmocka_unit_test(Z4_a_wait_that_a_missing_link_keeps_from_ending_names_it),
+        cmocka_unit_test(Z4_a_held_learner_shows_why_its_promotion_would_be_refused),
+        cmocka_unit_test(Z4_a_member_that_is_starting_needs_no_operator),
         cmocka_unit_test(G9_a_step_that_is_taken_back_restores_the_voters_of_the_log),
         cmocka_unit_test(Z4_a_cancelled_removal_fails_and_the_member_stays_in_its_groups),
         cmocka_unit_test(Z4_the_cancellation_of_a_group_succeeds_when_it_is_decided),

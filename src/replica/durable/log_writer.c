@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 
-/* Until a batch that found no space is tried again (W4). */
+/* Until a batch or a repair that found no space is tried again (W4). */
 #define FULL_NS TN_SECOND
 
 /* Between two proposals of one client the writer is not idle. */
@@ -102,7 +102,7 @@ enum tn__log_job tn__log_writer_next(const struct tn__log_writer *writer, tn_tim
     if (writer->owed == TN_LOG_JOB_AHEAD) {
         return TN_LOG_JOB_AHEAD;
     }
-    if (writer->durable >= writer->whole_from) {
+    if (writer->durable >= writer->whole_from && now >= writer->retry_at) {
         return TN_LOG_JOB_HEAL;
     }
     if (writer->gathered) {
@@ -124,7 +124,9 @@ tn_time tn__log_writer_due(const struct tn__log_writer *writer)
     }
     tn_time seal_at = writer->sealed ? TN_TIME_NEVER : writer->seal_at;
     bool prepares = writer->owed == TN_LOG_JOB_PREPARE && writer->prepare_at < seal_at;
-    return prepares ? writer->prepare_at : seal_at;
+    tn_time due = prepares ? writer->prepare_at : seal_at;
+    bool heals = writer->durable >= writer->whole_from && writer->retry_at < due;
+    return heals ? writer->retry_at : due;
 }
 
 uint32_t tn__log_writer_gathering(const struct tn__log_writer *writer)
@@ -191,6 +193,7 @@ void tn__log_writer_done(struct tn__log_writer *writer, int error, enum tn__log_
     } else if (job == TN_LOG_JOB_HEAL) {
         writer->damaged = error != TN_OK;
         writer->whole_from = TN_TIME_NEVER;
+        writer->retry_at = error != TN_OK ? now + FULL_NS : writer->retry_at;
     } else {
         writer->sealed = writer->sealed || job == TN_LOG_JOB_SEAL;
         writer->owed = error == TN_OK && !writer->closing ? owed : TN_LOG_JOB_NONE;

@@ -86,7 +86,7 @@ struct tn__log_writer {
     tn_time quiet_ns;    /* without a write, until the seal */
     tn_time prepare_at;
     tn_time seal_at;
-    tn_time retry_at; /* while the disk is full */
+    tn_time retry_at; /* of the WRITE or HEAL that has found the disk full */
 };
 
 /* `damaged`: from the log's report. */

@@ -4,12 +4,16 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/conditions.h"
 
-/* In the texts, @ stands for the member's name, & for the group's name, and # for its id. */
+/* In the texts, @ stands for the member's name, % for that of the other member, & for the group's
+ * name, # for its id, and ! for the member's health problem. */
 struct wording {
     const char *reason;
     const char *remedy;
 };
+
+#define NEEDS_LINK "& needs the link between @ and %, which is down or loses long packets"
 
 static struct wording of_delay(enum tn__obstacle_kind kind)
 {
@@ -32,12 +36,16 @@ static struct wording of_delay(enum tn__obstacle_kind kind)
                                 "Wait. That needs each of its groups open, and with a quorum"};
     case TN_OBSTACLE_TURN:
         return (struct wording){"the change of @ comes first", "Wait, or cancel that change"};
+    case TN_OBSTACLE_JOINING:
+        return (struct wording){"@ is joining, and is not connected yet", "Wait"};
+    case TN_OBSTACLE_OPENING:
+        return (struct wording){"& is not open at @ yet", "Wait"};
     default:
         return (struct wording){"& is applying a step", "Wait"};
     }
 }
 
-/* Why a dissolution or a cancellation is refused. */
+/* Why a dissolution or a cancellation is refused, or why a member may not stop. */
 static struct wording of_refusal(enum tn__obstacle_kind kind)
 {
     switch (kind) {
@@ -55,6 +63,11 @@ static struct wording of_refusal(enum tn__obstacle_kind kind)
         return (struct wording){"@ leaves the cluster", "Take that back: tenure members cancel @"};
     case TN_OBSTACLE_NOTHING_PENDING:
         return (struct wording){"no change is pending", "See tenure members, and tenure groups"};
+    case TN_OBSTACLE_UNHEALTHY:
+        return (struct wording){"@ !", "Repair that first: see tenure status at @"};
+    case TN_OBSTACLE_TOO_FEW_VOTERS:
+        return (struct wording){"& has too few voters to go on without @",
+                                "Add members until three vote, or accept the outage"};
     default:
         return of_delay(kind);
     }
@@ -74,9 +87,8 @@ static struct wording in_group(enum tn__obstacle_kind kind)
         return (struct wording){"@ can't exchange long packets with a majority",
                                 "Check the MTUs, or remove it: tenure groups remove # @"};
     case TN_OBSTACLE_LINK:
-        return (struct wording){"& would depend on a link of @ that is down or loses long packets",
-                                "Check the firewalls and the MTU, or keep the members that are "
-                                "leaving: tenure groups cancel #"};
+        return (struct wording){NEEDS_LINK, "Check the firewalls and the MTU at both ends, or take "
+                                            "the change back: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){
             "& has no quorum without @",
@@ -128,12 +140,11 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
             "@ can't exchange long packets with a majority",
             "Check MTU and firewalls at both ends, or remove it: tenure members remove @"};
     case TN_OBSTACLE_LINK:
-        return (struct wording){"& would depend on a link of @ that is down or loses long packets",
-                                "Check the firewalls and the MTU. tenure status at @ shows which "
-                                "link it is"};
+        return (struct wording){NEEDS_LINK, "Check the firewalls and the MTU at both ends"};
     case TN_OBSTACLE_CLOSED:
-        return (struct wording){"& is not open at @", "Have its program open the group (anew, if "
-                                                      "it has left it before), or delete it"};
+        return (struct wording){"& is not open at @",
+                                "See its log. It may still be reading its files, or may have been "
+                                "started without the store"};
     case TN_OBSTACLE_DELETED:
         return (struct wording){
             "@ has deleted &, and can't take part again",
@@ -195,17 +206,27 @@ static struct wording of_cause(struct tn__obstacle obstacle)
 static struct wording wording_of(struct tn__obstacle obstacle)
 {
     tn_assert(obstacle.kind != TN_OBSTACLE_NONE && obstacle.kind < TN_OBSTACLES_END);
+    tn_assert(obstacle.kind != TN_OBSTACLE_UNHEALTHY || obstacle.trouble != 0);
     if (obstacle.cause != TN_OBSTACLE_NONE) {
         return of_cause(obstacle);
     }
-    const struct wording wording = in_group(obstacle.kind);
-    return wording.reason != NULL && is_of_program(obstacle.group) ? wording
-                                                                   : in_cluster(obstacle.kind);
+    struct wording wording = in_group(obstacle.kind);
+    if (wording.reason == NULL || !is_of_program(obstacle.group)) {
+        wording = in_cluster(obstacle.kind);
+    }
+    wording.reason = obstacle.trouble != 0 ? "@ !" : wording.reason;
+    return wording;
 }
 
 static int32_t find_blamed(struct tn__obstacle obstacle, const struct tn__roster *roster)
 {
     return obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
+}
+
+static const char *name_of(tn_node_id member, const struct tn__roster *roster)
+{
+    int32_t place = member != 0 ? tn__roster_find(roster, member) : -1;
+    return place >= 0 ? roster->names[place] : "a member";
 }
 
 enum namesake { NAME_UNIQUE, NAME_FORMER, NAME_NEW };
@@ -224,11 +245,14 @@ static enum namesake namesake_of(struct tn__obstacle obstacle, const struct tn__
 static void fill_in(struct tn__text *text, const char *pattern, const char *article,
                     struct tn__obstacle obstacle, const struct tn__roster *roster)
 {
-    int32_t place = find_blamed(obstacle, roster);
     uint32_t id = obstacle.group & TN_GROUP_ID_MAX;
     for (; *pattern != '\0'; pattern++) {
         if (*pattern == '@') {
-            tn__text_add(text, "%s%s", article, place >= 0 ? roster->names[place] : "a member");
+            tn__text_add(text, "%s%s", article, name_of(obstacle.member, roster));
+        } else if (*pattern == '%') {
+            tn__text_add(text, "%s", name_of(obstacle.other, roster));
+        } else if (*pattern == '!') {
+            tn__text_add(text, "%s", tn__troubles_worst(obstacle.trouble)->of_member);
         } else if (*pattern == '#') {
             tn__text_add(text, "%u", (unsigned)id);
         } else if (*pattern != '&') {
@@ -244,7 +268,7 @@ static void fill_in(struct tn__text *text, const char *pattern, const char *arti
 const char *tn__obstacle_name(enum tn__obstacle_kind kind)
 {
     static const char names[][24] = {
-#define TN_OBSTACLE_NAME(kind, name) [TN_OBSTACLE_##kind] = "" name,
+#define TN_OBSTACLE_NAME(kind, name, class, distance) [TN_OBSTACLE_##kind] = "" name,
         TN_OBSTACLE_TABLE(TN_OBSTACLE_NAME)
 #undef TN_OBSTACLE_NAME
     };

@@ -29,7 +29,8 @@ static struct tn__step own_step(const struct tn__seen *seen, enum tn__step_kind 
 static struct tn__step confirm_promotion(const struct tn__seen *seen, tn_member_set member)
 {
     struct tn__step step = tn__plan_check_logs(seen, WITH_STORED);
-    if (is_done(step) && (member & ~seen->moved & ~tn__unsound(&seen->cluster)) != 0) {
+    bool has_yet_to_move = (member & ~seen->moved & ~tn__unsound(&seen->cluster)) != 0;
+    if (is_done(step) && has_yet_to_move) {
         return under_way(&seen->cluster);
     }
     return is_done(step) ? own_step(seen, TN_STEP_CONFIRM, member) : step;
@@ -50,9 +51,8 @@ static struct tn__step release_from_cluster(const struct tn__seen *seen, tn_memb
         return (struct tn__step){.kind = TN_STEP_RELEASE, .member = member};
     }
     bool is_absent = (member & seen->cluster.soundness.absent) != 0;
-    bool is_gone =
-        is_absent && ((member & seen->gone) != 0 ||
-                      tn__roster_is_replaced(seen->roster, (uint32_t)__builtin_ctz(member)));
+    bool has_successor = tn__roster_is_replaced(seen->roster, (uint32_t)__builtin_ctz(member));
+    bool is_gone = is_absent && ((member & seen->gone) != 0 || has_successor);
     struct tn__step step = tn__plan_check_logs(seen, is_gone ? WITH_LOST : WITH_LOST | WITH_STORED);
     if (!is_done(step)) {
         return step;
@@ -114,9 +114,9 @@ static struct tn__step plan_member(const struct tn__seen *seen, const struct tn_
         return confirm_promotion(seen, member);
     }
     bool is_held = is_cluster(group) && (roster->held & seen->own & member) != 0;
-    return is_held && (!seen->has_caught_up || (seen->restarting & member) != 0)
-               ? (struct tn__step){.kind = TN_STEP_FALL_BEHIND, .member = member}
-               : done;
+    bool could_vote = seen->has_caught_up && (seen->restarting & member) == 0;
+    return is_held && !could_vote ? (struct tn__step){.kind = TN_STEP_FALL_BEHIND, .member = member}
+                                  : done;
 }
 
 /* Return the first possible step for these members, or else the first obstacle. An unsound leaving
@@ -139,7 +139,7 @@ static struct tn__step plan_members(const struct tn__seen *seen, const struct tn
     for (size_t i = 0; i < sizeof(ranks) / sizeof(ranks[0]); members &= ~ranks[i++]) {
         for (tn_member_set left = members & ranks[i]; left != 0; left &= left - 1) {
             const struct tn__step step = plan_member(seen, group, tn__first_member(left));
-            if (step.kind > TN_STEP_WAIT) {
+            if (tn__step_acts(step)) {
                 return step;
             }
             first = is_done(first) ? step : first;
@@ -151,7 +151,7 @@ static struct tn__step plan_members(const struct tn__seen *seen, const struct tn
 static struct tn__step plan_cluster(const struct tn__seen *seen, tn_member_set members)
 {
     const struct tn__step log = tn__plan_log(seen, &seen->cluster);
-    if (log.kind > TN_STEP_WAIT || log.why.kind == TN_OBSTACLE_NO_QUORUM) {
+    if (tn__step_acts(log) || log.why.kind == TN_OBSTACLE_NO_QUORUM) {
         return log;
     }
     if (!seen->is_current) {
@@ -161,21 +161,34 @@ static struct tn__step plan_cluster(const struct tn__seen *seen, tn_member_set m
     return is_done(step) ? tn__plan_check_logs(seen, 0) : step;
 }
 
+/* The members of a placed group whose log has followed. While none of them has a step, the leader
+ * confirms the placement. */
+static struct tn__step plan_placement(const struct tn__seen *seen,
+                                      const struct tn__seen_group *group, tn_member_set members)
+{
+    const struct tn__step step = plan_members(seen, group, members);
+    if (tn__step_acts(step) || group->placement.is_followed != 0) {
+        return step;
+    }
+    const struct tn__step stored = tn__plan_check_stored(seen, group);
+    if (is_done(stored) && group->log.leads) {
+        return (struct tn__step){.kind = TN_STEP_CONFIRM};
+    }
+    if (!is_done(step)) {
+        return step;
+    }
+    return is_done(stored) ? under_way(group) : stored;
+}
+
 static struct tn__step plan_group(const struct tn__seen *seen, const struct tn__seen_group *group,
                                   tn_member_set members)
 {
-    const struct tn__placement *placement = &group->placement;
-    struct tn__step step = placement->members != 0 ? tn__plan_log(seen, group) : done;
-    if (is_done(step) && is_placed(group) && placement->members != 0) {
-        step = plan_members(seen, group, members);
-        if (step.kind <= TN_STEP_WAIT && placement->is_followed == 0) {
-            const struct tn__step stored = tn__plan_check_stored(seen, group);
-            bool confirms = is_done(stored) && group->log.leads;
-            step = confirms          ? (struct tn__step){.kind = TN_STEP_CONFIRM}
-                   : !is_done(step)  ? step
-                   : is_done(stored) ? under_way(group)
-                                     : stored;
-        }
+    if (group->placement.members == 0) { /* it is dissolved */
+        return done;
+    }
+    struct tn__step step = tn__plan_log(seen, group);
+    if (is_done(step) && is_placed(group)) {
+        step = plan_placement(seen, group, members);
     }
     const struct tn__obstacle quorum = tn__plan_quorum(seen, &seen->cluster);
     bool needs_cluster =
@@ -205,10 +218,12 @@ struct tn__step tn__plan_next(const struct tn__seen *seen, const struct tn__seen
                               tn_member_set members)
 {
     struct tn__step step = plan_either(seen, group, members);
+    tn__step_check(seen, group, members, step);
     for (uint32_t i = 0; i < TURNS_MAX && step.why.kind == TN_OBSTACLE_TURN; i++) {
         int32_t place = tn__roster_find(seen->roster, step.why.member);
         group = step.why.group == group->placement.key ? group : find_group(seen, step.why.group);
         step = plan_either(seen, group, tn__member_bit((uint32_t)place));
+        tn__step_check(seen, group, tn__member_bit((uint32_t)place), step);
         step = step.kind == TN_STEP_WAIT ? step : under_way(group);
     }
     return step;
@@ -218,7 +233,7 @@ struct tn__obstacle tn__plan_obstacle(const struct tn__seen *seen,
                                       const struct tn__seen_group *group, tn_member_set members)
 {
     const struct tn__step step = tn__plan_next(seen, group, members);
-    return step.kind > TN_STEP_WAIT ? under_way(group).why : step.why;
+    return tn__step_acts(step) ? under_way(group).why : step.why;
 }
 
 /* ---- What a step proposes -------------------------------------------------------------------- */

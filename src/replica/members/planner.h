@@ -21,11 +21,13 @@
  *
  * The coordinator acts for a member of the cluster that is a witness, or is not sound.
  *
- * planner_orders.h accepts requested changes (*orders*) by dry runs of tn__plan_next(). Pure. */
+ * seen.h builds what a node sees. planner_orders.h accepts requested changes (*orders*) by dry runs
+ * of tn__plan_next(). planner_invariants.c states what holds of each view and each step. Pure. */
 #ifndef TN_REPLICA_PLANNER_H
 #define TN_REPLICA_PLANNER_H
 
 #include "base/obstacle.h"
+#include "base/span.h"
 #include "replica/members/membership.h"
 
 /* ---- What a node sees ------------------------------------------------------------------------ */
@@ -69,6 +71,7 @@ struct tn__seen_log {
     bool is_in_force; /* the newest configuration applies to the next slot */
     bool is_stored;   /* J10: a majority of its voters has stored that configuration */
     bool is_known;    /* Z5: the voters would keep that configuration if one member stopped now */
+    bool keeps_up;    /* G3: the log names this member, which lacks at most a window of slots */
 };
 
 struct tn__seen_group {
@@ -99,10 +102,16 @@ struct tn__seen {
     tn_member_set unconfirmed; /* their disks are not known to have stored this roster */
     tn_member_set fragile;     /* W3: a restart would find damage that needs a repair */
     tn_member_set restarting;  /* in their restart wait */
-    tn_member_set unfit;       /* they have reported a serious trouble (health.h) */
+    tn_member_set unfit;       /* they have reported a serious trouble (conditions.h) */
     tn_member_set gone;        /* absent so long that others complete their removal */
+    /* They were admitted, or their last connection ended, some seconds ago. So they may be
+     * starting. After its own start, this node counts all members. */
+    tn_member_set starting;
+    tn_member_set loading; /* the same, within the time that opening a large store may take */
     /* By member index: the members that it reports as connected by a sound link, or 0. */
     tn_member_set reached[TN_MEMBERS_MAX];
+    uint32_t troubles[TN_MEMBERS_MAX];             /* by member index (conditions.h) */
+    struct tn__span group_reports[TN_MEMBERS_MAX]; /* the same (group_report.h); empty: none */
 
     tn_member_set moved;  /* J5: the voters that vote on leases in the newest version */
     bool may_change;      /* J6: the voters may change now */
@@ -133,6 +142,10 @@ static inline struct tn__obstacle tn__obstacle_of(const struct tn__seen *seen,
     return (struct tn__obstacle){.kind = kind, .group = key, .member = id};
 }
 
+/* Assert what holds of each view, and of each group in it. */
+void tn__seen_check(const struct tn__seen *seen);
+void tn__seen_check_group(const struct tn__seen *seen, const struct tn__seen_group *group);
+
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
 enum tn__step_kind {
@@ -156,6 +169,12 @@ struct tn__step {
 };
 
 #define TN_ALL_MEMBERS UINT32_MAX
+
+/* Is this node to propose something? */
+static inline bool tn__step_acts(struct tn__step step)
+{
+    return step.kind != TN_STEP_DONE && step.kind != TN_STEP_WAIT;
+}
 
 /* The next step in the changes of these members, in a group or in seen->cluster. DONE means that
  * these members have no pending change, the group has a quorum, and its log has the decided
@@ -184,9 +203,20 @@ static inline tn_member_set tn__plan_changing(const struct tn__roster *roster)
 struct tn__obstacle tn__plan_obstacle(const struct tn__seen *seen,
                                       const struct tn__seen_group *group, tn_member_set members);
 
-/* For display: what the change of a member of the cluster waits for, or that of a group. A group
- * without a quorum has that obstacle even without a change. TN_OBSTACLE_NONE: it is settled.
- * `serves_former`: this node's program still has a dissolved group of the same id open. */
+/* Like tn__plan_obstacle(), for a caller that waits. Another node may be the actor, and lack a link
+ * that this one has. So a delay beside a missing link becomes TN_OBSTACLE_LINK. */
+struct tn__obstacle tn__plan_cause(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   tn_member_set members);
+
+/* Like tn__plan_cause(), for display. A member gets some seconds to connect and to open a group,
+ * before that needs an operator. So an ordinary change shows no warning. */
+struct tn__obstacle tn__plan_status(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                    tn_member_set members);
+
+/* For display: what the change of a member of the cluster waits for, or that of a group. A held
+ * learner has the obstacle for which its promotion would be refused. A group without a quorum has
+ * that obstacle even without a change. TN_OBSTACLE_NONE: it is settled. `serves_former`: this
+ * node's program still has a dissolved group of the same id open. */
 struct tn__obstacle tn__plan_member_status(const struct tn__seen *seen, uint32_t place);
 struct tn__obstacle tn__plan_group_status(const struct tn__seen *seen,
                                           const struct tn__seen_group *group, bool serves_former);
@@ -212,7 +242,8 @@ struct tn__obstacle tn__plan_failed_successor(const struct tn__seen *seen,
 bool tn__plan_can_store(const struct tn__seen *seen, const struct tn__seen_group *group);
 
 /* Z5: the members that may stop now. Without any one of them, the others can still commit in each
- * log. */
-tn_member_set tn__plan_may_stop(const struct tn__seen *seen);
+ * log. `why` gets the reason for each other member, by its index. */
+tn_member_set tn__plan_may_stop(const struct tn__seen *seen,
+                                struct tn__obstacle why[TN_MEMBERS_MAX]);
 
 #endif

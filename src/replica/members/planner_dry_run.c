@@ -28,7 +28,8 @@ static void refresh_log(const struct tn__seen *seen, struct tn__seen_group *grou
                                        .is_followed = group->log.voters == group->placement.voters,
                                        .is_in_force = true,
                                        .is_stored = tn__plan_can_store(seen, group),
-                                       .is_known = true};
+                                       .is_known = true,
+                                       .keeps_up = true};
 }
 
 struct tn__seen tn__plan_ideal_view(const struct tn__roster *roster, struct tn__members_view view)
@@ -53,13 +54,32 @@ struct tn__seen tn__plan_ideal_view(const struct tn__roster *roster, struct tn__
     return seen;
 }
 
+struct tn__seen tn__plan_strict_view(const struct tn__seen *seen, const struct tn__roster *roster)
+{
+    struct tn__seen leader = *seen;
+    leader.roster = roster;
+    leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
+    leader.cluster.log.leads = true;
+    leader.unconfirmed = leader.fragile = leader.restarting = leader.cluster.log.silent = 0;
+    leader.groups_count = 0;
+    leader.groups = seen->scratch;
+    for (uint32_t i = 0; i < seen->groups_count; i++) {
+        leader.groups[leader.groups_count] = seen->groups[i];
+        leader.groups[leader.groups_count].soundness.closed = 0;
+        leader.groups[leader.groups_count].log.silent = 0;
+        leader.groups_count += !is_placed(&seen->groups[i]);
+    }
+    return leader;
+}
+
 /* X8: a log on all members waits for a new voter that has failed, until that one leaves. Assume
  * that it has its vote there. Else the wait would block the orders that its removal needs first. */
 static void skip_learning(const struct tn__seen *seen, struct tn__seen_group *group)
 {
     tn_member_set sound = ~tn__unsound(group);
-    if (!is_placed(group) && !tn__plan_is_lost(seen, group) &&
-        is_majority(sound, group->log.voters) && is_majority(sound, group->placement.voters)) {
+    bool has_both_majorities =
+        is_majority(sound, group->log.voters) && is_majority(sound, group->placement.voters);
+    if (!is_placed(group) && has_both_majorities && !tn__plan_is_lost(seen, group)) {
         group->log.voters = group->placement.voters;
         refresh_log(seen, group);
     }
@@ -85,13 +105,13 @@ static void copy_group(const struct dry_run *run, const struct tn__seen *seen, b
 /* Copy the node's view for a dry run: the group to be changed, and each group with a member that
  * leaves the cluster. */
 static void begin_run(struct dry_run *run, const struct tn__seen *seen,
-                      const struct tn__order_plan *plan, const struct tn__seen_group *group,
+                      const struct tn__proposal *proposal, const struct tn__seen_group *group,
                       bool has_order, bool is_all_sound)
 {
-    tn_member_set leavers = seen->roster->leaving | plan->roster.leaving;
+    tn_member_set leavers = seen->roster->leaving | proposal->roster.leaving;
     struct tn__seen *copy = &run->seen;
     tn_member_set stuck = copy->cluster.stuck;
-    run->roster = has_order ? plan->roster : *seen->roster;
+    run->roster = has_order ? proposal->roster : *seen->roster;
     *copy = tn__plan_ideal_view(&run->roster, seen->view);
     copy->cluster.stuck = stuck;
     copy->common.faulty = seen->common.faulty; /* only for the cause of an obstacle */
@@ -102,7 +122,7 @@ static void begin_run(struct dry_run *run, const struct tn__seen *seen,
     copy_group(run, seen, is_all_sound, seen->cluster, &copy->cluster);
     if (group != NULL) {
         struct tn__seen_group changed = *group;
-        changed.placement = has_order ? plan->placement : group->placement;
+        changed.placement = has_order ? proposal->placement : group->placement;
         changed.placement.version |= has_order; /* the order gives it members of its own */
         copy_group(run, seen, is_all_sound, changed, &copy->groups[copy->groups_count++]);
     }
@@ -121,7 +141,7 @@ static bool make_step(struct dry_run *run, struct tn__seen_group *group)
 {
     struct tn__seen *seen = &run->seen;
     const struct tn__step step = tn__plan_next(seen, group, TN_ALL_MEMBERS);
-    if (step.kind <= TN_STEP_WAIT) {
+    if (!tn__step_acts(step)) {
         return false;
     }
     if (step.kind == TN_STEP_CONFIGURE) {
@@ -184,21 +204,21 @@ static struct tn__obstacle note_all_stuck(struct dry_run *run)
 }
 
 struct tn__obstacle tn__plan_dead_end(const struct tn__seen *seen,
-                                      const struct tn__order_plan *plan,
+                                      const struct tn__proposal *proposal,
                                       const struct tn__seen_group *group)
 {
     struct dry_run run;
     run.seen.cluster.stuck = 0;
-    begin_run(&run, seen, plan, group, false, true);
+    begin_run(&run, seen, proposal, group, false, true);
     finish_run(&run);
     (void)note_all_stuck(&run);
-    begin_run(&run, seen, plan, group, true, true);
+    begin_run(&run, seen, proposal, group, true, true);
     finish_run(&run);
     const struct tn__obstacle why = note_all_stuck(&run);
     if (why.kind != TN_OBSTACLE_NONE || group == NULL) {
         return why;
     }
-    tn_member_set added = plan->placement.members & ~group->placement.members;
+    tn_member_set added = proposal->placement.members & ~group->placement.members;
     tn_member_set surplus =
         added & run.roster.witnesses & run.roster.voters & ~run.seen.groups[0].placement.voters;
     return surplus != 0 ? tn__obstacle_of(&run.seen, TN_OBSTACLE_WITNESS_MAJORITY,
@@ -217,13 +237,13 @@ static struct tn__obstacle find_refusal(const struct dry_run *run,
 /* A group without a quorum does not block the removal of its member from the cluster, unless the
  * group needs that member to keep its vote in the cluster (G11). */
 struct tn__obstacle tn__plan_kept_vote(const struct tn__seen *seen,
-                                       const struct tn__order_plan *plan,
+                                       const struct tn__proposal *proposal,
                                        const struct tn__seen_group *group, tn_member_set leavers)
 {
     struct dry_run run;
     struct tn__obstacle why = {0};
     run.seen.cluster.stuck = 0;
-    begin_run(&run, seen, plan, group, true, false);
+    begin_run(&run, seen, proposal, group, true, false);
     finish_run(&run);
     if (group == NULL && (leavers & run.roster.voters) != 0) {
         why = find_refusal(&run, &run.seen.cluster, leavers);

@@ -33,6 +33,13 @@ static inline bool is_placed(const struct tn__seen_group *group)
     return group->placement.version != 0;
 }
 
+/* The key of the group in an obstacle whose remedy may be a removal. A member leaves a group on all
+ * members only with the cluster. */
+static inline uint32_t scope_of(const struct tn__seen_group *group)
+{
+    return is_placed(group) ? group->placement.key : TN_NO_GROUP;
+}
+
 /* Iterate over the logs that are on all members: the groups, and at `index` == seen->groups_count
  * the cluster log. NULL: that log has members of its own, or is not open here. */
 static inline const struct tn__seen_group *log_on_all(const struct tn__seen *seen, uint32_t index)
@@ -77,10 +84,15 @@ static inline tn_member_set candidates_of(const struct tn__seen *seen,
            ~seen->roster->followers & ~seen->roster->held;
 }
 
+/* ---- planner_invariants.c -------------------------------------------------------------------- */
+
+/* Assert what holds of each result of tn__plan_next() for these members. */
+void tn__step_check(const struct tn__seen *seen, const struct tn__seen_group *group,
+                    tn_member_set members, struct tn__step step);
+
 /* ---- planner_quorum.c ------------------------------------------------------------------------ */
 
-/* Are all of these members sound? To remove one from a group on all members, it must be removed
- * from the cluster. So that obstacle names the cluster. */
+/* Are all of these members sound? */
 struct tn__step tn__plan_check_sound(const struct tn__seen *seen,
                                      const struct tn__seen_group *group, tn_member_set members);
 
@@ -95,6 +107,12 @@ bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *
  * member that has not reported its links is taken to reach all. */
 tn_member_set tn__plan_reaching_majority(const struct tn__seen *seen, tn_member_set voters,
                                          tn_member_set counted);
+
+/* TN_OBSTACLE_LINK for a link between one of `members` and one of `others` that is missing in the
+ * report of one of `reporters`. TN_OBSTACLE_NONE: there is none. */
+struct tn__obstacle tn__plan_missing_link(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group, tn_member_set members,
+                                          tn_member_set others, tn_member_set reporters);
 
 /* Z1: is `counted` a majority of both `voters` and `after`? A new voter counts only if all current
  * voters are in `counted`. */
@@ -130,6 +148,14 @@ struct tn__step tn__plan_check_logs(const struct tn__seen *seen, uint32_t demand
  * If not, return `otherwise`. */
 struct tn__step tn__plan_wait_for_actor(const struct tn__seen *seen, tn_member_set actors,
                                         struct tn__step otherwise);
+
+/* ---- planner_status.c ------------------------------------------------------------------------ */
+
+/* Turn an obstacle into a delay if its member has not had the time to connect, or to open the
+ * group. */
+struct tn__obstacle tn__plan_allow_for_start(const struct tn__seen *seen,
+                                             const struct tn__seen_group *group,
+                                             struct tn__obstacle why);
 
 /* ---- planner_votes.c ------------------------------------------------------------------------- */
 

@@ -40,6 +40,18 @@ static struct tn__step check_reach(const struct tn__seen *seen, const struct tn_
                : step;
 }
 
+/* G9: has a member failed after the last step, while the log's present voters can still go on? */
+static bool must_undo(const struct tn__seen *seen, const struct tn__seen_group *group,
+                      tn_member_set promoted)
+{
+    const struct tn__seen_log *log = &group->log;
+    bool has_open_step = is_placed(group) && group->placement.voters != log->voters;
+    bool can_go_back =
+        (log->voters & ~group->placement.members) == 0 && is_majority(log->able, log->voters);
+    return log->leads && has_open_step && can_go_back &&
+           !is_done(check_reach(seen, group, promoted));
+}
+
 struct tn__step tn__plan_log(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     const struct tn__placement *placement = &group->placement;
@@ -60,9 +72,7 @@ struct tn__step tn__plan_log(const struct tn__seen *seen, const struct tn__seen_
     }
     bool must_learn = is_placed(group) || seen->roster->witnesses != 0;
     tn_member_set promoted = must_learn ? placement->voters & ~log->voters : 0;
-    if (is_placed(group) && log->leads && placement->voters != log->voters &&
-        !is_done(check_reach(seen, group, promoted)) && (log->voters & ~placement->members) == 0 &&
-        is_majority(log->able, log->voters)) {
+    if (must_undo(seen, group, promoted)) {
         return (struct tn__step){.kind = TN_STEP_UNDO};
     }
     if ((placement->voters & log->unnamed) != 0) {
@@ -81,7 +91,7 @@ struct tn__step tn__plan_log(const struct tn__seen *seen, const struct tn__seen_
 struct tn__step tn__plan_check_log(const struct tn__seen *seen, const struct tn__seen_group *group)
 {
     struct tn__step step = tn__plan_log(seen, group);
-    return step.kind > TN_STEP_WAIT ? under_way(group) : step;
+    return tn__step_acts(step) ? under_way(group) : step;
 }
 
 struct tn__step tn__plan_check_logs(const struct tn__seen *seen, uint32_t demands)
@@ -89,18 +99,17 @@ struct tn__step tn__plan_check_logs(const struct tn__seen *seen, uint32_t demand
     if (seen->closed_of_all != TN_NO_GROUP) {
         return waiting(seen, TN_OBSTACLE_CLOSED, seen->closed_of_all, seen->own);
     }
+    bool with_lost = (demands & WITH_LOST) != 0;
+    bool with_stored = (demands & WITH_STORED) != 0;
     struct tn__step step = done;
     for (uint32_t i = 0; i <= seen->groups_count && is_done(step); i++) {
         const struct tn__seen_group *group = log_on_all(seen, i);
-        if (group != NULL && ((demands & WITH_LOST) != 0 || !tn__plan_is_lost(seen, group))) {
+        if (group != NULL && (with_lost || !tn__plan_is_lost(seen, group))) {
             step = tn__plan_check_log(seen, group);
-            step = is_done(step) && (demands & WITH_STORED) != 0
-                       ? tn__plan_check_stored(seen, group)
-                       : step;
+            step = is_done(step) && with_stored ? tn__plan_check_stored(seen, group) : step;
         }
     }
-    bool have_moved =
-        (demands & WITH_STORED) == 0 || is_majority(seen->moved, seen->roster->voters);
+    bool have_moved = !with_stored || is_majority(seen->moved, seen->roster->voters);
     return is_done(step) && !have_moved ? under_way(&seen->cluster) : step;
 }
 

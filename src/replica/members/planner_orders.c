@@ -3,42 +3,58 @@
 
 #include <string.h>
 
-#include <tenure/error.h>
-
 #include "base/feature_level.h"
 #include "lease/quorum.h"
 #include "replica/members/planner_dry_run.h"
 
-static void begin_plan(const struct tn__seen *seen, struct tn__order_plan *plan)
+static struct tn__order_verdict refuse(const struct tn__seen *seen, int error,
+                                       enum tn__obstacle_kind kind, uint32_t key,
+                                       tn_member_set members)
 {
-    plan->proposes = TN_PROPOSE_NOTHING;
-    plan->roster = *seen->roster;
-    plan->why = (struct tn__obstacle){0};
+    return (struct tn__order_verdict){TN_PLAN_REFUSED, error,
+                                      tn__obstacle_of(seen, kind, key, members)};
 }
 
-/* Give the order this result and obstacle, and propose nothing. */
-static int answer_with(const struct tn__seen *seen, struct tn__order_plan *plan, int error,
-                       enum tn__obstacle_kind kind, uint32_t key, tn_member_set members)
+/* REFUSED, or DONE if `why` is no obstacle. */
+static struct tn__order_verdict refuse_for(int error, struct tn__obstacle why)
 {
-    plan->proposes = TN_PROPOSE_NOTHING;
-    plan->why = tn__obstacle_of(seen, kind, key, members);
-    return error;
+    return why.kind != TN_OBSTACLE_NONE ? (struct tn__order_verdict){TN_PLAN_REFUSED, error, why}
+                                        : tn__order_verdict_of(TN_OK);
 }
 
-int tn__plan_await_reading(const struct tn__seen *seen, struct tn__order_plan *plan)
+static struct tn__order_verdict wait_for(struct tn__obstacle why)
 {
-    plan->why = tn__plan_quorum(seen, &seen->cluster);
-    return plan->why.kind != TN_OBSTACLE_NONE
-               ? TN_ERROR_BUSY
-               : answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
+    return (struct tn__order_verdict){.kind = TN_PLAN_WAIT, .why = why};
+}
+
+static struct tn__order_verdict proposing(enum tn__order_verdict_kind kind)
+{
+    return (struct tn__order_verdict){.kind = kind,
+                                      .why = {.kind = TN_OBSTACLE_UNDER_WAY, .group = TN_NO_GROUP}};
+}
+
+/* A function with "check" in its name returns DONE if it has no objection. The result is that
+ * objection to a proposal, or else `verdict`. */
+static struct tn__order_verdict unless(struct tn__order_verdict objection,
+                                       struct tn__order_verdict verdict)
+{
+    return objection.kind != TN_PLAN_DONE ? objection : verdict;
+}
+
+struct tn__order_verdict tn__plan_await_reading(const struct tn__seen *seen)
+{
+    const struct tn__obstacle quorum = tn__plan_quorum(seen, &seen->cluster);
+    return wait_for(quorum.kind != TN_OBSTACLE_NONE
+                        ? quorum
+                        : tn__obstacle_of(seen, TN_OBSTACLE_READING, TN_NO_GROUP, 0));
 }
 
 /* The change is committed. It is complete when the planner has no step left for `members`. */
-static int await_end(const struct tn__seen *seen, const struct tn__seen_group *group,
-                     tn_member_set members, struct tn__order_plan *plan)
+static struct tn__order_verdict await_end(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group, tn_member_set members)
 {
-    plan->why = tn__plan_obstacle(seen, group, members);
-    return plan->why.kind == TN_OBSTACLE_NONE ? TN_OK : TN_ERROR_BUSY;
+    const struct tn__obstacle why = tn__plan_cause(seen, group, members);
+    return why.kind != TN_OBSTACLE_NONE ? wait_for(why) : tn__order_verdict_of(TN_OK);
 }
 
 /* ---- Acceptance ------------------------------------------------------------------------------ */
@@ -60,27 +76,26 @@ static int error_of(struct tn__obstacle why, bool is_of_group)
     }
 }
 
-/* Propose plan->roster, or plan->placement of `group`, if the dry runs allow it. `removed`: the
- * members that the order removes without a successor. */
-static int propose(const struct tn__seen *seen, const struct tn__seen_group *group,
-                   tn_member_set removed, struct tn__order_plan *plan)
+/* Propose the roster, or the placement of `group`, if the dry runs allow it. `removed`: the members
+ * that the order removes without a successor. */
+static struct tn__order_verdict propose(const struct tn__seen *seen,
+                                        const struct tn__seen_group *group, tn_member_set removed,
+                                        const struct tn__proposal *proposal)
 {
     if (!seen->is_current) { /* G11: a group may need a member */
-        return tn__plan_await_reading(seen, plan);
+        return tn__plan_await_reading(seen);
     }
-    plan->why = tn__plan_dead_end(seen, plan, group);
-    if (plan->why.kind == TN_OBSTACLE_NONE) {
-        plan->why = tn__plan_quorum(seen, &seen->cluster);
+    struct tn__obstacle why = tn__plan_dead_end(seen, proposal, group);
+    if (why.kind == TN_OBSTACLE_NONE) {
+        why = tn__plan_quorum(seen, &seen->cluster);
     }
-    if (plan->why.kind == TN_OBSTACLE_NONE && removed != 0) {
-        plan->why = tn__plan_kept_vote(seen, plan, group, removed);
+    if (why.kind == TN_OBSTACLE_NONE && removed != 0) {
+        why = tn__plan_kept_vote(seen, proposal, group, removed);
     }
-    if (plan->why.kind != TN_OBSTACLE_NONE) {
-        return error_of(plan->why, group != NULL);
+    if (why.kind != TN_OBSTACLE_NONE) {
+        return refuse_for(error_of(why, group != NULL), why);
     }
-    plan->proposes = group != NULL ? TN_PROPOSE_PLACEMENT : TN_PROPOSE_ROSTER;
-    plan->why = tn__obstacle_of(seen, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
-    return TN_ERROR_BUSY;
+    return proposing(group != NULL ? TN_PLAN_PROPOSE_PLACEMENT : TN_PLAN_PROPOSE_ROSTER);
 }
 
 /* A sound voter keeps its copy until another one has it, even if it is leaving. So a learner can be
@@ -91,244 +106,236 @@ static tn_member_set find_only_copies(const struct tn__seen_group *group, tn_mem
     return group->only_copy & (is_kept ? group->placement.voters : TN_ALL_MEMBERS);
 }
 
-/* X6, G11: withdraw the proposal if a group's data would go with a member. `removed` begin to
- * leave. `replaced` are taken for lost, so they can't hand a group over. */
-static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_member_set replaced,
-                       struct tn__order_plan *plan)
+/* X6, G11: would a group's data go with a member? `removed` begin to leave. `replaced` are taken
+ * for lost, so they can't hand a group over. */
+static struct tn__order_verdict check_copies(const struct tn__seen *seen, tn_member_set removed,
+                                             tn_member_set replaced)
 {
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__seen_group *group = &seen->groups[i];
+        uint32_t key = group->placement.key;
         tn_member_set full = group->placement.voters & ~seen->roster->witnesses;
         bool is_sole = group->placement.version != 0 && tn__members_in(full) == 1;
         tn_member_set sole = is_sole ? replaced & full : 0;
         tn_member_set needed = sole != 0 ? sole : removed & find_only_copies(group, full);
-        if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && sole == 0) {
-            return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED,
-                               group->placement.key, group->unheard);
+        bool is_uncertain =
+            sole == 0 && (needed & group->soundness.absent) != 0 && group->unheard != 0;
+        if (is_uncertain) {
+            return wait_for(tn__obstacle_of(seen, TN_OBSTACLE_UNCONFIRMED, key, group->unheard));
         }
         if (needed != 0) {
-            return answer_with(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY,
-                               group->placement.key, needed);
+            return refuse(seen, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY, key, needed);
         }
     }
     if ((removed & seen->cluster.only_copy) != 0) {
-        return answer_with(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_CLOSED, seen->closed_group,
-                           seen->own);
+        return refuse(seen, TN_ERROR_ONLY_COPY, TN_OBSTACLE_CLOSED, seen->closed_group, seen->own);
     }
-    return TN_ERROR_BUSY;
+    return tn__order_verdict_of(TN_OK);
 }
 
-int tn__plan_admission(const struct tn__seen *seen, const struct tn__newcomer *newcomer,
-                       bool is_announced, struct tn__order_plan *plan)
+struct tn__order_verdict tn__plan_admission(const struct tn__seen *seen,
+                                            const struct tn__newcomer *newcomer, bool is_announced,
+                                            struct tn__proposal *proposal)
 {
     const struct tn__roster *roster = seen->roster;
-    begin_plan(seen, plan);
-    int error = is_announced ? tn__members_announce(roster, newcomer, &seen->view, &plan->roster)
-                             : tn__members_admit(roster, newcomer, &seen->view, &plan->roster);
-    if (error != TN_OK || plan->roster.version == roster->version) {
-        return error;
+    struct tn__roster *next = &proposal->roster;
+    int error = is_announced ? tn__members_announce(roster, newcomer, &seen->view, next)
+                             : tn__members_admit(roster, newcomer, &seen->view, next);
+    if (error != TN_OK || next->version == roster->version) {
+        return tn__order_verdict_of(error);
     }
     tn_member_set replaced = 0;
     for (uint32_t i = 0; i < roster->count; i++) {
         replaced |= strcmp(roster->names[i], newcomer->name) == 0 ? tn__member_bit(i) : 0;
     }
-    error = keep_copies(seen, replaced & ~roster->leaving, replaced, plan);
-    return plan->why.kind == TN_OBSTACLE_NONE ? propose(seen, NULL, 0, plan) : error;
+    return unless(check_copies(seen, replaced & ~roster->leaving, replaced),
+                  propose(seen, NULL, 0, proposal));
 }
 
 /* ---- Members of the cluster ------------------------------------------------------------------ */
 
-/* G6: a strict order (of etcd's API) does not queue. So withdraw the proposal unless this member's
- * vote is the next to change, and can change at once. If the wait is only short, the caller repeats
- * the order. */
-static int demand_turn(const struct tn__seen *seen, tn_member_set member,
-                       struct tn__order_plan *plan)
+/* G6: a strict order (of etcd's API) does not queue. So is this member's vote the next to change in
+ * `roster`, and can it change at once? If the wait is only short, the caller repeats the order. */
+static struct tn__order_verdict check_turn(const struct tn__seen *seen, tn_member_set member,
+                                           const struct tn__roster *roster)
 {
-    const struct tn__roster *roster = &plan->roster;
-    struct tn__seen leader = *seen;
-    leader.roster = roster;
-    leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
-    leader.cluster.log.leads = true;
-    /* Ignore what only delays an accepted order: these four conditions, placed groups, and closed
-     * groups. */
-    leader.unconfirmed = leader.fragile = leader.restarting = leader.cluster.log.silent = 0;
-    leader.groups_count = 0;
-    leader.groups = seen->scratch;
-    for (uint32_t i = 0; i < seen->groups_count; i++) {
-        leader.groups[leader.groups_count] = seen->groups[i];
-        leader.groups[leader.groups_count].soundness.closed = 0;
-        leader.groups[leader.groups_count].log.silent = 0;
-        leader.groups_count += seen->groups[i].placement.version == 0;
-    }
+    const struct tn__seen leader = tn__plan_strict_view(seen, roster);
     tn_member_set changing = (roster->leaving & roster->voters) | (roster->ready & ~roster->held);
     if (tn__plan_next(&leader, &leader.cluster, changing).member == member) {
-        return TN_ERROR_BUSY;
+        return tn__order_verdict_of(TN_OK);
     }
-    plan->proposes = TN_PROPOSE_NOTHING;
-    plan->why = tn__plan_obstacle(&leader, &leader.cluster, member);
-    bool is_soon = plan->why.kind == TN_OBSTACLE_LEASE_WAIT
-                       ? seen->may_change_soon
-                       : seen->is_recent && plan->why.kind <= TN_OBSTACLE_UNCONFIRMED;
-    return is_soon && (changing & member) != 0 ? TN_ERROR_BUSY : TN_ERROR_HELD;
+    const struct tn__obstacle why = tn__plan_obstacle(&leader, &leader.cluster, member);
+    bool is_near = tn__obstacle_distance(why.kind) == TN_DISTANCE_NEAR;
+    bool is_soon =
+        why.kind == TN_OBSTACLE_LEASE_WAIT ? seen->may_change_soon : seen->is_recent && is_near;
+    return is_soon && (changing & member) != 0
+               ? wait_for(why)
+               : (struct tn__order_verdict){TN_PLAN_REFUSED, TN_ERROR_HELD, why};
 }
 
-static int plan_removal(const struct tn__seen *seen, tn_member_set member, bool is_strict,
-                        struct tn__order_plan *plan)
+/* Z2: was this member to replace a voter of a group? Then the operator must first decide whether
+ * the group keeps that voter. */
+static struct tn__order_verdict check_successions(const struct tn__seen *seen, tn_member_set member)
+{
+    struct tn__obstacle why = {0};
+    for (uint32_t i = 0; i < seen->groups_count && why.kind == TN_OBSTACLE_NONE; i++) {
+        why = tn__plan_failed_successor(seen, &seen->groups[i], member);
+    }
+    return refuse_for(TN_ERROR_CONFLICT, why);
+}
+
+static struct tn__order_verdict plan_removal(const struct tn__seen *seen, tn_member_set member,
+                                             bool is_strict, struct tn__proposal *proposal)
 {
     const struct tn__roster *roster = seen->roster;
     if (roster->voters == member) { /* the last voter can't leave, even if there is a learner */
-        return answer_with(seen, plan, TN_ERROR_LAST_VOTER, TN_OBSTACLE_LAST_VOTER, TN_NO_GROUP,
-                           member);
+        return refuse(seen, TN_ERROR_LAST_VOTER, TN_OBSTACLE_LAST_VOTER, TN_NO_GROUP, member);
     }
-    plan->roster.version++;
-    tn__members_mark_leaving(&plan->roster, member);
-    int error = propose(seen, NULL, member, plan);
-    if (plan->proposes != TN_PROPOSE_NOTHING) {
-        error = keep_copies(seen, member, 0, plan);
+    proposal->roster.version++;
+    tn__members_mark_leaving(&proposal->roster, member);
+    struct tn__order_verdict verdict = propose(seen, NULL, member, proposal);
+    if (tn__order_proposes(verdict)) {
+        verdict =
+            unless(check_copies(seen, member, 0), unless(check_successions(seen, member), verdict));
     }
-    /* The operator must first decide whether the group keeps the voter that was to be replaced. */
-    for (uint32_t i = 0; i < seen->groups_count && plan->proposes != TN_PROPOSE_NOTHING; i++) {
-        const struct tn__obstacle why = tn__plan_failed_successor(seen, &seen->groups[i], member);
-        if (why.kind != TN_OBSTACLE_NONE) {
-            return answer_with(seen, plan, TN_ERROR_CONFLICT, why.kind, why.group, member);
-        }
-    }
-    bool needs_turn = is_strict && (roster->voters & member) != 0;
-    return plan->proposes != TN_PROPOSE_NOTHING && needs_turn ? demand_turn(seen, member, plan)
-                                                              : error;
+    bool needs_turn = tn__order_proposes(verdict) && is_strict && (roster->voters & member) != 0;
+    return needs_turn ? unless(check_turn(seen, member, &proposal->roster), verdict) : verdict;
 }
 
-static int remove_member(const struct tn__seen *seen, struct tn__member_change *change,
-                         tn_member_set member, struct tn__order_plan *plan)
+static struct tn__order_verdict remove_member(const struct tn__seen *seen,
+                                              struct tn__member_change *change,
+                                              tn_member_set member, struct tn__proposal *proposal)
 {
     if ((seen->roster->leaving & member) != 0) {
         change->order.is_taken = true;
-        return await_end(seen, &seen->cluster, member, plan);
+        return await_end(seen, &seen->cluster, member);
     }
-    if (change->order.is_taken /* and cancelled */ ||
-        (change->version != 0 && change->version != seen->roster->version && !change->is_strict)) {
-        return TN_ERROR_CONFLICT;
+    bool is_cancelled = change->order.is_taken;
+    bool is_outdated =
+        change->version != 0 && change->version != seen->roster->version && !change->is_strict;
+    if (is_cancelled || is_outdated) {
+        return tn__order_verdict_of(TN_ERROR_CONFLICT);
     }
-    return plan_removal(seen, member, change->is_strict, plan);
+    return plan_removal(seen, member, change->is_strict, proposal);
 }
 
-static int promote_member(const struct tn__seen *seen, tn_member_set member,
-                          struct tn__order_plan *plan)
+static struct tn__order_verdict promote_member(const struct tn__seen *seen, tn_member_set member,
+                                               struct tn__proposal *proposal)
 {
     const struct tn__roster *roster = seen->roster;
     if (((roster->wanted | roster->voters) & member) != 0) {
-        return await_end(seen, &seen->cluster, member, plan);
+        return await_end(seen, &seen->cluster, member);
     }
     if ((roster->ready & member) == 0) {
-        return answer_with(seen, plan, TN_ERROR_HELD, TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP, member);
+        return refuse(seen, TN_ERROR_HELD, TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP, member);
     }
-    plan->roster.version++;
-    plan->roster.held &= ~member;
-    plan->roster.wanted |= member;
-    int error = propose(seen, NULL, 0, plan);
-    return plan->proposes != TN_PROPOSE_NOTHING ? demand_turn(seen, member, plan) : error;
+    proposal->roster.version++;
+    proposal->roster.held &= ~member;
+    proposal->roster.wanted |= member;
+    const struct tn__order_verdict verdict = propose(seen, NULL, 0, proposal);
+    return tn__order_proposes(verdict)
+               ? unless(check_turn(seen, member, &proposal->roster), verdict)
+               : verdict;
 }
 
-static int move_member(const struct tn__seen *seen, uint32_t place, const char *address,
-                       struct tn__order_plan *plan)
+static struct tn__order_verdict move_member(const struct tn__seen *seen, uint32_t place,
+                                            const char *address, struct tn__proposal *proposal)
 {
     const struct tn__roster *roster = seen->roster;
     if (!tn__name_valid(address, TN_ADDRESS_BYTES_MAX)) {
-        return TN_ERROR_INVALID;
+        return tn__order_verdict_of(TN_ERROR_INVALID);
     }
     if ((roster->pinned >> place & 1U) != 0 && strcmp(roster->addresses[place], address) == 0) {
-        return TN_OK;
+        return tn__order_verdict_of(TN_OK);
     }
-    tn__members_move(roster, place, address, &plan->roster);
-    plan->roster.pinned |= tn__member_bit(place);
-    return propose(seen, NULL, 0, plan);
+    tn__members_move(roster, place, address, &proposal->roster);
+    proposal->roster.pinned |= tn__member_bit(place);
+    return propose(seen, NULL, 0, proposal);
 }
 
 /* After a cancelled removal, the member also stays in the groups in which it still votes. */
-static int stay_in_groups(const struct tn__seen *seen, tn_member_set member,
-                          struct tn__order_plan *plan)
+static struct tn__order_verdict stay_in_groups(const struct tn__seen *seen, tn_member_set member,
+                                               struct tn__proposal *proposal)
 {
     if (!seen->is_current) {
-        return tn__plan_await_reading(seen, plan);
+        return tn__plan_await_reading(seen);
     }
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__seen_group *group = &seen->groups[i];
         if ((group->placement.leaving & group->placement.voters & member) != 0) {
-            plan->placement = tn__placement_change(&group->placement, member, 0);
-            plan->proposes = TN_PROPOSE_PLACEMENT;
-            return TN_ERROR_BUSY;
+            proposal->placement = tn__placement_change(&group->placement, member, 0);
+            return proposing(TN_PLAN_PROPOSE_PLACEMENT);
         }
     }
-    return TN_OK;
+    return tn__order_verdict_of(TN_OK);
 }
 
 /* Z4: cancel a member's change. A leaving member stays, and a learner leaves. The order's
  * `added_places` and `removed_places` record which of the two was proposed. */
-static int cancel_member(const struct tn__seen *seen, struct tn__members_order *order,
-                         uint32_t place, struct tn__order_plan *plan)
+static struct tn__order_verdict cancel_member(const struct tn__seen *seen,
+                                              struct tn__members_order *order, uint32_t place,
+                                              struct tn__proposal *proposal)
 {
     const struct tn__roster *roster = seen->roster;
     tn_member_set member = tn__member_bit(place);
     bool leaves = (roster->leaving & member) != 0;
     bool votes = (roster->voters & member) != 0;
-    if (leaves ? order->removed_places != 0 : order->added_places != 0) {
-        return leaves ? TN_OK : stay_in_groups(seen, member, plan);
+    bool is_decided = leaves ? order->removed_places != 0 : order->added_places != 0;
+    if (is_decided) {
+        return leaves ? tn__order_verdict_of(TN_OK) : stay_in_groups(seen, member, proposal);
     }
     if (tn__roster_namesakes(roster, place) != 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP,
-                           member);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP, member);
     }
     if ((tn__plan_changing(roster) & member) == 0 && order->removed_places == 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
-                           member);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP, member);
     }
     if (leaves != votes) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, TN_NO_GROUP,
-                           member);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, TN_NO_GROUP, member);
     }
     if (!leaves) {
-        int error = plan_removal(seen, member, false, plan);
-        order->removed_places |= plan->proposes != TN_PROPOSE_NOTHING ? member : 0;
-        return error;
+        const struct tn__order_verdict verdict = plan_removal(seen, member, false, proposal);
+        order->removed_places |= tn__order_proposes(verdict) ? member : 0;
+        return verdict;
     }
     if (seen->level < TN_FEATURE_CANCELLING) {
-        return TN_ERROR_VERSION;
+        return tn__order_verdict_of(TN_ERROR_VERSION);
     }
-    plan->roster.version++;
-    plan->roster.leaving &= ~member;
-    if (!tn__plan_keeps_lists(seen, &plan->roster, roster->voters)) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP,
-                           member);
+    proposal->roster.version++;
+    proposal->roster.leaving &= ~member;
+    if (!tn__plan_keeps_lists(seen, &proposal->roster, roster->voters)) {
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, member);
     }
-    int error = propose(seen, NULL, 0, plan);
-    order->added_places |= plan->proposes != TN_PROPOSE_NOTHING ? member : 0;
-    return error;
+    const struct tn__order_verdict verdict = propose(seen, NULL, 0, proposal);
+    order->added_places |= tn__order_proposes(verdict) ? member : 0;
+    return verdict;
 }
 
-int tn__plan_member_order(const struct tn__seen *seen, struct tn__member_change *change,
-                          struct tn__order_plan *plan)
+struct tn__order_verdict tn__plan_member_order(const struct tn__seen *seen,
+                                               struct tn__member_change *change,
+                                               struct tn__proposal *proposal)
 {
     struct tn__members_order *order = &change->order;
     int32_t found = tn__roster_find(seen->roster, order->member);
-    begin_plan(seen, plan);
+    proposal->roster = *seen->roster;
     if (found < 0) { /* an id is never given again */
         bool has_left = change->is_strict ? order->member <= seen->roster->last_id
                                           : order->is_taken || order->proposed_in != 0;
         bool is_wished = order->kind == TN_ORDER_REMOVE || order->removed_places != 0;
-        return has_left && is_wished ? TN_OK : TN_ERROR_NOT_FOUND;
+        return tn__order_verdict_of(has_left && is_wished ? TN_OK : TN_ERROR_NOT_FOUND);
     }
     uint32_t place = (uint32_t)found;
     if (order->kind == TN_ORDER_REMOVE) {
-        return remove_member(seen, change, tn__member_bit(place), plan);
+        return remove_member(seen, change, tn__member_bit(place), proposal);
     }
     if (order->kind == TN_ORDER_CANCEL) {
-        return cancel_member(seen, order, place, plan);
+        return cancel_member(seen, order, place, proposal);
     }
     if ((seen->roster->leaving >> place & 1U) != 0) {
-        return TN_ERROR_NOT_FOUND;
+        return tn__order_verdict_of(TN_ERROR_NOT_FOUND);
     }
-    return order->kind == TN_ORDER_PROMOTE ? promote_member(seen, tn__member_bit(place), plan)
-                                           : move_member(seen, place, order->address, plan);
+    return order->kind == TN_ORDER_PROMOTE ? promote_member(seen, tn__member_bit(place), proposal)
+                                           : move_member(seen, place, order->address, proposal);
 }
 
 /* ---- Members of a group ---------------------------------------------------------------------- */
@@ -357,8 +364,10 @@ static tn_member_set find_ambiguous(const struct tn__seen *seen, const struct tn
 
 /* The names are resolved until the cluster has taken the order. Later, a removed member may be gone
  * from the roster, and its name may be another one's. */
-static int change_group(const struct tn__seen *seen, const struct tn__seen_group *group,
-                        struct tn__members_order *order, struct tn__order_plan *plan)
+static struct tn__order_verdict change_group(const struct tn__seen *seen,
+                                             const struct tn__seen_group *group,
+                                             struct tn__members_order *order,
+                                             struct tn__proposal *proposal)
 {
     const struct tn__roster *roster = seen->roster;
     if (!order->is_taken) {
@@ -367,33 +376,35 @@ static int change_group(const struct tn__seen *seen, const struct tn__seen_group
                     ? tn__roster_find_names(roster, order->removed, &order->removed_places)
                     : error;
         if (error != TN_OK || (order->added_places & order->removed_places) != 0) {
-            return error != TN_OK ? error : TN_ERROR_INVALID;
+            return tn__order_verdict_of(error != TN_OK ? error : TN_ERROR_INVALID);
         }
     }
     tn_member_set added = order->added_places;
     if ((added & group->soundness.deleted) != 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, group->placement.key,
-                           added & group->soundness.deleted);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, group->placement.key,
+                      added & group->soundness.deleted);
     }
     if (has_order(&group->placement, order)) {
         order->is_taken = true;
-        return await_end(seen, group, added | order->removed_places, plan);
+        return await_end(seen, group, added | order->removed_places);
     }
     if (order->is_taken || (added & roster->leaving) != 0) {
-        return order->is_taken ? TN_ERROR_CONFLICT : TN_ERROR_NOT_FOUND;
+        return tn__order_verdict_of(order->is_taken ? TN_ERROR_CONFLICT : TN_ERROR_NOT_FOUND);
     }
     tn_member_set ambiguous = added == 0 ? find_ambiguous(seen, group, order->removed_places) : 0;
     if (ambiguous != 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED,
-                           group->placement.key, ambiguous);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, group->placement.key,
+                      ambiguous);
     }
-    plan->placement = tn__placement_change(&group->placement, added, order->removed_places);
-    return propose(seen, group, added == 0 ? order->removed_places : 0, plan);
+    proposal->placement = tn__placement_change(&group->placement, added, order->removed_places);
+    return propose(seen, group, added == 0 ? order->removed_places : 0, proposal);
 }
 
 /* Z4. The leavers stay, and the learners that wait for their votes leave. */
-static int cancel_group(const struct tn__seen *seen, const struct tn__seen_group *group,
-                        struct tn__members_order *order, struct tn__order_plan *plan)
+static struct tn__order_verdict cancel_group(const struct tn__seen *seen,
+                                             const struct tn__seen_group *group,
+                                             struct tn__members_order *order,
+                                             struct tn__proposal *proposal)
 {
     const struct tn__placement *placement = &group->placement;
     uint32_t key = placement->key;
@@ -401,63 +412,64 @@ static int cancel_group(const struct tn__seen *seen, const struct tn__seen_group
     tn_member_set learners = placement->version != 0 ? tn__plan_awaited(seen, group) : 0;
     tn_member_set leave_cluster = placement->leaving & seen->roster->leaving;
     if (order->proposed_in != 0 && has_order(placement, order)) {
-        return TN_OK;
+        return tn__order_verdict_of(TN_OK);
     }
     if ((leavers & ~placement->voters) != 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
-                           leavers & ~placement->voters);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
+                      leavers & ~placement->voters);
     }
     if ((leavers & group->soundness.deleted) != 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, key,
-                           leavers & group->soundness.deleted);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, key,
+                      leavers & group->soundness.deleted);
     }
-    if (leave_cluster != 0 && (leavers | learners) == (leavers & leave_cluster)) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,
-                           leave_cluster);
+    bool has_own_change = (learners | (leavers & ~leave_cluster)) != 0;
+    if (leave_cluster != 0 && !has_own_change) {
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key, leave_cluster);
     }
     if ((leavers | learners) == 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, key, 0);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, key, 0);
     }
     order->added_places = leavers & ~leave_cluster;
     order->removed_places = learners;
-    plan->placement = tn__placement_change(placement, order->added_places, learners);
-    int error = propose(seen, group, 0, plan);
+    proposal->placement = tn__placement_change(placement, order->added_places, learners);
+    const struct tn__order_verdict verdict = propose(seen, group, 0, proposal);
     /* Z6: the learners are needed in place of a member that leaves the cluster. */
-    bool are_needed = error == TN_ERROR_ONLY_COPY || error == TN_ERROR_LAST_VOTER;
+    bool are_needed = verdict.error == TN_ERROR_ONLY_COPY || verdict.error == TN_ERROR_LAST_VOTER;
     if (are_needed && leave_cluster != 0) {
-        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,
-                           leave_cluster);
+        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key, leave_cluster);
     }
-    return error;
+    return verdict;
 }
 
-static int dissolve_group(const struct tn__seen *seen, const struct tn__seen_group *group,
-                          bool has_leader, struct tn__order_plan *plan)
+static struct tn__order_verdict dissolve_group(const struct tn__seen *seen,
+                                               const struct tn__seen_group *group, bool has_leader,
+                                               struct tn__proposal *proposal)
 {
     uint32_t key = group->placement.key;
-    plan->why = tn__plan_quorum(seen, &seen->cluster);
-    if (plan->why.kind != TN_OBSTACLE_NONE) {
-        return TN_ERROR_NO_QUORUM;
+    const struct tn__obstacle quorum = tn__plan_quorum(seen, &seen->cluster);
+    if (quorum.kind != TN_OBSTACLE_NONE) {
+        return refuse_for(TN_ERROR_NO_QUORUM, quorum);
     }
     if (has_leader && tn__plan_quorum(seen, group).kind == TN_OBSTACLE_NONE) {
-        return answer_with(seen, plan, TN_ERROR_HELD, TN_OBSTACLE_HAS_LEADER, key, 0);
+        return refuse(seen, TN_ERROR_HELD, TN_OBSTACLE_HAS_LEADER, key, 0);
     }
-    plan->placement = (struct tn__placement){.key = key};
-    plan->proposes = TN_PROPOSE_PLACEMENT;
-    return TN_ERROR_BUSY;
+    proposal->placement = (struct tn__placement){.key = key};
+    return proposing(TN_PLAN_PROPOSE_PLACEMENT);
 }
 
-int tn__plan_group_order(const struct tn__seen *seen, const struct tn__seen_group *group,
-                         bool has_leader, struct tn__members_order *order,
-                         struct tn__order_plan *plan)
+struct tn__order_verdict tn__plan_group_order(const struct tn__seen *seen,
+                                              const struct tn__seen_group *group, bool has_leader,
+                                              struct tn__members_order *order,
+                                              struct tn__proposal *proposal)
 {
-    begin_plan(seen, plan);
+    proposal->roster = *seen->roster;
     if (group->placement.members == 0) {
-        return order->kind == TN_ORDER_DISSOLVE_GROUP ? TN_OK : TN_ERROR_NOT_FOUND;
+        return tn__order_verdict_of(order->kind == TN_ORDER_DISSOLVE_GROUP ? TN_OK
+                                                                           : TN_ERROR_NOT_FOUND);
     }
     if (order->kind == TN_ORDER_DISSOLVE_GROUP) {
-        return dissolve_group(seen, group, has_leader, plan);
+        return dissolve_group(seen, group, has_leader, proposal);
     }
-    return order->kind == TN_ORDER_CANCEL_GROUP ? cancel_group(seen, group, order, plan)
-                                                : change_group(seen, group, order, plan);
+    return order->kind == TN_ORDER_CANCEL_GROUP ? cancel_group(seen, group, order, proposal)
+                                                : change_group(seen, group, order, proposal);
 }

@@ -6,7 +6,7 @@ struct tn__step tn__plan_check_sound(const struct tn__seen *seen,
 {
     const struct tn__soundness *soundness = &group->soundness;
     uint32_t key = group->placement.key;
-    uint32_t removes = is_placed(group) ? key : TN_NO_GROUP;
+    uint32_t removes = scope_of(group);
     if ((members & soundness->absent) != 0) {
         return waiting(seen, TN_OBSTACLE_NOT_CONNECTED, removes, members & soundness->absent);
     }
@@ -50,9 +50,9 @@ static bool can_commit(const struct tn__seen *seen, const struct tn__seen_group 
                        tn_member_set missing)
 {
     tn_member_set voters = group->log.voters;
-    return is_majority(~missing, voters) &&
-           (is_cluster(group) ? is_majority(~missing, group->placement.voters)
-                              : (voters & ~missing & possible_leaders(seen->roster)) != 0);
+    bool grants_leases = is_majority(~missing, group->placement.voters);
+    bool has_candidate = (voters & ~missing & possible_leaders(seen->roster)) != 0;
+    return is_majority(~missing, voters) && (is_cluster(group) ? grants_leases : has_candidate);
 }
 
 /* The members that run, and whose disks must be repaired to restore the quorum. 0: that is not
@@ -104,8 +104,9 @@ static struct tn__obstacle check_state(const struct tn__seen *seen,
 {
     tn_member_set full = group->placement.members & ~seen->roster->witnesses;
     tn_member_set holders = full & ~group->soundness.behind;
-    bool is_lost = !is_cluster(group) && holders != 0 && (holders & ~missing) == 0 &&
-                   !is_majority(full & ~missing, group->log.voters);
+    bool lacks_holders = holders != 0 && (holders & ~missing) == 0;
+    bool can_decide_again = is_majority(full & ~missing, group->log.voters);
+    bool is_lost = !is_cluster(group) && lacks_holders && !can_decide_again;
     tn_member_set named =
         (holders & group->log.voters) != 0 ? holders & group->log.voters : holders;
     return is_lost ? waiting(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, named).why
@@ -147,6 +148,32 @@ tn_member_set tn__plan_reaching_majority(const struct tn__seen *seen, tn_member_
     return reaching;
 }
 
+static bool misses(const struct tn__seen *seen, tn_member_set reporter, tn_member_set member)
+{
+    tn_member_set reached = reporter != 0 ? seen->reached[__builtin_ctz(reporter)] : 0;
+    return reached != 0 && (reached & member) == 0;
+}
+
+struct tn__obstacle tn__plan_missing_link(const struct tn__seen *seen,
+                                          const struct tn__seen_group *group, tn_member_set members,
+                                          tn_member_set others, tn_member_set reporters)
+{
+    for (; members != 0; members &= members - 1) {
+        tn_member_set member = tn__first_member(members);
+        for (tn_member_set left = others & ~member; left != 0; left &= left - 1) {
+            tn_member_set other = tn__first_member(left);
+            if (misses(seen, member & reporters, other) ||
+                misses(seen, other & reporters, member)) {
+                struct tn__obstacle why =
+                    tn__obstacle_of(seen, TN_OBSTACLE_LINK, scope_of(group), member);
+                why.other = seen->roster->ids[__builtin_ctz(other)];
+                return why;
+            }
+        }
+    }
+    return done.why;
+}
+
 bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after)
 {
     return is_majority(counted, voters) &&
@@ -181,12 +208,12 @@ struct tn__step tn__plan_check_majorities(const struct tn__seen *seen,
     if (!is_done(step)) {
         return step;
     }
-    uint32_t key = is_placed(group) ? group->placement.key : TN_NO_GROUP;
     if (!tn__plan_keeps_quorum(~unsound, voters, after)) {
         tn_member_set leavers = unsound & after & group->placement.leaving;
-        bool is_next = (unsound & voters & ~after) == 0 && leavers != 0;
-        return is_next ? waiting(seen, TN_OBSTACLE_TURN, key, leavers)
-                       : tn__plan_check_sound(seen, group, (after & unsound) != 0 ? after : voters);
+        bool removes_unsound = (unsound & voters & ~after) != 0;
+        return leavers != 0 && !removes_unsound
+                   ? waiting(seen, TN_OBSTACLE_TURN, scope_of(group), leavers)
+                   : tn__plan_check_sound(seen, group, (after & unsound) != 0 ? after : voters);
     }
     if (!is_majority(~(unsound | seen->fragile), after)) {
         return await_repair(seen, after & seen->fragile);
@@ -196,7 +223,10 @@ struct tn__step tn__plan_check_majorities(const struct tn__seen *seen,
         !is_majority(proven & ~seen->fragile, after)) {
         return tn__plan_check_proven(seen, group, voters & ~unsound);
     }
-    return tn__plan_reaching_majority(seen, after, ~unsound) != 0
-               ? done
-               : waiting(seen, TN_OBSTACLE_LINK, key, after & ~unsound);
+    if (tn__plan_reaching_majority(seen, after, ~unsound) != 0) {
+        return done;
+    }
+    tn_member_set ends = after & ~unsound;
+    return (struct tn__step){.kind = TN_STEP_WAIT,
+                             .why = tn__plan_missing_link(seen, group, ends, ends, ends)};
 }

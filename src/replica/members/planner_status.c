@@ -1,10 +1,127 @@
-/* Whether a member or a group is shown as settled, or with which obstacle: see planner.h. */
+/* What people are shown: whether a member or a group is settled, or with which obstacle. See
+ * planner.h. No step depends on this file. */
+#include "base/bytes.h"
+#include "replica/members/planner_dry_run.h"
 #include "replica/members/planner_internal.h"
+
+static tn_member_set find_named(const struct tn__seen *seen, struct tn__obstacle why)
+{
+    return why.member != 0 ? tn__member_bit((uint32_t)tn__roster_find(seen->roster, why.member))
+                           : 0;
+}
+
+/* ---- Missing links --------------------------------------------------------------------------- */
+
+/* The members that this node or another one reaches. A member that is starting, or has just failed,
+ * is left out, as the reports about it may differ for a moment. */
+static tn_member_set find_running(const struct tn__seen *seen)
+{
+    tn_member_set running = seen->view.connected;
+    for (uint32_t i = 0; i < seen->roster->count; i++) {
+        running |= seen->reached[i];
+    }
+    return running & ~seen->starting;
+}
+
+/* Z4: name the link that may keep this obstacle from ending. Any possible leader may be the actor,
+ * and needs its own links. */
+static struct tn__obstacle blame_link(const struct tn__seen *seen,
+                                      const struct tn__seen_group *group, struct tn__obstacle why)
+{
+    tn_member_set running = group->placement.members & find_running(seen);
+    tn_member_set named = running & find_named(seen, why);
+    tn_member_set leaders = running & group->placement.voters & possible_leaders(seen->roster);
+    /* A member with an older roster does not know all members. */
+    tn_member_set reporters = ~seen->unconfirmed | seen->own;
+    struct tn__obstacle link = done.why;
+    if (why.kind == TN_OBSTACLE_NOT_CONNECTED) {
+        link = tn__plan_missing_link(seen, group, named, seen->own & running, reporters);
+    } else if (why.kind == TN_OBSTACLE_CATCHING_UP || why.kind == TN_OBSTACLE_REPAIRING ||
+               why.kind == TN_OBSTACLE_UNCONFIRMED) {
+        link = tn__plan_missing_link(seen, group, named, leaders, reporters);
+    } else if (why.kind == TN_OBSTACLE_UNDER_WAY && !seen->is_recent) {
+        link = tn__plan_missing_link(seen, group, running & ~seen->roster->followers, leaders,
+                                     reporters);
+    }
+    return link.kind != TN_OBSTACLE_NONE ? link : why;
+}
+
+struct tn__obstacle tn__plan_cause(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   tn_member_set members)
+{
+    const struct tn__obstacle why = tn__plan_obstacle(seen, group, members);
+    for (uint32_t i = 0; i < seen->groups_count && why.group != group->placement.key; i++) {
+        group = seen->groups[i].placement.key == why.group ? &seen->groups[i] : group;
+    }
+    return blame_link(seen, why.group == TN_NO_GROUP ? &seen->cluster : group, why);
+}
+
+/* ---- Members that are starting --------------------------------------------------------------- */
+
+/* An operator has added the member, and has yet to start it. A founder's disk id is all zeros. */
+static bool is_announced(const uint8_t disk_id[16])
+{
+    return tn__get_u64(disk_id) == TN_ANNOUNCED_DISK_MARK && tn__get_u64(disk_id + 8) != 0;
+}
+
+static bool is_joining(const struct tn__seen *seen, tn_member_set member)
+{
+    const struct tn__roster *roster = seen->roster;
+    tn_member_set newcomers = seen->starting & ~(roster->voters | roster->ready | roster->leaving);
+    return (member & newcomers) != 0 && !is_announced(roster->disk_ids[__builtin_ctz(member)]);
+}
+
+/* tenured opens the store by itself. A program opens a group at its start, or when it learns that
+ * its member was added. */
+static bool is_opening(const struct tn__seen *seen, const struct tn__seen_group *group,
+                       uint32_t key, tn_member_set member)
+{
+    bool is_store = (key & TN_GROUP_ID_MAX) == TN_STORE_GROUP;
+    tn_member_set added =
+        key == group->placement.key && seen->is_recent ? ~group->placement.voters : 0;
+    return (member & (is_store ? seen->loading : seen->starting | added)) != 0;
+}
+
+struct tn__obstacle tn__plan_allow_for_start(const struct tn__seen *seen,
+                                             const struct tn__seen_group *group,
+                                             struct tn__obstacle why)
+{
+    tn_member_set named = find_named(seen, why);
+    if (why.kind == TN_OBSTACLE_NOT_CONNECTED && is_joining(seen, named)) {
+        why.kind = TN_OBSTACLE_JOINING;
+    } else if (why.kind == TN_OBSTACLE_CLOSED && is_opening(seen, group, why.group, named)) {
+        why.kind = TN_OBSTACLE_OPENING;
+    }
+    return why;
+}
+
+struct tn__obstacle tn__plan_status(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                    tn_member_set members)
+{
+    return tn__plan_allow_for_start(seen, group, tn__plan_cause(seen, group, members));
+}
+
+/* ---- Members and groups ---------------------------------------------------------------------- */
+
+/* etcd's clients get only a fixed text when a promotion is refused. So show the reason
+ * beforehand. */
+static struct tn__obstacle status_of_held(const struct tn__seen *seen, tn_member_set member)
+{
+    struct tn__roster promoted = *seen->roster;
+    promoted.held &= ~member;
+    promoted.wanted |= member;
+    const struct tn__seen leader = tn__plan_strict_view(seen, &promoted);
+    const struct tn__obstacle why = tn__plan_status(&leader, &leader.cluster, member);
+    return tn__obstacle_needs_operator(why.kind) ? why : done.why;
+}
 
 struct tn__obstacle tn__plan_member_status(const struct tn__seen *seen, uint32_t place)
 {
-    tn_member_set member = tn__plan_changing(seen->roster) & tn__member_bit(place);
-    return member != 0 ? tn__plan_obstacle(seen, &seen->cluster, member) : done.why;
+    tn_member_set member = tn__member_bit(place);
+    if ((tn__plan_changing(seen->roster) & member) != 0) {
+        return tn__plan_status(seen, &seen->cluster, member);
+    }
+    return (seen->roster->held & member) != 0 ? status_of_held(seen, member) : done.why;
 }
 
 static struct tn__obstacle status_on_all_members(const struct tn__seen *seen,
@@ -19,16 +136,15 @@ static struct tn__obstacle status_on_all_members(const struct tn__seen *seen,
         return tn__obstacle_of(seen, TN_OBSTACLE_DELETED, group->placement.key, deleters);
     }
     tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
-    return changing != 0 ? tn__plan_obstacle(seen, &seen->cluster, changing) : done.why;
+    return changing != 0 ? tn__plan_status(seen, &seen->cluster, changing) : done.why;
 }
 
 struct tn__obstacle tn__plan_group_status(const struct tn__seen *seen,
                                           const struct tn__seen_group *group, bool serves_former)
 {
     uint32_t key = group->placement.key;
-    const struct tn__obstacle why = is_placed(group)
-                                        ? tn__plan_obstacle(seen, group, TN_ALL_MEMBERS)
-                                        : status_on_all_members(seen, group);
+    const struct tn__obstacle why = is_placed(group) ? tn__plan_status(seen, group, TN_ALL_MEMBERS)
+                                                     : status_on_all_members(seen, group);
     if (why.kind != TN_OBSTACLE_NONE) {
         return why;
     }

@@ -22,6 +22,12 @@ static bool is_sound_in_cluster(const struct tn__seen *seen, tn_member_set membe
     return is_sound;
 }
 
+/* G11: an unsound member whose name a successor has taken loses its vote, whatever its groups. */
+static bool is_given_up(const struct tn__seen *seen, tn_member_set leaver)
+{
+    return successor_of(seen->roster, leaver) != 0 && !is_sound_in_cluster(seen, leaver);
+}
+
 /* G11 for a log on all members. While it lacks a quorum, it keeps voters that have lost their votes
  * in the cluster. A majority of them may come back without one of the `others` that can lead. A
  * damaged member can't: its repair needs a leader (W3). */
@@ -33,8 +39,10 @@ static bool is_best_leader(const struct tn__seen_group *group, tn_member_set lea
     if ((leaver & broken) != 0) {
         return (voters & others) == 0;
     }
-    return is_majority(~others, voters) &&
-           ((leaver & tn__unsound(group)) == 0 || (voters & others & ~broken) == 0);
+    bool may_lack_leader = is_majority(~others, voters);
+    bool is_sound = (leaver & tn__unsound(group)) == 0;
+    bool are_others_broken = (voters & others & ~broken) == 0;
+    return may_lack_leader && (is_sound || are_others_broken);
 }
 
 /* G11: may the group need this leaving member as its leader? Only a voter of the cluster can get a
@@ -46,7 +54,7 @@ static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_g
     const struct tn__placement *placement = &group->placement;
     tn_member_set others = possible_leaders(seen->roster) & ~leaver;
     if ((leaver & placement->members & ~seen->roster->witnesses) == 0 ||
-        (successor_of(seen->roster, leaver) != 0 && !is_sound_in_cluster(seen, leaver))) {
+        is_given_up(seen, leaver)) {
         return false;
     }
     if (!is_placed(group)) {
@@ -55,9 +63,10 @@ static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_g
     if (placement->is_followed != 0 && (placement->voters & leaver) == 0) {
         return false;
     }
-    return tn__members_in(placement->voters & others) + placement->is_followed < 2 ||
-           (!tn__has_full_majorities(placement->voters, ~others) &&
-            is_sound_in_cluster(seen, leaver));
+    uint32_t needed = placement->is_followed != 0 ? 1 : 2;
+    bool has_other_leader = tn__members_in(placement->voters & others) >= needed;
+    bool each_majority_has_one = tn__has_full_majorities(placement->voters, ~others);
+    return !has_other_leader || (!each_majority_has_one && is_sound_in_cluster(seen, leaver));
 }
 
 /* Does this log, which is on all members, allow the cluster's voters to become `after`? The log
@@ -71,8 +80,8 @@ static struct tn__step check_follower(const struct tn__seen *seen,
     bool has_quorum = is_majority(~tn__unsound(group), voters);
     struct tn__step step = tn__plan_check_log(seen, group);
     if (!is_done(step)) {
-        bool is_passed = step.why.kind == TN_OBSTACLE_NO_QUORUM ||
-                         (!has_quorum && (leaver & tn__unsound(group)) != 0);
+        bool awaits_removal = !has_quorum && (leaver & tn__unsound(group)) != 0;
+        bool is_passed = step.why.kind == TN_OBSTACLE_NO_QUORUM || awaits_removal;
         return is_passed && !needs_as_leader(seen, group, leaver) ? done : step;
     }
     if (group->log.settings != TN_OBSTACLE_NONE) {
@@ -218,7 +227,8 @@ static struct tn__step change_vote(const struct tn__seen *seen, const struct tn_
 static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set member)
 {
     bool restarts = (seen->restarting & member) != 0;
-    if ((seen->own & member) != 0 && seen->calling != TN_CALLING_UNKNOWN && !restarts) {
+    bool has_kept_up = (seen->own & member) != 0 && seen->calling != TN_CALLING_UNKNOWN;
+    if (has_kept_up && !restarts) {
         return (struct tn__step){.kind = TN_STEP_READY, .member = member};
     }
     const struct tn__step logs =
@@ -246,7 +256,8 @@ struct tn__step tn__plan_give_vote(const struct tn__seen *seen, const struct tn_
         return is_done(goal) ? step : goal;
     }
     tn_member_set others = roster->ready & ~roster->held & ~member;
-    if (is_cluster(group) && needs_third(roster, member) && (others & ~tn__unsound(group)) == 0) {
+    bool has_sound_third = (others & ~tn__unsound(group)) != 0;
+    if (is_cluster(group) && needs_third(roster, member) && !has_sound_third) {
         return tn__plan_check_sound(seen, group, others);
     }
     if (!is_cluster(group) && (roster->voters & member) == 0) {
@@ -256,9 +267,9 @@ struct tn__step tn__plan_give_vote(const struct tn__seen *seen, const struct tn_
      * leaves or is not sound. */
     tn_member_set after = placement->voters | member;
     tn_member_set staying = after & ~placement->leaving & (~tn__unsound(group) | roster->witnesses);
-    if ((member & roster->witnesses) != 0 &&
-        !(tn__has_full_majorities(after, roster->witnesses) &&
-          tn__has_full_majorities(staying, roster->witnesses))) {
+    bool has_room = tn__has_full_majorities(after, roster->witnesses) &&
+                    tn__has_full_majorities(staying, roster->witnesses);
+    if ((member & roster->witnesses) != 0 && !has_room) {
         return making_room(seen, group) != 0
                    ? waiting(seen, TN_OBSTACLE_TURN, placement->key, making_room(seen, group))
                    : tn__plan_check_sound(seen, group,
@@ -266,9 +277,9 @@ struct tn__step tn__plan_give_vote(const struct tn__seen *seen, const struct tn_
     }
     step = change_vote(seen, group, TN_STEP_GIVE_VOTE, member);
     bool is_next = step.kind != TN_STEP_WAIT || step.why.kind == TN_OBSTACLE_UNDER_WAY;
-    return is_next && !is_cluster(group) && (group->log.caught_up & member) == 0
-               ? waiting(seen, TN_OBSTACLE_CATCHING_UP, placement->key, member)
-               : step;
+    bool lacks_log = !is_cluster(group) && (group->log.caught_up & member) == 0;
+    return is_next && lacks_log ? waiting(seen, TN_OBSTACLE_CATCHING_UP, placement->key, member)
+                                : step;
 }
 
 /* The learners of a group that can't make room for this leaving member: they get their votes in the

@@ -14,16 +14,22 @@
 
 /* ---- One attempt ----------------------------------------------------------------------------- */
 
-/* Propose what the plan contains. If it contains nothing, return `result`, which is the
- * planner's. */
-static int propose_plan(struct tn__replica *replica, const struct tn__order_plan *plan, int result)
+/* Propose what the verdict calls for. Returns the result for the caller, with TN_ERROR_BUSY for an
+ * order that is to be repeated. */
+static int follow_verdict(struct tn__replica *replica, struct tn__order_verdict verdict,
+                          const struct tn__proposal *proposal)
 {
-    if (plan->proposes == TN_PROPOSE_PLACEMENT) {
-        const struct tn__placement_value value = {.placement = plan->placement};
-        return tn__replica_propose_placement(replica, &value);
+    switch (verdict.kind) {
+    case TN_PLAN_PROPOSE_ROSTER:
+        return tn__replica_propose_members(replica, &proposal->roster);
+    case TN_PLAN_PROPOSE_PLACEMENT:
+        return tn__replica_propose_placement(
+            replica, &(struct tn__placement_value){.placement = proposal->placement});
+    case TN_PLAN_WAIT:
+        return TN_ERROR_BUSY;
+    default:
+        return verdict.error;
     }
-    return plan->proposes == TN_PROPOSE_ROSTER ? tn__replica_propose_members(replica, &plan->roster)
-                                               : result;
 }
 
 /* G4: the survivor of a recovery raises the revision of its store while it opens that. A newcomer
@@ -39,7 +45,7 @@ static bool is_opening_recovered_store(const struct tn__replica *replica)
 int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer,
                       struct tn__obstacle *obstacle, tn_time now, uint64_t random)
 {
-    struct tn__order_plan plan;
+    struct tn__proposal proposal;
     struct tn__seen seen;
     tn__replica_enter(replica, now, random);
     *obstacle = (struct tn__obstacle){0};
@@ -53,21 +59,22 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
         return TN_ERROR_BUSY;
     }
     tn__replica_see(replica, &seen);
-    int result = tn__plan_admission(&seen, newcomer, false, &plan);
+    const struct tn__order_verdict verdict = tn__plan_admission(&seen, newcomer, false, &proposal);
     tn__replica_free_seen(replica, &seen);
-    *obstacle = plan.why;
-    return propose_plan(replica, &plan, result);
+    *obstacle = verdict.why;
+    return follow_verdict(replica, verdict, &proposal);
 }
 
-static int plan_announcement(struct tn__replica *replica, const struct tn__seen *seen,
-                             const struct tn__members_order *order, struct tn__order_plan *plan)
+static struct tn__order_verdict plan_announcement(struct tn__replica *replica,
+                                                  const struct tn__seen *seen,
+                                                  const struct tn__members_order *order,
+                                                  struct tn__proposal *proposal)
 {
-    const uint64_t disk_id[2] = {tn__random_next(&replica->random),
-                                 tn__random_next(&replica->random)};
+    const uint64_t disk_id[2] = {TN_ANNOUNCED_DISK_MARK, tn__random_next(&replica->random)};
     const struct tn__newcomer newcomer = {
         .name = order->added, .address = order->address, .disk_id = (const uint8_t *)disk_id};
-    return seen->level < TN_FEATURE_HOLDINGS ? TN_ERROR_VERSION
-                                             : tn__plan_admission(seen, &newcomer, true, plan);
+    return seen->level < TN_FEATURE_HOLDINGS ? tn__order_verdict_of(TN_ERROR_VERSION)
+                                             : tn__plan_admission(seen, &newcomer, true, proposal);
 }
 
 /* A dissolved group is founded anew under its next key. */
@@ -95,36 +102,43 @@ static bool is_empty(const char *names)
     return names == NULL || names[0] == '\0';
 }
 
-static int plan_group_order(struct tn__replica *replica, const struct tn__seen *seen,
-                            struct tn__member_change *change, struct tn__order_plan *plan)
+static struct tn__order_verdict plan_group_order(struct tn__replica *replica,
+                                                 const struct tn__seen *seen,
+                                                 struct tn__member_change *change,
+                                                 struct tn__proposal *proposal)
 {
+    const struct tn__order_verdict wait = {.kind = TN_PLAN_WAIT};
     struct tn__members_order *order = &change->order;
     struct tn__placement placement;
-    if (order->kind < TN_ORDER_DISSOLVE_GROUP && is_empty(order->added) &&
-        is_empty(order->removed)) {
-        return TN_ERROR_INVALID;
+    bool needs_names = order->kind == TN_ORDER_FOUND_GROUP || order->kind == TN_ORDER_CHANGE_GROUP;
+    if (needs_names && is_empty(order->added) && is_empty(order->removed)) {
+        return tn__order_verdict_of(TN_ERROR_INVALID);
     }
     tn__replica_want_cluster_log(replica);
     int error = tn__replica_placement(replica, order->group, &placement);
     if (!seen->is_current || !tn__replica_has_read_cluster_log(replica)) {
-        return tn__plan_await_reading(seen, plan);
+        return tn__plan_await_reading(seen);
     }
     if (order->kind == TN_ORDER_FOUND_GROUP) {
-        return order_founding(replica, order, &placement, error == TN_OK);
+        error = order_founding(replica, order, &placement, error == TN_OK);
+        return error == TN_ERROR_BUSY ? wait : tn__order_verdict_of(error);
+    }
+    if (error != TN_OK) {
+        return tn__order_verdict_of(error);
     }
     struct tn__seen_group group = tn__replica_see_group(replica, seen, &placement);
     group.soundness.deleted = tn__replica_deleters(replica, placement.key); /* also outside it */
     bool has_leader = tn__replica_find_leader(replica, placement.key) != 0;
-    error = error == TN_OK ? tn__plan_group_order(seen, &group, has_leader, order, plan) : error;
-    if (order->kind == TN_ORDER_CHANGE_GROUP && !order->is_taken && change->version != 0 &&
-        error == TN_ERROR_BUSY) {
-        /* The caller has seen this change committed in `change->version`, and only waits for its
-         * end. So do not propose it again. */
-        plan->proposes = TN_PROPOSE_NOTHING;
-        plan->why = (struct tn__obstacle){0};
-        return seen->roster->version < change->version ? TN_ERROR_BUSY : TN_ERROR_CONFLICT;
+    const struct tn__order_verdict verdict =
+        tn__plan_group_order(seen, &group, has_leader, order, proposal);
+    /* The caller has seen this change committed in `change->version`, and only waits for its end.
+     * So do not propose it again. */
+    bool is_committed = order->kind == TN_ORDER_CHANGE_GROUP && change->version != 0;
+    if (is_committed && tn__order_proposes(verdict)) {
+        return seen->roster->version < change->version ? wait
+                                                       : tn__order_verdict_of(TN_ERROR_CONFLICT);
     }
-    return error;
+    return verdict;
 }
 
 /* A refused order must have no effect. But an earlier attempt's proposal can commit as long as the
@@ -135,20 +149,19 @@ static int try_change(struct tn__replica *replica, const struct tn__seen *seen,
 {
     struct tn__members_order *order = &change->order;
     uint32_t version = replica->members.roster.version;
-    struct tn__order_plan plan;
-    plan.proposes = TN_PROPOSE_NOTHING;
-    plan.why = (struct tn__obstacle){0};
+    struct tn__proposal proposal;
     if (version == 0 || replica->members.is_gone) {
         return TN_ERROR_WRONG_CONFIGURATION;
     }
-    int result = tn__order_is_of_group(order)  ? plan_group_order(replica, seen, change, &plan)
-                 : order->kind == TN_ORDER_ADD ? plan_announcement(replica, seen, order, &plan)
-                                               : tn__plan_member_order(seen, change, &plan);
-    result = propose_plan(replica, &plan, result);
-    order->obstacle = plan.why;
-    if (plan.proposes != TN_PROPOSE_NOTHING && result == TN_ERROR_BUSY) {
+    const struct tn__order_verdict verdict =
+        tn__order_is_of_group(order)  ? plan_group_order(replica, seen, change, &proposal)
+        : order->kind == TN_ORDER_ADD ? plan_announcement(replica, seen, order, &proposal)
+                                      : tn__plan_member_order(seen, change, &proposal);
+    int result = follow_verdict(replica, verdict, &proposal);
+    order->obstacle = verdict.why;
+    if (tn__order_proposes(verdict) && result == TN_ERROR_BUSY) {
         order->proposed_in = version;
-    } else if (plan.proposes != TN_PROPOSE_NOTHING) {
+    } else if (tn__order_proposes(verdict)) {
         order->obstacle = (struct tn__obstacle){0};
     }
     return result != TN_OK && order->proposed_in == version ? TN_ERROR_BUSY : result;

@@ -10,6 +10,7 @@
 #include "replica/members/replica_copies.h"
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
+#include "replica/members/seen.h"
 #include "replica/peers/replica_health.h"
 #include "replica/replica_give_way.h"
 
@@ -22,6 +23,11 @@
 
 /* "A moment" in planner.h. A strict order (of etcd's API) waits up to this long for its turn. */
 #define SOON_NS (2 * TN_SECOND)
+
+/* The time that a member gets to connect and to open its groups, and to open the store, before an
+ * operator is warned. */
+#define START_NS (5 * TN_SECOND)
+#define LOAD_NS (60 * TN_SECOND)
 
 bool tn__replica_coordinates(const struct tn__replica *replica, tn_member_set connected,
                              tn_member_set voters)
@@ -42,156 +48,77 @@ struct tn_log_configuration tn__replica_newest_configuration(const struct tn__re
     return configurations.list[configurations.count - 1];
 }
 
-/* A leaving member that has lost its vote also had no vote before its promotion, so an old
- * configuration may look like the required one. While there is such a member, only the version can
- * tell them apart. This does not apply at feature level 1, where a leader would not propose a
- * configuration only for its version. */
 bool tn__replica_is_followed(const struct tn__replica_group *group,
                              const struct tn_log_configuration *newest)
 {
-    const struct tn__roster *roster = &group->replica->members.roster;
-    bool needs_version = (roster->leaving & ~roster->voters) != 0 &&
-                         tn__replica_level(group->replica) >= TN_FEATURE_MEMBER_ORDERS;
-    return newest->version >= roster->version ||
-           (group->placement.version != 0 ? tn__placement_governs(&group->placement, roster, newest)
-                                          : !needs_version && tn__members_govern(roster, newest));
+    const struct tn__replica *replica = group->replica;
+    return tn__seen_is_followed(&replica->members.roster, tn__replica_level(replica),
+                                &group->placement, newest);
 }
 
 bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
                                    const struct tn_log_status *status)
 {
-    const struct tn__roster *roster = &group->replica->members.roster;
-    const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
-    tn_member_set named =
-        tn__members_meant(roster, newest.voters | newest.learners, newest.version);
-    bool has_returned = group->placement.version != 0 && status->state == TN_LOG_STATE_DAMAGED;
-    /* J10: a voter leaves the roster or the placement only after the log has dropped it. */
-    tn_member_set listed = tn__members_meant(roster, status->voters, status->configuration) &
-                           (group->placement.version != 0 ? group->placement.members : UINT32_MAX);
-    bool are_listed = listed == status->voters;
-    return status->voters != 0 && (named >> tn__replica_self(group->replica) & 1U) != 0 &&
-           !has_returned && are_listed;
+    const struct tn__replica *replica = group->replica;
+    const struct tn__own_log log = {.placement = group->placement,
+                                    .status = *status,
+                                    .newest = tn__replica_newest_configuration(group)};
+    return tn__seen_has_recent_voters(&replica->members.roster,
+                                      tn__member_bit(tn__replica_self(replica)), &log);
 }
 
-/* A log that can't be written stays at an old configuration. */
-static bool is_frozen_at(const struct tn__seen_group *group, uint32_t place)
+static enum tn__obstacle_kind read_settings(const struct tn__replica_group *here)
 {
-    return (group->soundness.faulty >> place & 1U) != 0;
+    if (!here->is_disputed) {
+        return TN_OBSTACLE_NONE;
+    }
+    bool differ = tn__comparison_other_settings(&here->comparison) != 0;
+    return differ ? TN_OBSTACLE_SETTINGS : TN_OBSTACLE_UNDER_WAY;
 }
 
-/* `reported`: the version of the newest voters that a member has reported. The voters of this
- * node's log do not count if they are older, or if a sound member has committed more. */
-static void see_log(const struct tn__replica_group *here, uint32_t reported,
-                    struct tn__seen_group *group)
+/* Returns `log`, or NULL if `here` is. */
+static const struct tn__own_log *read_log(const struct tn__replica_group *here,
+                                          struct tn__own_log *log)
 {
-    const struct tn__roster *roster = &here->replica->members.roster;
-    const struct tn_log_configuration newest = tn__replica_newest_configuration(here);
-    struct tn__seen_log *log = &group->log;
-    struct tn_log_status status;
-    bool is_placed = group->placement.version != 0;
-    tn_log_status(here->log, here->replica->now, &status);
-    if (here->is_disputed) {
-        bool differ = tn__comparison_other_settings(&here->comparison) != 0;
-        log->settings = differ ? TN_OBSTACLE_SETTINGS : TN_OBSTACLE_UNDER_WAY;
+    if (here == NULL) {
+        return NULL;
     }
-    tn_member_set ahead = tn__log_committed_by(here->log, status.committed + 1);
-    bool is_recent = status.configuration >= reported && (ahead & ~tn__unsound(group)) == 0 &&
-                     !is_frozen_at(group, tn__replica_self(here->replica));
-    if (roster->version != 0 && tn__replica_has_recent_voters(here, &status) &&
-        (status.able != 0 || (group->placement.is_followed == 0 && is_recent))) {
-        log->voters = tn__members_meant(roster, status.voters, status.configuration);
-    }
-    if (is_placed && status.able == 0) {
-        return; /* a placed group's progress shows in its placement */
-    }
-    log->is_open = true;
-    log->is_in_force = status.voters != 0 && newest.first_slot <= status.committed + 1; /* G5 */
-    log->is_followed = status.voters != 0 && tn__replica_is_followed(here, &newest);
-    /* At feature level 1, a leaving member that lags may only know a configuration from before its
-     * promotion. */
-    bool may_be_old = tn__replica_level(here->replica) < TN_FEATURE_MEMBER_ORDERS &&
-                      newest.version < roster->version && status.committed < status.stored;
-    log->is_stored = status.stored + 1 >= newest.first_slot && !may_be_old;
-    /* Only a leader reports what is stored. An idle free log has none, except during a change. */
-    tn_member_set sound = log->voters & ~tn__unsound(group) & ~roster->witnesses;
-    log->is_known = status.stored + 1 >= newest.first_slot ||
-                    (status.leader == 0 && tn__plan_changing(roster) == 0 &&
-                     (sound & ~tn__log_committed_by(here->log, newest.first_slot - 1)) == 0);
-    if (status.able != 0) {
-        log->leads = true;
+    const struct tn__replica *replica = here->replica;
+    *log = (struct tn__own_log){
+        .placement = here->placement,
+        .newest = tn__replica_newest_configuration(here),
+        .state = tn__replica_own_state(here).state,
+        .settings = read_settings(here),
+        .holders = tn__log_holders(here->log),
+        .stored = here->executor != NULL ? here->executor->positions.holders : 0,
+        .peers = here->peers,
+        .is_witnessed = here->is_witnessed,
+        .is_resting = here->is_witnessed && tn__log_resting(here->log) != 0,
+        .is_in_use = here->proposals != NULL && here->peers != 0 && !tn__replica_is_dormant(here)};
+    tn_log_status(here->log, replica->now, &log->status);
+    log->ahead = tn__log_committed_by(here->log, log->status.committed + 1);
+    log->informed = tn__log_committed_by(here->log, log->newest.first_slot - 1);
+    log->lacks_dropped = tn__log_witnesses_ahead(here->log, &log->unheard) != 0;
+    log->has_copies = here->executor != NULL && here->id != replica->members.group &&
+                      here->peers != 0 && log->status.voters != 0;
+    if (log->status.able != 0) {
+        log->may_get_vote = tn__log_may_get_vote(here->log);
+        log->silent = tn__log_silent_since(here->log, replica->members.learned_at);
         log->is_changing = tn__log_is_changing(here->log);
-        log->unnamed = ~tn__members_meant(roster, newest.voters | newest.learners, newest.version);
-        log->able = status.able;
-        log->caught_up = tn__log_may_get_vote(here->log) &
-                         (is_placed ? tn__log_holders(here->log) | roster->witnesses : UINT32_MAX);
-        if (tn__replica_level(here->replica) < TN_FEATURE_GROUP_REPORTS) {
-            log->silent = tn__log_silent_since(here->log, here->replica->members.learned_at);
-        }
     }
+    return log;
 }
 
 /* ---- A group --------------------------------------------------------------------------------- */
-
-static void note_state(struct tn__soundness *soundness, tn_member_set member,
-                       enum tn__group_state state)
-{
-    soundness->closed |= state == TN_GROUP_CLOSED ? member : 0;
-    soundness->behind |= state == TN_GROUP_BEHIND ? member : 0;
-    soundness->damaged |= state == TN_GROUP_DAMAGED ? member : 0;
-    soundness->faulty |= state >= TN_GROUP_FAULTY ? member : 0;
-    soundness->only_isolated &= state >= TN_GROUP_FAULTY ? ~member : TN_ALL_MEMBERS;
-    soundness->deleted |= state == TN_GROUP_ERASED ? member : 0;
-    soundness->isolated |= state == TN_GROUP_ISOLATED ? member : 0;
-}
-
-/* Add what the members report about the log `key`. `group` already has its placement, and the
- * soundness that is common to all logs. */
-static void see_members(const struct tn__replica *replica, uint32_t key,
-                        struct tn__seen_group *group)
-{
-    const struct tn__placement *placement = &group->placement;
-    const struct tn__replica_group *here = tn__replica_here(replica, key);
-    uint32_t self = tn__replica_self(replica);
-    group->log = (struct tn__seen_log){
-        .voters = placement->voters, .able = TN_ALL_MEMBERS, .caught_up = placement->voters};
-    /* The only member of a group needs no links to commit. */
-    group->soundness.isolated &= tn__members_in(placement->members) > 1 ? TN_ALL_MEMBERS : 0;
-    group->soundness.only_isolated = group->soundness.isolated & ~group->soundness.faulty;
-    group->soundness.faulty |= group->soundness.isolated;
-    uint32_t newest = 0; /* a member that lags reports former voters */
-    tn_member_set left = placement->members & replica->health.have_group_reports;
-    for (; left != 0; left &= left - 1) {
-        const struct tn__reported_group reported = tn__group_report_find(
-            tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
-        note_state(&group->soundness, tn__first_member(left), reported.state);
-        tn_member_set listed =
-            tn__members_meant(&replica->members.roster, placement->members, reported.version);
-        if (reported.voters != 0 && placement->is_followed == 0 && reported.version >= newest &&
-            (reported.voters & ~listed) == 0 &&
-            !is_frozen_at(group, (uint32_t)__builtin_ctz(left))) {
-            group->log.voters = reported.voters;
-            newest = reported.version;
-        }
-    }
-    bool is_erased = here == NULL && tn__replica_has_deleted(replica, key);
-    note_state(&group->soundness, tn__member_bit(self),
-               is_erased ? TN_GROUP_ERASED : tn__replica_own_state(here).state);
-    group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: they open on demand */
-    if (here != NULL && here->proposals != NULL && here->peers != 0 &&
-        !tn__replica_is_dormant(here)) {
-        see_log(here, newest, group);
-    }
-}
 
 struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
                                             const struct tn__seen *seen,
                                             const struct tn__placement *placement)
 {
     const struct tn__replica_group *here = tn__replica_here(replica, placement->key);
-    struct tn__seen_group group = {.placement = *placement, .soundness = seen->common};
-    see_members(replica, placement->key, &group);
-    group.only_copy = here != NULL ? tn__replica_only_copies(here, &group.unheard) : 0;
-    return group;
+    bool is_erased = here == NULL && tn__replica_has_deleted(replica, placement->key);
+    struct tn__own_log log;
+    return tn__seen_group(seen, placement, read_log(here, &log), is_erased);
 }
 
 static void see_open_group(const struct tn__replica_group *here, struct tn__seen *seen)
@@ -258,44 +185,54 @@ static bool see_groups(const struct tn__replica *replica, enum tn__seen_scope sc
 
 /* ---- The cluster ----------------------------------------------------------------------------- */
 
-static void see_disk(struct tn__seen *seen, tn_member_set member, uint32_t flags, uint32_t version)
+static void read_own_report(const struct tn__replica *replica, bool sees_all, struct tn__seen *seen)
 {
-    seen->common.faulty |= (flags & TN_DISK_FAULTY) != 0 ? member : 0;
-    seen->fragile |= (flags & TN_DISK_FRAGILE) != 0 ? member : 0;
-    seen->unconfirmed |= version < seen->roster->version ? member : 0;
+    uint32_t self = tn__replica_self(replica);
+    uint8_t head[TN_GROUP_REPORT_HEAD_BYTES];
+    size_t length = tn__group_report_begin(head, tn__replica_confirmed(replica),
+                                           tn__replica_disk_flags(replica));
+    const struct tn__member_report report = {
+        .troubles = sees_all ? tn__replica_troubles(replica, self) : 0,
+        .reached = seen->view.connected & ~tn__replica_bad_links(replica),
+        .groups = {head, length}};
+    tn__seen_add_member(seen, self, &report);
 }
 
-/* Below TN_FEATURE_GROUP_REPORTS, a member's health problem counts for all of its logs. */
-static void see_member(const struct tn__replica *replica, uint32_t place, bool sees_all,
-                       struct tn__seen *seen)
+static void read_report(const struct tn__replica *replica, uint32_t place, struct tn__seen *seen)
 {
     const struct tn__health *health = &replica->health;
     tn_member_set member = tn__member_bit(place);
-    uint32_t troubles = sees_all || member != seen->own ? tn__replica_troubles(replica, place) : 0;
-    seen->restarting |= (troubles & TN_TROUBLE_RESTART_WAIT) != 0 ? member : 0;
-    seen->common.isolated |= (troubles & TN_TROUBLE_ISOLATED) != 0 ? member : 0;
-    if (seen->level >= TN_FEATURE_HEALTH && (troubles & TN_TROUBLES_UNFIT) != 0) {
-        seen->unfit |= member;
-    }
+    struct tn__member_report report = {.troubles = tn__replica_troubles(replica, place),
+                                       .is_below_level = (health->below_level & member) != 0};
     if ((health->have_reported & member) != 0) {
-        seen->reached[place] = tn__replica_reached_by(replica, place);
+        report.reached = tn__replica_reached_by(replica, place);
     }
-    seen->common.faulty |= health->below_level & member; /* whatever its last report says */
-    if (member == seen->own) {
-        seen->reached[place] = seen->view.connected & ~tn__replica_bad_links(replica);
-        see_disk(seen, member, tn__replica_disk_flags(replica), tn__replica_confirmed(replica));
-    } else if ((health->have_group_reports & member) != 0) {
-        const struct tn__span report = tn__replica_group_report(replica, place);
-        see_disk(seen, member, tn__group_report_flags(report), tn__group_report_version(report));
-    } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
-        seen->unreported |= member;
-        seen->unconfirmed |= member;
-        seen->unfit |= member;
-    } else {
-        uint32_t faults = TN_TROUBLE_DISK_FULL | TN_TROUBLE_DISK_FAULT;
-        seen->common.faulty |= (troubles & faults) != 0 ? member : 0;
-        seen->common.damaged |= (troubles & TN_TROUBLE_DAMAGED) != 0 ? member : 0;
-        seen->unconfirmed |= (troubles & TN_TROUBLE_UNKNOWN) != 0 ? member : 0;
+    if ((health->have_group_reports & member) != 0) {
+        report.groups = tn__replica_group_report(replica, place);
+    }
+    tn__seen_add_member(seen, place, &report);
+}
+
+/* Begin a view with the connections and the members' reports. */
+static void read_members(const struct tn__replica *replica, bool sees_all, struct tn__seen *seen)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    *seen = (struct tn__seen){.roster = roster,
+                              .view = tn__replica_view(replica),
+                              .level = tn__replica_level(replica),
+                              .own = tn__member_bit(tn__replica_self(replica))};
+    for (uint32_t i = 0; i < roster->count; i++) {
+        tn_member_set member = tn__member_bit(i);
+        tn_time seen_at = replica->members.seen_at[i];
+        seen->starting |= replica->now < seen_at + START_NS ? member : 0;
+        seen->loading |= replica->now < seen_at + LOAD_NS ? member : 0;
+        if (member == seen->own) {
+            read_own_report(replica, sees_all, seen);
+        } else if ((seen->view.connected & member) != 0) {
+            read_report(replica, i, seen);
+        } else if (replica->now >= seen_at + FAREWELL_NS) {
+            seen->gone |= member;
+        }
     }
 }
 
@@ -333,56 +270,31 @@ static bool may_be_deciding(const struct tn__replica *replica, tn_member_set abs
     return status.proposed > status.committed || status.ahead > status.committed;
 }
 
-static void see_cluster(const struct tn__replica *replica, struct tn__seen *seen)
-{
-    const struct tn__roster *roster = seen->roster;
-    struct tn__seen_group *cluster = &seen->cluster;
-    cluster->placement = tn__placement_of_all(roster, TN_NO_GROUP);
-    cluster->soundness = seen->common;
-    see_members(replica, replica->members.group, cluster);
-    seen->unconfirmed |= cluster->soundness.closed; /* a member opens that log by itself */
-    cluster->soundness.closed = 0;
-    seen->may_be_deciding =
-        may_be_deciding(replica, cluster->placement.members & seen->common.absent);
-    if (roster->witnesses != 0 && seen->closed_group != TN_NO_GROUP) { /* X6: copies are unknown */
-        cluster->only_copy = roster->voters & ~roster->witnesses & seen->common.absent;
-    }
-}
-
 void tn__replica_see_part(const struct tn__replica *replica, enum tn__seen_scope scope,
                           struct tn__seen *seen)
 {
     const struct tn__replica_members *members = &replica->members;
     const struct tn__roster *roster = &members->roster;
     bool sees_all = scope == TN_SEE_ALL_GROUPS || tn__replica_is_changing(replica);
-    *seen = (struct tn__seen){.roster = roster,
-                              .view = tn__replica_view(replica),
-                              .level = tn__replica_level(replica),
-                              .closed_group =
-                                  sees_all ? tn__replica_closed_group(replica) : TN_NO_GROUP,
-                              .closed_of_all = TN_NO_GROUP,
-                              .is_recent = replica->now < members->learned_at + SOON_NS,
-                              .own = tn__member_bit(tn__replica_self(replica)),
-                              .has_caught_up = true,
-                              .calling = TN_CALLING_UNKNOWN,
-                              .has_never_voted = members->learner_in == roster->voter_version};
-    if (seen->closed_group != TN_NO_GROUP) {
-        seen->closed_of_all = tn__replica_closed_group_of_all(replica);
-    }
+    struct tn__own_log log;
+    read_members(replica, sees_all, seen);
+    seen->closed_group = sees_all ? tn__replica_closed_group(replica) : TN_NO_GROUP;
+    seen->closed_of_all =
+        seen->closed_group != TN_NO_GROUP ? tn__replica_closed_group_of_all(replica) : TN_NO_GROUP;
+    seen->is_recent = replica->now < members->learned_at + SOON_NS;
+    seen->may_be_deciding =
+        may_be_deciding(replica, tn__roster_members(roster) & ~seen->view.connected);
     seen->coordinates = tn__replica_coordinates(replica, seen->view.connected, roster->voters);
-    seen->common.absent = ~seen->view.connected;
-    for (uint32_t i = 0; i < roster->count; i++) {
-        if ((seen->view.connected >> i & 1U) != 0) {
-            see_member(replica, i, sees_all, seen);
-        } else if (replica->now >= members->seen_at[i] + FAREWELL_NS) {
-            seen->gone |= tn__member_bit(i);
-        }
-    }
+    seen->has_caught_up = true;
+    seen->calling = TN_CALLING_UNKNOWN;
+    seen->has_never_voted = members->learner_in == roster->voter_version;
     see_leases(replica, seen);
-    see_cluster(replica, seen);
+    tn__seen_add_cluster(seen, members->group,
+                         read_log(tn__replica_here(replica, members->group), &log));
     seen->is_current = tn__replica_knows_placements(replica) &&
                        (roster->version <= 1 || seen->cluster.log.is_open) &&
                        see_groups(replica, sees_all ? TN_SEE_ALL_GROUPS : scope, seen);
+    tn__seen_check(seen);
 }
 
 void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen)
@@ -409,11 +321,18 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     return tn__plan_group_status(seen, &group, tn__replica_serves_former(replica, placement->key));
 }
 
-tn_member_set tn__replica_may_stop(const struct tn__replica *replica)
+tn_member_set tn__replica_explain_may_stop(const struct tn__replica *replica,
+                                           struct tn__obstacle why[TN_MEMBERS_MAX])
 {
     struct tn__seen seen;
     tn__replica_see(replica, &seen);
-    tn_member_set members = tn__plan_may_stop(&seen);
+    tn_member_set members = tn__plan_may_stop(&seen, why);
     tn__replica_free_seen(replica, &seen);
     return members;
+}
+
+tn_member_set tn__replica_may_stop(const struct tn__replica *replica)
+{
+    struct tn__obstacle why[TN_MEMBERS_MAX];
+    return tn__replica_explain_may_stop(replica, why);
 }

@@ -1,5 +1,5 @@
-/* What the replica sees of the members, gathered for the planner (planner.h). Nothing is decided
- * here, and nothing changes. */
+/* Reads from the replica what seen.h needs to build the planner's view (planner.h). Nothing is
+ * decided here, and nothing changes. */
 #ifndef TN_REPLICA_REPLICA_SEEN_H
 #define TN_REPLICA_REPLICA_SEEN_H
 
@@ -32,17 +32,18 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
                                                const struct tn__seen *seen,
                                                const struct tn__placement *placement);
 
+/* Like tn__replica_may_stop(). `why` gets the reason of each member that may not stop, by its
+ * index. obstacle_text.h has the words. */
+tn_member_set tn__replica_explain_may_stop(const struct tn__replica *replica,
+                                           struct tn__obstacle why[TN_MEMBERS_MAX]);
+
 /* ---- Shared by replica*.c -------------------------------------------------------------------- */
 
 struct tn_log_configuration tn__replica_newest_configuration(const struct tn__replica_group *group);
 
-/* Can this member's newest configuration of the group still be the current one? Not while a new
- * member replays the configurations from before it joined. Nor while a member that has deleted its
- * log is fetching it again. */
+/* tn__seen_has_recent_voters() and tn__seen_is_followed() of seen.h, for an open group. */
 bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
                                    const struct tn_log_status *status);
-
-/* G2: is `newest` the configuration that the roster, or the group's placement, demands? */
 bool tn__replica_is_followed(const struct tn__replica_group *group,
                              const struct tn_log_configuration *newest);
 

@@ -20,6 +20,7 @@
 #include "replica/durable/replica_witness.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/replica_seen.h"
+#include "replica/members/seen.h"
 #include "replica/peers/replica_health.h"
 #include "replica/peers/replica_links.h"
 #include "replica/peers/replica_status.h"
@@ -34,39 +35,11 @@
 
 /* ---- This node as a learner (G3) ------------------------------------------------------------- */
 
-/* Has this learner caught up in the group? The group's configuration must list it, and must not be
- * older than its admission. */
-static bool keeps_up_in(const struct tn__replica_group *group)
-{
-    const struct tn__replica *replica = group->replica;
-    uint32_t self = tn__replica_self(replica);
-    struct tn_log_status status;
-    tn_log_status(group->log, replica->now, &status);
-    bool is_named = ((status.learners | status.voters) >> self & 1U) != 0 &&
-                    status.configuration >= replica->members.roster.since[self];
-    bool rests = group->is_witnessed && tn__log_resting(group->log) != 0;
-    return is_named && (rests || status.committed + status.window_slots >= status.ahead);
-}
-
-static bool has_caught_up(const struct tn__replica *replica, const struct tn__seen *seen)
-{
-    bool has = seen->is_current && seen->cluster.log.is_open &&
-               seen->closed_of_all == TN_NO_GROUP &&
-               keeps_up_in(tn__replica_cluster_group(replica));
-    for (uint32_t i = 0; i < seen->groups_count && has; i++) {
-        const struct tn__seen_group *group = &seen->groups[i];
-        has = group->placement.version != 0 || !group->log.is_open ||
-              tn__plan_quorum(seen, group).kind != TN_OBSTACLE_NONE ||
-              keeps_up_in(tn__replica_here(replica, group->placement.key));
-    }
-    return has;
-}
-
 static void see_own_learning(struct tn__replica *replica, struct tn__seen *seen)
 {
     struct tn__replica_members *members = &replica->members;
     const struct tn__replica_world *world = &replica->world;
-    seen->has_caught_up = (seen->roster->voters & seen->own) == 0 && has_caught_up(replica, seen);
+    seen->has_caught_up = (seen->roster->voters & seen->own) == 0 && tn__seen_has_caught_up(seen);
     if (!seen->has_caught_up || (seen->roster->ready & seen->own) != 0) {
         members->kept_up_since = 0;
     } else if (members->kept_up_since == 0) {
@@ -148,11 +121,11 @@ static struct tn__step take_step(struct tn__replica *replica, const struct tn__s
     } else if (step.kind == TN_STEP_ENROL) { /* an older version, or it would count as followed */
         propose_configuration(here, group->log.voters, placement->members & ~group->log.voters,
                               seen->roster->version - 1);
-    } else if (step.kind > TN_STEP_WAIT && group == &seen->cluster) {
+    } else if (tn__step_acts(step) && group == &seen->cluster) {
         struct tn__roster next = *seen->roster;
         tn__plan_apply_to_roster(seen, step, &next);
         (void)tn__replica_propose_members(replica, &next);
-    } else if (step.kind > TN_STEP_WAIT) {
+    } else if (tn__step_acts(step)) {
         const struct tn__placement_value value = {.placement =
                                                       tn__plan_apply_to_placement(group, step)};
         (void)tn__replica_propose_placement(replica, &value);

@@ -11,6 +11,9 @@
  * coordinator, an absent leaving member, and elections. */
 #define WAIT_NS_MAX (40 * TN_SECOND)
 
+/* A new member may take this long to connect, and its program to open the groups. */
+#define ORDINARY_START_NS (3 * TN_SECOND)
+
 struct tn__answer_judge {
     struct tn__world *world;
     const struct tn__members_truth *truth;
@@ -49,10 +52,31 @@ static bool is_overdue(const struct tn__answer_judge *judge, const struct tn__si
            tn__truth_is_quiet(truth, WAIT_NS_MAX + 2 * truth->notice_ns);
 }
 
+/* Does the obstacle ask an operator to start a member, or to have it open a group, although that
+ * member was admitted a moment ago and does so by itself? */
+static bool is_false_alarm(const struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__members_truth *truth = judge->truth;
+    enum tn__obstacle_kind kind = sight->obstacle->kind;
+    uint32_t process = tn__truth_process_of(truth, sight->obstacle->member);
+    int32_t place = tn__roster_find(truth->roster, sight->obstacle->member);
+    if (process == TN_WORLD_NONE || place < 0 ||
+        (kind != TN_OBSTACLE_NOT_CONNECTED && kind != TN_OBSTACLE_CLOSED)) {
+        return false;
+    }
+    const struct tn__roster *roster = truth->roster;
+    bool is_new = ((roster->voters | roster->ready | roster->leaving) >> place & 1U) == 0;
+    bool is_just_admitted = roster->since[place] == roster->version &&
+                            sight->real < truth->changed_at + ORDINARY_START_NS;
+    return is_new && is_just_admitted;
+}
+
 static void judge_wait(struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     if (!tn__obstacle_is_true(judge->truth, sight->process, *sight->obstacle, NULL)) {
         object_to(judge, sight, "Z4.true", "the obstacle is false");
+    } else if (is_false_alarm(judge, sight)) {
+        object_to(judge, sight, "Z4.calm", "an ordinary start is shown as a warning");
     } else if (!tn__obstacle_needs_operator(sight->obstacle->kind) && is_overdue(judge, sight)) {
         object_to(judge, sight, "Z3.ends", "a wait does not end");
     }
@@ -108,6 +132,19 @@ static bool is_held_by_its_group(const struct tn__members_truth *truth,
            !may_await_repair(truth, sight, log);
 }
 
+/* Z1: must a member know that this held learner can't be promoted? */
+static bool is_promotion_blocked(const struct tn__members_truth *truth,
+                                 const struct tn__sight *sight)
+{
+    uint32_t cluster_log = truth->world->options.groups_count - 1;
+    uint32_t voters = tn__truth_ids(truth->roster, truth->roster->voters);
+    uint32_t learner = tn__truth_bit((tn_node_id)sight->word);
+    uint32_t away = tn__truth_unsound(truth, sight->process, cluster_log);
+    bool is_next = truth->roster->leaving == 0 && tn__truth_is_quiet(truth, truth->notice_ns);
+    return is_next && (away & voters) != 0 &&
+           !tn__truth_is_majority(voters & ~away, voters | learner);
+}
+
 static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__roster *roster = judge->truth->roster;
@@ -117,6 +154,10 @@ static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn_
     if (obstacle->kind == TN_OBSTACLE_NONE) {
         if ((rests >> place & 1U) == 0) {
             BROKEN("Z4.named", "the change of member %u has no obstacle", roster->ids[place]);
+        } else if ((roster->held >> place & 1U) != 0 && !may_stay_uninformed(judge, sight) &&
+                   is_promotion_blocked(judge->truth, sight)) {
+            BROKEN("Z4.named", "member %u can't be promoted, and has no obstacle",
+                   roster->ids[place]);
         }
         return;
     }

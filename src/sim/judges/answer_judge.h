@@ -3,7 +3,8 @@
  * lacks the newest roster is not judged.
  *
  *   Z3.ends      An obstacle whose remedy is to wait ends in time, once the network is healed.
- *   Z4.named     A pending change has an obstacle.
+ *   Z4.named     A pending change has an obstacle. So has a held learner that can't be promoted.
+ *   Z4.calm      A member that was admitted a moment ago is no reason to call an operator.
  *   Z4.true      That obstacle is true, or was so a moment ago.
  *   Z4.replaced  A lost member whose name a successor has taken loses its vote in the cluster,
  *                also if one of its groups has no quorum, unless a voter needs a repair there (W3).

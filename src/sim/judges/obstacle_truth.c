@@ -125,6 +125,7 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return has_had(claim, TN_TRUTH_RESTARTING);
     case TN_OBSTACLE_REPAIRING:
         return has_had(claim, TN_TRUTH_DAMAGED);
+    case TN_OBSTACLE_JOINING:
     case TN_OBSTACLE_NOT_CONNECTED:
         return has_had(claim, TN_TRUTH_APART);
     case TN_OBSTACLE_DISK:
@@ -135,6 +136,7 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
                                        UINT32_MAX);
     case TN_OBSTACLE_LINK:
         return has_had_a_bad_link(claim, obstacle.member);
+    case TN_OBSTACLE_OPENING:
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
     case TN_OBSTACLE_SETTINGS: /* they never differ here */

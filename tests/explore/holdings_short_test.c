@@ -1,0 +1,30 @@
+/* The searches of model/holdings_search.h that are short enough for each commit. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "model/holdings_search.h"
+
+static void one_change_with_an_unnoticed_fault(void **state)
+{
+    (void)state;
+    holdings_assert_sound(holdings_one_group, 3, 1, (struct holdings){.is_stale = 1, .faults = 1});
+}
+
+static void two_changes_with_two_groups(void **state)
+{
+    (void)state;
+    holdings_assert_sound(holdings_two_groups, 2, 2, (struct holdings){.is_prompt = 1});
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_change_with_an_unnoticed_fault),
+        cmocka_unit_test(two_changes_with_two_groups),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
