@@ -81,11 +81,15 @@ long: setup ## all that make test and .ci/run leave out; goes on where it was st
 	@for name in etcd nginx prometheus checkers; do tools/unpack.sh $$name || true; done
 	@python3 tools/long.py $(ONLY)
 
-bench: setup ## measure locks, logs and the store; ONLY=locks or tables: write performance.md
+bench: setup ## measure locks, logs and the store; ONLY=locks, sites, tables: write performance.md
 ifeq ($(ONLY),locks)
 	@tools/setup.sh bench
 	@$(if $(BUILD),true,$(FOR_RELEASE))
 	@TN_BUILD_DIR='$(abspath $(or $(BUILD),build))' python3 bench/peers.py --write
+else ifeq ($(ONLY),sites)
+	@tools/unpack.sh etcd-trixie
+	@$(if $(BUILD),true,$(FOR_RELEASE))
+	@TN_BUILD_DIR='$(abspath $(or $(BUILD),build))' python3 bench/sites.py --write
 else
 	@$(FOR_RELEASE)
 	@tools/unpack.sh etcd-bookworm
@@ -99,6 +103,7 @@ else
 	@python3 bench/peers.py
 	@python3 bench/run.py
 	@python3 bench/etcd.py
+	@python3 bench/sites.py
 	@python3 bench/scale.py
 	@python3 bench/swap.py
 	@python3 bench/database.py
