@@ -275,8 +275,10 @@ static void write_copies(struct tn__text *text, const struct tn__metrics_groups 
 static void write_obstacles(struct tn__text *text, const struct tn__metrics_groups *groups)
 {
     head(text, "tenure_obstacles", "members and groups that wait at this obstacle");
-    for (enum tn__obstacle_kind kind = TN_OBSTACLE_UNDER_WAY; kind < TN_OBSTACLE_ONLY_COPY;
-         kind++) { /* the later ones only refuse */
+    for (enum tn__obstacle_kind kind = TN_OBSTACLE_NONE + 1; kind < TN_OBSTACLES_END; kind++) {
+        if (tn__obstacle_class(kind) == TN_CLASS_REFUSAL) {
+            continue;
+        }
         tn__text_add(text, "tenure_obstacles{name=\"%s\"} %u\n", tn__obstacle_name(kind),
                      groups->obstacles[kind]);
     }

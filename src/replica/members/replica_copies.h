@@ -8,7 +8,4 @@
 /* replica_seen.c: the copies of the group that has the fewest. */
 struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica);
 
-tn_member_set tn__replica_only_copies(const struct tn__replica_group *group,
-                                      tn_member_set *unheard);
-
 #endif

@@ -336,3 +336,23 @@ tn_member_set tn__replica_may_stop(const struct tn__replica *replica)
     struct tn__obstacle why[TN_MEMBERS_MAX];
     return tn__replica_explain_may_stop(replica, why);
 }
+
+struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
+{
+    struct tn__copies fewest = {.group = TN_NO_GROUP};
+    struct tn__seen seen;
+    read_members(replica, false, &seen);
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *here = &replica->groups[replica->order[i]];
+        struct tn__own_log log;
+        if (here->executor == NULL || !read_log(here, &log)->has_copies) {
+            continue;
+        }
+        const struct tn__copies copies = tn__count_copies(&seen, here->id, &log);
+        if (fewest.group == TN_NO_GROUP ||
+            tn__members_in(copies.holders) < tn__members_in(fewest.holders)) {
+            fewest = copies;
+        }
+    }
+    return fewest;
+}
