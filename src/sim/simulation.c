@@ -390,7 +390,8 @@ static bool run_recovery(struct tn__simulation *simulation)
     bool has_store = simulation->swarm.world.store != 0;
     if (has_store) {
         simulation->recovered_store = tn__recovered_store_judge_new(
-            simulation->service, survivor, simulation->truth->processes[survivor].stored[0]);
+            simulation->service, survivor,
+            tn__recovery_judge_complete_slot(simulation->recovery, 0));
     }
     tn__operator_recover(simulation->faults);
     tn__service_clients_rest(simulation->callers, false);

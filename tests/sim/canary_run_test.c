@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "kv/kv_internal.h"
 #include "sim/simulation.h"
 
 #define SEEDS_MAX 60U
@@ -244,15 +245,52 @@ static void forget_recovery(void *context, struct tn__world *world, enum tn__sim
     }
 }
 
-/* Run the seeds that recover a store, until `count` have done so. Returns the violations of `rule`,
+static int (*execute_soundly)(void *data, const struct tn_execution *execution);
+
+/* A store that keeps its history, and deletes all keys instead. */
+static int execute_wrongly(void *data, const struct tn_execution *execution)
+{
+    struct tn__kv *kv = data;
+    int64_t compacted = kv->store->compacted;
+    if (*(const uint8_t *)execution->bytes != TN_KV_RAISE) {
+        return execute_soundly(data, execution);
+    }
+    static const uint8_t zero;
+    const struct tn__etcd_delete_range_request all = {.key = {&zero, 1}, .range_end = {&zero, 1}};
+    struct tn__buffer command = {0};
+    struct tn_execution deletion = *execution;
+    tn__kv_command(TN_KV_DELETE_RANGE, &all, kv->host.memory, &command);
+    deletion.bytes = command.bytes;
+    deletion.bytes_count = (uint32_t)command.length;
+    int64_t revision = kv->store->revision;
+    assert_int_equal(execute_soundly(data, &deletion), TN_EXECUTED);
+    kv->host.memory->allocate(kv->host.memory->context, command.bytes, 0);
+    int outcome = execute_soundly(data, execution);
+    kv->store->revision = revision + TN_KV_RAISED;
+    kv->store->compacted = compacted;
+    return outcome;
+}
+
+static void spoil_store(void *context, struct tn__world *world, enum tn__simulation_phase phase)
+{
+    (void)context;
+    for (uint32_t i = 0; i < world->nodes_count && phase == TN_SIMULATION_RESTARTED; i++) {
+        struct tn__world_service *host = tn__world_service(world, i);
+        if (host != NULL) {
+            execute_soundly = host->machine.execute;
+            host->machine.execute = execute_wrongly;
+        }
+    }
+}
+
+/* Run the seeds that recover a store, until `count` have done so or one fails. Returns the violations of `rule`,
  * or of all rules if that is NULL. */
 static uint32_t recover_stores(uint32_t count, const char *rule,
                                const struct tn__simulation_sabotage *by)
 {
-    struct tn__simulation_request request = {
-        .swarm.workload = TN_WORKLOAD_MEMBERS, .events_max = 2000, .sabotage = by};
+    struct tn__simulation_request request = {.swarm.workload = TN_WORKLOAD_MEMBERS, .sabotage = by};
     uint32_t violations = 0;
-    while (count > 0) {
+    while (count > 0 && violations == 0) {
         struct tn__swarm swarm;
         struct tn__simulation_result result;
         assert_true(++request.swarm.seed < 5000);
@@ -272,6 +310,14 @@ static void G4_a_recovered_store_must_raise_its_revision(void **state)
     const struct tn__simulation_sabotage by = {NULL, forget_recovery};
     assert_int_equal(recover_stores(6, NULL, NULL), 0);
     assert_int_not_equal(recover_stores(2, "G4.revision", &by), 0);
+}
+
+static void G4_a_recovered_store_must_keep_its_keys_and_drop_its_history(void **state)
+{
+    (void)state;
+    const struct tn__simulation_sabotage by = {NULL, spoil_store};
+    assert_int_not_equal(recover_stores(20, "G4.keys", &by), 0);
+    assert_int_not_equal(recover_stores(6, "G4.history", &by), 0);
 }
 
 static void Z4_a_run_that_does_not_converge_prints_the_obstacle(void **state)
@@ -294,6 +340,7 @@ int main(void)
         cmocka_unit_test(G4_a_recovery_that_breaks_a_promise),
         cmocka_unit_test(G4_a_survivor_that_has_not_read_the_cluster_log_names_the_recovery),
         cmocka_unit_test(G4_a_recovered_store_must_raise_its_revision),
+        cmocka_unit_test(G4_a_recovered_store_must_keep_its_keys_and_drop_its_history),
         cmocka_unit_test(A_cluster_that_finds_no_owner_is_seen_by_liveness),
         cmocka_unit_test(A_name_that_goes_round_is_seen_by_steady),
         cmocka_unit_test(A_cluster_that_does_not_come_back_is_seen_by_restart),

@@ -10,7 +10,7 @@ struct tn__recovered_store_judge {
     struct tn__world *world;
     struct tn__service_judge *former;
     uint32_t survivor;
-    int64_t kept;          /* the revision of the survivor's committed slots */
+    int64_t kept;          /* the revision of the survivor's complete slots */
     int64_t lost;          /* the highest revision of the lost cluster */
     bool has_raised;       /* the survivor has raised its revision */
     uint64_t first_stream; /* the number of the first call to the new cluster */
@@ -37,8 +37,8 @@ static struct tn__etcd_range_response read_all(struct tn__world *world, uint32_t
     return found;
 }
 
-/* The survivor has just raised its revision. It may have executed accepted slots beyond its
- * committed ones before that. Those may have changed or deleted any key. */
+/* The survivor has just raised its revision. It may have executed slots beyond its
+ * complete ones before that. Those may have changed or deleted any key. */
 static void judge_keys(struct tn__recovered_store_judge *judge)
 {
     const struct tn__etcd_range_response found = read_all(judge->world, judge->survivor);

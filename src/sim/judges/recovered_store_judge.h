@@ -2,7 +2,7 @@
  * cluster only, so this judge takes over from it. It checks what lost_quorum.md promises:
  *
  *   G4.keys      "Writes that only the lost members had are lost": the store keeps the keys of all
- *                slots that the survivor's disk had as committed
+ *                chosen slots that the survivor's disk had
  *   G4.revision  "The store raises its revision": no client gets a revision or an event that the
  *                lost cluster may have used
  *   G4.history   "and drops its history": no member serves a client while it still has a revision
@@ -15,8 +15,8 @@
 
 struct tn__recovered_store_judge; /* Opaque; free() it. */
 
-/* The process `survivor` is about to be stopped and recovered. Its disk has the store's log as
- * committed up to `slot`. This ends the checks of `former`, whose model must stay. */
+/* The process `survivor` is about to be stopped and recovered. Its disk has all chosen values of
+ * the store up to `slot`. This ends the checks of `former`, whose model must stay. */
 struct tn__recovered_store_judge *tn__recovered_store_judge_new(struct tn__service_judge *former,
                                                                 uint32_t survivor, uint64_t slot);
 

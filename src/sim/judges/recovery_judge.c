@@ -109,6 +109,16 @@ void tn__recovery_judge_begin(struct tn__recovery_judge *judge, uint32_t survivo
     }
 }
 
+uint64_t tn__recovery_judge_complete_slot(const struct tn__recovery_judge *judge, uint32_t group)
+{
+    const struct recovered_group *own = &judge->groups[group];
+    uint64_t slot = 0;
+    while (slot < own->kept && own->digests[slot + 1] != 0) {
+        slot++;
+    }
+    return slot;
+}
+
 /* ---- The new cluster ------------------------------------------------------------------------- */
 
 static void see_commit(struct tn__recovery_judge *judge, const struct tn__sight *sight)

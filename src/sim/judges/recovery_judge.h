@@ -22,6 +22,9 @@ void tn__recovery_judge_free(struct tn__recovery_judge *judge);
 /* This process is about to be stopped and recovered. `truth` must not change from now on. */
 void tn__recovery_judge_begin(struct tn__recovery_judge *judge, uint32_t survivor);
 
+/* After that: the slot up to which the survivor has all chosen values of a group. */
+uint64_t tn__recovery_judge_complete_slot(const struct tn__recovery_judge *judge, uint32_t group);
+
 /* Have all members executed the same slots? */
 bool tn__recovery_judge_is_at_rest(const struct tn__recovery_judge *judge);
 /* Check the members' states and groups. Call this when all have executed the same slots. */

@@ -1,0 +1,262 @@
+/* Distances, bandwidths, slow disks, missing and flapping links: the simulated world has them as
+ * world/conditions.h says, and the members measure them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "sim/simulation.h"
+
+#define NODES 3U
+#define LEASE TN_SECOND
+#define DELAY_NS TN_MILLISECOND
+#define RATE 100000U
+
+static struct tn__world *world;
+static struct tn__faults *faults;
+
+static void run_for(tn_time span)
+{
+    tn__world_run(world, world->now + span);
+}
+
+/* Three members with one leased group, and only this kind of fault. */
+static void begin(enum tn__fault fault, uint64_t seed)
+{
+    const struct tn__world_options shape = {
+        .seed = 1,
+        .nodes_count = NODES,
+        .groups_count = 1,
+        .modes = {TN_LOG_MODE_LEASED},
+        .lease = {.tables_count = 1, .tables = {{.proposer_ns = LEASE, .names_max = 16}}}};
+    const struct tn__faults_options options = {.faults = tn__fault_bit(fault),
+                                               .seed = seed,
+                                               .delay_ns = DELAY_NS,
+                                               .distance_ns = LEASE / 12,
+                                               .sync_ns = TN_MILLISECOND,
+                                               .episode_ns = TN_SECOND};
+    world = tn__world_new(&shape, NULL, 0);
+    faults = tn__faults_new(world, &options);
+}
+
+static void end(void)
+{
+    assert_int_equal(world->violations.count, 0);
+    tn__world_free(world);
+    tn__faults_free(faults);
+}
+
+static uint32_t await_victim(void)
+{
+    while (world->lasting == 0) {
+        assert_true(tn__world_step(world, 600 * TN_SECOND));
+    }
+    tn__faults_heal(faults);
+    return (uint32_t)__builtin_ctz(world->lasting);
+}
+
+static uint32_t await_leader(void)
+{
+    run_for(5 * LEASE);
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (tn__world_leads(world, i, 0) != 0) {
+            return i;
+        }
+    }
+    fail_msg("no member leads");
+    return 0;
+}
+
+static const struct tn__round_trip *round_trip(uint32_t process, uint32_t peer)
+{
+    return &world->processes[process].replica->round_trips.to[peer];
+}
+
+static void put(uint32_t process, uint32_t bytes)
+{
+    const struct tn__log_command command = {.kind = TN_LOG_COMMAND_ADD, .padding = bytes};
+    tn__world_propose(world, process, 0, &command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = 60 * LEASE});
+}
+
+static void Members_measure_their_distances_and_some_detours_are_shorter(void **state)
+{
+    (void)state;
+    uint32_t detours = 0;
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        begin(TN_FAULT_DISTANT, seed);
+        run_for(LEASE / 4); /* less than the period: these samples are of new connections */
+        for (uint32_t i = 0; i < NODES; i++) {
+            const tn_time *distance = world->conditions.of[i].distance_ns;
+            uint32_t peer = (i + 1) % NODES;
+            uint32_t third = (i + 2) % NODES;
+            assert_in_range(round_trip(i, peer)->median_ns, distance[peer] + DELAY_NS,
+                            distance[peer] + 3 * DELAY_NS);
+            detours +=
+                distance[peer] > distance[third] + world->conditions.of[third].distance_ns[peer];
+        }
+        run_for(3 * LEASE);
+        assert_int_equal(round_trip(0, 1)->samples_count, TN_ROUND_TRIP_SAMPLES);
+        end();
+    }
+    assert_int_not_equal(detours, 0);
+}
+
+static void A_ping_waits_for_the_end_of_a_pause(void **state)
+{
+    (void)state;
+    begin(TN_FAULT_BURST, 1);
+    run_for(5 * LEASE);
+    tn__world_pause(world, 1);
+    run_for(2 * LEASE);
+    tn__world_resume(world, 1, false);
+    run_for(LEASE / 2 + 4 * DELAY_NS);
+    assert_in_range(round_trip(0, 1)->samples_ns[0], 3 * LEASE / 2, 3 * LEASE);
+    assert_in_range(round_trip(0, 1)->median_ns, DELAY_NS, 3 * DELAY_NS);
+    end();
+}
+
+/* When the first frame with the long value has arrived, by member. */
+static void see_long_frame(void *context, const struct tn__sight *sight)
+{
+    tn_time *arrived_at = context;
+    if (sight->kind == TN_SIGHT_DELIVERED && sight->frame->bytes_count >= RATE / 4 &&
+        arrived_at[sight->process] == 0) {
+        arrived_at[sight->process] = sight->real;
+    }
+}
+
+/* A value needs a quarter of a second at the full rate. Returns how long it took to a follower. */
+static tn_time send_long_value(bool shares_uplink)
+{
+    tn_time arrived_at[NODES] = {0};
+    begin(TN_FAULT_BURST, 1);
+    uint32_t leader = await_leader();
+    uint32_t follower = (leader + 1) % NODES;
+    *(shares_uplink ? &world->conditions.of[leader].uplink_rate : &world->conditions.link_rate) =
+        RATE;
+    tn__world_observe(world, see_long_frame, arrived_at);
+    tn_time begun = world->now;
+    put(leader, RATE / 4);
+    run_for(LEASE);
+    /* The control connection has its own share, so no ping has waited for the value. */
+    for (uint32_t i = 0; i < TN_ROUND_TRIP_SAMPLES; i++) {
+        assert_true(round_trip(leader, follower)->samples_ns[i] < 10 * DELAY_NS);
+    }
+    end();
+    return arrived_at[follower] - begun;
+}
+
+static void Connections_share_an_uplink_and_links_do_not_share(void **state)
+{
+    (void)state;
+    assert_in_range(send_long_value(false), 250 * TN_MILLISECOND, 300 * TN_MILLISECOND);
+    assert_in_range(send_long_value(true), 460 * TN_MILLISECOND, 600 * TN_MILLISECOND);
+}
+
+static void Only_the_ends_of_a_missing_link_lose_their_connection(void **state)
+{
+    (void)state;
+    begin(TN_FAULT_NO_LINK, 1);
+    await_victim();
+    run_for(10 * TN_SECOND);
+    for (uint32_t i = 0; i < NODES; i++) {
+        uint32_t peer = (i + 1) % NODES;
+        bool is_missing = world->lasting == (1U << i | 1U << peer);
+        assert_int_equal(world->conditions.of[i].missing >> peer & 1U, is_missing);
+        assert_int_equal(tn__world_is_connected(world, i, peer), !is_missing);
+        assert_int_equal(round_trip(i, peer)->samples_count == 0, is_missing);
+    }
+    assert_int_equal(__builtin_popcount(world->lasting), 2);
+    end();
+}
+
+/* Frames that arrive at the victim, while its links are down and while they are up. */
+static void see_arrival(void *context, const struct tn__sight *sight)
+{
+    uint32_t *counts = context;
+    const struct tn__flapping *links = &world->conditions.of[sight->process].links;
+    if (sight->kind == TN_SIGHT_DELIVERED && links->down_ns != 0) {
+        tn_time left = tn__flapping_down_for(links, sight->real);
+        counts[0] += left != 0 && left + 10 * DELAY_NS < links->down_ns;
+        counts[1] += left == 0;
+    }
+}
+
+static void Links_flap_after_the_healing(void **state)
+{
+    (void)state;
+    uint32_t counts[2] = {0};
+    begin(TN_FAULT_LINKS_FLAP, 1);
+    await_victim();
+    run_for(LEASE / 2);
+    tn__world_observe(world, see_arrival, counts);
+    run_for(40 * LEASE);
+    assert_int_equal(counts[0], 0);
+    assert_true(counts[1] > 10);
+    end();
+}
+
+/* How long the next write of the process takes. */
+static tn_time time_write(uint32_t process)
+{
+    const struct tn__world_plan *write = &world->processes[process].jobs[TN_JOB_WRITE];
+    tn_time former = write->at;
+    tn_time until = world->now + 60 * LEASE;
+    put((process + 1) % NODES, 0);
+    while (write->at == 0 || write->at == former) {
+        assert_true(tn__world_step(world, until));
+    }
+    return write->at - world->now;
+}
+
+static void Disks_stay_slow_or_flap_after_the_healing(void **state)
+{
+    (void)state;
+    begin(TN_FAULT_SLOW_WRITES, 1);
+    uint32_t victim = await_victim();
+    assert_in_range(time_write(victim), LEASE, 10 * LEASE + 2 * TN_MILLISECOND);
+    end();
+
+    uint32_t slow = 0;
+    begin(TN_FAULT_DISK_FLAPS, 1);
+    victim = await_victim();
+    for (uint32_t i = 0; i < 40; i++) {
+        slow += time_write(victim) > LEASE / 2;
+        run_for(LEASE / 2);
+    }
+    assert_in_range(slow, 2, 38);
+    end();
+}
+
+static void A_slow_seed_has_a_lease_time_of_ten_round_trips(void **state)
+{
+    (void)state;
+    tn_time farthest = 0;
+    for (uint64_t seed = 1; seed <= 1000; seed++) {
+        struct tn__swarm swarm;
+        tn__swarm_draw(&(struct tn__swarm_request){.seed = seed, .is_slow = true}, &swarm);
+        assert_true((swarm.faults.faults & (TN_SLOW_FAULTS | tn__fault_bit(TN_FAULT_DISTANT))) !=
+                    0);
+        assert_true(10 * tn__faults_round_trip_ns(&swarm.faults) <=
+                    swarm.world.lease.tables[0].proposer_ns);
+        farthest = swarm.faults.distance_ns > farthest ? swarm.faults.distance_ns : farthest;
+    }
+    assert_int_equal(farthest, 300 * TN_MILLISECOND);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(Members_measure_their_distances_and_some_detours_are_shorter),
+        cmocka_unit_test(A_ping_waits_for_the_end_of_a_pause),
+        cmocka_unit_test(Connections_share_an_uplink_and_links_do_not_share),
+        cmocka_unit_test(Only_the_ends_of_a_missing_link_lose_their_connection),
+        cmocka_unit_test(Links_flap_after_the_healing),
+        cmocka_unit_test(Disks_stay_slow_or_flap_after_the_healing),
+        cmocka_unit_test(A_slow_seed_has_a_lease_time_of_ten_round_trips),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
