@@ -28,7 +28,6 @@ static size_t write_some(void)
     static struct tn_node_status status;
     static struct tn__lease_clients_status clients;
     static struct tn__api_counters api;
-    memset(&status, 0, sizeof(status));
     snprintf(status.name, sizeof(status.name), "a");
     snprintf(status.cluster, sizeof(status.cluster), "od\"d\\\nname");
     status.members_count = TN_MEMBERS_MAX;
@@ -90,9 +89,7 @@ static size_t write_some(void)
                                   .connections = 7,
                                   .watchers = 8,
                                   .version = "1.2.3"};
-    for (uint32_t i = 1; i < TN_MEMBERS_MAX; i++) {
-        metrics.delays[i] = (struct tn__member_delays){UINT64_MAX, UINT64_MAX};
-    }
+    memset(metrics.delays, 0xff, sizeof(metrics.delays));
     return tn__metrics_write(&metrics, text, sizeof(text));
 }
 

@@ -12,7 +12,7 @@
 #include "base/numbers.h"
 #include "node/node_delays.h"
 #include "replica/members/replica_copies.h"
-#include "replica/peers/replica_health.h"
+#include "replica/replica_view.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for the longer of
  * these two. */
@@ -257,9 +257,7 @@ void tn__api_member_remove(struct tn__api_call *call)
     int32_t place = id != 0 ? tn__roster_find(&tn__node_config_of(node)->roster, id)
                             : tn__node_member_find(node, name, &id);
     bool is_named = place >= 0 && strcmp(tn__node_config_of(node)->roster.names[place], name) == 0;
-    const struct tn__replica *replica = tn__node_replica_of(node);
-    tn_time round_trip_ns = tn__round_trips_longest(tn__replica_round_trips(replica),
-                                                    tn__node_config_of(node)->roster.voters);
+    tn_time round_trip_ns = tn__replica_longest_round_trip(tn__node_replica_of(node));
     tn_time decide_ns = tn__larger(DECIDE_NS, DECIDE_ROUND_TRIPS * round_trip_ns);
     struct tn__member_change *change = &call->connection->change;
     *change = (struct tn__member_change){

@@ -32,12 +32,6 @@ bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struc
 /* The members that `member` reaches by its last report. It must be in health.have_reported. */
 tn_member_set tn__replica_reached_by(const struct tn__replica *replica, uint32_t member);
 
-static inline const struct tn__round_trips *
-tn__replica_round_trips(const struct tn__replica *replica)
-{
-    return &replica->round_trips;
-}
-
 /* The last group report of `member`, which must be in health.have_group_reports. */
 static inline struct tn__span tn__replica_group_report(const struct tn__replica *replica,
                                                        uint32_t member)
