@@ -433,8 +433,10 @@ def failures():
     check("shows_the_last_change_of_the_leader",
           window.shows("#latest", r"\d:\d\d\s+Member n\d leads the store after n\d"))
     members.members[2].kill()
+    check("says_why_a_member_may_not_stop", window.shows("#members", r"no\s+n3 is not connected"))
     members.members[1].kill()
-    check("names_members_that_have_failed", window.shows("#verdict", "No majority")
+    check("names_members_that_have_failed",
+          window.shows("#verdict", "No majority.*Start n2 and n3.*tenure recover")
           and window.shows("#members", r"n3\s+not connected")
           and window.shows("#latest", "connection to member n3 has ended"))
     picture("failed")

@@ -89,9 +89,18 @@ def all_disks_are_slow():
                 wait_for(lambda: three.put("a") and "timeouts" not in three.conditions("a")))
 
 
-def two_of_three_are_dead():
-    three.kill("b")
+def two_of_three_fail():
+    suite.check("no_reason_is_given_while_all_may_stop",
+                "may not stop" not in said("a", "members") + said("a", "status"))
+    three.fill("c", leave_mib=10)
+    check_says("members_says_that_a_trouble_keeps_the_others_from_stopping",
+               lambda: said("a", "members"), "a, b may not stop: c has a nearly full disk")
+    three.free("c")
     three.kill("c")
+    check_says("and_that_a_dead_member_does", lambda: said("a", "members"),
+               "a, b may not stop: c is not connected")
+    check_says("so_does_status", lambda: said("a", "status"), "may not stop: c is not connected")
+    three.kill("b")
     way_out = ("start b and c", "tenure recover", "lost_quorum.md")
     check_says("status_names_the_way_out", lambda: said("a", "status"), *way_out)
     check_says("so_does_a_put_without_a_quorum", lambda: said("a", "put", "k", "v"), *way_out)
@@ -124,7 +133,7 @@ def main():
         three.start(name, *(("--quota-backend-bytes", "300000") if name == "c" else ()),
                     **SLOW_DISK)
     for step in (one_quota_is_too_small, one_disk_is_slow, all_disks_are_slow,
-                 two_of_three_are_dead, all_disks_are_full):
+                 two_of_three_fail, all_disks_are_full):
         if not three.await_health():
             raise RuntimeError(f"no health before {step.__name__}\n{three.logs()}")
         step()

@@ -222,6 +222,7 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "removed", json_boolean(status->removed));
     struct tn__facts conditions;
     struct tn__api_changes changes;
+    struct tn__obstacle of_stops[TN_MEMBERS_MAX];
     tn__api_conditions(api, &conditions);
     tn__api_gather_changes(api->node, &changes, &conditions);
     const char *fault = tn__probe_fault(&conditions, TN_PROBE_NOT_READY, 0);
@@ -241,6 +242,9 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "up_ms", tn__api_json_milliseconds(status->up_ns));
     json_object_set_new(body, "members", members_of(status, &config->roster));
     json_object_set_new(body, "changes", tn__api_json_changes(api->node, &changes.pending));
+    tn__api_stop_obstacles(api->node, of_stops);
+    json_object_set_new(body, "stop_obstacle",
+                        tn__api_json_obstacle(api->node, of_stops[config->self]));
     json_object_set_new(body, "feature_level", level_of(api->node, status));
     json_object_set_new(body, "tables", tables_of(status, api->node));
     json_object_set_new(body, "names", json_integer(status->lease.names_count));

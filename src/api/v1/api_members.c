@@ -84,18 +84,21 @@ void tn__api_members(struct tn__api_call *call)
     }
     struct tn_members members;
     struct tn__obstacle obstacles[TN_MEMBERS_MAX];
+    struct tn__obstacle of_stops[TN_MEMBERS_MAX];
     const struct tn__roster *roster = &tn__node_config_of(call->api->node)->roster;
     tn__node_members_fill(call->api->node, &members);
     tn__node_member_obstacles(call->api->node, obstacles);
+    tn__api_stop_obstacles(call->api->node, of_stops);
     json_t *list = json_array();
     for (uint32_t i = 0; i < members.count; i++) {
         json_t *member = member_of(call->api->node, &members.list[i]);
+        int32_t place = tn__roster_find(roster, members.list[i].id);
         uint64_t lag;
         json_object_set_new(member, "witness", json_boolean(members.witnesses >> i & 1U));
-        json_object_set_new(
-            member, "obstacle",
-            tn__api_json_obstacle(call->api->node,
-                                  obstacles[tn__roster_find(roster, members.list[i].id)]));
+        json_object_set_new(member, "obstacle",
+                            tn__api_json_obstacle(call->api->node, obstacles[place]));
+        json_object_set_new(member, "stop_obstacle",
+                            tn__api_json_obstacle(call->api->node, of_stops[place]));
         if (asks != 0 && tn__hints_ask_lag(call->api, members.list[i].id, call->now, &lag)) {
             json_object_set_new(member, "lag", json_integer((json_int_t)(lag & INT64_MAX)));
         }

@@ -6,6 +6,8 @@
 
 #include <tenure/error.h>
 
+#include "replica/members/replica_seen.h"
+
 static json_t *text_of(const char *text)
 {
     return tn__api_json_bytes(text, strlen(text));
@@ -23,6 +25,14 @@ json_t *tn__api_json_obstacle(const struct tn_node *node, struct tn__obstacle ob
                      shown.member[0] != '\0' ? text_of(shown.member) : NULL, "reason",
                      text_of(shown.reason), "remedy", text_of(shown.remedy), "needs_operator",
                      (int)shown.needs_operator);
+}
+
+void tn__api_stop_obstacles(const struct tn_node *node, struct tn__obstacle why[TN_MEMBERS_MAX])
+{
+    memset(why, 0, TN_MEMBERS_MAX * sizeof(why[0]));
+    if (!tn__node_greeting_of(node)->removed) {
+        (void)tn__replica_explain_may_stop(tn__node_replica_of(node), why);
+    }
 }
 
 void tn__api_gather_changes(const struct tn_node *node, struct tn__api_changes *changes,

@@ -18,6 +18,10 @@ enum tn__api_error tn__api_error_of_change(int error);
 /* A JSON null for TN_OBSTACLE_NONE. */
 json_t *tn__api_json_obstacle(const struct tn_node *node, struct tn__obstacle obstacle);
 
+/* Why each member may not stop, by its place in the roster. TN_OBSTACLE_NONE: it may, or this node
+ * has left the cluster and does not know. */
+void tn__api_stop_obstacles(const struct tn_node *node, struct tn__obstacle why[TN_MEMBERS_MAX]);
+
 struct tn__api_changes {
     struct tn__pending_changes pending;
     char warning[3 * TN_WHY_BYTES_MAX];

@@ -134,12 +134,13 @@ function memberRow(member) {
     const [state, mood] = member.leaving ? ["leaving", "warn"] : member.self ? ["this member", ""]
         : trouble ? [trouble, "warn"]
         : member.connected ? ["connected", "good"] : ["not connected", "bad"];
+    const whyNot = member.stop_obstacle?.reason;
     const leads = cluster.store?.leader?.node === member.node;
     const version = shownName(member.version ?? NONE), isUp = member.connected || member.self;
     return [[nameOfMember({...member, url: detail.url}), small(version.cloneNode(true), "narrow")],
         [element("span", state, mood), detail.why ? small(detail.why) : ""],
         leads ? "leads the store" : roleOf(member), version,
-        member.may_stop ? "yes" : "no", shownName(member.address),
+        member.may_stop ? "yes" : ["no", whyNot ? small(whyNot) : ""], shownName(member.address),
         member.lag === undefined || !isUp ? NONE : plural(member.lag, "slot")];
 }
 

@@ -303,6 +303,31 @@ static void show_changes(const json_t *answer)
     }
 }
 
+/* Why MAY STOP is no: one line for all members that have the same reason. On standard error, too. */
+static void show_stop_obstacles(const json_t *members)
+{
+    size_t count = json_array_size(members);
+    for (size_t first = 0; first < count; first++) {
+        const json_t *why = json_object_get(json_array_get(members, first), "stop_obstacle");
+        char bytes[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + 2) + 1];
+        struct tn__text names;
+        bool is_new = json_is_object(why);
+        tn__text_init(&names, bytes, sizeof(bytes));
+        for (size_t i = 0; i < count && is_new; i++) {
+            const json_t *member = json_array_get(members, i);
+            if (json_equal(json_object_get(member, "stop_obstacle"), why)) {
+                is_new = i >= first;
+                tn__text_add(&names, "%s%s", names.length > 0 ? ", " : "",
+                             tn__tool_text(member, "name", "?"));
+            }
+        }
+        if (is_new) {
+            tn__cmd_print(stderr, "%s may not stop: %s. %s\n", bytes,
+                          tn__tool_text(why, "reason", "?"), tn__tool_text(why, "remedy", "?"));
+        }
+    }
+}
+
 /* A server of release afc5a8d9 gives neither its version nor the level. */
 static void fill_in_first_level(json_t *answer)
 {
@@ -395,6 +420,7 @@ int tn__tool_show_members(struct tn__tool *tool)
     print_members(members, tn__tool_number(answer.json, "level", 0));
     show_copies(answer.json);
     show_changes(answer.json);
+    show_stop_obstacles(members);
     warn_of_unasked(members);
     json_decref(answer.json);
     return TN_CMD_DONE;

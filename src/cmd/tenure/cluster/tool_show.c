@@ -8,6 +8,7 @@
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/tool.h"
 #include "os/clock.h"
+#include "replica/members/obstacle_text.h"
 
 /* A node has at most 1,024 groups, 1,000 a page; it may open some meanwhile. */
 #define GROUP_PAGES_MAX 8
@@ -65,6 +66,16 @@ static void show_changes(const json_t *changes)
     }
 }
 
+/* A cluster with one or two voters always needs them, which is not worth a line. */
+static void show_stop_obstacle(const json_t *obstacle)
+{
+    if (json_is_object(obstacle) && strcmp(tn__tool_text(obstacle, "name", ""),
+                                           tn__obstacle_name(TN_OBSTACLE_TOO_FEW_VOTERS)) != 0) {
+        tn__cmd_print(stdout, "  may not stop: %s. %s\n", tn__tool_text(obstacle, "reason", "?"),
+                      tn__tool_text(obstacle, "remedy", "?"));
+    }
+}
+
 static void show_node(const json_t *node)
 {
     const json_t *members = json_object_get(node, "members");
@@ -93,6 +104,7 @@ static void show_node(const json_t *node)
         }
     }
     show_changes(is_out_of_date ? NULL : json_object_get(node, "changes"));
+    show_stop_obstacle(fault != NULL ? NULL : json_object_get(node, "stop_obstacle"));
     if (silent > 0 && !is_out_of_date) {
         char left[24];
         tn__flag_print_duration(left, sizeof(left),
