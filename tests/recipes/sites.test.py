@@ -29,7 +29,7 @@ def leader(world):
 def the_election_timeout_changes(world):
     a = world.members[0]
     shown = world.sh(a, SITES.inline("tenure members"))
-    expect("ROUND TRIP" in shown, "the members' round trips are shown", shown)
+    expect(" RTT " in shown, "the members' round trips are shown", shown)
     set_and_restart(world, world.members, SITES.block("ETCD_ELECTION_TIMEOUT"))
     eventually("a lease of keys lasts 1.5 election timeouts at least",
                lambda: json.loads(world.sh(a, "tenure lease grant --json 1s"))["TTL"] == "3")
