@@ -302,6 +302,8 @@ def _decode(text: bytes, status: int) -> dict:
     answer = answer if isinstance(answer, dict) else {}
     answer = answer["error"] if isinstance(answer.get("error"), dict) else answer  # of a stream
     message = answer.get("message", f"status {status}, and no answer of tenured")
+    if "cause" in answer:  # the message is only the nearest one that etcd has
+        message = answer.get("reason", message)
     number = answer.get("code", answer.get("grpc_code"))
     if status == 401 or number == 16 or number == 3 and message.endswith(_LOGIN_NEEDED):
         raise _LoginNeeded("unauthorized", message)

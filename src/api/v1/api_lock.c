@@ -349,6 +349,21 @@ static void refuse_wish(struct tn__connection *connection, const struct wish *wi
     tn__api_refuse(connection, &refusal);
 }
 
+/* Only a voter owns names. True: this member will not become one by itself, and has answered. */
+static bool refuse_endless_wait(struct tn__connection *connection)
+{
+    const struct tn__node_config *config = tn__node_config_of(connection->api->node);
+    bool has_left = tn__node_greeting_of(connection->api->node)->removed;
+    bool has_no_vote = ((config->roster.followers | config->roster.held) >> config->self & 1U) != 0;
+    if (has_left || has_no_vote) {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM,
+                     json_pack("{s:s}", "cause", has_left ? "removed" : "no_vote"),
+                     "this member %s: ask another one",
+                     has_left ? "has left the cluster" : "does not vote, so it grants no locks");
+    }
+    return has_left || has_no_vote;
+}
+
 void tn__api_acquire(struct tn__api_call *call)
 {
     struct tn__connection *connection = call->connection;
@@ -357,9 +372,7 @@ void tn__api_acquire(struct tn__api_call *call)
     if (!take_wish(call, &wish)) {
         return;
     }
-    if (tn__node_greeting_of(api->node)->removed) { /* a wait could never end here */
-        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
-                     "this member has left the cluster: ask another one");
+    if (refuse_endless_wait(connection)) {
         return;
     }
     const struct tn__short_name *lease = &wish.name.lease;
