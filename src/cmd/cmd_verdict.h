@@ -56,7 +56,7 @@ enum tn__answer_reason tn__reason_of(const json_t *answer);
  * status, and `answer` the body, or NULL if that is no JSON. */
 enum tn__answer_verdict tn__verdict_of(int result, int status, const json_t *answer);
 
-/* May the request be sent to the next endpoint? `is_repeatable`: a second execution does no harm. */
+/* May the request go to the next endpoint? `is_repeatable`: a second execution does no harm. */
 static inline bool tn__verdict_goes_on(enum tn__answer_verdict verdict, bool is_repeatable)
 {
     return verdict == TN_ANSWER_NOT_DONE || (verdict == TN_ANSWER_ASK_ANOTHER && is_repeatable);

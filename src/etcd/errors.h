@@ -78,8 +78,8 @@ const char *tn__etcd_error_text(enum tn__etcd_error error);
 /* Its status code of gRPC. */
 uint32_t tn__etcd_error_code(enum tn__etcd_error error);
 
-/* The code of tenure's own reason for an error, such as "isolated"; NULL: it has none. A cause tells
- * a client that its request had no effect, and that another member may serve it. Static. */
+/* The code of tenure's own reason for an error, such as "isolated"; NULL: it has none. A cause
+ * means that the request had no effect, and that another member may serve it. Static. */
 const char *tn__etcd_error_cause(enum tn__etcd_error error);
 
 /* The health condition that causes the error; TN_CONDITIONS_END: none does. The error's text is then

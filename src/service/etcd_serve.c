@@ -531,9 +531,8 @@ void tn__etcd_serve_route(struct tn__etcd_call *call)
     }
 }
 
-/* A change of users or members begins with a linearizable read, which could hang. So it is refused
- * before that read, if the member refuses writes. Other writes are refused when they are known to be
- * writes, in tn__etcd_execute(). */
+/* A change of users or members begins with a linearizable read, which could hang. So a member that
+ * refuses writes does so before that read. tn__etcd_execute() refuses the other writes. */
 static enum tn__etcd_error find_first_obstacle(const struct tn__etcd_call *call)
 {
     enum tn__right right = call->route->right;

@@ -66,17 +66,17 @@ static bool take_name(struct tn__tool *tool)
     return text != NULL;
 }
 
-/* Does a member answer this command from its own state, which is stale if it is cut off? */
-static bool reads_own_state(const struct tn__tool *tool, size_t command)
+/* Would a member with bad links accept this command? It could then answer from stale state, or pass
+ * the request on and lose the answer. */
+static bool needs_serving_member(const struct tn__tool *tool, size_t command)
 {
     switch (command) {
-    case TN_TOOL_UNLOCK:
-        return tn__flag_switch(&tool->options, "force");
     case TN_TOOL_BACKUP:
         return !tn__flag_given(&tool->options, "data-dir") &&
                !tn__flag_switch(&tool->options, "verify");
     case TN_TOOL_LEASE:
         return strcmp(tool->options.arguments[0], "list") == 0;
+    case TN_TOOL_UNLOCK:
     case TN_TOOL_WHO:
     case TN_TOOL_LOCKS:
     case TN_TOOL_HAND_OVER:
@@ -138,7 +138,7 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
     if (tool->options.arguments_count > 0 && by_name && !take_name(tool)) {
         return TN_CMD_USAGE;
     }
-    if (reads_own_state(tool, command)) {
+    if (needs_serving_member(tool, command)) {
         tn__tool_prefer_serving(tool);
     }
     if (former->command != NULL) {

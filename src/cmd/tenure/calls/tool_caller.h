@@ -83,13 +83,13 @@ int tn__tool_unanswered(struct tn__tool *tool, const struct tn__tool_failure *fa
 int tn__tool_request(struct tn__tool *tool, const struct tn__tool_request *request,
                      struct tn__tool_answer *answer);
 
-/* Is this endpoint a full member that is up to date and has a quorum? FINAL: it is, or it is etcd or
- * a former release, which can't tell. NOT_DONE: it is not. ASK_ANOTHER: it gives no answer, or is a
- * witness. node->why has the reason. */
+/* Is this endpoint a full member that is up to date and has a quorum? FINAL: it is, or it is etcd
+ * or a former release, which can't tell. NOT_DONE: it is not. ASK_ANOTHER: it gives no answer, or
+ * is a witness. node->why has the reason. */
 enum tn__answer_verdict tn__tool_probe(struct tn__http *node, tn_time deadline);
 
-/* For a command that a member answers from its own state: go on to the first endpoint that passes
- * tn__tool_probe(), or else to the first full member that answers. */
+/* Go on to the first endpoint that passes tn__tool_probe(), or else to the first full member that
+ * answers. */
 void tn__tool_prefer_serving(struct tn__tool *tool);
 
 #endif

@@ -23,8 +23,8 @@ int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
 bool tn__tool_list_members(struct tn__tool *tool, struct tn__tool_answer *answer,
                            struct tn__tool_failure *failure);
 
-/* The answer of /v1/members, from the first endpoint that lists the members. If the endpoints are
- * servers of etcd, answer->json is NULL. A status other than TN_CMD_DONE comes after a complaint. */
+/* The same with a complaint, and the command's status. If the endpoints are servers of etcd,
+ * answer->json is NULL. */
 int tn__tool_fetch_members(struct tn__tool *tool, struct tn__tool_answer *answer);
 
 /* `tenure members` without arguments. */

@@ -115,8 +115,8 @@ bool tn__keeper_wait(struct tn__keeper *keeper, tn_time until);
 /* Wait for the lock of this program's kind: a part of tn__keeper_wait(). */
 bool tn__keeper_take(struct tn__keeper *keeper, tn_time until);
 
-/* Ask the current endpoint for the lock that this program holds, which may have moved there. Part of
- * tn__keeper_tend(). GRANTED: it is there, and the deadline has moved. */
+/* Ask the current endpoint for the lock that this program holds, which may have moved there. Part
+ * of tn__keeper_tend(). GRANTED: it is there, and the deadline has moved. */
 enum tn__keeper_outcome tn__keeper_follow(struct tn__keeper *keeper, int wake, tn_time until);
 
 /* Print why there is no lock; returns `status`. With --at-least the command is a job of one machine

@@ -525,7 +525,7 @@ static bool is_wait_over(tn_time until)
     return until != TN_KEEPER_ONCE && tn__clock_now() + TN_MILLISECOND >= until;
 }
 
-/* An earlier endpoint may have used the round's time for its wait, so this one gets a full share. */
+/* An earlier endpoint may have used up the round's time by its wait. Each gets a full share. */
 static void ask_once(struct round *round, tn_time deadline)
 {
     struct tn__keeper *keeper = round->keeper;
