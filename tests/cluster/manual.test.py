@@ -50,6 +50,13 @@ def completed(program, words):
     return set(re.findall(r"^--([a-z0-9-]+)$", offers(program, words, "--"), re.MULTILINE))
 
 
+listed = " ".join(cluster.run([cluster.TENURE, "--help"])[1].split())
+usages = [re.sub(r"Usage: tenure| \[OPTION\.\.\.\]", "",
+                 cluster.run([cluster.TENURE, *words, "--help"])[1].splitlines()[2])
+          for words in PROGRAMS["tenure"][1][1:]]
+cut = [usage for usage in usages if f"{usage} " not in listed]
+suite.check("tenure --help has the whole usage of each command", not cut, cut)
+
 for command in "leader members groups log lease alarm bench auth user role".split():
     usage = cluster.run([cluster.TENURE, command, "--help"])[1]
     subcommands = offers("tenure", ["--endpoints", "a", ":", "1", command, "--json"], "").split()
