@@ -50,6 +50,8 @@ STEPS = {
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
        for workload in ("lease", "log", "store")},
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
+    "seeds-slow": f"{SEEDS} --seeds 2000 --slow",
+    "seeds-slow-members": f"{SEEDS} --seeds 1000 --slow --workload members",
     "seeds-start": f"make build && TN_FIRST_SEED={SEED} TN_START_SEEDS=20000 "
     "build/tests/start_test",
     "sim-coverage": "make sim-coverage",
