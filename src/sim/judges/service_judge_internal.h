@@ -317,6 +317,8 @@ void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has
 /* The most recently executed command has renewed these leases. */
 void tn__judge_leases_renewed(struct tn__service_judge *judge,
                               const struct tn__kv_renewals *renewals);
+/* A frame has arrived. */
+void tn__judge_slow_renewals(struct tn__service_judge *judge, const struct tn__sight *sight);
 /* Record a lease renewal that a client sends. */
 void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
                             const struct tn__world_parcel *parcel);

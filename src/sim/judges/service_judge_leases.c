@@ -7,7 +7,9 @@
  * make up for that, the leader expires each lease TN_KV_GRACE_NS late. The member's and the
  * leader's clocks may drift apart, so that delay may fall slightly short. */
 #include "base/feature_level.h"
+#include "service/etcd_note.h"
 #include "sim/judges/service_judge_internal.h"
+#include "wire/frame.h"
 
 #define MILLION 1000000U
 
@@ -99,6 +101,30 @@ void tn__judge_leases_renewed(struct tn__service_judge *judge,
         const struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
         if (lease != NULL && lease->unanswered > 0) {
             touch(judge, id, judge->world->now, 0);
+        }
+    }
+}
+
+/* A renewal can wait in a slow uplink long after its client has gone. It renews the leases when it
+ * reaches the leader. */
+void tn__judge_slow_renewals(struct tn__service_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__world_frame *frame = sight->frame;
+    const struct tn__frame_expected anything = {0};
+    struct tn__frame_header header;
+    struct tn__note note;
+    if (judge->world->conditions.of[frame->from].uplink_rate == 0 ||
+        tn__frame_open(frame->bytes, frame->bytes_count, &anything, &header) !=
+            TN_FRAME_FAULT_NONE ||
+        header.kind != TN_FRAME_NOTE) {
+        return;
+    }
+    const struct tn__span bytes = {frame->bytes + TN_FRAME_HEADER_BYTES,
+                                   header.length - TN_FRAME_HEADER_BYTES};
+    uint32_t count = tn__note_read(bytes, &note) && note.kind == TN_NOTE_RENEW ? note.count : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (tn__note_item(&note, i).value == TN_NOTE_WISH_RENEW) {
+            touch(judge, tn__note_item(&note, i).lease, sight->real, 0);
         }
     }
 }
