@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "lease/lease_intervals.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_waits.h"
@@ -148,6 +149,24 @@ static void report(struct tn_message *sent, const struct tn__lease_acceptor *acc
     }
 }
 
+/* L2: where winners do not announce themselves, a proposer's report of its own vote does that. So
+ * it leaves out a vote for an attempt that has not won. */
+static void hide_open_attempt(struct tn_message *sent, const struct tn__lease_turn *turn,
+                              const struct tn__lease_table *table, uint32_t slot)
+{
+    const struct tn__lease_contender *contender =
+        tn__lease_table_contender(table, tn__lease_table_name(table, slot));
+    if (table->options.observe == TN_OBSERVE_OWNER && contender != NULL &&
+        turn->event->from != turn->lease->self && !tn_ballot_is_none(sent->lease) &&
+        tn_ballot_equal(sent->lease,
+                        tn__lease_proposer_votes_to_release(&contender->proposer, turn->now))) {
+        sent->kind = sent->kind == TN_MESSAGE_CLOSED ? TN_MESSAGE_REJECTED : sent->kind;
+        sent->promised = tn__lease_table_name(table, slot)->acceptor.promised;
+        sent->lease = (struct tn_ballot){0};
+        sent->remaining = 0;
+    }
+}
+
 /* H3: a preferred contender is back, and well enough to ask: the owner yields to it. */
 static void consider_yielding(struct tn__lease_turn *turn, const struct tn_message *message,
                               const struct tn__lease_table *table, uint32_t slot)
@@ -157,6 +176,7 @@ static void consider_yielding(struct tn__lease_turn *turn, const struct tn_messa
     if (contender == NULL || contender->never_yields != 0 ||
         turn->event->from == turn->lease->self || message->priority >= contender->priority ||
         contender->place == TN__CONTENDER_LEAVING ||
+        tn__lease_is_too_slow(turn->lease, message->table, turn->event->from) ||
         !tn__lease_proposer_holds(&contender->proposer, turn->now)) {
         return;
     }
@@ -179,7 +199,8 @@ static void expect_accept(struct tn__lease_turn *turn, const struct tn_message *
         tn_ballot_same_owner(prepare->ballot, tn__lease_announced(turn, prepare->table, slot));
     if (continues &&
         !tn__lease_acceptor_is_live(&tn__lease_table_name(table, slot)->acceptor, turn->now)) {
-        turn->lease->known[turn->event->from].accept_due = turn->now + table->options.resend_ns;
+        turn->lease->known[turn->event->from].accept_due =
+            turn->now + tn__lease_resend_ns(turn->lease, prepare->table);
     }
 }
 
@@ -216,6 +237,7 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         note_unanswered(turn, message, table);
         return;
     }
+    tn__lease_waits_defer(turn, message, slot);
     struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
     enum tn__lease_verdict verdict = TN__LEASE_REJECTED; /* H6 */
     if (!awaits_accept(turn, table, slot)) {
@@ -248,6 +270,7 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         break;
     }
     report(sent, acceptor, turn->now);
+    hide_open_attempt(sent, turn, table, slot);
     sent->after = after; /* F1 */
     tn__lease_waits_on_message(turn, message, slot);
     if (sent->kind == TN_MESSAGE_CLOSED) {
@@ -301,6 +324,7 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         refuse_for_good(acceptor, message->ballot);
         sent = answer_message(turn, message, slot, TN_MESSAGE_REFUSED);
         report(sent, acceptor, turn->now);
+        hide_open_attempt(sent, turn, table, slot);
         break;
     }
     sent->after = after; /* F1 */

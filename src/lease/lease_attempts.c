@@ -7,6 +7,7 @@
  * lease_waits.c decides when a waiting contender starts. */
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "lease/lease_intervals.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
@@ -22,7 +23,7 @@ static void wait_for_renewal(struct tn__lease_turn *turn, uint32_t table,
     struct tn__lease_table *place = tn__lease_table_at(turn->lease, table);
     tn_assert(contender->proposer.phase == TN__LEASE_IDLE);
     tn_time deadline = contender->proposer.lease_deadline;
-    tn_time before = place->options.proposer_ns - place->options.renew_ns;
+    tn_time before = tn__lease_renew_before_ns(turn->lease, table);
     tn__lease_table_place(place, contender, TN__CONTENDER_RENEWING,
                           deadline - tn__smaller(before, deadline));
 }
@@ -77,7 +78,11 @@ static void attempt_failed(struct tn__lease_turn *turn, uint32_t table,
         }
         report_failure(turn, table, contender, reason, hint);
     }
-    tn__lease_waits_after_failure(turn, table, contender, reason, holds ? 0 : hint); /* P5 */
+    /* L2: no announcement tells a try who has won, so it asks again before the votes end. */
+    bool asks_again = contender->turn == TN_TURN_TRY && reason != TN_REASON_HELD &&
+                      tn__lease_table_at(lease, table)->options.observe == TN_OBSERVE_OWNER;
+    tn__lease_waits_after_failure(turn, table, contender, reason,
+                                  holds || asks_again ? 0 : hint); /* P5 */
     if (contender->refusals.is_due != 0 && reason != TN_REASON_HELD) {
         (void)tn__lease_refusals_probe(turn, table, contender);
     }
@@ -113,14 +118,17 @@ static void abandon_attempt(struct tn__lease_turn *turn, uint32_t table,
 }
 
 /* Has one member refused while the others are silent, and can the attempt end without harm? The
- * silent ones may have accepted it. Where winners do not announce themselves, their votes pass for
- * an owner (L2), so there an attempt that has sent Accept goes on. */
+ * silent ones may have accepted it. Where members neither announce their wins nor measure round
+ * trips, these votes pass for an owner (L2), so there an attempt that has sent Accept goes on. */
 static bool is_stuck(const struct tn__lease_turn *turn, uint32_t table,
                      const struct tn__lease_proposer *proposer)
 {
+    if (proposer->refused == 0) {
+        return proposer->closed != 0;
+    }
     bool announces = tn__lease_table_at(turn->lease, table)->options.observe != TN_OBSERVE_OWNER;
-    return proposer->closed != 0 || (proposer->refused != 0 && announces &&
-                                     !tn_ballot_is_none(votes_to_release(turn, table, proposer)));
+    return (announces || tn__lease_majority_trip(turn->lease) != 0) &&
+           !tn_ballot_is_none(votes_to_release(turn, table, proposer));
 }
 
 static void end_refused(struct tn__lease_turn *turn, uint32_t table,
@@ -166,7 +174,7 @@ static void wait_for_answers(struct tn__lease_turn *turn, uint32_t table,
     struct tn__lease_table *place = tn__lease_table_at(turn->lease, table);
     tn__lease_table_place(place, contender, TN__CONTENDER_NOWHERE, 0);
     contender->resends = (uint8_t)(resends < TN__RESEND_LEVELS ? resends : TN__RESEND_LEVELS - 1);
-    tn_time wake = turn->now + (place->options.resend_ns << contender->resends);
+    tn_time wake = turn->now + (tn__lease_resend_ns(turn->lease, table) << contender->resends);
     tn_time votes_from = restart_waits_end(turn, table, contender);
     wake = turn->now < votes_from ? tn__smaller(wake, votes_from) : wake;
     tn__lease_table_place(place, contender, TN__CONTENDER_WORKING,
@@ -457,7 +465,7 @@ void tn__lease_give_away(struct tn__lease_turn *turn, uint32_t table,
     contender->reported = TN__STATUS_ABSENT; /* the heir's Accept reports it */
     contender->passed_to = 0;
     contender->heir_of = (struct tn_ballot){0};
-    contender->stand_back_until = turn->now + 2 * place->options.back_off_ns;
+    contender->stand_back_until = turn->now + 2 * tn__lease_head_start_ns(lease, table);
     tn__lease_wait_until(turn, table, contender, turn->now);
 }
 
@@ -488,7 +496,7 @@ static void let_go(struct tn__lease_turn *turn, uint32_t table,
         contender->waiting &= ~tn__lease_member_of(lease, successor); /* H5: it has had its turn */
         contender->passed_to = successor;
         contender->passed_counter = ballots[count - 1].counter;
-        contender->retry_at = turn->now + 2 * place->options.back_off_ns; /* H1 */
+        contender->retry_at = turn->now + 2 * tn__lease_head_start_ns(lease, table); /* H1 */
     }
     tn__lease_table_place_ending(place, contender);
     if (held) {
@@ -567,6 +575,7 @@ static void work_due(struct tn__lease_turn *turn, uint32_t table,
         if (tn__lease_successor_retry_at(turn, table, contender) != TN_TIME_NEVER) {
             tn__lease_wait_until(turn, table, contender, turn->now); /* H1: that was its pause */
         }
+        tn__lease_waits_review(turn, table, contender); /* H7: likewise */
         return;
     }
     if (is_too_late(turn, table, proposer)) {

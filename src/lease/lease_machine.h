@@ -6,7 +6,8 @@
  *   lease_requests.c    what the embedding program asks for                          P6 H1 H2
  *   lease_refusals.c    whether refusals show an owner                               L2
  *   lease_turns.c       which members want a name, and whose turn is next            H5
- *   lease_waits.c       when an idle contender starts its next attempt               P5 H1-H3 H7
+ *   lease_waits.c       when an idle contender starts its next attempt               P5 H1-H3 H7 H8
+ *   lease_intervals.c   how long the waits are, by the measured round trips
  *   lease_voters.c      the voters change                                            J1-J10
  *   lease_view.c        who, next, status, counters, check
  *
@@ -22,6 +23,7 @@
 
 #include <tenure/lease.h>
 
+#include "base/round_trips.h"
 #include "lease/ceiling.h"
 #include "lease/lease_table.h"
 #include "lease/voter_change.h"
@@ -67,6 +69,7 @@ struct tn_lease {
     tn_time vanished_end;    /* when it will be */
     tn_time restart_seen_at; /* A4: when a new process of another member was last seen; 0: never */
     struct tn__lease_member known[TN_MEMBERS_MAX];
+    const struct tn__round_trips *round_trips; /* borrowed; NULL: none are measured */
     struct tn_lease_counters counters;
     uint64_t tables_at[TN_TABLES_MAX]; /* offsets of the tables from this struct */
 };

@@ -2,6 +2,7 @@
  * attempt to acquire the lease. See lease_refusals.h. */
 #include "lease/lease_refusals.h"
 
+#include "lease/lease_intervals.h"
 #include "lease/lease_waits.h"
 #include "lease/quorum.h"
 
@@ -64,6 +65,11 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
         return true;
     }
     tn_member_set voters = lease->change.newest.voters;
+    tn_member_set proposer = tn__lease_member_of(lease, tn_ballot_node(refusals->lease)) & voters;
+    if (tn__lease_table_at(lease, table)->options.observe == TN_OBSERVE_OWNER &&
+        tn__lease_longest_trip(lease, proposer & ~refusals->members) != 0) {
+        return false; /* the proposer is connected, and has not confirmed it */
+    }
     return !gets_announcement(lease, table, refusals->lease) &&
            tn__quorum_reached(refusals->members & voters, voters);
 }

@@ -8,7 +8,9 @@
  *     proposer.
  *   - A majority reports the same lease, and this node cannot count on an announcement, because
  *     announcements are off or the proposer connected too late. This evidence is weaker: the
- *     proposer may have given up before the last vote.
+ *     proposer may have given up before the last vote. So where announcements are off, the
+ *     majority must include the proposer, if a round trip to it is measured. A proposer reports its
+ *     own vote there only when it has won.
  * In both cases, at least one report must come from another member, in reply to this attempt. A
  * lease that this node has proposed since its last restart is never confirmed in this way.
  */

@@ -349,7 +349,7 @@ static struct tn__index_list *queue_of(struct tn__lease_table *table,
                                        const struct tn__lease_contender *contender,
                                        enum tn__contender_place place)
 {
-    tn_assert(contender->resends < TN__RESEND_LEVELS);
+    tn_assert(contender->resends < TN__WORK_QUEUES);
     return place == TN__CONTENDER_WORKING    ? &table->work[contender->resends]
            : place == TN__CONTENDER_RENEWING ? &table->renewals
                                              : NULL;
@@ -429,7 +429,7 @@ struct tn__lease_contender *tn__lease_table_first(const struct tn__lease_table *
         return first_of(table, &table->renewals);
     }
     struct tn__lease_contender *earliest = NULL;
-    for (uint32_t level = 0; level < TN__RESEND_LEVELS; level++) {
+    for (uint32_t level = 0; level < TN__WORK_QUEUES; level++) {
         struct tn__lease_contender *first = first_of(table, &table->work[level]);
         if (first != NULL && (earliest == NULL || first->wake < earliest->wake)) {
             earliest = first;

@@ -66,6 +66,8 @@ enum tn__contender_place {
 /* Waits between repetitions: resend_ns, twice, four times, eight times and so on. So a member that
  * is silent for long (a restart wait, A4) is not asked sixteen times a lease. */
 #define TN__RESEND_LEVELS 4U
+/* One more work queue has the attempts whose wait was shortened (lease_waits.h). */
+#define TN__WORK_QUEUES (TN__RESEND_LEVELS + 1U)
 
 /* L2: the answers to the last attempt that name a lease (lease_refusals.h). */
 struct tn__lease_refusals {
@@ -98,13 +100,13 @@ struct tn__lease_contender {
     uint16_t uninformed;   /* H5: the members that may not know that this node waits */
     uint8_t place;         /* enum tn__contender_place */
     uint8_t wanted;
-    uint8_t priority; /* H3 */
-    uint8_t failures; /* attempts failed in a row: widens the random wait */
-    uint8_t ends;     /* 1: in endings */
-    uint8_t resends;  /* of the phase in flight, at most TN__RESEND_LEVELS - 1: which work queue */
-    uint8_t held;     /* 1: the last attempt found the lease of another node */
-    uint8_t turn;     /* H5: enum tn_turn */
-    uint8_t reported; /* H5: enum tn__contender_status, as the other members know it */
+    uint8_t priority;     /* H3 */
+    uint8_t failures;     /* attempts failed in a row: widens the random wait */
+    uint8_t ends;         /* 1: in endings */
+    uint8_t resends;      /* of the phase in flight, below TN__WORK_QUEUES: which work queue */
+    uint8_t held;         /* 1: the last attempt found the lease of another node */
+    uint8_t turn;         /* H5: enum tn_turn */
+    uint8_t reported;     /* H5: enum tn__contender_status, as the other members know it */
     uint8_t is_successor; /* H1, 1: it was named as the successor, and has sent no Accept since */
     uint8_t never_yields; /* H3, 1: it keeps the name from a preferred member */
     uint8_t retries; /* H7: attempts that failed without a known rival since the last Release */
@@ -113,7 +115,7 @@ struct tn__lease_contender {
 };
 
 /* H1: the node has handed the name over and does not want it. The contender stays for two
- * back-offs, to end the hand-over and to keep the set of waiters. */
+ * head starts, to end the hand-over and to keep the set of waiters. */
 static inline bool tn__lease_contender_rests(const struct tn__lease_contender *contender)
 {
     return contender->wanted == 0 && contender->place == TN__CONTENDER_WAITING;
@@ -147,7 +149,7 @@ struct tn__lease_table {
     uint32_t owned_count; /* contenders in endings */
     uint32_t waiting_count;
     struct tn__index_list ages;
-    struct tn__index_list work[TN__RESEND_LEVELS];
+    struct tn__index_list work[TN__WORK_QUEUES];
     struct tn__index_list renewals;
     struct tn__index_list endings;
 };

@@ -91,7 +91,7 @@ void tn__lease_table_check(const struct tn__lease_table *table)
         bool holds = contender->proposer.lease_deadline != 0;
         bool leaves = contender->place == TN__CONTENDER_LEAVING;
         bool rests = tn__lease_contender_rests(contender);
-        tn_assert(contender->wanted != 0 || leaves || (rests && !holds)); /* 2 */
+        tn_assert(contender->wanted != 0 || leaves || (rests && !holds));          /* 2 */
         tn_assert(leaves || works == (contender->place == TN__CONTENDER_WORKING)); /* 2 */
         tn_assert(!leaves || contender->wake <= contender->proposer.lease_deadline);
         tn_assert(contender->place != TN__CONTENDER_RENEWING || holds);
@@ -105,7 +105,7 @@ void tn__lease_table_check(const struct tn__lease_table *table)
     }
     tn_assert(seen == table->contenders_count);
     uint32_t at_work = 0;
-    for (uint32_t level = 0; level < TN__RESEND_LEVELS; level++) {
+    for (uint32_t level = 0; level < TN__WORK_QUEUES; level++) {
         at_work += check_contenders_queue(table, &table->work[level], TN__CONTENDER_WORKING);
     }
     tn_assert(at_work == working);

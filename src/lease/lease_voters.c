@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "lease/lease_intervals.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_waits.h"
 #include "lease/quorum.h"
@@ -122,7 +123,7 @@ void tn__lease_on_voters(struct tn__lease_turn *turn, const struct tn_request *r
     tn__voter_change_begin(&lease->change, &record);
     lease->reported_wait_ns = 0;
     lease->moved = 0;
-    lease->move_at = turn->now + time_to_end_attempts(lease);
+    lease->move_at = turn->now + time_to_end_attempts(lease) + 2 * tn__lease_majority_trip(lease);
     report_to_self(turn);
 }
 

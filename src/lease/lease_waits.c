@@ -4,8 +4,10 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
+#include "lease/lease_intervals.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
+#include "lease/quorum.h"
 
 /* The key in the timer heap of a contender that must check, at the end of this step, whether it may
  * start an attempt. It sorts before every timer. */
@@ -18,7 +20,7 @@
  * not advance. */
 #define RETRIES_MAX 16U
 
-/* The first pause of a refused successor is this part of a back-off. So it retries seven times at
+/* The first pause of a refused successor is this part of its head start. So it retries seven times at
  * most. */
 #define FIRST_PAUSE_DIVISOR 64U
 
@@ -45,18 +47,18 @@ static bool waits_for_messages(const struct tn__lease_contender *contender)
 tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
                            const struct tn__lease_contender *contender)
 {
-    const struct tn_lease_table_options *options = wait_options(turn, table);
+    tn_time unit = tn__lease_back_off_ns(turn->lease, table);
     uint32_t widen =
         contender->failures < FAILURES_WIDEN_MAX ? contender->failures : FAILURES_WIDEN_MAX;
-    tn_time window = tn__smaller(options->back_off_ns << widen, options->proposer_ns);
+    tn_time window = tn__smaller(unit << widen, wait_options(turn, table)->proposer_ns);
     return tn__random_below(&turn->lease->random, window) +
-           contender->priority * options->back_off_ns; /* H3: a preferred node starts sooner */
+           contender->priority * unit; /* H3: a preferred node starts sooner */
 }
 
 tn_time tn__lease_successor_retry_at(const struct tn__lease_turn *turn, uint32_t table,
                                      const struct tn__lease_contender *contender)
 {
-    tn_time head_start = wait_options(turn, table)->back_off_ns;
+    tn_time head_start = tn__lease_head_start_ns(turn->lease, table);
     tn_time elapsed = turn->now - tn__smaller(contender->retrying_since, turn->now);
     if (contender->turn != TN_TURN_NONE || contender->retrying_since == 0 ||
         elapsed >= head_start) {
@@ -65,13 +67,37 @@ tn_time tn__lease_successor_retry_at(const struct tn__lease_turn *turn, uint32_t
     return turn->now + tn__larger(elapsed, head_start / FIRST_PAUSE_DIVISOR + 1);
 }
 
+/* H7: a majority has answered, but some of them have refused. The others may be down, so they get
+ * one more round trip. If they are only farther, the retries give them more and more time. */
+static tn_time end_of_patience(const struct tn__lease_turn *turn,
+                               const struct tn__lease_contender *contender)
+{
+    const struct tn__lease_proposer *proposer = &contender->proposer;
+    tn_member_set granted =
+        proposer->phase == TN__LEASE_PREPARING ? proposer->open : proposer->accepted;
+    tn_member_set answered = granted | proposer->closed | proposer->refused;
+    tn_time trip = tn__lease_majority_trip(turn->lease);
+    if (trip == 0 || answered == granted || !tn__quorum_reached(answered, proposer->voters)) {
+        return TN_TIME_NEVER;
+    }
+    tn_time since = contender->retrying_since != 0 ? contender->retrying_since : turn->now;
+    return turn->now + tn__larger(trip, turn->now - tn__smaller(since, turn->now));
+}
+
 void tn__lease_waits_shorten(struct tn__lease_turn *turn, uint32_t table,
                              struct tn__lease_contender *contender)
 {
-    tn_time retry_at = tn__lease_successor_retry_at(turn, table, contender);
-    if (contender->place == TN__CONTENDER_WORKING && retry_at < contender->wake) {
-        tn__lease_table_place(tn__lease_table_at(turn->lease, table), contender,
-                              TN__CONTENDER_WORKING, retry_at);
+    if (contender->place != TN__CONTENDER_WORKING) {
+        return;
+    }
+    tn_time end = waits_for_messages(contender)
+                      ? end_of_patience(turn, contender)
+                      : tn__lease_successor_retry_at(turn, table, contender);
+    if (end < contender->wake) {
+        struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+        tn__lease_table_place(names, contender, TN__CONTENDER_NOWHERE, 0);
+        contender->resends = TN__RESEND_LEVELS;
+        tn__lease_table_place(names, contender, TN__CONTENDER_WORKING, end);
     }
 }
 
@@ -98,11 +124,11 @@ void tn__lease_wait_until(struct tn__lease_turn *turn, uint32_t table,
 
 /* Set the retry timer to the end of the blocking lease, `remaining` from now, plus a random
  * back-off (P5). If a message is expected to wake the contender, add the back-off to at least
- * `back_off_ns` (H7). While this node hands the name over, the timer stays as it is (H1). */
+ * a head start (H7). While this node hands the name over, the timer stays as it is (H1). */
 static void wait_for_lease(struct tn__lease_turn *turn, uint32_t table,
                            struct tn__lease_contender *contender, tn_time remaining)
 {
-    tn_time least = waits_for_messages(contender) ? wait_options(turn, table)->back_off_ns : 0;
+    tn_time least = waits_for_messages(contender) ? tn__lease_head_start_ns(turn->lease, table) : 0;
     tn_time wake =
         turn->now + tn__larger(remaining, least) + tn__lease_back_off(turn, table, contender);
     wake = tn__smaller(wake, tn__lease_successor_retry_at(turn, table, contender));
@@ -238,7 +264,7 @@ void tn__lease_waits_after_failure(struct tn__lease_turn *turn, uint32_t table,
     tn_time wait = turn->now - tn__smaller(contender->retrying_since, turn->now);
     bool was_refused =
         reason == TN_REASON_HELD || reason == TN_REASON_CONTENDED || reason == TN_REASON_OUTBID;
-    bool goes_on = was_refused && wait < wait_options(turn, table)->back_off_ns &&
+    bool goes_on = was_refused && wait < tn__lease_head_start_ns(turn->lease, table) &&
                    contender->retries + 1U < RETRIES_MAX;
     contender->retries = (uint8_t)(goes_on ? contender->retries + 1U : RETRIES_MAX);
     if (goes_on && wait != 0) {
@@ -266,6 +292,30 @@ void tn__lease_waits_after_release(struct tn__lease_turn *turn, uint32_t table,
 }
 
 /* ---- Messages -------------------------------------------------------------------------------- */
+
+void tn__lease_waits_defer(struct tn__lease_turn *turn, const struct tn_message *prepare,
+                           uint32_t slot)
+{
+    struct tn__lease_table *names = tn__lease_table_at(turn->lease, prepare->table);
+    const struct tn__lease_name *name = tn__lease_table_name(names, slot);
+    struct tn__lease_contender *contender = tn__lease_table_contender(names, name);
+    if (contender == NULL || contender->place != TN__CONTENDER_WAITING ||
+        tn__lease_acceptor_is_live(&name->acceptor, turn->now) ||
+        tn_ballot_compare(prepare->ballot, name->acceptor.promised) <= 0) {
+        return;
+    }
+    tn_time end = 0;
+    if (contender->turn == TN_TURN_WAIT && waits_for_messages(contender)) {
+        end = turn->now + tn__lease_rival_attempt_ns(turn->lease, prepare->table);
+    } else if (contender->turn == TN_TURN_NONE && contender->retrying_since == 0 &&
+               contender->proposer.lease_deadline == 0) {
+        /* No message ends this wait if the attempt fails, so it is kept short. */
+        end = turn->now + 2 * tn__lease_voter_trip(turn->lease, prepare->table);
+    }
+    if (end > tn__larger(contender->retry_at, turn->now)) {
+        tn__lease_wait_until(turn, prepare->table, contender, end);
+    }
+}
 
 /* Should this Release abort the contender's attempt in flight? An attempt that has sent Accept goes
  * on, because it may have won. One that is still in Phase 1 is aborted in these cases:
@@ -324,7 +374,7 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
         tn__lease_wait_until(turn, table, contender, turn->now);
     } else {
         if (release->successor != 0) { /* give that successor a head start (H1) */
-            contender->stand_back_until = turn->now + wait_options(turn, table)->back_off_ns;
+            contender->stand_back_until = turn->now + tn__lease_head_start_ns(turn->lease, table);
         }
         wait_for_lease(turn, table, contender, 0);
     }

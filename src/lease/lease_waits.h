@@ -1,4 +1,4 @@
-/* When an idle contender starts its next attempt (P5, H1 to H3, H7).
+/* When an idle contender starts its next attempt (P5, H1 to H3, H7, H8).
  *
  * Every idle contender has a timer, `retry_at`. It fires a random back-off after the end of the
  * lease that blocks the contender. A contender that takes no turns (TN_TURN_NONE), the new owner of
@@ -21,7 +21,7 @@
  *
  * An attempt can also fail while no member is known to be active. Then a message is still on its
  * way, or was lost. The contender retries at once. Before each further retry, it waits for as long
- * as the retries have taken so far. It falls back on the timer when that wait reaches one back-off.
+ * as the retries have taken so far. It falls back on the timer when that wait reaches a head start.
  *
  * When the timer fires, the members that the contender has waited for count as absent.
  *
@@ -42,7 +42,8 @@ tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
 tn_time tn__lease_successor_retry_at(const struct tn__lease_turn *turn, uint32_t table,
                                      const struct tn__lease_contender *contender);
 
-/* H1: let the attempt of such a successor wait for silent members only until that time. */
+/* A member has refused the attempt. H1: let the attempt of such a successor wait for silent members
+ * only until that time. H7: that of a contender that waits for messages gets a short time, too. */
 void tn__lease_waits_shorten(struct tn__lease_turn *turn, uint32_t table,
                              struct tn__lease_contender *contender);
 
@@ -69,6 +70,11 @@ void tn__lease_waits_after_failure(struct tn__lease_turn *turn, uint32_t table,
  * being handed over. Otherwise it leaves the table. */
 void tn__lease_waits_after_release(struct tn__lease_turn *turn, uint32_t table,
                                    struct tn__lease_contender *contender);
+
+/* H8: the acceptor is about to deal with this Prepare. If it begins an attempt for a free name, set
+ * the contender's timer so that it does not outbid that attempt. */
+void tn__lease_waits_defer(struct tn__lease_turn *turn, const struct tn_message *prepare,
+                           uint32_t slot);
 
 /* A Prepare, Accept, Learn, Release or hint has arrived, and the acceptor has dealt with it. */
 void tn__lease_waits_on_message(struct tn__lease_turn *turn, const struct tn_message *message,

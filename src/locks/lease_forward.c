@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "lease/lease_intervals.h"
 #include "locks/lease_forward_internal.h"
 
 #define ENTRY_INDEX_BITS 20U
@@ -59,8 +60,13 @@ static tn_member_set other_full_members(const struct tn__forward *forward)
            ~tn__forward_place(forward, forward->options.clients->options.member);
 }
 
+tn_time tn__forward_reply_ns(const struct tn__forward *forward)
+{
+    return 2 * tn__lease_longest_trip(forward->options.leases, other_full_members(forward));
+}
+
 /* An id does not show its table, so the longest lease time counts. A client with less time ends its
- * request itself. */
+ * request itself. An operator's request needs two replies. */
 static tn_time patience_for(const struct tn__forward *forward, uint8_t operation)
 {
     const struct tn__lease_clients_options *options = &forward->options.clients->options;
@@ -68,7 +74,7 @@ static tn_time patience_for(const struct tn__forward *forward, uint8_t operation
     for (uint32_t i = 0; i < options->tables_count && operation != TN_FORWARD_WHO; i++) {
         patience = tn__larger(patience, options->proposer_ns[i] / 8);
     }
-    return patience;
+    return tn__larger(patience, 2 * tn__forward_reply_ns(forward));
 }
 
 static void copy_forwarded_text(char *to, uint8_t *count, struct tn__span text)

@@ -16,7 +16,7 @@
 /* The `search` of a waiter that has no entry, and needs none. */
 #define SEARCH_OVER UINT32_MAX
 
-/* The refusal of a try waits for an owner that hangs at most so long. */
+/* The refusal of a try waits for an owner that hangs at most so long, unless members are far. */
 #define REFUSAL_PATIENCE_NS TN_SECOND
 
 static tn_time table_lease_time(const struct tn__forward *forward, uint8_t table)
@@ -70,7 +70,8 @@ static void send_search(struct tn__forward *forward, struct tn__forward_entry *e
         tn__forward_drop(forward, entry);
         return;
     }
-    ask_again_after(forward, entry, now, longest_pause(forward, entry));
+    ask_again_after(forward, entry, now,
+                    tn__larger(longest_pause(forward, entry), tn__forward_reply_ns(forward)));
     settle_search(forward, entry);
 }
 
@@ -154,8 +155,8 @@ bool tn__forward_search_answer(struct tn__forward *forward, const struct tn__cli
         tn__forward_drop(forward, entry);
         return false;
     }
-    tn_time patience =
-        tn__smaller(table_lease_time(forward, entry->table) / 2, REFUSAL_PATIENCE_NS);
+    tn_time patience = tn__smaller(table_lease_time(forward, entry->table) / 2,
+                                   tn__larger(REFUSAL_PATIENCE_NS, tn__forward_reply_ns(forward)));
     entry->refusal = TN__CLIENT_HELD;
     entry->remaining = answer->remaining;
     entry->deadline = now + patience;

@@ -10,7 +10,8 @@
  *
  * The search of L2 begins when two members collide. Each member makes one attempt, and member 1
  * gets the Accept of member 2 twice. An attempt that a majority has accepted must win, because
- * other members take these votes for an owner.
+ * other members take these votes for an owner. Where round trips are measured, a member may instead
+ * give up a refused attempt at any time, and only a member that owns the name counts as its owner.
  *
  * The search of H1 begins when member 1 hands over to member 2, which must be the next owner. These
  * members take no turns, so their timers fire: when no frame is in flight, and also in the first
@@ -26,6 +27,7 @@
 #include <cmocka.h>
 
 #include "base/numbers.h"
+#include "lease/lease_intervals.h"
 #include "lease/lease_machine.h"
 #include "support/search.h"
 
@@ -45,6 +47,7 @@ struct setting {
     uint8_t give_ups;              /* how often a waiter gives up, in all */
     uint8_t releases;              /* how often an owner releases, in all */
     bool repeats;                  /* the search of L2 */
+    bool gives_up_early;           /* the same, with round trips */
     bool hands_over;               /* the search of H1 */
     bool has_rival;                /* member 3 has just sent a Prepare at the hand-over */
     uint8_t silent;                /* the member that is in its restart wait; 0: none */
@@ -66,8 +69,9 @@ struct state {
     uint8_t wants[MEMBERS_MAX];
     uint8_t give_ups;
     uint8_t releases;
-    uint16_t copy; /* L2: of an Accept, as in `links` */
-    uint8_t padding[2];
+    uint16_t copy;          /* L2: of an Accept, as in `links` */
+    uint8_t is_called_held; /* L2: a notice has confirmed an owner while there was none */
+    uint8_t padding[1];
 };
 
 struct explorer {
@@ -77,6 +81,7 @@ struct explorer {
     struct search frames;
     struct tn_lease *lease; /* the machine that takes a step */
     struct tn_effects effects;
+    struct tn__round_trips trips; /* the same at all members */
     tn_time handed_over_at;
 };
 
@@ -206,6 +211,15 @@ static uint64_t vote_of(const struct tn_lease *lease)
     return table->names_used == 0 ? 0 : tn__lease_table_name(table, 0)->acceptor.accepted.counter;
 }
 
+static bool is_owned(struct explorer *explorer, const struct state *state)
+{
+    bool has_owner = false;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        has_owner |= owns(search_state(&explorer->machines, state->machines[i]), state->now);
+    }
+    return has_owner;
+}
+
 /* Of three members, two are a majority. */
 static void note_majority(struct explorer *explorer, struct state *state)
 {
@@ -244,7 +258,10 @@ static void finish(struct reaction *reaction, struct search_step how)
         }
     }
     reaction->next.machines[reaction->member] = store_machine(explorer);
-    if (explorer->setting->repeats) {
+    if (explorer->setting->gives_up_early) {
+        reaction->next.is_called_held =
+            reaction->is_refused && !is_owned(explorer, &reaction->next);
+    } else if (explorer->setting->repeats) {
         note_majority(explorer, &reaction->next);
     }
     (void)search_reach(&explorer->states, &reaction->next, how);
@@ -256,7 +273,7 @@ static void deliver(struct explorer *explorer, const struct state *state, uint32
     struct reaction reaction = begin(explorer, state, to);
     uint16_t *link = reaction.next.links[from][to];
     const struct frame frame = *(const struct frame *)search_state(&explorer->frames, link[0] - 1U);
-    if (explorer->setting->repeats && from == 1 && to == 0 &&
+    if (explorer->setting->repeats && !explorer->setting->gives_up_early && from == 1 && to == 0 &&
         frame.items[0].kind == TN_MESSAGE_ACCEPT) {
         reaction.next.copy = link[0];
     }
@@ -324,6 +341,21 @@ static void fire(struct explorer *explorer, const struct state *state, uint32_t 
     }
 }
 
+/* L2: fire the timer of a member whose Accept was refused. The other clocks stand still. */
+static void give_up(struct explorer *explorer, const struct state *state, uint32_t index,
+                    uint32_t member)
+{
+    struct reaction reaction = begin(explorer, state, member);
+    const struct tn__lease_contender *contender = contender_of(explorer->lease);
+    if (contender != NULL && contender->proposer.refused != 0) {
+        reaction.next.now = tn_lease_deadline(explorer->lease);
+        run_event(&reaction, (struct tn_event){.kind = TN_EVENT_TIMER});
+        assert_int_equal(contender->proposer.phase, TN__LEASE_IDLE);
+        reaction.next.now = state->now;
+        finish(&reaction, (struct search_step){"give up", index, member + 1});
+    }
+}
+
 /* Follow one path, on which member 1 wins, the others compete, and member 1 hands over. */
 static void reach_hand_over(struct explorer *explorer)
 {
@@ -376,7 +408,7 @@ static const char *judge_hand_over(struct explorer *explorer, const struct state
 static const char *judge_majority(struct explorer *explorer, const struct state *state)
 {
     if (state->accepted == 0) {
-        return NULL;
+        return state->is_called_held ? "a name without an owner is reported as held" : NULL;
     }
     uint32_t member = tn_ballot_node((struct tn_ballot){.counter = state->accepted}) - 1U;
     const struct tn__lease_proposer *proposer =
@@ -428,6 +460,10 @@ static void start(struct explorer *explorer)
         memset(explorer->lease, 0, bytes);
         options.former_restart_wait_ns[0] = options.self + 1 == setting->silent ? 2 * START : 0;
         (void)tn_lease_init(explorer->lease, &options, 0);
+        for (uint32_t to = 0; to < MEMBERS_MAX && setting->gives_up_early; to++) {
+            tn__round_trips_add(&explorer->trips, to, DELAY_NS);
+            tn__lease_follow_round_trips(explorer->lease, &explorer->trips);
+        }
         for (uint32_t from = 0; from < setting->members_count; from++) {
             struct tn_event greeting = frame_event(from, NULL, 0);
             tn_lease_step(explorer->lease, &greeting, &explorer->effects);
@@ -468,6 +504,9 @@ static void explore(const struct setting *setting)
         }
         for (uint32_t member = 0; member < setting->members_count; member++) {
             request(&explorer, &state, index, member);
+            if (setting->gives_up_early) {
+                give_up(&explorer, &state, index, member);
+            }
             for (uint32_t from = 0; from < setting->members_count; from++) {
                 if (state.links[from][member][0] != 0) {
                     deliver(&explorer, &state, index, from, member);
@@ -511,6 +550,12 @@ static void L2_an_attempt_that_a_majority_has_accepted_wins(void **state)
     explore(&(struct setting){3, {1, 1, 1}, .repeats = true});
 }
 
+static void L2_an_attempt_that_may_be_given_up_shows_no_owner(void **state)
+{
+    (void)state;
+    explore(&(struct setting){3, {1, 1}, .repeats = true, .gives_up_early = true});
+}
+
 static void explore_hand_overs(bool has_rival)
 {
     for (uint8_t silent = 0; silent <= MEMBERS_MAX; silent++) {
@@ -538,6 +583,7 @@ int main(void)
         cmocka_unit_test(H7_two_of_three_members_ask_and_release),
         cmocka_unit_test(H7_three_members_collide),
         cmocka_unit_test(L2_an_attempt_that_a_majority_has_accepted_wins),
+        cmocka_unit_test(L2_an_attempt_that_may_be_given_up_shows_no_owner),
         cmocka_unit_test(H1_the_successor_is_the_next_owner),
         cmocka_unit_test(H1_the_successor_wins_against_an_attempt_in_flight),
     };

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "lease/lease_intervals.h"
 #include "locks/lease_forward.h"
 
 enum { SELF = 1, OTHER = 2, WITNESS = 3, REMOVED = 4, SUCCESSOR = 5, NEW = 6, RUN = 7 };
@@ -20,6 +21,8 @@ static struct {
     struct tn__roster roster;
     struct tn__forward_cluster cluster;
     struct tn__lease_clients *clients;
+    struct tn_lease *leases;
+    struct tn__round_trips trips;
     struct tn__forward *forward;
     uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
     struct tn__span note; /* the last one that was sent */
@@ -102,6 +105,11 @@ static int set_up(void **state)
                                        .witnesses = 1U << 2};
     stage.cluster = (struct tn__forward_cluster){&stage.roster, 0xf, TN_FEATURE_FORWARDING};
     stage.clients = tn__lease_clients_init(zeroed(tn__lease_clients_size(&clients)), &clients);
+    struct tn_lease_options leases = {
+        .members = {SELF}, .members_count = 1, .restart_word = 1, .tables = {{.names_max = 4}}};
+    assert_int_equal(tn_lease_options_complete(&leases, NULL, 0), 0);
+    stage.leases = tn_lease_init(zeroed(tn_lease_size(&leases)), &leases, 0);
+    tn__lease_follow_round_trips(stage.leases, &stage.trips);
     const struct tn__forward_options options = {.host = {.cluster = get_cluster,
                                                          .send = send_note,
                                                          .carry_out = carry_out,
@@ -110,6 +118,7 @@ static int set_up(void **state)
                                                          .keys = get_keys,
                                                          .admit = admit},
                                                 .clients = stage.clients,
+                                                .leases = stage.leases,
                                                 .entries_max = ENTRIES};
     stage.forward = tn__forward_init(zeroed(tn__forward_size(ENTRIES)), &options);
     return 0;
@@ -121,6 +130,7 @@ static int tear_down(void **state)
     tn__forward_check(stage.forward);
     free(stage.forward);
     free(stage.clients);
+    free(stage.leases);
     return 0;
 }
 
@@ -243,6 +253,14 @@ static void a_member_that_cannot_check_the_user_yet_is_asked_again(void **state)
     assert_in_range(stage.sent_count, 2, 100);
 }
 
+static void a_distant_member_gets_four_round_trips_to_reply(void **state)
+{
+    (void)state;
+    tn__round_trips_add(&stage.trips, 1, 400 * TN_MILLISECOND);
+    assert_int_equal(renew(id_of(OTHER, RUN)), NO_OUTCOME);
+    assert_int_equal(tn__forward_deadline(stage.forward), START + 1600 * TN_MILLISECOND);
+}
+
 static void a_full_table_refuses(void **state)
 {
     (void)state;
@@ -331,6 +349,7 @@ int main(void)
         TEST(C13_the_end_of_a_run_ends_its_ids_and_no_others),
         TEST(C14_the_time_of_a_reply_counts_from_its_request),
         TEST(a_member_that_cannot_check_the_user_yet_is_asked_again),
+        TEST(a_distant_member_gets_four_round_trips_to_reply),
         TEST(a_full_table_refuses),
         TEST(C17_the_owner_applies_its_rules_and_ignores_a_witness),
         TEST(the_longest_messages_fit_and_no_part_of_one_is_read),

@@ -5,12 +5,14 @@
  *     has saved on disk. When all members are connected and configured with the new duration, the
  *     node switches to the new duration and saves it.
  */
+#include "lease/lease_intervals.h"
 #include "lease/lease_times.h"
 #include "replica/replica.h"
 
 void tn__replica_begin_times(struct tn__replica *replica)
 {
     const tn_time *stored = replica->lease_ns;
+    tn__lease_follow_round_trips(replica->lease, &replica->round_trips);
     if (replica->levels.known < TN_FEATURE_LEASE_TIMES) {
         return;
     }

@@ -1,0 +1,144 @@
+/* See lease_intervals.h. */
+#include "lease/lease_intervals.h"
+
+#include "base/numbers.h"
+#include "lease/lease_machine.h"
+#include "lease/quorum.h"
+
+/* With so many round trips in a lease time, all promises hold. */
+#define ROUND_TRIPS_IN_A_LEASE 10U
+
+/* A lease counts from its Prepare, and must last until the next attempt has won. That takes four
+ * round trips, and the fifth is a margin. */
+#define ROUND_TRIPS_TO_KEEP 5U
+
+static const struct tn_lease_table_options *used_options(const struct tn_lease *lease,
+                                                         uint32_t table)
+{
+    return &tn__lease_table_at(lease, table)->options;
+}
+
+/* No message between two members should take longer. */
+static tn_time longest_delay(const struct tn_lease *lease, uint32_t table)
+{
+    return used_options(lease, table)->proposer_ns / ROUND_TRIPS_IN_A_LEASE / 2;
+}
+
+void tn__lease_follow_round_trips(struct tn_lease *lease, const struct tn__round_trips *trips)
+{
+    lease->round_trips = trips;
+}
+
+tn_time tn__lease_longest_trip(const struct tn_lease *lease, tn_member_set members)
+{
+    return tn__round_trips_longest(lease->round_trips, members);
+}
+
+tn_time tn__lease_majority_trip(const struct tn_lease *lease)
+{
+    return tn__round_trips_to_majority(lease->round_trips, lease->change.newest.voters,
+                                       lease->self);
+}
+
+tn_time tn__lease_voter_trip(const struct tn_lease *lease, uint32_t table)
+{
+    tn_time longest = tn__lease_longest_trip(lease, lease->change.newest.voters);
+    tn_time most = 2 * longest_delay(lease, table);
+    return longest <= most ? longest : tn__larger(most, tn__lease_majority_trip(lease));
+}
+
+tn_time tn__lease_resend_ns(const struct tn_lease *lease, uint32_t table)
+{
+    return tn__larger(used_options(lease, table)->resend_ns,
+                      2 * tn__lease_voter_trip(lease, table));
+}
+
+tn_time tn__lease_back_off_ns(const struct tn_lease *lease, uint32_t table)
+{
+    return tn__larger(used_options(lease, table)->back_off_ns, tn__lease_voter_trip(lease, table));
+}
+
+/* The Release may reach this node at once, and the successor over a long link. */
+tn_time tn__lease_head_start_ns(const struct tn_lease *lease, uint32_t table)
+{
+    tn_time trip = tn__lease_voter_trip(lease, table);
+    return tn__larger(used_options(lease, table)->back_off_ns,
+                      trip != 0 ? longest_delay(lease, table) + 2 * trip : 0);
+}
+
+tn_time tn__lease_rival_attempt_ns(const struct tn_lease *lease, uint32_t table)
+{
+    tn_time trip = tn__lease_voter_trip(lease, table);
+    return trip != 0 ? tn__larger(3 * longest_delay(lease, table), 2 * trip) : 0;
+}
+
+/* A renewal takes two round trips, and is to be complete after `renew_ns`. */
+tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table)
+{
+    const struct tn_lease_table_options *options = used_options(lease, table);
+    return options->proposer_ns - options->renew_ns + 2 * tn__lease_majority_trip(lease);
+}
+
+/* ---- Lease times that are too short ---------------------------------------------------------- */
+
+static bool is_too_short(tn_time lease_ns, tn_time trip_ns)
+{
+    return lease_ns / ROUND_TRIPS_TO_KEEP < trip_ns;
+}
+
+/* The newest sample counts, too: behind a growing queue, samples are rare. */
+bool tn__lease_is_too_slow(const struct tn_lease *lease, uint32_t table, uint32_t member)
+{
+    if (lease->round_trips == NULL) {
+        return false;
+    }
+    const struct tn__round_trip *trip = &lease->round_trips->to[member];
+    return is_too_short(used_options(lease, table)->proposer_ns,
+                        tn__larger(trip->median_ns, trip->samples_ns[0]));
+}
+
+/* 0: it is not known yet. */
+static tn_time distance_to(const struct tn_lease *lease, uint32_t member)
+{
+    const struct tn__round_trip *trip = &lease->round_trips->to[member];
+    return trip->samples_count == TN_ROUND_TRIP_SAMPLES ? trip->distance_ns : 0;
+}
+
+/* The least distance within which a majority of the voters is; 0: it is not known. */
+static tn_time distance_to_majority(const struct tn_lease *lease)
+{
+    tn_member_set voters = lease->change.newest.voters;
+    tn_time least = TN_TIME_NEVER;
+    for (uint32_t i = 0; i < lease->members_count; i++) {
+        tn_time radius = distance_to(lease, i);
+        tn_member_set within = tn__member_bit(lease->self);
+        for (uint32_t k = 0; k < lease->members_count; k++) {
+            bool is_within =
+                lease->round_trips->to[k].samples_count != 0 && distance_to(lease, k) <= radius;
+            within |= is_within ? tn__member_bit(k) : 0;
+        }
+        least = tn__quorum_reached(within & voters, voters) ? tn__smaller(least, radius) : least;
+    }
+    return least != TN_TIME_NEVER ? least : 0;
+}
+
+bool tn__lease_find_too_short(const struct tn_lease *lease, uint32_t tables,
+                              struct tn__short_lease *found)
+{
+    if (lease->round_trips == NULL || !tn__lease_may_attempt(lease)) {
+        return false;
+    }
+    *found =
+        (struct tn__short_lease){.lease_ns = TN_TIME_NEVER, .trip_ns = distance_to_majority(lease)};
+    for (uint32_t i = 0; i < lease->tables_count; i++) {
+        if ((tables >> i & 1U) != 0 && used_options(lease, i)->proposer_ns < found->lease_ns) {
+            found->table = i;
+            found->lease_ns = used_options(lease, i)->proposer_ns;
+        }
+    }
+    tn_time least =
+        ROUND_TRIPS_IN_A_LEASE * tn__lease_longest_trip(lease, lease->change.newest.voters);
+    tn_time unit = (least < TN_SECOND ? 100 : 500) * TN_MILLISECOND;
+    found->enough_ns = (least + unit - 1) / unit * unit;
+    return is_too_short(found->lease_ns, found->trip_ns);
+}

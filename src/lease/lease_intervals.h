@@ -1,0 +1,63 @@
+/*
+ * How long the lease machine waits, and when a lease time is too short.
+ *
+ * Each wait is an option of the table, lengthened by the measured round trips. Without
+ * measurements it is the option alone. No lease time follows them, so safety does not depend on
+ * anything here.
+ *
+ * A node measures only its own links. Where it waits for messages between two other members, it
+ * relies on the lease time instead, which should be at least ten round trips on each link.
+ */
+#ifndef TN_LEASE_LEASE_INTERVALS_H
+#define TN_LEASE_LEASE_INTERVALS_H
+
+#include <tenure/lease.h>
+
+#include "base/round_trips.h"
+
+/* The machine reads `trips` in each later step, so they must last as long as it does. */
+void tn__lease_follow_round_trips(struct tn_lease *lease, const struct tn__round_trips *trips);
+
+/* The longest round trip to one of these members; 0: none is measured. */
+tn_time tn__lease_longest_trip(const struct tn_lease *lease, tn_member_set members);
+
+/* The round trip to a majority of the voters; 0: it is not measured. */
+tn_time tn__lease_majority_trip(const struct tn_lease *lease);
+
+/* The longest round trip to a voter. It counts only up to a tenth of the lease time, unless a
+ * majority is farther, so that one slow member does not slow down the others. */
+tn_time tn__lease_voter_trip(const struct tn_lease *lease, uint32_t table);
+
+/* P3, H6: after this time an answer is overdue. */
+tn_time tn__lease_resend_ns(const struct tn_lease *lease, uint32_t table);
+
+/* P5, H3: the unit of random waits, and of the lead that a better priority gives. */
+tn_time tn__lease_back_off_ns(const struct tn_lease *lease, uint32_t table);
+
+/* H1, H7: from a Release until the Prepare of its successor is overdue. */
+tn_time tn__lease_head_start_ns(const struct tn_lease *lease, uint32_t table);
+
+/* H8: from another member's Prepare until its Accept is overdue at all members. */
+tn_time tn__lease_rival_attempt_ns(const struct tn_lease *lease, uint32_t table);
+
+/* P1: how long before the end of a lease its renewal begins. */
+tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table);
+
+/* H3: is the member so slow that it could not keep a lease of this table? */
+bool tn__lease_is_too_slow(const struct tn_lease *lease, uint32_t table, uint32_t member);
+
+/* A lease time that is too short for the distance between the members. */
+struct tn__short_lease {
+    uint32_t table;
+    tn_time lease_ns;  /* that the table uses */
+    tn_time trip_ns;   /* the least recent round trip to a majority of the voters */
+    tn_time enough_ns; /* ten round trips to each voter, rounded up */
+};
+
+/* Is the lease time of one of `tables`, a set of indexes, too short for this node to keep a lease?
+ * If so, `found` has the table with the shortest time. A queue or a pause does not count, because
+ * the least of several samples decides. */
+bool tn__lease_find_too_short(const struct tn_lease *lease, uint32_t tables,
+                              struct tn__short_lease *found);
+
+#endif
