@@ -1,15 +1,10 @@
 /* See forward_trials.h. */
 #include "sim/judges/forward_trials.h"
 
-#include "base/numbers.h"
 #include "base/random.h"
 #include "locks/lease_forward.h"
 
 enum { TESTED = 0, RIVAL, CLIENTS_COUNT };
-
-/* A move takes two round trips, and the client finds it in a few more. Its time must have so many
- * message delays. */
-#define ROLL_DELAYS 24U
 
 struct forward_trials {
     struct tn__world *world;
@@ -160,11 +155,22 @@ static bool keep_lock(struct forward_trials *trials, uint32_t closed, tn_time sp
     return true;
 }
 
+/* lease.md, Q4: "A node takes over no lock (H4) that lasts longer than its own lease time." A
+ * change of the lease time stays half done if a member dies during it. */
+static bool do_lease_times_differ(const struct forward_trials *trials)
+{
+    bool differ = false;
+    for (uint32_t i = 0; i < trials->voters_count; i++) {
+        const struct tn__replica *replica = trials->world->processes[trials->voters[i]].replica;
+        differ = differ || replica->lease_ns[0] != trials->lease_ns;
+    }
+    return differ;
+}
+
 static void try_rolling_stops(struct forward_trials *trials)
 {
     bool has_id = true;
-    if (trials->least_ns < ROLL_DELAYS * trials->delay_ns ||
-        !hold(trials, TESTED, trials->voters[0], "lock.roll")) {
+    if (do_lease_times_differ(trials) || !hold(trials, TESTED, trials->voters[0], "lock.roll")) {
         return;
     }
     for (uint32_t i = 0; i < trials->voters_count && i < 3; i++) {
@@ -188,22 +194,22 @@ void tn__forward_trials_run(struct tn__world *world, struct tn__lock_clients *cl
                                     .clients = clients,
                                     .random = options->seed,
                                     .delay_ns = options->delay_ns + options->step_ns,
-                                    .lease_ns = TN_TIME_NEVER,
+                                    .lease_ns = tn__lock_trials_lease_time(world),
                                     .closed_ns = options->lease_ns / 4 * 5,
                                     .long_ns = 20 * options->lease_ns};
     bool is_on = true;
     for (uint32_t process = 0; process < world->nodes_count; process++) {
-        if (tn__lock_trials_is_voter(world, process) && !tn__world_is_witness(world, process)) {
+        if (tn__lock_trials_is_voter(world, process) && !tn__world_stays_faulty(world, process) &&
+            !tn__world_is_witness(world, process)) {
             const struct tn__replica *replica = world->processes[process].replica;
             uint64_t place = tn__random_below(&trials.random, trials.voters_count + 1);
             trials.voters[trials.voters_count++] = trials.voters[place];
             trials.voters[place] = process;
-            trials.lease_ns = tn__smaller(trials.lease_ns, replica->lease_ns[0]);
             is_on = is_on && tn__replica_level(replica) >= TN_FEATURE_FORWARDING;
         }
     }
     if (!is_on || trials.voters_count < 2 || world->violations.count != 0 ||
-        !tn__lock_trials_are_prompt(world, options)) {
+        !tn__lock_trials_has_ten_round_trips(world, options)) {
         return;
     }
     trials.least_ns =

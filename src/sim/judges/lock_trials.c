@@ -21,8 +21,8 @@
 
 /* The maximum number of times that the clients of one member may get a lock while a client of
  * another member waits for it. Members normally take turns. But the order is random until they know
- * of each other's waiting clients, and after competing members have split the votes. */
-#define OVERTAKEN_MAX 8U
+ * of each other's waiting clients, and a member may lose its turn to an attempt in flight. */
+#define OVERTAKEN_MAX 3U
 
 /* One simulated client that competes for the lock in a test. */
 struct entrant {
@@ -31,9 +31,6 @@ struct entrant {
     uint8_t priority;
     bool is_waiting;
     bool is_holding;
-    /* The client has lost the lock, because the member that serves it could not renew the lease by
-     * which the lock is held. */
-    bool has_lost;
     enum tn__client_verdict verdict; /* result of its last request */
     tn_time asked;
     tn_time answered;
@@ -81,29 +78,41 @@ static void run_until(struct tn__lock_trials *trials, trial_condition *is_over, 
     }
 }
 
-/* Whether a member may give up too early when it collects a majority's votes for a lock. It aborts
- * an attempt after resend_ns if one voter has refused and the others have not replied (P5). A voter
- * refuses until its earlier vote for another member expires. So if resend_ns is below three message
- * delays (a round trip plus a margin), that one voter can make every attempt fail. Meanwhile the
- * member can neither get nor renew the lock. simulation.md: "`resend_ns` should be above one round
- * trip. Else a member may miss its turns (H5) for a lease time". */
-static bool is_resend_early(const struct tn__world *world,
-                            const struct tn__lock_trials_options *options)
+/* promises.md: "The promises of speed and fairness need a lease time of at least ten round trips."
+ * The time counts as a client gets it, less the allowance for drift. The margin of 1 % keeps the
+ * worlds that are at this limit. */
+bool tn__lock_trials_has_ten_round_trips(const struct tn__world *world,
+                                         const struct tn__lock_trials_options *options)
 {
-    return world->options.lease.tables[0].resend_ns < 3 * options->delay_ns;
+    tn_time lease_ns = tn__lease_clients_valid(0, tn__lock_trials_lease_time(world),
+                                               world->options.lease.drift_ppm);
+    return lease_ns + lease_ns / 100 >= 20 * (options->delay_ns + options->step_ns);
 }
 
-static bool do_attempts_end_early(const struct tn__lock_trials *trials)
+tn_time tn__lock_trials_lease_time(const struct tn__world *world)
 {
-    return is_resend_early(trials->world, &trials->options);
+    tn_time shortest = world->options.lease.tables[0].proposer_ns;
+    for (uint32_t process = 0; process < world->nodes_count; process++) {
+        if (tn__world_runs(world, process) && tn__world_is_member(world, process)) {
+            shortest = tn__smaller(shortest, world->processes[process].replica->lease_ns[0]);
+        }
+    }
+    return shortest;
 }
 
-/* lease.md says: "This needs all members to vote and to run 0.4.0 or
- * later, and `resend_ns` to be at least three message delays." */
-bool tn__lock_trials_are_prompt(const struct tn__world *world,
-                                const struct tn__lock_trials_options *options)
+/* promises.md: "Two members without a link between them do not know of each other's waiters." */
+static bool lacks_link(const struct tn__world *world, uint32_t process)
 {
-    return world->lasting == 0 && !is_resend_early(world, options);
+    return world->conditions.of[process].missing != 0;
+}
+
+static bool is_link_missing(const struct tn__lock_trials *trials)
+{
+    bool is_missing = false;
+    for (uint32_t i = 0; i < trials->voters_count; i++) {
+        is_missing = is_missing || lacks_link(trials->world, trials->voters[i]);
+    }
+    return is_missing;
 }
 
 /* Check lock.prompt. Call this after each change of a client's state. */
@@ -119,8 +128,10 @@ static void judge_promptness(struct tn__lock_trials *trials)
     tn_time since = tn__smaller(trials->free_since, now);
     trials->free_since = is_wanted && !is_held ? since : TN_TIME_NEVER;
     tn_time delay = trials->options.delay_ns + trials->options.step_ns;
-    if (now - since > TN_LOCK_FREE_DELAYS_MAX * delay &&
-        tn__lock_trials_are_prompt(trials->world, &trials->options)) {
+    tn_time most =
+        is_link_missing(trials) ? 2 * trials->options.lease_ns : TN_LOCK_FREE_DELAYS_MAX * delay;
+    if (now - since > most &&
+        tn__lock_trials_has_ten_round_trips(trials->world, &trials->options)) {
         tn__world_object(trials->world, TN_WORLD_NONE, "lock.prompt",
                          "a name is free for %u message delays while a client waits for it",
                          (uint32_t)((now - since) / delay));
@@ -180,12 +191,9 @@ static void end_turn(void *context, uint64_t number)
  * client's request, because its member needs a round trip to announce the wait. */
 static void judge_turn(struct tn__lock_trials *trials, uint32_t process)
 {
-    if (do_attempts_end_early(trials)) {
-        return;
-    }
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         struct entrant *other = &trials->entrants[i];
-        if (other->process == process || !other->is_waiting) {
+        if (other->process == process || !other->is_waiting || is_link_missing(trials)) {
             for (uint32_t member = 0; member < TN_MEMBERS_MAX; member++) {
                 other->overtaken[member] = 0;
             }
@@ -204,7 +212,6 @@ static void take_answer(void *context, uint32_t number, const struct tn__client_
     struct entrant *entrant = &trials->entrants[number];
     tn_assert(number < trials->entrants_count);
     if (!entrant->is_waiting) {
-        entrant->has_lost = answer->verdict == TN__CLIENT_LEASE_LOST;
         return;
     }
     entrant->is_waiting = false;
@@ -231,7 +238,8 @@ static void note_tenure(void *context)
 bool tn__lock_trials_is_voter(const struct tn__world *world, uint32_t process)
 {
     struct tn_lease_status status;
-    if (!tn__world_runs(world, process) || tn__world_stays_faulty(world, process)) {
+    if (!tn__world_runs(world, process) ||
+        (tn__world_stays_faulty(world, process) && !lacks_link(world, process))) {
         return false;
     }
     tn_lease_status(world->processes[process].lease, tn__world_local(world, process), &status);
@@ -326,11 +334,9 @@ void tn__lock_trials_alone(struct tn__lock_trials *trials)
 static void judge_race(struct tn__lock_trials *trials)
 {
     uint32_t winners = 0;
-    uint32_t excused = 0; /* winners that lost the lock again for a valid reason */
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         const struct entrant *entrant = &trials->entrants[i];
         winners += entrant->turns;
-        excused += entrant->has_lost && do_attempts_end_early(trials);
         /* A client may get the answer "lock is held" up to one message delay before the winning
          * member learns that it has won. The lock is taken once a majority has voted for that
          * member, but the votes still have to reach it. */
@@ -344,24 +350,16 @@ static void judge_race(struct tn__lock_trials *trials)
                              "a majority votes, and a try gets no answer or \"no majority\"");
         }
     }
-    if (winners == 0 || winners > 1 + excused) {
+    if (winners != 1) {
         tn__world_object(trials->world, TN_WORLD_NONE, "lock.winner",
                          "%u clients try a free name, and %u get it", trials->entrants_count,
                          winners);
     }
 }
 
-/* promises.md: "With `TN_OBSERVE_OWNER`, a collision beside a silent member costs a lease time:
- * tries can all fail, and a waiter can lose its turns." See is_stuck() in lease_attempts.c. */
-static bool do_collisions_stall(const struct tn__world *world)
-{
-    return world->lasting != 0 && world->options.lease.tables[0].observe == TN_OBSERVE_OWNER;
-}
-
 void tn__lock_trials_race(struct tn__lock_trials *trials)
 {
-    if (do_collisions_stall(trials->world) ||
-        !begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
+    if (!begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
         return;
     }
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
@@ -379,7 +377,7 @@ static const struct entrant *find_starved(const struct tn__lock_trials *trials)
 {
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         const struct entrant *entrant = &trials->entrants[i];
-        if (entrant->is_waiting &&
+        if (entrant->is_waiting && !lacks_link(trials->world, entrant->process) &&
             trials->world->now > entrant->asked + TURN_LEASES * trials->options.lease_ns) {
             return entrant;
         }
@@ -391,7 +389,9 @@ static bool is_queue_over(const struct tn__lock_trials *trials)
 {
     bool have_had_turns = true;
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
-        have_had_turns = have_had_turns && trials->entrants[i].turns >= TURNS_EACH;
+        const struct entrant *entrant = &trials->entrants[i];
+        have_had_turns = have_had_turns && (entrant->turns >= TURNS_EACH ||
+                                            lacks_link(trials->world, entrant->process));
     }
     return have_had_turns || find_starved(trials) != NULL;
 }
@@ -399,8 +399,7 @@ static bool is_queue_over(const struct tn__lock_trials *trials)
 void tn__lock_trials_queue(struct tn__lock_trials *trials)
 {
     const struct tn__lock_trials_options *options = &trials->options;
-    if (do_collisions_stall(trials->world) ||
-        !begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
+    if (!begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
         return;
     }
     if (trials->entrants_count > 2 && draw(trials, 2) == 0) {

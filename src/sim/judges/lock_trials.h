@@ -15,10 +15,12 @@
  *   lock.wait    a wait for a lock that stays held ends at its limit, with a timeout
  *   lock.prompt  while a client waits for a lock or tries it, the lock is never without a holder
  *                for more than TN_LOCK_FREE_DELAYS_MAX message delays after the last client has
- *                released it or given up. All tests check this
+ *                released it or given up. Where a link is missing, the bound is two lease times.
+ *                All tests check this
  *
- * The clients ask the sound voters. The tests require that no message between those is lost, and
- * that the simulator's random lock workload has been stopped. */
+ * The clients ask the voters that have no lasting fault, or only a missing link. The tests require
+ * that no other message between those is lost, and that the simulator's random lock workload has
+ * been stopped. */
 #ifndef TN_SIM_LOCK_TRIALS_H
 #define TN_SIM_LOCK_TRIALS_H
 
@@ -47,12 +49,15 @@ struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,
                                             struct tn__lock_clients *clients,
                                             const struct tn__lock_trials_options *options);
 
-/* Is the process a voter that runs, and has no lasting fault? */
+/* Is the process a voter that runs, and has no lasting fault but a missing link? */
 bool tn__lock_trials_is_voter(const struct tn__world *world, uint32_t process);
 
-/* Does the promise of lock.prompt hold in this world? */
-bool tn__lock_trials_are_prompt(const struct tn__world *world,
-                                const struct tn__lock_trials_options *options);
+/* The shortest lease time that a running member uses. */
+tn_time tn__lock_trials_lease_time(const struct tn__world *world);
+
+/* Is that time at least ten round trips? lock.prompt and forward_trials.h are judged only then. */
+bool tn__lock_trials_has_ten_round_trips(const struct tn__world *world,
+                                         const struct tn__lock_trials_options *options);
 
 /* Check that an uncontended lock is granted within two round trips (lock.fast), and that a wait for
  * a held lock ends with a timeout (lock.wait). */
