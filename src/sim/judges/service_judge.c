@@ -339,11 +339,17 @@ static void see_turn(struct tn__service_judge *judge, const struct tn__sight *si
 
 static void (*const judged[TN_SIGHT_KINDS_END])(struct tn__service_judge *judge,
                                                 const struct tn__sight *sight) = {
-    [TN_SIGHT_ASKED] = see_asked,         [TN_SIGHT_ANSWERED] = see_answered,
-    [TN_SIGHT_STORED] = tn__judge_stored, [TN_SIGHT_COMMIT] = see_commit,
-    [TN_SIGHT_MEMBERS] = see_members,     [TN_SIGHT_RECOVERED] = see_recovered,
-    [TN_SIGHT_CRASHED] = see_crashed,     [TN_SIGHT_EVENT] = see_event,
-    [TN_SIGHT_TURN_ENDED] = see_turn,     [TN_SIGHT_RESUMED] = see_turn,
+    [TN_SIGHT_ASKED] = see_asked,
+    [TN_SIGHT_ANSWERED] = see_answered,
+    [TN_SIGHT_STORED] = tn__judge_stored,
+    [TN_SIGHT_COMMIT] = see_commit,
+    [TN_SIGHT_MEMBERS] = see_members,
+    [TN_SIGHT_RECOVERED] = see_recovered,
+    [TN_SIGHT_CRASHED] = see_crashed,
+    [TN_SIGHT_EVENT] = see_event,
+    [TN_SIGHT_TURN_ENDED] = see_turn,
+    [TN_SIGHT_RESUMED] = see_turn,
+    [TN_SIGHT_DELIVERED] = tn__judge_slow_renewals,
 };
 
 static void see(void *context, const struct tn__sight *sight)
