@@ -92,10 +92,8 @@ static void draw_plan(uint64_t *random, struct tn__swarm *swarm)
     tn_time sync = PICK(random, 50, 500, 2000, 10000) * TN_MICROSECOND;
     faults->delay_ns = logs ? absolute : relative;
     faults->sync_ns = logs ? sync : relative;
-    /* A duel ends when the waits differ by more than an attempt takes, which is two round trips.
-     * And a wait must be longer than a step of the clock, or a node does not stand back (H1). */
-    table->back_off_ns =
-        larger(table->back_off_ns, larger(8 * faults->delay_ns, 2 * faults->granularity));
+    /* A wait must be longer than a step of the clock, or a node does not stand back (H1). */
+    table->back_off_ns = larger(table->back_off_ns, 2 * faults->granularity);
     faults->apply_ns = PICK(random, 1, 20, 1000) * TN_MICROSECOND;
     tn_time often = PICK(random, 100, 300, 1000, 3000) * TN_MILLISECOND;
     tn_time seldom = lease / PICK(random, 1, 2, 4, 8) * 2;

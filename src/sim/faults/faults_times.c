@@ -13,14 +13,14 @@ static void restart_with_time(struct tn__faults *faults, uint32_t process, uint3
 }
 
 /* Beside a lasting fault the members may keep a shorter time to the end (Q5), and must then work
- * with it. Its back-off shrinks in proportion, and simulation.md asks for "at least four round
- * trips" and "two steps of the clock", and for a lease time of ten round trips. In other seeds, times that are too short end with the
- * healing. */
+ * with it. Its back-off shrinks in proportion, and simulation.md asks for "two steps of the
+ * clock", and for a lease time of ten round trips. In other seeds, times that are too short end
+ * with the healing. */
 static uint32_t draw_halvings(struct tn__faults *faults)
 {
     const struct tn__faults_options *options = &faults->options;
     uint32_t halvings = (uint32_t)tn__faults_below(faults, 3);
-    tn_time least = tn__larger(8 * options->delay_ns, 2 * options->granularity);
+    tn_time least = 2 * options->granularity;
     bool may_last = (options->faults & TN_LASTING_FAULTS) != 0;
     tn_time trips = 10 * tn__faults_round_trip_ns(options);
     trips += trips / MILLION * faults->shape->lease.drift_ppm;
