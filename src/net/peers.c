@@ -57,6 +57,7 @@ static const struct tn__stream_events stream_events = {
     .on_open = on_open,
     .on_bytes = on_bytes,
     .on_close = on_close,
+    .reads_to_end = true, /* a member that stops sends its locks and releases last */
 };
 
 static struct tn__stream_options stream_options(struct link *link)

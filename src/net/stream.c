@@ -173,6 +173,16 @@ void tn__stream_finish(struct tn__stream *stream, uint64_t linger_ms)
 
 /* ---- Output ---------------------------------------------------------------------------------- */
 
+static void fail_write(struct tn__stream *stream, int status)
+{
+    bool is_closed = status == UV_EPIPE || status == UV_ECONNRESET;
+    if (is_closed && stream->owner != NULL && stream->events->reads_to_end && !stream->paused) {
+        buffer_take(stream, &stream->pending, stream->pending.length); /* on_read() ends it */
+    } else {
+        tn__stream_cut(stream, tn__net_error(status), uv_strerror(status));
+    }
+}
+
 static void on_written(uv_write_t *request, int status)
 {
     struct tn__stream *stream = request->data;
@@ -185,7 +195,7 @@ static void on_written(uv_write_t *request, int status)
     stream->sent_bytes += stream->sending.length;
     buffer_take(stream, &stream->sending, stream->sending.length);
     if (status != 0) {
-        tn__stream_cut(stream, tn__net_error(status), uv_strerror(status));
+        fail_write(stream, status);
     } else {
         tn__stream_flush(stream);
         finish_if_sent(stream);
@@ -207,7 +217,7 @@ static void send_pending(struct tn__stream *stream)
     int taken = uv_try_write((uv_stream_t *)&stream->tcp, &buffer, 1);
     stream->net->writes_count += 1;
     if (taken < 0 && taken != UV_EAGAIN) {
-        tn__stream_cut(stream, tn__net_error(taken), uv_strerror(taken));
+        fail_write(stream, taken);
         return;
     }
     if (taken > 0) {

@@ -85,6 +85,9 @@ struct tn__stream_events {
     /* Output had to wait for the other side, and all of it has reached the kernel now. May be NULL.
      */
     void (*on_drained)(void *owner);
+    /* What the other side has sent before it closed is given to on_bytes, even if a write finds the
+     * close first. That output is dropped. */
+    bool reads_to_end;
 };
 
 struct tn__stream_options {

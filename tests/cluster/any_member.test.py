@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -209,6 +210,27 @@ def check_failures():
                 call(B, "renew", holding=lock["holding"])[0] == 404)
 
 
+def check_slow_successor():
+    """After its pause, the successor may write to the closed connection before it reads."""
+    own = [hold(port, f"own-{port}") for port in (B, C)]
+    wish = {"name": "slow", "request_id": request_id()}
+    hold(A, **wish)
+    for index in (1, 2):
+        freeze(index)
+    members.members[0].terminate()
+    members.members[0].wait()
+    time.sleep(LEASE / 3)  # a ping and the renewal of an own lock are due
+    for index in (1, 2):
+        members.members[index].send_signal(signal.SIGCONT)
+    status, lock = call(B, "acquire", **wish, wait_ms=20000)
+    suite.check("a_lock_moves_to_a_member_that_is_paused",  # a new lock would have another ttl_ms
+                (status, lock["ttl_ms"]) == (200, 600000), lock)
+    for each in (lock, *own):
+        call(B, "release", holding=each["holding"])
+    start(0)
+    members.wait_ready()
+
+
 def check_rolling_restart():
     """Each member is down for longer than a lease time, so no lock can wait for its return."""
     balancer = Balancer(members.client_ports)
@@ -248,7 +270,7 @@ def main():
     members.wait_ready()
     assert wait_for(lambda: all(level(port) >= 5 for port in (A, B, C)))
     for check in (check_by_id, check_repeats, check_sessions, check_operators, check_who,
-                  check_failures, check_rolling_restart):
+                  check_failures, check_slow_successor, check_rolling_restart):
         check()
 
 

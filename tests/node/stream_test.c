@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -312,6 +313,27 @@ static void an_owner_may_close_inside_its_callbacks(void **state)
     assert_int_equal(world.dialled.closed, 1);
 }
 
+/* The first write to a closed connection gets a reset, and the second one fails. */
+static void last_bytes_are_read_although_a_write_finds_the_close_first(void **state)
+{
+    (void)state;
+    struct tn__stream_events reading = events;
+    reading.reads_to_end = true;
+    (void)signal(SIGPIPE, SIG_IGN);
+    world.options.events = &reading;
+    dial(world.address);
+    run_until_open();
+    tn__stream_write(world.dialled.stream, "last", 4);
+    tn__stream_finish(world.dialled.stream, 10000);
+    for (uint32_t i = 0; i < 10; i++) {
+        tn__stream_write(world.accepted.stream, "ping", 4);
+        tn__stream_flush(world.accepted.stream);
+    }
+    uv_run(&world.loop, UV_RUN_DEFAULT);
+    assert_int_equal(world.accepted.got_bytes, 4);
+    assert_int_equal(world.accepted.closed, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +347,8 @@ int main(void)
                                         begin, end),
         cmocka_unit_test_setup_teardown(input_that_is_never_taken_is_cut_at_its_bound, begin, end),
         cmocka_unit_test_setup_teardown(a_cut_inside_a_call_is_told_after_it_and_once, begin, end),
+        cmocka_unit_test_setup_teardown(last_bytes_are_read_although_a_write_finds_the_close_first,
+                                        begin, end),
         cmocka_unit_test_setup_teardown(an_owner_may_close_inside_its_callbacks, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
