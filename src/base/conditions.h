@@ -92,7 +92,7 @@ struct tn__condition_row {
     const char *ended;       /* the log line at its end; NULL: none */
     const char *alert;       /* its rule in packaging/prometheus/tenure.rules.yml; NULL: none */
     uint32_t trouble;        /* TN_TROUBLE_x; 0: it is not reported */
-    /* The enum tn_level at which the node logs this trouble when it begins. 0: it is not logged, or
+    /* The enum tn_level at which the node logs this condition when it begins. 0: it is not logged, or
      * the detecting code logs more. */
     uint32_t level;
     /* The checks and alarms that stand for it. A request that excludes one of them ignores it. */

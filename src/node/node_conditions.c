@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "lease/lease_intervals.h"
 #include "node/disk/node_store_fault.h"
 #include "node/group/group_name.h"
 #include "node/group/node_group_halt.h"
@@ -145,10 +146,38 @@ static void note_troubles(const struct tn_node *node, struct tn__facts *conditio
     }
 }
 
+const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t tables,
+                                      struct tn__facts *conditions)
+{
+    struct tn__short_lease found;
+    if (!tn__lease_find_too_short(node->lease, tables, &found)) {
+        return NULL;
+    }
+    const char *table = node->config.table_names[found.table];
+    const unsigned long long enough_ms = found.enough_ns / TN_MILLISECOND;
+    const unsigned long long lease_ms = found.lease_ns / TN_MILLISECOND;
+    char time[128];
+    char trip[32];
+    char option[128];
+    snprintf(trip, sizeof(trip), " of %llu ms",
+             (unsigned long long)(found.trip_ns / TN_MILLISECOND));
+    if (found.table + 1 == node->config.lease.tables_count) {
+        snprintf(time, sizeof(time), "the election timeout of %llu ms", lease_ms);
+        snprintf(option, sizeof(option), "--election-timeout %llu, or --table %s=%llums", enough_ms,
+                 table, enough_ms);
+    } else {
+        snprintf(time, sizeof(time), "the lease time of %llu ms in table %s", lease_ms, table);
+        snprintf(option, sizeof(option), "--table %s=%llums", table, enough_ms);
+    }
+    tn__conditions_note(conditions, TN_CONDITION_SHORT_LEASE, TN_FIGURES(time, trip, option));
+    return conditions->reasons[TN_CONDITION_SHORT_LEASE];
+}
+
 void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_log *log)
 {
     struct tn__facts conditions = {0};
     note_troubles(node, &conditions);
+    (void)tn__node_note_short_lease(node, UINT32_MAX, &conditions);
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
         const struct tn__condition_row *row = tn__condition_row(condition);
         bool holds = row->level != 0 && conditions.reasons[condition] != NULL;
@@ -241,6 +270,7 @@ void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__fac
     if (conditions->reasons[TN_CONDITION_DISK_FULL] != NULL) {
         conditions->reasons[TN_CONDITION_DISK_LOW] = NULL;
     }
+    (void)tn__node_note_short_lease(node, UINT32_MAX, conditions);
     note_members(node, conditions);
     note_copies(node, conditions);
     note_cause(conditions, TN_CONDITION_OTHER_CLUSTER, tn__node_other_cluster(node, now));

@@ -11,13 +11,18 @@
  * knows the lease tables that clients use. */
 void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__facts *conditions);
 
+/* Note TN_CONDITION_SHORT_LEASE if it holds for one of `tables`, a set of indexes. Returns its
+ * reason, or NULL. */
+const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t tables,
+                                      struct tn__facts *conditions);
+
 /* The state of tn__node_log_conditions(). Starts zeroed. */
 struct tn__condition_log {
     bool is_logged[TN_CONDITIONS_END];      /* its beginning was logged, and its end not yet */
     tn_time quiet_until[TN_CONDITIONS_END]; /* no further beginning is logged before */
 };
 
-/* Log each trouble that has begun or ended, if its row has a level. */
+/* Log each condition that has begun or ended, if its row has a level. */
 void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_log *log);
 
 #endif

@@ -72,7 +72,7 @@ static void each_row_is_complete(void **state)
         assert_int_equal(troubles & row->trouble, 0);
         troubles |= row->trouble;
         assert_int_equal(row->trouble != 0, row->of_member != NULL);
-        assert_true(row->trouble != 0 || (row->effects == 0 && row->level == 0));
+        assert_true(row->trouble != 0 || row->effects == 0);
         assert_true(row->message != NULL ||
                     (row->trouble != 0 && (row->checks | row->fails | row->level) == 0));
     }

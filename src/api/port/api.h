@@ -563,6 +563,7 @@ struct tn__api_refusal {
     tn_node_id owner;  /* 0: unknown */
     tn_time remaining; /* until the name may be free; 0: unknown */
     uint32_t places;   /* LIMIT: how many names the client has */
+    uint32_t tables;   /* the set of the tables that the name may be in */
     const char *name;  /* of the lease */
     size_t name_bytes;
 };

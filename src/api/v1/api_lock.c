@@ -47,6 +47,7 @@ static struct tn__api_refusal refusal_of(const struct tn__api *api,
         .owner = here ? config->ids[config->self] : answer->node,
         .remaining = answer->remaining,
         .places = answer->places,
+        .tables = answer->name_bytes > 0 ? 1U << answer->table : UINT32_MAX,
         .name = answer->name,
         .name_bytes = answer->name_bytes,
     };

@@ -4,6 +4,7 @@
 
 #include "api/port/api.h"
 #include "base/assert.h"
+#include "node/node_conditions.h"
 
 /* The errors, and their sentences where they need no more than the lock's name before them. */
 static const struct {
@@ -109,6 +110,21 @@ static void say_locked(const struct tn__api *api, const struct tn__api_refusal *
     }
 }
 
+/* A lease time that is too short keeps a lock from being granted, or ends it. */
+static void say_short_lease(const struct tn__api *api, const struct tn__api_refusal *refusal,
+                            struct tn__text *text)
+{
+    if (refusal->verdict != TN__CLIENT_TIMEOUT && refusal->verdict != TN__CLIENT_NO_QUORUM &&
+        refusal->verdict != TN__CLIENT_UNDECIDED && refusal->verdict != TN__CLIENT_NO_HOLDING) {
+        return;
+    }
+    struct tn__facts conditions = {0};
+    const char *reason = tn__node_note_short_lease(api->node, refusal->tables, &conditions);
+    if (reason != NULL) {
+        tn__text_add(text, " (%s)", reason);
+    }
+}
+
 void tn__api_refusal_say(const struct tn__api *api, const struct tn__api_refusal *refusal,
                          struct tn__text *text)
 {
@@ -134,6 +150,7 @@ void tn__api_refusal_say(const struct tn__api *api, const struct tn__api_refusal
             say_name(api, refusal, text);
         }
         tn__text_add(text, "%s", refusals[refusal->verdict].sentence);
+        say_short_lease(api, refusal, text);
     }
 }
 

@@ -21,6 +21,7 @@
 #include "api/v3/etcd_json.h"
 #include "api/v3/etcd_json_numbers.h"
 #include "base/assert.h"
+#include "node/node_conditions.h"
 #include "os/clock.h"
 
 /* "0000a1f3", and a line end. */
@@ -453,6 +454,12 @@ static json_t *make_error(const struct tn__etcd_call *call, uint32_t code, const
         tn__text_init(&with_remedy, bytes, sizeof(bytes));
         (void)tn__condition_describe(tn__etcd_error_condition(call->error), NULL, &with_remedy);
         reason = bytes;
+    }
+    struct tn__facts conditions = {0};
+    if (call->error == TN_ETCD_ERROR_NO_LEADER || call->error == TN_ETCD_ERROR_TIMEOUT) {
+        const struct tn_node *node = tn__etcd_connection(call)->api->node;
+        uint32_t last = tn__node_config_of(node)->lease.tables_count - 1;
+        reason = tn__node_note_short_lease(node, 1U << last, &conditions);
     }
     if (is_stream(call)) {
         return json_pack("{s:{s:i,s:i,s:i,s:s,s:s,s:s*}}", "error", "grpc_code", (int)code, "code",

@@ -104,6 +104,10 @@ static int complain(struct tn__tool *tool, json_t *error, bool is_once)
     } else if (reason == TN_REFUSED_NO_USER && tool->side != NULL) {
         snprintf(message, sizeof(message), "%.500s. Authentication is on: give --%s-user NAME",
                  text, tool->side);
+    } else if (is_unserved && json_object_get(error, "reason") != NULL) {
+        snprintf(message, sizeof(message), "%.100s. %s. The member reports: %.400s", text,
+                 *effect != '\0' ? "Nothing was done" : TN_TOOL_MAY_BE_DONE,
+                 tn__tool_text(error, "reason", ""));
     } else if (advise(reason) != NULL) {
         snprintf(message, sizeof(message), "%.300s%s. %s%s", text,
                  is_unserved ? tn__tool_find_cause(tool, "").text : "", effect, advise(reason));

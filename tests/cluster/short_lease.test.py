@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""A lease time that is too short for the distance: the log, the status and the failing requests
+name the round trip, the option and a value that works."""
+import pathlib
+import re
+import sys
+import tempfile
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE), str(HERE.parent / "house"), str(HERE.parent.parent / "bench")]
+import cluster  # noqa: E402
+import tap  # noqa: E402
+from cluster import TENURE, run, wait_for  # noqa: E402
+from distance import Distance  # noqa: E402
+from lock_calls import call  # noqa: E402
+
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="short-lease-"))
+ELECTION = (r"the election timeout of 90 ms is too short for the round trip of \d+ ms to a "
+            r"majority: restart all members with --election-timeout \d+, or --table leader=(\d+)ms")
+LOCK = (r"the lease time of 100 ms in table names is too short for the round trip of \d+ ms to a "
+        r"majority: restart all members with --table names=(\d+)ms")
+suite = tap.Suite()
+members = cluster.Cluster(3, None, scratch=SCRATCH)
+
+
+def tool(*words):
+    status, out, errors = run([TENURE, *words, "--endpoints", members.endpoint(0)])
+    return status, out + errors
+
+
+def main():
+    distance = Distance("127.0.0.1", 0.05)
+    relays = [int(distance.add("127.0.0.1", port).split(":")[1]) for port in members.peer_ports]
+    members.peers_of = [relays] * 3
+    members.start_all("--table", "names=100ms", "--table", "leader=90ms")
+    suite.check("the_log_names_it", wait_for(lambda: re.search(ELECTION, members.log(0))),
+                members.log(0))
+    _, said = tool("status")
+    suite.check("the_status_names_it", re.search(ELECTION, said), said)
+    status, refusal = call(members.client_ports[0], "acquire", name="job", wait_ms=300)
+    lock = re.search(LOCK, refusal.get("message", ""))
+    suite.check("a_lock_that_fails_names_it", status != 200 and lock, refusal)
+    status, said = tool("put", "key", "value", "--timeout", "20s")
+    election = re.search(ELECTION, said)
+    suite.check("a_write_that_fails_names_it", status != 0 and election, said)
+
+    for index in range(3):
+        members.members[index].terminate()
+        members.members[index].wait()
+    members.start_all("--table", f"names={lock[1]}ms", "--table", f"leader={election[1]}ms")
+    members.wait_ready()
+    suite.check("the_warning_ends_with_these_values",
+                wait_for(lambda: "too short" not in tool("status")[1]))
+    status, said = tool("put", "key", "value", "--timeout", "20s")
+    suite.check("a_write_succeeds_with_them", status == 0, said)
+    status, answer = call(members.client_ports[0], "acquire", name="job", wait_ms=20000)
+    suite.check("a_lock_succeeds_with_them", status == 200, answer)
+
+
+cluster.play(main, suite, SCRATCH)
