@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "lease/quorum.h"
+#include "replica/peers/links.h"
 
 #define CHECKS_PER_LEASE 4U
 
@@ -15,6 +16,9 @@
 
 /* A member tests its links once in so many lease times. */
 #define TEST_LEASES 20U
+
+/* A leader gives way to links that are so many times as quick as its own. */
+#define SPEED_FACTOR 4U
 
 /* ---- The reports ----------------------------------------------------------------------------- */
 
@@ -78,30 +82,55 @@ static uint64_t most_committed(const struct tn__way *way, const struct tn__way_v
     return most;
 }
 
-/* The best of the members that would be better leaders than this one, which serves `served`. E14
- * does not count the slots that only this one has committed: the others decide them again. */
-static uint32_t find_better_leader(const struct tn__way *way, const struct tn__way_view *view,
-                                   tn_member_set served, tn_member_set waiting)
+/* Could `member` take over, and commit with these partners? E14 does not count the slots that only
+ * this one has committed: the others decide them again. */
+static bool can_take_over(const struct tn__way *way, const struct tn__way_view *view,
+                          uint32_t member, tn_member_set partners)
+{
+    const struct tn__way_report report = report_of(way, view, member);
+    if (member == view->self || !report.can_lead || !report.is_quick) {
+        return false;
+    }
+    partners &= find_partners(way, view, member) & ~tn__member_bit(view->self);
+    uint64_t needed = tn__smaller(view->own.committed, most_committed(way, view, partners));
+    return is_majority_of(partners, view->voters) &&
+           report.committed + view->window_slots >= needed;
+}
+
+static tn_member_set served_by(const struct tn__way *way, const struct tn__way_view *view,
+                               uint32_t member)
+{
+    return report_of(way, view, member).hears | tn__member_bit(member);
+}
+
+/* The candidate that serves most members. Among equal ones, a poor leader comes last. */
+static uint32_t pick_successor(const struct tn__way *way, const struct tn__way_view *view,
+                               tn_member_set candidates)
 {
     uint32_t best = TN_WAY_NOBODY;
     uint32_t best_rank = 0;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        const struct tn__way_report report = report_of(way, view, i);
-        if (i == view->self || !report.can_lead || !report.is_quick) {
-            continue;
-        }
-        tn_member_set serves = report.hears | tn__member_bit(i);
-        tn_member_set partners = find_partners(way, view, i) & ~tn__member_bit(view->self);
-        uint64_t needed = tn__smaller(view->own.committed, most_committed(way, view, partners));
-        uint32_t rank = 2 * tn__members_in(serves) - (view->poor >> i & 1U);
-        if (is_majority_of(partners, view->voters) && (serves & waiting & ~served) != 0 &&
-            tn__members_in(serves) > tn__members_in(served) && rank > best_rank &&
-            report.committed + view->window_slots >= needed) {
-            best = i;
-            best_rank = rank;
-        }
+    for (; candidates != 0; candidates &= candidates - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(candidates);
+        uint32_t rank = 2 * tn__members_in(served_by(way, view, i)) - (view->poor >> i & 1U);
+        best = rank > best_rank ? i : best;
+        best_rank = rank > best_rank ? rank : best_rank;
     }
     return best;
+}
+
+/* The best of the members that would be better leaders than this one, which serves `served`. */
+static uint32_t find_better_leader(const struct tn__way *way, const struct tn__way_view *view,
+                                   tn_member_set served, tn_member_set waiting)
+{
+    tn_member_set better = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        tn_member_set serves = served_by(way, view, i);
+        if ((serves & waiting & ~served) != 0 && tn__members_in(serves) > tn__members_in(served) &&
+            can_take_over(way, view, i, UINT32_MAX)) {
+            better |= tn__member_bit(i);
+        }
+    }
+    return pick_successor(way, view, better);
 }
 
 /* Are this member's own links the reason why it lacks a majority? Other members show that: one that
@@ -241,6 +270,114 @@ static bool check_own_lead(struct tn__way *way, const struct tn__way_view *view)
     return waiting != 0;
 }
 
+/* ---- Slow links ------------------------------------------------------------------------------ */
+
+/* Has a slot waited for L / 2? Unlike the oldest one, that shows a queue that moves too slowly. */
+static bool has_backlog(struct tn__way *way, const struct tn__way_view *view)
+{
+    if (way->backlog_since == 0 || view->own.committed >= way->backlog) {
+        way->backlog = view->traffic.proposed;
+        way->backlog_since = view->own.committed < way->backlog ? view->now : 0;
+    }
+    return way->backlog_since != 0 && view->now - way->backlog_since >= view->lease_ns / 2;
+}
+
+/* The members that answer queries, and this one. */
+static tn_member_set find_reporting(const struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        members |= report_of(way, view, i).at != 0 ? tn__member_bit(i) : 0;
+    }
+    return members;
+}
+
+/* The members whose forwarded values or promises are held up on their way to this one. */
+static tn_member_set find_held_up(const struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_member_set waiting = view->progress.wait == TN_WAIT_PROMISES ? view->voters : 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        waiting |= report_of(way, view, i).waits_ns != 0 ? tn__member_bit(i) : 0;
+    }
+    return waiting & view->traffic.late_from;
+}
+
+/* The bytes of a speed test that shows links of SPEED_FACTOR times the congested ones' rate. 0: the
+ * rate is not known yet, or is so high that the leader counts as overloaded. */
+static uint32_t size_speed_test(const struct tn__way *way, const struct tn__way_view *view,
+                                uint64_t moved)
+{
+    tn_time elapsed = view->now - way->congestion.since;
+    if (elapsed < view->lease_ns / CHECKS_PER_LEASE || moved > UINT32_MAX) {
+        return 0;
+    }
+    uint64_t percent = view->lease_ns / 2 / (elapsed / 100 + 1); /* of `elapsed` that a test has */
+    uint64_t bytes = SPEED_FACTOR * moved * percent / 100;
+    uint32_t members = tn__members_in(find_reporting(way, view));
+    uint32_t targets = members > 3 ? members - 2 : 1;
+    return bytes <= TN_SPEED_TEST_BYTES_MAX ? (uint32_t)tn__larger(bytes / targets, 1) : 0;
+}
+
+/* The best member that has passed the speed test to a majority. If the values of `held_up` are the
+ * ones that wait, one of these members must also have passed it to that member. */
+static uint32_t find_quicker_leader(const struct tn__way *way, const struct tn__way_view *view,
+                                    tn_member_set held_up)
+{
+    const tn_member_set *passed = view->traffic.passed;
+    tn_member_set reached = held_up != 0 ? held_up : UINT32_MAX;
+    tn_member_set quicker = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        reached |= (held_up >> i & 1U) != 0 ? passed[i] : 0;
+        quicker |= can_take_over(way, view, i, passed[i] | tn__member_bit(i)) ? 1U << i : 0;
+    }
+    return pick_successor(way, view, quicker & reached);
+}
+
+/* Returns true while this leader is congested, or may be. */
+static bool check_congestion(struct tn__way *way, const struct tn__way_view *view)
+{
+    const struct tn__way_traffic *traffic = &view->traffic;
+    struct tn__way_congestion *congestion = &way->congestion;
+    if (!view->leads || way->cause != 0) {
+        congestion->since = way->backlog_since = 0;
+        return false;
+    }
+    bool may_be = has_backlog(way, view);
+    bool is_outbound = view->own.committed < traffic->proposed && traffic->late_to != 0 &&
+                       !is_majority_of(find_reporting(way, view) & ~traffic->late_to, view->voters);
+    tn_member_set held_up = is_outbound ? 0 : find_held_up(way, view);
+    uint64_t bytes = is_outbound ? traffic->delivered : traffic->received;
+    if (!is_outbound && held_up == 0) {
+        congestion->since = 0;
+        return may_be;
+    }
+    if (congestion->since == 0 || congestion->is_inbound == is_outbound ||
+        bytes < congestion->bytes ||
+        (view->now - congestion->since) / TN_SPEED_TEST_LEASES >= view->lease_ns) {
+        *congestion = (struct tn__way_congestion){
+            .since = view->now, .bytes = bytes, .is_inbound = !is_outbound};
+    }
+    bool has_rival = find_better_leader(way, view, 0, UINT32_MAX) != TN_WAY_NOBODY;
+    congestion->test_bytes = has_rival ? size_speed_test(way, view, bytes - congestion->bytes) : 0;
+    uint32_t quicker = find_quicker_leader(way, view, held_up);
+    /* With `better_since` it is about to give way for a link that passes nothing. */
+    if (quicker != TN_WAY_NOBODY && congestion->test_bytes != 0 && way->better_since == 0 &&
+        tn__way_wanted_test(way, view) == 0 && view->now - congestion->since >= view->lease_ns) {
+        way->successor = quicker;
+        way->cause = TN_WAY_SLOW_LINKS;
+    }
+    return true;
+}
+
+/* The rate is an estimate, so a test of half the size is enough. */
+uint32_t tn__way_wanted_test(const struct tn__way *way, const struct tn__way_view *view)
+{
+    uint32_t bytes = way->congestion.since != 0 ? way->congestion.test_bytes : 0;
+    return bytes > 2 * view->traffic.tested_bytes ? bytes : 0;
+}
+
+/* ---- Checks ---------------------------------------------------------------------------------- */
+
 /* The others can't fetch a slot that only an isolated leader has committed. They execute nothing
  * and answer no read until another leader decides it again, even if no value waits. */
 static void check_fetches(struct tn__way *way, const struct tn__way_view *view)
@@ -324,6 +461,7 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
     } else if (view->leads) {
         queries = check_own_lead(way, view) || queries;
     }
+    queries = check_congestion(way, view) || queries;
     check_fetches(way, view);
     bool goes_on = queries || way->progress.wait != TN_WAIT_NONE;
     way->check_at = goes_on ? view->now + view->lease_ns / CHECKS_PER_LEASE : 0;

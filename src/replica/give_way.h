@@ -33,10 +33,17 @@
  *   one link of the leader is    It gives way only to a member that reaches both ends. With two
  *   bad                          full members there is none.
  *   all disks are slow           No majority is quick.
- *   all links are slow           The leader has not stalled while its long frames keep arriving at
- *                                a majority, whole or in parts.
+ *   its links are slow           It has not stalled while its long frames keep arriving at a
+ *                                majority, whole or in parts. But it is congested (below).
+ *   all links are slow           It is congested, and no member passes the speed test.
  *   the leader is overloaded     Its slots move. It serves a member whose values are in its queue.
  *   any other cause              The leader has stalled, and gives way.
+ *
+ * From TN_FEATURE_DELAYS on, a leader is *congested* while its probes are late by L / 2 (links.h):
+ * those to a majority while a slot is open, or those from a member whose values wait. It measures
+ * the rate at which its links deliver, and asks the others for a speed test at four times that rate.
+ * After L of congestion it gives way to a member that has passed. It does not if its links deliver
+ * more than 2 MiB in L: a member's processor may then be the limit, which a test does not show.
  *
  * A member that queries is *isolated* if for L it has exchanged long frames with no majority, while
  * another member has; or with no member, while two others have. It then reports that as a trouble
@@ -138,6 +145,8 @@ struct tn__way {
     uint64_t backlog;       /* the highest slot that this leader had proposed at `backlog_since` */
     tn_time backlog_since;  /* 0: that slot is committed */
     struct tn__way_congestion congestion;
+    tn_node_id predecessor;  /* the last other owner of the lease, unless it has released that */
+    tn_time opened_at;       /* the start of this member's last tenure */
     uint32_t successor;      /* GAVE WAY: the place of the better leader */
     uint32_t cause;          /* enum tn__way_cause; not 0: GAVE WAY */
     tn_member_set suspects;  /* the links to these members were bad at the last check */
@@ -158,6 +167,9 @@ bool tn__way_test_links(struct tn__way *way, tn_time now, tn_time lease_ns);
 
 /* Call this at `check_at`. Returns true if the caller must query the other members. */
 bool tn__way_check(struct tn__way *way, const struct tn__way_view *view);
+
+/* After a check: the bytes of the speed test that this leader must request; 0: none. */
+uint32_t tn__way_wanted_test(const struct tn__way *way, const struct tn__way_view *view);
 
 /* The least time between two probes to a member. Queries come every L / 4, so every second one
  * sends probes. More would burden a slow link, and fewer leave gaps of L on a fast clock. */

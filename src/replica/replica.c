@@ -342,6 +342,7 @@ static enum tn__frame_fault take_items(struct tn__replica *replica, uint32_t mem
     if (fault != TN_FRAME_FAULT_NONE) {
         return fault;
     }
+    tn__replica_rank_candidate(replica, member, replica->items, header->items_count);
     replica->frames.options.counters->items_in += header->items_count;
     struct tn_event event = {
         .kind = TN_EVENT_FRAME,

@@ -98,7 +98,10 @@ static void send_way_report(const struct tn__replica_group *group, tn_member_set
     tn__put_u32(note + 40, own.hears);
     tn__put_u32(note + 44, own.busy);
     tn__put_u32(note + 48, own.voters);
-    tn__replica_send_receipts(replica, to);
+    /* A leader reads the receipts of the others. Its own ones would only burden a slow uplink. */
+    bool leads = tn__log_is_proposer(group->log);
+    tn__replica_send_receipts(replica,
+                              leads ? to & tn__bulk_links_unanswered(&replica->links) : to);
     for (; to != 0; to &= to - 1) {
         tn__frames_send_note(&replica->frames, (uint32_t)__builtin_ctz(to), note, sizeof(note));
     }
@@ -124,6 +127,24 @@ static void note_leaving(struct tn__replica_group *group, uint32_t member)
         struct tn_log_event event = {.kind = TN_LOG_EVENT_LEFT, .from = member};
         tn__replica_event(group->replica, group, &event);
     }
+}
+
+/* The leader's queries may be stuck in its slow uplink, so it also gets the answer to a member whose
+ * values wait. A congested leader sends its report to all at each check. */
+static void answer_query(const struct tn__replica_group *group, uint32_t member, tn_time lease_ns)
+{
+    const struct tn__replica *replica = group->replica;
+    if (tn__log_is_proposer(group->log) && group->way.congestion.since != 0) {
+        return;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    tn_member_set to = tn__member_bit(member);
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX && group->way.reports[member].waits_ns != 0; i++) {
+        to |= replica->frames.options.members[i] == status.leader ? find_way_peers(group) & 1U << i
+                                                                  : 0;
+    }
+    send_way_report(group, to, 0, lease_ns);
 }
 
 bool tn__is_way_note(struct tn__span note)
@@ -158,7 +179,7 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
         note_leaving(group, member);
     }
     if ((flags & WAY_IS_QUERY) != 0) {
-        send_way_report(group, tn__member_bit(member), 0, lease_ns);
+        answer_query(group, member, lease_ns);
     }
     if (report->waits_ns != 0 && group->way.check_at == 0 && tn__log_is_proposer(group->log)) {
         tn__way_watch(&group->way, tn__log_progress(group->log), replica->now,
@@ -207,7 +228,7 @@ static void infer_reports(struct tn__replica_group *group, struct tn__way_view *
 static bool hangs_in(const struct tn__replica_group *cluster)
 {
     const struct tn__replica *replica = cluster->replica;
-    tn_member_set voters = tn__roster_voters(&replica->members.roster);
+    tn_member_set voters = tn__replica_all_voters(replica);
     return cluster->line.appended > cluster->line.durable &&
            tn__stall_hangs(&cluster->stall, replica->now, lease_time_of(cluster)) &&
            (tn__replica_level(replica) < TN_FEATURE_DELAYS ||
@@ -303,6 +324,11 @@ static void follow_way(struct tn__replica_group *group)
         replica->world.gives_way(replica->world.context, group->id, way->cause,
                                  replica->frames.options.members[way->successor]);
     }
+    if (way->cause != 0 && way->cause != TN_WAY_OWN_DISK) {
+        /* It returns by its priority only at twice the rate that was too low. */
+        tn__replica_doubt_links(replica,
+                                way->congestion.since != 0 ? way->congestion.test_bytes / 2 : 0);
+    }
     tn__replica_look(replica, group, 0);
 }
 
@@ -321,6 +347,33 @@ static tn_member_set find_way_voters(const struct tn__replica_group *group,
         }
     }
     return voters;
+}
+
+static struct tn__way_traffic find_traffic(const struct tn__replica_group *group,
+                                           const struct tn_log_status *status, tn_time lease_ns)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn__bulk_links *links = &replica->links;
+    const struct tn__speed_request *request = &links->request;
+    tn_member_set peers = find_way_peers(group);
+    bool is_tested = request->targets == tn__replica_connected_peers(replica) &&
+                     is_within(request->id, replica->now, TN_SPEED_TEST_LEASES * lease_ns);
+    struct tn__way_traffic traffic = {.proposed = status->proposed,
+                                      .tested_bytes = is_tested ? request->bytes : 0};
+    for (; peers != 0; peers &= peers - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(peers);
+        const struct tn__bulk_link *link = &links->to[i];
+        if (is_within(link->receipt_at, replica->now, lease_ns)) {
+            tn_time late_ns = tn__bulk_link_lateness(link, replica->now);
+            traffic.late_to |= tn__delay_is_slow(late_ns, 0, lease_ns) ? 1U << i : 0;
+            traffic.late_from |=
+                tn__delay_is_slow(link->receipt.late_ns, 0, lease_ns) ? 1U << i : 0;
+        }
+        traffic.delivered += link->receipt.received;
+        traffic.received += link->received + link->partial;
+        traffic.passed[i] = tn__bulk_links_passed(links, i);
+    }
+    return traffic;
 }
 
 void tn__replica_check_way(struct tn__replica_group *group)
@@ -345,7 +398,15 @@ void tn__replica_check_way(struct tn__replica_group *group)
     }
     uint32_t cause = group->way.cause;
     bool was_isolated = group->way.is_isolated;
-    if (tn__way_check(&group->way, &view) && has_queries) {
+    if (tn__replica_level(replica) >= TN_FEATURE_DELAYS) {
+        view.traffic = find_traffic(group, &status, view.lease_ns);
+    }
+    bool queries = tn__way_check(&group->way, &view);
+    uint32_t test_bytes = tn__way_wanted_test(&group->way, &view);
+    if (test_bytes != 0) {
+        tn__replica_request_speed_test(replica, test_bytes, view.lease_ns);
+    }
+    if (queries && has_queries) {
         send_way_report(group, find_way_peers(group), WAY_IS_QUERY, view.lease_ns);
     }
     (void)tn__log_stand_aside(group->log, must_stand_aside(group));

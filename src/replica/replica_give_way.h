@@ -51,6 +51,11 @@ tn_member_set tn__replica_bad_links(const struct tn__replica *replica);
  * disk leaves the cluster log's lead during a change, if the others are a majority. */
 bool tn__replica_leaves_lead(const struct tn__replica_group *group);
 
+/* replica_leaders.c: these items have come from `member`. If it is a poor leader, take the better
+ * priority out of its Prepares for the leases of groups, so that no leader yields to it (H3). */
+void tn__replica_rank_candidate(const struct tn__replica *replica, uint32_t member,
+                                struct tn_message *items, uint32_t count);
+
 /* Call this before each periodic report. The groups follow tn__replica_leaves_lead(), and the
  * member tests its links if that is due. */
 void tn__replica_follow_isolation(struct tn__replica *replica);

@@ -17,14 +17,15 @@
  *
  *     tenure begins --> propose --> executed here? --yes--> done
  *                          ^              |
- *                          '--- 500 ms ---' no: it was refused, or lost its slot
+ *                          '--- a wait ---' no: it was refused, or lost its slot
  *
  * A copy that is committed later has no effect (system_state.h).
  *
  * A new leader first fetches what it lacks, and commits nothing meanwhile. If it lacks more than a
  * window, it gives the lease to a connected member that has it (E14). So does a leader that
  * holds up the others (give_way.h). A member is no candidate after that, nor while its disk hangs
- * (stall.h) or its state machines lag (lag.h).
+ * (stall.h) or its state machines lag (lag.h). A leader yields to a preferred member (H3) only if
+ * that is no poor leader (replica_delays.h).
  *
  * R6. While other members hold read leases, the lease of the group must not be released. Each
  * request for a release passes tn__replica_hold_back(). It makes the log machine end the read
@@ -42,6 +43,9 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
+#include "log/log_round_trips.h"
+#include "replica/peers/replica_delays.h"
+#include "replica/peers/replica_links.h"
 #include "replica/peers/replica_status.h"
 #include "replica/replica_give_way.h"
 
@@ -142,6 +146,30 @@ bool tn__replica_is_fit(const struct tn__replica_group *group)
            (group->executor == NULL || tn__executor_halted(group->executor) == TN_HALT_NONE) &&
            (replica->disk != TN_LOG_DISK_FULL ||
             tn__replica_is_alone(replica)); /* W4: they may not be */
+}
+
+/* A member whose lease has run out reports that it is a poor leader. But the Prepares by which it
+ * has tried to renew the lease arrive before that report. */
+static bool is_poor_leader(const struct tn__replica_group *group, uint32_t member)
+{
+    const struct tn__replica *replica = group->replica;
+    return (tn__replica_poor_leaders(replica) >> member & 1U) != 0 ||
+           (replica->frames.options.members[member] == group->way.predecessor &&
+            replica->now < group->way.opened_at + one_lease(replica, group));
+}
+
+void tn__replica_rank_candidate(const struct tn__replica *replica, uint32_t member,
+                                struct tn_message *items, uint32_t count)
+{
+    for (struct tn_message *item = items; item < items + count; item++) {
+        const struct tn__replica_group *group =
+            item->kind == TN_MESSAGE_PREPARE
+                ? led_group(replica, item->table, item->name, item->name_bytes)
+                : NULL;
+        if (group != NULL && item->priority < group->priority && is_poor_leader(group, member)) {
+            item->priority = group->priority;
+        }
+    }
 }
 
 /* E14: a new leader first fetches what it lacks, and nothing is committed meanwhile. If it lacks
@@ -462,8 +490,12 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
 
 /* ---- Tenures --------------------------------------------------------------------------------- */
 
-/* How long a leader record may take before it is proposed again. */
-#define RECORD_NS (500 * TN_MILLISECOND)
+/* How long a leader record may take before it is proposed again. Phase 1 and its own commit are
+ * two answers to wait for. */
+static tn_time record_wait(const struct tn__replica_group *group)
+{
+    return 2 * tn__log_answer_ns(group->log, group->peers, 250 * TN_MILLISECOND);
+}
 
 /* S1: an envelope names the node, and the value is the token. */
 static void propose_record(struct tn__replica_group *group)
@@ -505,7 +537,7 @@ void tn__replica_look_at_tenure(struct tn__replica_group *group)
     if (tn__executor_version(group->executor, group->token) != 0) {
         return;
     }
-    group->record_at = replica->now + RECORD_NS;
+    group->record_at = replica->now + record_wait(group);
     tn__replica_look(replica, group, 0); /* it may be far behind */
     if (group->record == 0) {            /* refused, or in a slot that it may have lost */
         propose_record(group);
@@ -525,7 +557,7 @@ static void follow_tenure(struct tn__replica_group *group, const struct tn_log_e
         return;
     }
     if (is_new) {
-        group->record_at = replica->now + RECORD_NS;
+        group->record_at = replica->now + record_wait(group);
         propose_record(group);
     } else if (group->token == 0) {
         group->record_at = TN_TIME_NEVER;
@@ -561,11 +593,16 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
         if (notice->token == 0) {
             return; /* a member is diskless: a log cannot be led without a fencing token */
         }
+        group->way.opened_at =
+            notice->kind == TN_NOTICE_OPENED ? replica->now : group->way.opened_at;
         event.token = notice->token;
         event.deadline = notice->deadline;
         break;
     case TN_NOTICE_LOST:
     case TN_NOTICE_RELEASED: /* the tenure is over */
+        if (notice->kind == TN_NOTICE_LOST) {
+            tn__replica_doubt_links(replica, 0);
+        }
         group->releasing.kind = 0;
         group->stand_back_until =
             notice->kind == TN_NOTICE_RELEASED ? replica->now + one_lease(replica, group) : 0;
@@ -573,6 +610,9 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
         break;
     case TN_NOTICE_LEARNED:
     case TN_NOTICE_FREED:
+        if (notice->node != options->members[options->self]) {
+            group->way.predecessor = notice->kind == TN_NOTICE_LEARNED ? notice->node : 0;
+        }
         event.kind = notice->kind == TN_NOTICE_LEARNED ? TN_LOG_EVENT_LEADER : TN_LOG_EVENT_LEFT;
         while (event.from < options->members_count &&
                options->members[event.from] != notice->node) {

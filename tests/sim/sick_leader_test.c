@@ -39,11 +39,19 @@ static struct {
     bool is_bad[NODES_MAX][NODES_MAX]; /* the link from one member to another */
     uint32_t short_bytes;              /* the longest frame that passes a bad link */
     tn_time byte_ns;                   /* how long a bulk connection needs for a byte */
+    tn_member_set slow_from;           /* `byte_ns` holds for what these members send, */
+    tn_member_set slow_to;             /* and for what these receive */
     tn_time free_at[NODES_MAX][NODES_MAX];
     tn_time write_ns;
     uint32_t probes;
     tn_member_set full; /* these disks report no free space */
 } faults;
+
+static bool is_on_slow_link(const struct tn__world_frame *frame)
+{
+    return frame->is_bulk &&
+           ((faults.slow_from >> frame->from | faults.slow_to >> frame->to) & 1U) != 0;
+}
 
 static void on_frame(void *context, struct tn__world_frame *frame)
 {
@@ -56,7 +64,7 @@ static void on_frame(void *context, struct tn__world_frame *frame)
         tn__world_drop_frame(world, frame);
         return;
     }
-    if (frame->is_bulk) {
+    if (is_on_slow_link(frame)) {
         tn_time *free_at = &faults.free_at[frame->from][frame->to];
         at = *free_at = tn__larger(at, *free_at) + frame->bytes_count * faults.byte_ns;
     }
@@ -81,7 +89,7 @@ static void step(void)
     for (uint32_t i = 0; i < world->frames_count && faults.byte_ns != 0; i++) {
         const struct tn__world_frame *frame = world->frames[i];
         uint64_t left = (frame->plan.at - world->now) / faults.byte_ns;
-        if (frame->is_bulk && left < frame->bytes_count) {
+        if (is_on_slow_link(frame) && left < frame->bytes_count) {
             tn__replica_receiving(world->processes[frame->to].replica, frame->from,
                                   frame->bytes_count - left, tn__world_local(world, frame->to));
         }
@@ -108,6 +116,14 @@ static bool write_for(uint32_t process, tn_time span)
         name = put(process, SHORT_BYTES);
     }
     return tn__log_judge_operation(judge, name)->slot != 0;
+}
+
+/* No client writes. The members only report their health. */
+static void rest_for(tn_time span)
+{
+    for (tn_time end = world->now + span; world->now < end; step()) {
+        tn__world_keep_connections(world);
+    }
 }
 
 static uint64_t count_elections(void)
@@ -196,6 +212,7 @@ static void try_sick_leader(const struct shape *shape, enum sickness sickness, u
     assert_int_equal(is_isolated(0), sickness != DISK_HANGS);
     heal(0);
     assert_true(write_for(0, 8 * LEASE));
+    rest_for((TN_DELAY_MEMORY_LEASES + 1) * LEASE);
     assert_int_equal(judged_leader() == 0, is_leased); /* by its priority */
     assert_false(is_isolated(0));
     judged_end(NULL);
@@ -269,6 +286,7 @@ static void S4_slow_links_depose_no_leader(void **state)
         begin(&shapes[0], TN_FEATURE_LEVEL);
         uint64_t elections = count_elections();
         faults.byte_ns = 4 * LEASE / 200000;
+        faults.slow_from = UINT32_MAX;
         uint64_t name = put(writer, 200000);
         for (tn_time end = world->now + 12 * LEASE; world->now < end;) {
             step();
@@ -277,6 +295,71 @@ static void S4_slow_links_depose_no_leader(void **state)
         assert_int_equal(count_elections(), elections);
         judged_end(state);
     }
+}
+
+/* The leader's links deliver a value of 400 kB in eight lease times. Member 1 writes one such value,
+ * or a stream of short ones that is too much for these links. Member 0 is preferred. */
+static void try_slow_leader(const struct shape *shape, bool is_inbound, bool is_stream)
+{
+    begin(shape, TN_FEATURE_LEVEL);
+    faults.byte_ns = 8 * LEASE / 400000;
+    *(is_inbound ? &faults.slow_to : &faults.slow_from) = 1;
+    tn_time bound = (shape->mode == TN_LOG_MODE_LEASED ? 3 : 4) * LEASE + (is_stream ? LEASE : 0);
+    (void)put(1, is_stream ? 9000 : 400000);
+    for (tn_time end = world->now + bound; world->now < end; step()) {
+        (void)put(1, is_stream ? 9000 : 10);
+    }
+    assert_int_not_equal(judged_leader(), 0);
+    assert_true(write_for(1, LEASE));
+    uint64_t elections = count_elections();
+    while (world->now < tn__larger(faults.free_at[0][1], faults.free_at[1][0])) {
+        rest_for(LEASE);
+    }
+    rest_for(25 * LEASE);
+    assert_int_equal(count_elections(), elections);
+    faults.byte_ns = 0;
+    rest_for((TN_SPEED_TEST_LEASES + 8) * LEASE);
+    assert_true(write_for(1, LEASE));
+    assert_int_equal(judged_leader() == 0, shape->mode == TN_LOG_MODE_LEASED); /* by its priority */
+    judged_end(NULL);
+}
+
+static void S4_a_leader_with_slow_links_gives_way_until_they_are_quick(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < SHAPES; i++) {
+        try_slow_leader(&shapes[i], false, false);
+        try_slow_leader(&shapes[i], true, false);
+    }
+    try_slow_leader(&shapes[0], false, true);
+}
+
+static void S4_the_slow_links_of_the_only_writer_depose_no_leader(void **state)
+{
+    begin(&shapes[0], TN_FEATURE_LEVEL);
+    uint64_t elections = count_elections();
+    faults.byte_ns = 8 * LEASE / 400000;
+    faults.slow_from = 2;
+    uint64_t name = put(1, 400000);
+    rest_for(12 * LEASE);
+    assert_int_not_equal(tn__log_judge_operation(judge, name)->slot, 0);
+    assert_int_equal(count_elections(), elections);
+    judged_end(state);
+}
+
+/* The disk of the preferred member hangs for three lease times, and then works for eight. */
+static void H3_a_preferred_member_that_flaps_does_not_lead_again(void **state)
+{
+    begin(&shapes[0], TN_FEATURE_LEVEL);
+    uint64_t elections = count_elections();
+    for (uint32_t i = 0; i < 4; i++) {
+        faults.is[0] = DISK_HANGS;
+        (void)write_for(1, 3 * LEASE);
+        heal(0);
+        rest_for(8 * LEASE);
+    }
+    assert_int_equal(count_elections(), elections + 1);
+    judged_end(state);
 }
 
 /* The last forward waits for several lease times in the leader's queue. */
@@ -304,14 +387,6 @@ static void S4_a_sound_cluster_sends_no_probe(void **state)
     assert_true(write_for(1, 5 * LEASE));
     assert_int_equal(faults.probes, 0);
     judged_end(state);
-}
-
-/* No client writes. The members only report their health. */
-static void rest_for(tn_time span)
-{
-    for (tn_time end = world->now + span; world->now < end; step()) {
-        tn__world_keep_connections(world);
-    }
 }
 
 /* A test of the links in the cluster log would depose the sick member first. */
@@ -595,6 +670,9 @@ int main(void)
         cmocka_unit_test(S4_no_member_lags_behind_an_isolated_leader),
         cmocka_unit_test(S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way),
         cmocka_unit_test(S4_slow_links_depose_no_leader),
+        cmocka_unit_test(S4_a_leader_with_slow_links_gives_way_until_they_are_quick),
+        cmocka_unit_test(S4_the_slow_links_of_the_only_writer_depose_no_leader),
+        cmocka_unit_test(H3_a_preferred_member_that_flaps_does_not_lead_again),
         cmocka_unit_test(S4_overload_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_cluster_sends_no_probe),
         cmocka_unit_test(S4_the_bad_links_of_a_resting_witness_are_found),

@@ -112,12 +112,15 @@ static void world_gives_way(void *context, uint32_t key, enum tn__way_cause caus
 {
     static const char *const reasons[] = {
         [TN_WAY_OWN_DISK] = "its own disk hangs. Check the disk",
-        [TN_WAY_NO_COMMIT] = "it commits nothing, although the other members reach each other. "
-                             "Check that long packets pass to and from this member (MTU)",
+        [TN_WAY_NO_COMMIT] =
+            "it commits nothing, although the other members reach each other. "
+            "Check that long packets pass to and from this member (MTU), and its bandwidth",
         [TN_WAY_NO_FORWARDS] = "the writes of another member do not reach it. Check that long "
                                "packets pass to this member (MTU)",
         [TN_WAY_NO_FETCH] = "the other members can't fetch what it has committed. Check that long "
                             "packets pass to and from this member (MTU)",
+        [TN_WAY_SLOW_LINKS] = "its links are much slower than those between the other members. "
+                              "Check the bandwidth to and from this member",
     };
     struct tn_node *node = context;
     uint32_t id = key & TN_GROUP_ID_MAX;

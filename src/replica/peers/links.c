@@ -72,6 +72,15 @@ void tn__bulk_links_begin_test(struct tn__bulk_links *links, uint32_t requester,
                                                         .targets = request->targets};
 }
 
+tn_member_set tn__bulk_links_unanswered(const struct tn__bulk_links *links)
+{
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        members |= links->to[i].receipt.test_id != links->request.id ? tn__member_bit(i) : 0;
+    }
+    return members & links->asked;
+}
+
 tn_member_set tn__bulk_links_passed(const struct tn__bulk_links *links, uint32_t member)
 {
     const struct tn__receipt *receipt = &links->to[member].receipt;

@@ -107,6 +107,9 @@ tn_member_set tn__bulk_links_take_receipt(struct tn__bulk_links *links, uint32_t
 void tn__bulk_links_begin_test(struct tn__bulk_links *links, uint32_t requester,
                                const struct tn__speed_request *request, tn_time now);
 
+/* The members that were asked for a speed test, and have sent no receipt about it. */
+tn_member_set tn__bulk_links_unanswered(const struct tn__bulk_links *links);
+
 /* The targets for which `member` has passed this member's last request. */
 tn_member_set tn__bulk_links_passed(const struct tn__bulk_links *links, uint32_t member);
 

@@ -25,6 +25,13 @@ tn_time tn__replica_shortest_lease(const struct tn__replica *replica)
     return lease_ns != TN_TIME_NEVER ? lease_ns : NO_LEASE_NS;
 }
 
+tn_member_set tn__replica_all_voters(const struct tn__replica *replica)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    uint32_t count = (uint32_t)tn__smaller(replica->frames.options.members_count, TN_MEMBERS_MAX);
+    return roster->count != 0 ? tn__roster_voters(roster) : tn__members_all(count);
+}
+
 static bool has_delay_reports(const struct tn__replica *replica)
 {
     return tn__replica_level(replica) >= TN_FEATURE_DELAYS &&
@@ -53,7 +60,7 @@ static struct tn__delay_report make_delay_report(const struct tn__replica *repli
         remembered_ns[i] = tn__delay_remembered(&delays->links[i].delay, replica->now);
     }
     tn_member_set known = peers | tn__member_bit(tn__replica_self(replica));
-    tn_member_set voters = tn__roster_voters(&replica->members.roster);
+    tn_member_set voters = tn__replica_all_voters(replica);
     tn_time write_ns = find_write_time(replica);
     tn_time disk_ns = tn__larger(write_ns, tn__delay_remembered(&delays->disk, replica->now));
     return (struct tn__delay_report){
@@ -236,7 +243,7 @@ bool tn__replica_is_equally_slow(const struct tn__replica *replica)
 {
     tn_time last_ns = replica->delays.last_write_ns;
     tn_time lease_ns = tn__replica_shortest_lease(replica);
-    tn_member_set voters = tn__roster_voters(&replica->members.roster);
+    tn_member_set voters = tn__replica_all_voters(replica);
     return has_delay_reports(replica) && tn__delay_is_slow(last_ns, 0, lease_ns) &&
            !tn__delay_is_slow(find_write_time(replica), last_ns, lease_ns) &&
            (tn__replica_slow_members(replica, voters) >> tn__replica_self(replica) & 1U) == 0;
@@ -253,8 +260,8 @@ bool tn__replica_writes_quickly(const struct tn__replica *replica, tn_time lease
 
 tn_member_set tn__replica_poor_leaders(const struct tn__replica *replica)
 {
-    tn_member_set poor =
-        tn__replica_slow_members(replica, tn__roster_voters(&replica->members.roster));
+    tn_member_set poor = tn__replica_slow_members(replica, tn__replica_all_voters(replica)) |
+                         tn__replica_slow_links(replica, tn__replica_self(replica));
     for (tn_member_set left = replica->delays.have_reported; left != 0; left &= left - 1) {
         poor |= replica->delays.reports[__builtin_ctz(left)].lacks_bandwidth
                     ? tn__first_member(left)

@@ -49,9 +49,12 @@ bool tn__replica_is_equally_slow(const struct tn__replica *replica);
 /* S4: does this member's disk write quickly at present, by this lease time? */
 bool tn__replica_writes_quickly(const struct tn__replica *replica, tn_time lease_ns);
 
-/* The members that should not lead if another one can: they are slow or were so a moment ago, or
- * lack bandwidth. */
+/* The members that should not lead if another one can: they or this member's links to them are
+ * slow or were so a moment ago, or they lack bandwidth. */
 tn_member_set tn__replica_poor_leaders(const struct tn__replica *replica);
+
+/* The voters of the cluster. Without a roster these are all members. */
+tn_member_set tn__replica_all_voters(const struct tn__replica *replica);
 
 /* L of delays.h. */
 tn_time tn__replica_shortest_lease(const struct tn__replica *replica);

@@ -96,16 +96,15 @@ static void run_speed_test(struct tn__replica *replica, uint32_t requester,
     }
 }
 
-void tn__replica_request_speed_test(struct tn__replica *replica, tn_member_set members,
-                                    uint32_t bytes, tn_time lease_ns)
+void tn__replica_request_speed_test(struct tn__replica *replica, uint32_t bytes, tn_time lease_ns)
 {
     struct tn__bulk_links *links = &replica->links;
-    links->asked = members;
+    links->asked = tn__replica_connected_peers(replica);
     links->request = (struct tn__speed_request){
         .id = tn__larger(replica->now, links->request.id + 1),
         .lease_ns = lease_ns,
         .bytes = bytes,
-        .targets = members,
+        .targets = links->asked,
     };
 }
 
@@ -114,8 +113,8 @@ static void test_own_speed(struct tn__replica *replica)
 {
     struct tn__bulk_links *links = &replica->links;
     uint32_t self = tn__replica_self(replica);
-    tn__replica_request_speed_test(replica, tn__replica_connected_peers(replica),
-                                   links->lacking_bytes, tn__replica_shortest_lease(replica));
+    tn__replica_request_speed_test(replica, links->lacking_bytes,
+                                   tn__replica_shortest_lease(replica));
     const struct tn__speed_request outbound = links->request;
     links->request.targets = tn__member_bit(self);
     tn__replica_send_receipts(replica, links->asked);
@@ -133,7 +132,7 @@ static bool has_passed_own_test(const struct tn__replica *replica)
             (tn__bulk_links_passed(links, (uint32_t)__builtin_ctz(left)) >> self & 1U) != 0;
         partners |= is_mutual ? tn__first_member(left) : 0;
     }
-    tn_member_set voters = tn__roster_voters(&replica->members.roster);
+    tn_member_set voters = tn__replica_all_voters(replica);
     return test->id == links->request.id && tn__quorum_reached(partners & voters, voters);
 }
 

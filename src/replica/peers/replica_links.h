@@ -6,7 +6,7 @@
  * in 8 bytes, then zeros up to TN_PROBE_BYTES. A probe with the stamp 0 gets no receipt.
  *
  * A receipt, over the control connection, from TN_FEATURE_DELAYS on. It answers a probe, and goes
- * with each report of give_way.h:
+ * with the reports of give_way.h:
  *
  *   offset  bytes  field of struct tn__receipt
  *        0      8  TN_RECEIPT_KIND
@@ -37,9 +37,8 @@ void tn__replica_probe(struct tn__replica *replica, tn_member_set to, tn_time ga
 
 void tn__replica_send_receipts(struct tn__replica *replica, tn_member_set to);
 
-/* Ask these members for a speed test among themselves. The request goes with the next receipts. */
-void tn__replica_request_speed_test(struct tn__replica *replica, tn_member_set members,
-                                    uint32_t bytes, tn_time lease_ns);
+/* Ask the others for a speed test among themselves. The request goes with the next receipts. */
+void tn__replica_request_speed_test(struct tn__replica *replica, uint32_t bytes, tn_time lease_ns);
 
 /* This member has lost the lead against its will. It lacks bandwidth until it passes a speed test
  * of `bytes`, or of one probe if that is more. */
