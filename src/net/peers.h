@@ -64,7 +64,7 @@
  * first waits for each member, because members are often started together.
  *
  * Bulk. After tn__peers_want_bulk(), the dialling member makes a second connection to each
- * connected member, with the same greeting, for frames of log entries. It goes to the socket
+ * connected member, with the same greeting, for log entries and long notes. It goes to the socket
  * address of the first connection, and ends with that. The bytes that wait on it are limited. If a
  * member reads too slowly, frames to it are dropped and counted, and nothing else waits for it.
  *

@@ -381,6 +381,7 @@ static void on_bulk(void *owner, uint32_t member)
     tn__replica_connected_bulk(node->replica, member, tn__node_enter(node),
                                tn__random_next(&node->random));
     tn__node_leave(node);
+    tn__node_health_report(node); /* a long group report needs this connection */
 }
 
 static void on_part(void *owner, uint32_t member, size_t bytes)

@@ -425,6 +425,7 @@ void tn__replica_connected(struct tn__replica *replica, uint32_t member, uint64_
     tn_assert(restart_word != 0);
     tn__replica_enter(replica, now, random);
     tn__frames_connected(&replica->frames, member, TN_CHANNEL_CONTROL);
+    replica->frames.awaits_bulk |= replica->groups_count > 0 ? 1U << member : 0;
     if (member < TN_MEMBERS_MAX) {
         tn__link_delay_connected(&replica->delays.links[member], restart_word, replica->now,
                                  tn__replica_shortest_lease(replica));
@@ -465,6 +466,10 @@ void tn__replica_round_trip(struct tn__replica *replica, uint32_t member, tn_tim
     tn_assert(member != tn__replica_self(replica));
     tn__replica_enter(replica, now, random);
     tn__round_trips_add(&replica->round_trips, member, sample_ns);
+    if (replica->round_trips.to[member].samples_count == TN_ROUND_TRIP_SAMPLES) {
+        /* It has had two seconds and five round trips. A member without groups makes none. */
+        replica->frames.awaits_bulk &= ~tn__member_bit(member);
+    }
     tn__link_delay_sample(&replica->delays.links[member], sample_ns,
                           replica->round_trips.to[member].median_ns, replica->now,
                           tn__replica_shortest_lease(replica));

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/feature_level.h"
 #include "replica/peers/frames.h"
 #include "replica/apply/payload.h"
 #include "support/replica_world.h"
@@ -206,12 +207,61 @@ static void a_run_too_long_for_one_frame_is_divided(void **state)
     frames_end(&frames);
 }
 
+#define SHORT TN_SHORT_ITEM_BYTES_MAX
+#define LOST TN_CHANNELS_END
+
+/* The connection that a note or group report to member 1 takes. */
+static enum tn__channel channel_for(struct tn__frames *frames, size_t count, bool is_group_report)
+{
+    static const uint8_t note[SHORT + 1];
+    forget_sent();
+    (is_group_report ? tn__frames_send_group_report : tn__frames_send_note)(frames, 1, note, count);
+    return sent_count == 1 ? sent[0].channel : LOST;
+}
+
+static void a_long_note_takes_the_bulk_connection_if_there_is_one(void **state)
+{
+    (void)state;
+    struct tn__frames frames;
+    frames_begin(&frames, 0);
+    frames.level = TN_FEATURE_SHORT_CONTROL;
+    tn__frames_connected(&frames, 1, TN_CHANNEL_CONTROL);
+    assert_int_equal(channel_for(&frames, SHORT + 1, false), TN_CHANNEL_CONTROL);
+    frames.awaits_bulk = 2;
+    assert_int_equal(channel_for(&frames, SHORT + 1, false), LOST);
+    tn__frames_connected(&frames, 1, TN_CHANNEL_BULK);
+    assert_int_equal(channel_for(&frames, SHORT + 1, false), TN_CHANNEL_BULK);
+    assert_int_equal(channel_for(&frames, SHORT, false), TN_CHANNEL_CONTROL);
+    frames.level = TN_FEATURE_SHORT_CONTROL - 1;
+    assert_int_equal(channel_for(&frames, SHORT + 1, false), TN_CHANNEL_CONTROL);
+    frames_end(&frames);
+}
+
+static void a_short_group_report_does_not_overtake_a_long_one(void **state)
+{
+    (void)state;
+    struct tn__frames frames;
+    frames_begin(&frames, 0);
+    frames.level = TN_FEATURE_SHORT_CONTROL;
+    for (uint32_t connections = 0; connections < 2; connections++) {
+        tn__frames_connected(&frames, 1, TN_CHANNEL_CONTROL);
+        tn__frames_connected(&frames, 1, TN_CHANNEL_BULK);
+        assert_int_equal(channel_for(&frames, SHORT, true), TN_CHANNEL_CONTROL);
+        assert_int_equal(channel_for(&frames, SHORT + 1, true), TN_CHANNEL_BULK);
+        assert_int_equal(channel_for(&frames, SHORT, true), TN_CHANNEL_BULK);
+        tn__frames_disconnected(&frames, 1);
+    }
+    frames_end(&frames);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_turn_makes_one_frame_a_member_and_kind),
         cmocka_unit_test(a_frame_that_is_full_leaves_at_once),
         cmocka_unit_test(a_run_too_long_for_one_frame_is_divided),
+        cmocka_unit_test(a_long_note_takes_the_bulk_connection_if_there_is_one),
+        cmocka_unit_test(a_short_group_report_does_not_overtake_a_long_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

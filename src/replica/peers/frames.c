@@ -6,7 +6,12 @@
 #include "base/assert.h"
 #include "replica/apply/payload.h"
 #include "wire/codec.h"
+#include "wire/lock_codec.h"
 #include "wire/log_codec.h"
+
+_Static_assert(TN_ITEM_BYTES_MAX <= TN_SHORT_ITEM_BYTES_MAX, "an item of the lease machine");
+_Static_assert(TN_FRAME_LEVEL_BYTES <= TN_SHORT_ITEM_BYTES_MAX, "a message about levels");
+_Static_assert(TN_LOCK_BODY_BYTES_MAX <= TN_SHORT_ITEM_BYTES_MAX, "a lock that moves");
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
 
@@ -33,6 +38,13 @@ void tn__frames_free(struct tn__frames *frames)
 static enum tn__channel channel_of(enum tn__frames_kind kind)
 {
     return kind == TN__FRAMES_ENTRIES ? TN_CHANNEL_BULK : TN_CHANNEL_CONTROL;
+}
+
+static bool needs_bulk(const struct tn__frames *frames, uint32_t member, size_t item_bytes)
+{
+    tn_member_set have_bulk = frames->connected[TN_CHANNEL_BULK] | frames->awaits_bulk;
+    return item_bytes > TN_SHORT_ITEM_BYTES_MAX && frames->level >= TN_FEATURE_SHORT_CONTROL &&
+           (have_bulk >> member & 1U) != 0;
 }
 
 static uint32_t messages_max(const struct tn__frames *frames, enum tn__frames_kind kind)
@@ -121,6 +133,7 @@ static void added(struct tn__frames *frames, uint32_t member, enum tn__frames_ki
     built->count += 1;
     frames->begun |= 1U << member;
     tn_assert(built->frame.length <= built->frame.capacity);
+    tn_assert(channel_of(kind) == TN_CHANNEL_BULK || bytes <= TN_SHORT_ITEM_BYTES_MAX);
     if (built->count == messages_max(frames, kind)) {
         finish_frame(frames, member, kind);
     }
@@ -148,7 +161,22 @@ void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
 void tn__frames_send_note(struct tn__frames *frames, uint32_t member, const void *bytes,
                           size_t count)
 {
-    tn__frames_send_note_on(frames, member, TN_CHANNEL_CONTROL, bytes, count);
+    bool is_bulk = needs_bulk(frames, member, count);
+    tn__frames_send_note_on(frames, member, is_bulk ? TN_CHANNEL_BULK : TN_CHANNEL_CONTROL, bytes,
+                            count);
+}
+
+void tn__frames_send_group_report(struct tn__frames *frames, uint32_t member, const void *bytes,
+                                  size_t count)
+{
+    if (needs_bulk(frames, member, count)) {
+        frames->long_reports |= frames->connected[TN_CHANNEL_BULK] & 1U << member;
+    }
+    if ((frames->long_reports >> member & 1U) != 0) {
+        tn__frames_send_note_on(frames, member, TN_CHANNEL_BULK, bytes, count);
+    } else {
+        tn__frames_send_note(frames, member, bytes, count);
+    }
 }
 
 void tn__frames_send_note_on(struct tn__frames *frames, uint32_t member, enum tn__channel channel,
@@ -156,6 +184,7 @@ void tn__frames_send_note_on(struct tn__frames *frames, uint32_t member, enum tn
 {
     struct tn__buffer *frame = &frames->single;
     struct tn__frame_header header = tn__frames_header(frames, member);
+    tn_assert(channel == TN_CHANNEL_BULK || !needs_bulk(frames, member, count));
     header.kind = TN_FRAME_NOTE;
     header.length = (uint32_t)(TN_FRAME_HEADER_BYTES + count);
     if ((frames->connected[channel] >> member & 1U) != 0 &&
@@ -296,6 +325,8 @@ void tn__frames_disconnected(struct tn__frames *frames, uint32_t member)
     for (uint32_t channel = 0; channel < TN_CHANNELS_END; channel++) {
         frames->connected[channel] &= ~(1U << member);
     }
+    frames->awaits_bulk &= ~(1U << member);
+    frames->long_reports &= ~(1U << member);
     for (uint32_t kind = 0; kind < TN__FRAMES_KINDS; kind++) {
         frames->built[member][kind].frame.length = 0;
         frames->built[member][kind].count = 0;

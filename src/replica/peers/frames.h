@@ -8,6 +8,11 @@
  * nothing of it is needed later. A frame is sent when it is full, and when the turn ends. Entries
  * have a connection of their own, so that no length of an entry delays a vote.
  *
+ * Where long packets are lost, one long item would jam the control connection, and with it the
+ * votes and the reports that show that fault. So from TN_FEATURE_SHORT_CONTROL on, a note of more
+ * than TN_SHORT_ITEM_BYTES_MAX takes the bulk connection if the member has one. A short note may
+ * then overtake a long one. All other items on the control connection are short by their formats.
+ *
  * Messages for a member that is not connected are dropped and counted: a network may lose messages.
  *
  * Members are known here by their places in `options.members`. A place is empty when its member has
@@ -28,6 +33,9 @@
 #include "wire/level_codec.h"
 
 #define TN__FRAMES_MEMBERS_MAX 32U
+
+/* With all headers, an item of this length fits the smallest packets of real networks. */
+#define TN_SHORT_ITEM_BYTES_MAX 512U
 
 struct tn__frames_options {
     uint64_t cluster_tag;
@@ -66,8 +74,10 @@ struct tn__frames {
     void *context;
     uint64_t (*counter)(void *context); /* the highest ballot counter seen, for frames of items */
     tn_member_set connected[TN_CHANNELS_END];
-    tn_member_set begun; /* members for whom a frame was begun since the last flush */
-    uint32_t level;      /* U5: the feature level that frames state */
+    tn_member_set awaits_bulk;  /* members whose bulk connection is expected in a moment */
+    tn_member_set long_reports; /* members whose group reports have begun to take that one */
+    tn_member_set begun;        /* members for whom a frame was begun since the last flush */
+    uint32_t level;             /* U5: the feature level that frames state */
     uint8_t versions[TN__FRAMES_MEMBERS_MAX]; /* of the protocol, by member; 0: the highest */
     struct tn__buffer single;                 /* a frame that is sent at once */
     struct tn__frame_built built[TN__FRAMES_MEMBERS_MAX][TN__FRAMES_KINDS];
@@ -101,7 +111,10 @@ void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
 /* Send a note at once, if the member is connected and the feature level has notes. */
 void tn__frames_send_note(struct tn__frames *frames, uint32_t member, const void *bytes,
                           size_t count);
-/* The same over either connection. */
+/* The same for a group report. It replaces the one before, and so must not overtake that. */
+void tn__frames_send_group_report(struct tn__frames *frames, uint32_t member, const void *bytes,
+                                  size_t count);
+/* The same over this connection. */
 void tn__frames_send_note_on(struct tn__frames *frames, uint32_t member, enum tn__channel channel,
                              const void *bytes, size_t count);
 
