@@ -26,7 +26,7 @@ _tenure() {
     who) options+=" --table --durable" ;;
     locks) options+=" --durable --table --prefix --watch --duration" ;;
     hand-over) options+=" --to --table" ;;
-    members) options+=" --within" ;;
+    members) options+=" --within --wide" ;;
     groups) options+=" --within --yes" ;;
     status) options+=" --groups" ;;
     top) options+=" --table --duration --once --minutes --control" ;;

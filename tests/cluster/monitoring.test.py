@@ -85,7 +85,10 @@ def main():
         suite.check(f"{name}: each_metric_is_served", not missing, sorted(missing))
     suite.check("dashboard: it_shows_the_copies",
                 any("tenure_copies" in expression for expression in expressions_of_dashboard()))
-    conditions = re.findall(r"tenure_health_condition\{.*?\}", " ".join(expressions_of_rules()))
+    selected = re.findall(r'tenure_health_condition\{name=~?"(.*?)"\}',
+                          " ".join(expressions_of_rules()))
+    conditions = [f'tenure_health_condition{{name="{name}"}}'
+                  for names in selected for name in names.split("|")]
     suite.check("rules: each_condition_is_served", conditions and all(
         f"\n{condition} " in text for condition in conditions), (conditions, text))
     number = re.search(r'^etcd_network_peer_sent_bytes_total\{To="[0-9a-f]+"\} (\d+)$', text,

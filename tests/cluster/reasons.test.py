@@ -56,7 +56,8 @@ def one_quota_is_too_small():
 
 def one_disk_is_slow():
     def times():
-        rows = [line.split() for line in three.tool("a", "members")[1].splitlines()[1:]]
+        table = three.tool("a", "members", "--wide")[1]
+        rows = [line.split() for line in table.splitlines()[1:]]
         return {row[0]: row[-2:] for row in rows}
 
     def seconds(metric):
@@ -118,6 +119,8 @@ def all_disks_are_full():
     three.fill("a")
     wait_for(lambda: not three.put("a", 1 << 20) and "disk_full" in three.conditions("a"))
     wait_for(lambda: not three.put("a"))
+    suite.check("the_wide_list_says_that_a_single_member_may_not_stop",
+                "too few voters" in said("a", "members", "--wide"), said("a", "members", "--wide"))
     for words in (("put", "k", "v"), ("del", "k")):
         error = said("a", *words)
         suite.check(f"{words[0]}_names_the_full_disk",

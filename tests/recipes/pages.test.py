@@ -69,7 +69,10 @@ TITLES_WITHOUT_RECIPE = {
         "Certificates as users",  # tests/cluster/certificate_users.test.py
         "What is served", "Differences", "Limits", "Hostile clients",  # no procedure
     ],
-    "reference/metrics.md": ["Free space"],  # tests/cluster/health.test.py
+    "reference/metrics.md": [
+        "Free space",  # tests/cluster/health.test.py
+        "Round trips and write times",  # tests/cluster/reasons.test.py
+    ],
 }
 
 

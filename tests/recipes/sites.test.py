@@ -28,7 +28,7 @@ def leader(world):
 @SITES.tests("Set the times")
 def the_election_timeout_changes(world):
     a = world.members[0]
-    shown = world.sh(a, SITES.inline("tenure members"))
+    shown = world.sh(a, SITES.inline("tenure members --wide"))
     expect(" RTT " in shown, "the members' round trips are shown", shown)
     set_and_restart(world, world.members, SITES.block("ETCD_ELECTION_TIMEOUT"))
     eventually("a lease of keys lasts 1.5 election timeouts at least",

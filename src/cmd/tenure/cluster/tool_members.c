@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <tenure/error.h>
 #include <tenure/limits.h>
@@ -14,6 +15,7 @@
 #include "cmd/cmd_table.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/cluster/tool_changes.h"
+#include "cmd/tenure/cluster/tool_show.h"
 #include "os/clock.h"
 
 /* For the first answer of each member. A firewall may drop what is sent to its client port. */
@@ -304,14 +306,14 @@ static void show_changes(const json_t *answer)
 }
 
 /* Why MAY STOP is no: one line for all members that have the same reason. On standard error, too. */
-static void show_stop_obstacles(const json_t *members)
+static void show_stop_obstacles(const json_t *members, bool is_wide)
 {
     size_t count = json_array_size(members);
     for (size_t first = 0; first < count; first++) {
         const json_t *why = json_object_get(json_array_get(members, first), "stop_obstacle");
         char bytes[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + 2) + 1];
         struct tn__text names;
-        bool is_new = json_is_object(why);
+        bool is_new = is_wide ? json_is_object(why) : tn__tool_is_stop_fault(why);
         tn__text_init(&names, bytes, sizeof(bytes));
         for (size_t i = 0; i < count && is_new; i++) {
             const json_t *member = json_array_get(members, i);
@@ -359,9 +361,10 @@ static void add_time(struct tn__table *table, int64_t microseconds)
     tn__table_add(table, "%s", bytes);
 }
 
-static void print_members(const json_t *members, int64_t level)
+/* Scripts read the last columns of a row as version and level, so only a wide table has more. */
+static void print_members(const json_t *members, int64_t level, bool is_wide)
 {
-    static const struct tn__column columns[] = {
+    const struct tn__column columns[] = {
         {"MEMBER", .piped_bytes = 16},
         {"ID", .piped_bytes = 5, .more_blanks = 1, .is_number = true},
         {"ROLE", .piped_bytes = 8},
@@ -369,8 +372,8 @@ static void print_members(const json_t *members, int64_t level)
         {"MAY STOP", .piped_bytes = 8},
         {"ADDRESS", .piped_bytes = 21},
         {"VERSION", .piped_bytes = 8},
-        {"LEVEL", .piped_bytes = 5, .is_optional = true},
-        {"RTT", .piped_bytes = 7, .is_optional = true},
+        {"LEVEL", .piped_bytes = is_wide ? 5 : 0, .is_optional = true},
+        {is_wide ? "RTT" : NULL, .piped_bytes = 7, .is_optional = true},
         {"WRITE", .is_optional = true},
         {0}};
     struct tn__table table;
@@ -387,8 +390,10 @@ static void print_members(const json_t *members, int64_t level)
         tn__table_add(&table, "%s", tn__tool_text(member, "address", ""));
         tn__table_add(&table, "%s", tn__tool_text(member, "version", "?"));
         tn__table_add(&table, "%lld", (long long)level);
-        add_time(&table, tn__tool_number(member, "round_trip_us", 0));
-        add_time(&table, tn__tool_number(member, "write_us", 0));
+        if (is_wide) {
+            add_time(&table, tn__tool_number(member, "round_trip_us", 0));
+            add_time(&table, tn__tool_number(member, "write_us", 0));
+        }
     }
     tn__table_print(&table);
 }
@@ -417,10 +422,11 @@ int tn__tool_show_members(struct tn__tool *tool)
         tn__tool_print(answer.json);
         return TN_CMD_DONE;
     }
-    print_members(members, tn__tool_number(answer.json, "level", 0));
+    bool is_wide = tn__flag_switch(&tool->options, "wide") || isatty(STDOUT_FILENO) == 1;
+    print_members(members, tn__tool_number(answer.json, "level", 0), is_wide);
     show_copies(answer.json);
     show_changes(answer.json);
-    show_stop_obstacles(members);
+    show_stop_obstacles(members, is_wide);
     warn_of_unasked(members);
     json_decref(answer.json);
     return TN_CMD_DONE;

@@ -66,11 +66,15 @@ static void show_changes(const json_t *changes)
     }
 }
 
-/* A cluster with one or two voters always needs them, which is not worth a line. */
+bool tn__tool_is_stop_fault(const json_t *obstacle)
+{
+    const char *by_design = tn__obstacle_name(TN_OBSTACLE_TOO_FEW_VOTERS);
+    return json_is_object(obstacle) && strcmp(tn__tool_text(obstacle, "name", ""), by_design) != 0;
+}
+
 static void show_stop_obstacle(const json_t *obstacle)
 {
-    if (json_is_object(obstacle) && strcmp(tn__tool_text(obstacle, "name", ""),
-                                           tn__obstacle_name(TN_OBSTACLE_TOO_FEW_VOTERS)) != 0) {
+    if (tn__tool_is_stop_fault(obstacle)) {
         tn__cmd_print(stdout, "  may not stop: %s. %s\n", tn__tool_text(obstacle, "reason", "?"),
                       tn__tool_text(obstacle, "remedy", "?"));
     }
