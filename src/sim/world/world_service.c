@@ -278,6 +278,7 @@ static void fill_view(void *context, struct tn__group_view *view)
                            view);
     view->steps = host->steps;
     view->was_recovered = process->data.was_recovered;
+    view->has_left = process->greeting.removed;
     if (process->world->options.service.has_operator == 0) {
         /* Roles are then assigned without MemberAdd, so the store does not know them. */
         memset(view->awaits_vote, 0, sizeof(view->awaits_vote));
