@@ -197,6 +197,13 @@
     LOCAL(NO_COPY, .name = "no_copy",                                                              \
         .message = "{a group} waits for {a member}: no connected member has its newest writes",    \
         .alert = "TenureOneCopy")                                                                  \
+    /* See replica/peers/delays.h. MAY STOP and the planner ask that rule for each group. */       \
+    REPORTED(SLOW, 15, .name = "slow",                                                             \
+        .message = "this member is much slower than the others, or was slow or cut off a "         \
+                   "moment ago",                                                                   \
+        .remedy = "check its disk and its links. Stop no other member until then",                 \
+        .of_member = "is slow, or was slow or cut off a moment ago",                               \
+        .alert = "TenureUnhealthy")                                                                \
     /* The member still has a majority. */                                                         \
     REPORTED(BAD_LINK, 14, .name = "bad_link",                                                     \
         .message = "the link to {another member} loses long packets",                              \

@@ -18,6 +18,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "replica/peers/replica_delays.h"
+#include "replica/peers/replica_links.h"
 #include "sim/world/world_internal.h"
 #include "wire/codec.h"
 #include "wire/log_codec.h"
@@ -371,6 +373,13 @@ void tn__world_round_trip(struct tn__world *world, uint32_t index, uint32_t peer
 {
     struct tn__world_process *process = &world->processes[index];
     TN__GIVE(process, tn__replica_round_trip, peer, sample_ns);
+    /* A world without changes has no health reports, which would include these two. */
+    if (world->options.changes == 0 && world->options.groups_count > 0 &&
+        world->now >= process->reported_at + REPORT_NS) {
+        process->reported_at = world->now;
+        tn__replica_test_links(process->replica);
+        tn__replica_report_delays(process->replica);
+    }
     tn__sim_turn_end(process);
 }
 
