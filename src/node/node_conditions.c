@@ -196,11 +196,27 @@ void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_lo
 
 /* ---- The other members ----------------------------------------------------------------------- */
 
+static tn_member_set find_away(const struct tn_node *node)
+{
+    return tn__roster_members(&node->config.roster) & ~tn__replica_view(node->replica).connected &
+           ~((tn_member_set)1 << node->config.self);
+}
+
+const char *tn__node_note_no_majority(const struct tn_node *node, struct tn__facts *conditions)
+{
+    if (!tn__replica_has_quorum(node->replica)) {
+        tn_member_set missing = find_away(node) & tn__roster_voters(&node->config.roster);
+        tn__conditions_note(
+            conditions, TN_CONDITION_NO_MAJORITY,
+            TN_FIGURES(missing != 0 ? names_of(node, missing, " and ").text : NULL));
+    }
+    return conditions->reasons[TN_CONDITION_NO_MAJORITY];
+}
+
 static void note_members(const struct tn_node *node, struct tn__facts *conditions)
 {
     const struct tn__node_config *config = &node->config;
-    tn_member_set connected = tn__replica_view(node->replica).connected;
-    tn_member_set away = 0;
+    tn_member_set away = find_away(node);
     char bytes[512];
     struct tn__text troubled;
     tn__text_init(&troubled, bytes, sizeof(bytes));
@@ -210,9 +226,7 @@ static void note_members(const struct tn_node *node, struct tn__facts *condition
         }
         const struct tn__condition_row *worst =
             tn__troubles_worst(tn__replica_troubles(node->replica, i));
-        if ((connected >> i & 1U) == 0) {
-            away |= (tn_member_set)1 << i;
-        } else if (worst != NULL) {
+        if (worst != NULL && (away >> i & 1U) == 0) {
             tn__text_add(&troubled, "%s%s %s", troubled.length == 0 ? "" : "; ",
                          config->members[i].name, worst->of_member);
         }
@@ -220,11 +234,6 @@ static void note_members(const struct tn_node *node, struct tn__facts *condition
     note_cause(conditions, TN_CONDITION_MEMBER_AWAY,
                away != 0 ? names_of(node, away, ", ").text : NULL);
     note_cause(conditions, TN_CONDITION_MEMBER_TROUBLE, troubled.length > 0 ? bytes : NULL);
-    if (!tn__replica_has_quorum(node->replica)) {
-        away &= tn__roster_voters(&config->roster);
-        tn__conditions_note(conditions, TN_CONDITION_NO_MAJORITY,
-                            TN_FIGURES(away != 0 ? names_of(node, away, " and ").text : NULL));
-    }
 }
 
 /* X5. Without witnesses each majority has the state, and a missing member is warning enough. */
@@ -272,6 +281,7 @@ void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__fac
     }
     (void)tn__node_note_short_lease(node, UINT32_MAX, conditions);
     note_members(node, conditions);
+    (void)tn__node_note_no_majority(node, conditions);
     note_copies(node, conditions);
     note_cause(conditions, TN_CONDITION_OTHER_CLUSTER, tn__node_other_cluster(node, now));
     uint32_t store_key = tn__node_group_key(node, TN_STORE_GROUP);

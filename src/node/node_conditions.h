@@ -16,6 +16,9 @@ void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__fac
 const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t tables,
                                       struct tn__facts *conditions);
 
+/* The same for TN_CONDITION_NO_MAJORITY. */
+const char *tn__node_note_no_majority(const struct tn_node *node, struct tn__facts *conditions);
+
 /* The state of tn__node_log_conditions(). Starts zeroed. */
 struct tn__condition_log {
     bool is_logged[TN_CONDITIONS_END];      /* its beginning was logged, and its end not yet */

@@ -2,6 +2,7 @@
 """Three servers on hosts: status, members and errors name the true cause, and a remedy for it."""
 # needs: bin/tenured bin/tenure tests/slow_disk.so
 # timeout: 300
+import functools
 import pathlib
 import re
 import sys
@@ -104,7 +105,9 @@ def two_of_three_fail():
     three.kill("b")
     way_out = ("start b and c", "tenure recover", "lost_quorum.md")
     check_says("status_names_the_way_out", lambda: said("a", "status"), *way_out)
-    check_says("so_does_a_put_without_a_quorum", lambda: said("a", "put", "k", "v"), *way_out)
+    for words in (("put", "k", "v"), ("lock", "--wait", "0", "job", "--", "true"),
+                  ("members", "remove", "b")):
+        check_says(f"so_does_{words[0]}", functools.partial(said, "a", *words), *way_out)
     for name in "bc":
         three.start(name)
 

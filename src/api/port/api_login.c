@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "api/v3/etcd_form.h"
+#include "node/node_conditions.h"
 
 #define CODE_PERMISSION_DENIED 7U
 #define CODE_UNAUTHENTICATED 16U
@@ -111,10 +112,10 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
     } else if (changes_cluster &&
                !tn__replica_has_quorum(tn__node_replica_of(connection->api->node))) {
         /* Without a quorum, a change of the cluster fails for any user. */
+        struct tn__facts conditions = {0};
         tn__api_fail(connection, TN_API_ERROR_CONFLICT, with_cause("no_quorum"),
-                     "no quorum: this member is not connected to a majority. Ask another member. "
-                     "If too many are down, start them first. If they are lost for good, see "
-                     "docs/guides/lost_quorum.md");
+                     "no quorum: %s. If only this member is cut off, ask another one",
+                     tn__node_note_no_majority(connection->api->node, &conditions));
     } else {
         refuse_unchecked(connection, changes_cluster, message);
     }

@@ -110,16 +110,19 @@ static void say_locked(const struct tn__api *api, const struct tn__api_refusal *
     }
 }
 
-/* A lease time that is too short keeps a lock from being granted, or ends it. */
-static void say_short_lease(const struct tn__api *api, const struct tn__api_refusal *refusal,
-                            struct tn__text *text)
+/* A lost majority or a lease time that is too short keeps a lock from being granted, or ends it. */
+static void say_condition(const struct tn__api *api, const struct tn__api_refusal *refusal,
+                          struct tn__text *text)
 {
     if (refusal->verdict != TN__CLIENT_TIMEOUT && refusal->verdict != TN__CLIENT_NO_QUORUM &&
         refusal->verdict != TN__CLIENT_UNDECIDED && refusal->verdict != TN__CLIENT_NO_HOLDING) {
         return;
     }
     struct tn__facts conditions = {0};
-    const char *reason = tn__node_note_short_lease(api->node, refusal->tables, &conditions);
+    const char *reason = tn__node_note_no_majority(api->node, &conditions);
+    if (reason == NULL) {
+        reason = tn__node_note_short_lease(api->node, refusal->tables, &conditions);
+    }
     if (reason != NULL) {
         tn__text_add(text, " (%s)", reason);
     }
@@ -150,7 +153,7 @@ void tn__api_refusal_say(const struct tn__api *api, const struct tn__api_refusal
             say_name(api, refusal, text);
         }
         tn__text_add(text, "%s", refusals[refusal->verdict].sentence);
-        say_short_lease(api, refusal, text);
+        say_condition(api, refusal, text);
     }
 }
 
