@@ -172,7 +172,7 @@ def main():
     status, _, err = run([TENURE, "members", "remove", "b", "--endpoints", world.endpoints("c")])
     # The check of the rights or the planner refuses, whichever first sees that b is gone.
     suite.check("one_too_many_cannot_leave", status == 1 and "no quorum" in err and
-                ("start them first" in err or "Bring that member back" in err), err)
+                (": start b" in err or "Bring that member back" in err), err)
     recovers(world)
     tokens.append(take_token(world))
     a_dead_member_leaves(world)
