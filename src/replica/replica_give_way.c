@@ -33,7 +33,7 @@ static bool takes_part_in_way(const struct tn__replica_group *group)
 
 /* ---- The own report -------------------------------------------------------------------------- */
 
-static bool is_within(tn_time at, tn_time now, tn_time span)
+static bool was_within(tn_time at, tn_time now, tn_time span)
 {
     return at != 0 && now < at + span;
 }
@@ -66,8 +66,8 @@ static struct tn__way_report make_own_report(const struct tn__replica_group *gro
     };
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         const struct tn__bulk_link *link = &replica->links.to[i];
-        own.hears |= is_within(link->heard_at, now, lease_ns) ? group->peers & 1U << i : 0;
-        own.busy |= is_within(link->busy_at, now, lease_ns) ? group->peers & 1U << i : 0;
+        own.hears |= was_within(link->heard_at, now, lease_ns) ? group->peers & 1U << i : 0;
+        own.busy |= was_within(link->busy_at, now, lease_ns) ? group->peers & 1U << i : 0;
     }
     return own;
 }
@@ -113,7 +113,7 @@ static void send_way_report(const struct tn__replica_group *group, tn_member_set
 static bool is_partner(const struct tn__replica_group *group, uint32_t member, tn_time lease_ns)
 {
     const struct tn__replica *replica = group->replica;
-    return is_within(replica->links.to[member].heard_at, replica->now, lease_ns) &&
+    return was_within(replica->links.to[member].heard_at, replica->now, lease_ns) &&
            (group->way.reports[member].hears >> tn__replica_self(replica) & 1U) != 0;
 }
 
@@ -192,6 +192,27 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
         tn__replica_follow(replica, group);
     }
     return true;
+}
+
+bool tn__replica_is_too_late(const struct tn__replica_group *group,
+                             const struct tn_log_message *message)
+{
+    const struct tn__replica *replica = group->replica;
+    if ((message->kind != TN_LOG_HEARTBEAT && message->kind != TN_LOG_ACCEPT) ||
+        group->table >= 0 || !takes_part_in_way(group) ||
+        !tn__delay_is_slow(tn__replica_latest_delay(replica, message->from), 0,
+                           lease_time_of(group))) {
+        return false;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    tn_member_set agree = 0;
+    for (tn_member_set left = status.voters; left != 0; left &= left - 1) {
+        tn_member_set slow = tn__replica_slow_links(replica, (uint32_t)__builtin_ctz(left));
+        agree |= (slow >> message->from & 1U) != 0 ? tn__first_member(left) : 0;
+    }
+    return could_lead(group, &status) && tn__log_is_able(group->log) &&
+           tn__quorum_reached(agree, status.voters);
 }
 
 /* ---- Checks ---------------------------------------------------------------------------------- */
@@ -357,13 +378,13 @@ static struct tn__way_traffic find_traffic(const struct tn__replica_group *group
     const struct tn__speed_request *request = &links->request;
     tn_member_set peers = find_way_peers(group);
     bool is_tested = request->targets == tn__replica_connected_peers(replica) &&
-                     is_within(request->id, replica->now, TN_SPEED_TEST_LEASES * lease_ns);
+                     was_within(request->id, replica->now, TN_SPEED_TEST_LEASES * lease_ns);
     struct tn__way_traffic traffic = {.proposed = status->proposed,
                                       .tested_bytes = is_tested ? request->bytes : 0};
     for (; peers != 0; peers &= peers - 1) {
         uint32_t i = (uint32_t)__builtin_ctz(peers);
         const struct tn__bulk_link *link = &links->to[i];
-        if (is_within(link->receipt_at, replica->now, lease_ns)) {
+        if (was_within(link->receipt_at, replica->now, lease_ns)) {
             tn_time late_ns = tn__bulk_link_lateness(link, replica->now);
             traffic.late_to |= tn__delay_is_slow(late_ns, 0, lease_ns) ? 1U << i : 0;
             traffic.late_from |=

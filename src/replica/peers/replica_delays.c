@@ -11,6 +11,9 @@
 
 enum { DELAY_LACKS_BANDWIDTH = 1 };
 
+/* The answer to a ping is overdue a round trip after this time, or after L if that is longer. */
+#define PING_GAP_NS TN_SECOND
+
 /* L of a node that has no leases. */
 #define NO_LEASE_NS TN_SECOND
 
@@ -46,6 +49,13 @@ static tn_time find_write_time(const struct tn__replica *replica)
     const struct tn__delays *delays = &replica->delays;
     bool waits = delays->groups_writing > 0 && replica->disk == TN_LOG_DISK_SOUND;
     return tn__larger(delays->last_write_ns, waits ? replica->now - delays->writes_since : 0);
+}
+
+static tn_time find_overdue(const struct tn__replica *replica, const struct tn__link_delay *link)
+{
+    tn_time gap_ns = tn__larger(PING_GAP_NS, tn__replica_shortest_lease(replica));
+    tn_time due = link->heard_at + gap_ns + link->least_ns;
+    return link->least_ns != 0 && replica->now > due ? replica->now - due : 0;
 }
 
 static struct tn__delay_report make_delay_report(const struct tn__replica *replica)
@@ -140,6 +150,12 @@ void tn__replica_report_delays(struct tn__replica *replica)
     if (was_slow && delays->groups_writing == 0 && !write_test_record(replica)) {
         delays->last_write_ns = delays->disk.present_ns = 0; /* no write would ever replace it */
     }
+    for (tn_member_set left = tn__replica_connected_peers(replica); left != 0; left &= left - 1) {
+        struct tn__link_delay *link = &delays->links[__builtin_ctz(left)];
+        if (find_overdue(replica, link) > link->delay.present_ns) {
+            tn__delay_set(&link->delay, find_overdue(replica, link), replica->now, lease_ns);
+        }
+    }
     send_delay_report(replica);
 }
 
@@ -221,6 +237,13 @@ tn_member_set tn__replica_slow_members(const struct tn__replica *replica, tn_mem
 tn_member_set tn__replica_slow_links(const struct tn__replica *replica, uint32_t member)
 {
     return find_delay_report(replica, member).slow_links;
+}
+
+tn_time tn__replica_latest_delay(const struct tn__replica *replica, uint32_t member)
+{
+    const struct tn__link_delay *link = &replica->delays.links[member];
+    tn_time last_ns = replica->round_trips.to[member].samples_ns[0];
+    return tn__larger(last_ns - tn__smaller(last_ns, link->least_ns), find_overdue(replica, link));
 }
 
 tn_member_set tn__replica_tested_links(const struct tn__replica *replica, uint32_t member)

@@ -35,6 +35,9 @@ tn_member_set tn__replica_slow_members(const struct tn__replica *replica, tn_mem
 /* The members to which `member` reports a link that is slow, or was so a moment ago. */
 tn_member_set tn__replica_slow_links(const struct tn__replica *replica, uint32_t member);
 
+/* The delay of the last ping to a connected member, or of the outstanding one so far. */
+tn_time tn__replica_latest_delay(const struct tn__replica *replica, uint32_t member);
+
 /* The members that a probe of `member` has reached since it got the present roster, and `member`
  * itself. */
 tn_member_set tn__replica_tested_links(const struct tn__replica *replica, uint32_t member);
