@@ -1,12 +1,13 @@
 /*
- * R4: how long the holder of a read lease may delay a commit. log.md: "A member that does not answer
- * therefore delays commits until its read lease is over. A renewal does not prolong that delay."
+ * R4: how long the holder of a read lease may delay a commit. log.md: "A member that does not
+ * answer therefore delays commits until its read lease is over. A renewal does not prolong that
+ * delay."
  *
  * The judge counts the votes that reach a leader. From the moment at which a majority has accepted
  * the next slot, the leader may wait for four round trips, or for three heartbeats if that is
- * longer. The round trip is the longest one that the leader had measured to a member when it granted
- * that member a read lease. Timers may be late, so only a step of the leader's log after that time
- * must commit the slot. All times are on the leader's clock.
+ * longer. The round trip is the longest one that the leader had measured to a member when it
+ * granted that member a read lease. Timers may be late, so only a step of the leader's log after
+ * that time must commit the slot. All times are on the leader's clock.
  */
 #include "base/numbers.h"
 #include "sim/judges/log_judge_internal.h"
