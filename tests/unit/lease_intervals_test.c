@@ -135,7 +135,7 @@ static void H5_distant_members_take_turns(void **state)
     assert_turns(new_sites(5, FAR, TN_OBSERVE_ONLINE));
 }
 
-/* The other members measure only short round trips, and must wait for the long link all the same. */
+/* The other members measure only short round trips, but must wait for the long link. */
 static void H5_members_take_turns_where_a_detour_is_shorter(void **state)
 {
     (void)state;
