@@ -82,8 +82,8 @@ uint32_t tn__etcd_error_code(enum tn__etcd_error error);
  * means that the request had no effect, and that another member may serve it. Static. */
 const char *tn__etcd_error_cause(enum tn__etcd_error error);
 
-/* The health condition that causes the error; TN_CONDITIONS_END: none does. The error's text is then
- * a part of that condition's message, and its cause is the condition's name. */
+/* The health condition that causes the error; TN_CONDITIONS_END: none does. The error's text is
+ * then a part of that condition's message, and its cause is the condition's name. */
 enum tn__condition tn__etcd_error_condition(enum tn__etcd_error error);
 
 /* Is it one of the refusals of a new write? */
