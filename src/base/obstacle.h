@@ -39,10 +39,11 @@ enum tn__obstacle_distance {
     X(OPENING, "opening", DELAY, BLOCKED)     /* CLOSED, just after its start or its addition */   \
     X(NOT_CONNECTED, "not_connected", OPERATOR, BLOCKED)                                           \
     X(DISK, "disk", OPERATOR, BLOCKED) /* full, failed or hanging; or a promise is lost (V4) */    \
-    X(ISOLATED, "isolated", OPERATOR, BLOCKED)   /* its long frames reach no majority (S4) */      \
-    X(LINK, "link", OPERATOR, BLOCKED)           /* its link to `other` is down or bad */          \
-    X(CLOSED, "closed", OPERATOR, BLOCKED)       /* the member does not have the group open */     \
-    X(DELETED, "deleted", OPERATOR, BLOCKED)     /* it has deleted the group, with its promise */  \
+    X(ISOLATED, "isolated", OPERATOR, BLOCKED) /* its long frames reach no majority (S4) */        \
+    X(SLOW, "slow", OPERATOR, BLOCKED)       /* its disk or links are slow, or flap (delays.h) */  \
+    X(LINK, "link", OPERATOR, BLOCKED)       /* its link to `other` is down, slow or bad */        \
+    X(CLOSED, "closed", OPERATOR, BLOCKED)   /* the member does not have the group open */         \
+    X(DELETED, "deleted", OPERATOR, BLOCKED) /* it has deleted the group, with its promise */      \
     X(SETTINGS, "settings", OPERATOR, BLOCKED)   /* G7 */                                          \
     X(NO_QUORUM, "no_quorum", OPERATOR, BLOCKED) /* it is one of the voters that are missing */    \
     X(THIRD_MEMBER, "third_member", OPERATOR, FAR)                                                 \

@@ -26,6 +26,7 @@ static uint32_t deaf_in_cluster;        /* these members get no frame of the clu
 static uint32_t starved;                /* these get only heartbeats of the cluster log */
 static uint32_t cut_off;                /* these get no probe, and no value of any log */
 static uint32_t cut_in_group;           /* these get no probe, and no value of group 0 */
+static uint32_t lossy;                  /* the link between these two loses long frames */
 static struct tn_log_message heartbeat; /* the last heartbeat of group 0 */
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
@@ -46,6 +47,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     missed |= frame->bytes_count == TN_PROBE_BYTES ? cut_off | cut_in_group : 0;
     missed |= is_of_group && first.entries_count != 0 ? cut_in_group : 0;
     missed |= is_of_log && first.entries_count != 0 ? cut_off : 0;
+    missed |= (lossy >> frame->from & 1U) != 0 && frame->bytes_count >= TN_PROBE_BYTES ? lossy : 0;
     if ((missed >> frame->to & 1U) != 0) {
         tn__world_drop_frame(story.world, frame);
     } else {
@@ -56,7 +58,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 /* Start `count` members. `founders` names the first members of group 0; "" means all. */
 static void begin_at_level(uint32_t level, uint32_t count, const char *founders)
 {
-    deaf = deaf_in_cluster = starved = cut_off = cut_in_group = 0;
+    deaf = deaf_in_cluster = starved = cut_off = cut_in_group = lossy = 0;
     story_begin_unjudged(&story, count, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story.world->processes[i].level = story.world->processes[i].level_known = level;
@@ -622,6 +624,62 @@ static void Z1_the_member_that_bridges_a_cut_is_not_removed(void **state)
     story_end(&story);
 }
 
+/* The link has passed its last test, and nothing long is sent over it. */
+static void Z1_a_change_tests_the_link_that_it_will_rely_on(void **state)
+{
+    (void)state;
+    begin(3, "");
+    lossy = 3;
+    struct tn__members_order order = {.kind = TN_ORDER_REMOVE,
+                                      .member = story.world->processes[2].id};
+    assert_int_equal(tn__world_obey(story.world, 2, &order), TN_ERROR_BUSY);
+    story_pass(&story, 8 * TN_SECOND);
+    assert_int_equal(tn__world_roster(story.world, 0)->voters, 7);
+    assert_int_equal(obstacle_at(2), TN_OBSTACLE_LINK);
+    lossy = 0;
+    story_pass(&story, 30 * TN_SECOND);
+    assert_int_equal(tn__roster_members(tn__world_roster(story.world, 0)), 3);
+    story_end(&story);
+}
+
+static bool parts_the_third(void *context, uint32_t member, uint32_t other)
+{
+    (void)context;
+    return member == 2 || other == 2;
+}
+
+/* After how long b may stop, as a sees it. */
+static tn_time await_may_stop(void)
+{
+    tn_time began = story.world->now;
+    while (!tn__world_may_stop(story.world, 0, 1) && story.world->now < began + STORY_PATIENCE_NS) {
+        story_pass(&story, STORY_STEP_NS);
+    }
+    return story.world->now - began;
+}
+
+static void Z5_a_member_that_has_flapped_counts_later_than_one_that_has_restarted(void **state)
+{
+    (void)state;
+    begin(3, "");
+    const struct tn_lease_table_options *table = &story.world->options.lease.tables[0];
+    story.world->hooks.are_parted = parts_the_third;
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_true(tn__world_end_connection(story.world, i, 2));
+        assert_true(tn__world_end_connection(story.world, 2, i));
+    }
+    story_pass(&story, 3 * table->proposer_ns);
+    story.world->hooks.are_parted = NULL;
+    assert_in_range(await_may_stop(), 9 * table->proposer_ns, 11 * table->proposer_ns);
+
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 3 * table->proposer_ns);
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_pass(&story, STORY_STEP_NS);
+    assert_in_range(await_may_stop(), 1, table->restart_wait_ns + TN_SECOND);
+    story_end(&story);
+}
+
 static bool parts_d_and_e(void *context, uint32_t member, uint32_t other)
 {
     (void)context;
@@ -906,6 +964,8 @@ int main(void)
         cmocka_unit_test(Z4_a_log_is_lost_without_the_voters_of_its_next_slot),
         cmocka_unit_test(G2_a_group_that_was_lost_follows_the_members_that_came_meanwhile),
         cmocka_unit_test(Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost),
+        cmocka_unit_test(Z1_a_change_tests_the_link_that_it_will_rely_on),
+        cmocka_unit_test(Z5_a_member_that_has_flapped_counts_later_than_one_that_has_restarted),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
         cmocka_unit_test(Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported),

@@ -17,8 +17,10 @@
 
 #include "base/conditions.h"
 #include "base/crc32c.h"
+#include "lease/quorum.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/planner_dry_run.h"
+#include "replica/members/seen.h"
 
 #define GROUP 7U
 #define COUNT(rows) (sizeof(rows) / sizeof((rows)[0]))
@@ -63,6 +65,9 @@ static const char *const member_words[] = {
     "unnamed",            /* the log's configuration lacks it */
     "differs",            /* it votes in the log and not in the placement, or the other way round */
     "cut",                /* the link between the two members with this word is down */
+    "slow",               /* its disk or its links are, or were so lately */
+    "poor",               /* the link between the two members with this word is slow, or flaps */
+    "untested",           /* that link has not been tested for the newest roster */
     "starting",           /* it was admitted or started a moment ago */
     "announced",          /* an operator has added it before its start */
     "low_space",          /* it reports a nearly full disk */
@@ -169,6 +174,32 @@ static void read_reports(const char *text)
     }
 }
 
+/* The real view decides which slow members count, and when the test of a link is overdue. */
+static void read_delays(const char *text)
+{
+    struct tn__seen *seen = &scene.seen;
+    struct tn__seen real = {.roster = &scene.roster,
+                            .view = seen->view,
+                            .level = TN_FEATURE_GROUP_REPORTS - 1,
+                            .own = 1,
+                            .is_recent = marked(text, "starting") != 0};
+    tn_member_set poor = marked(text, "poor");
+    tn_member_set untested = marked(text, "untested");
+    for (tn_member_set left = listed(text) & seen->view.connected; left != 0; left &= left - 1) {
+        tn_member_set member = tn__first_member(left);
+        const struct tn__member_report report = {
+            .is_slow = (marked(text, "slow") & member) != 0,
+            .slow_links = member == tn__first_member(poor) ? poor : 0,
+            .untested_links = member == tn__first_member(untested) ? untested : 0};
+        tn__seen_add_member(&real, (uint32_t)__builtin_ctz(left), &report);
+    }
+    tn__seen_add_cluster(&real, TN_CLUSTER_GROUP, &(struct tn__own_log){.state = TN_GROUP_SOUND});
+    seen->cluster.soundness.slow = real.cluster.soundness.slow;
+    seen->cluster.slow_but_needed = real.cluster.slow_but_needed;
+    memcpy(seen->poor_links, real.poor_links, sizeof(real.poor_links));
+    memcpy(seen->untested_links, real.untested_links, sizeof(real.untested_links));
+}
+
 /* This node is the actor of each step. */
 static struct tn__seen *see(const struct row *row)
 {
@@ -214,6 +245,7 @@ static struct tn__seen *see(const struct row *row)
     scene.seen.groups = scene.groups;
     scene.seen.scratch = scene.groups + 2;
     read_reports(text);
+    read_delays(text);
     if (row->group != NULL) {
         read_group(row->group);
     }
@@ -332,6 +364,31 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a(leaving,absent) b c(witness) d(witness) A(ready)", NULL, "cluster", "give A"},
         {"a(leaving,absent) b c(witness) d(witness) A(learner,lagging)", NULL, "a",
          "wait catching_up A"},
+    };
+    check_rows(rows, COUNT(rows), tell_step);
+}
+
+static void Z1_no_step_makes_the_quorum_depend_on_a_slow_member_or_link(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b(leaving) c(slow)", NULL, "cluster", "wait slow c"},
+        {"a b c d(ready,slow)", NULL, "cluster", "wait slow d"},
+        {"a b c(slow) d(ready)", NULL, "cluster", "wait slow c"},
+        {"a b c(leaving,slow) d(ready)", NULL, "cluster", "take c"},
+        {"a b c d(leaving) e(slow)", NULL, "cluster", "take d"},
+        /* The quorum depends on slow members already. */
+        {"a(slow) b(slow) c(leaving,slow) d(ready,slow)", NULL, "cluster", "give d"},
+        {"a b(leaving,absent) c(slow)", NULL, "cluster", "take b"},
+        {"a b(leaving,slow) c(ready)", NULL, "cluster", "give c"},
+        {"a b(leaving) c(slow) d(slow) e(absent)", NULL, "cluster", "wait not_connected e"},
+        /* Links */
+        {"a(poor) b(poor) c(leaving)", NULL, "cluster", "wait link a b"},
+        {"a(poor) b c(leaving,poor)", NULL, "cluster", "take c"},
+        {"a(poor) b(poor) c(leaving,absent)", NULL, "cluster", "take c"},
+        {"a(untested) b(untested) c(leaving,starting)", NULL, "cluster", "wait unconfirmed a"},
+        {"a(untested) b(untested) c(leaving)", NULL, "cluster", "wait link a b"},
+        {"a(untested) b(untested) c d(leaving,starting)", NULL, "cluster", "take d"},
     };
     check_rows(rows, COUNT(rows), tell_step);
 }
@@ -550,6 +607,10 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b c(isolated)", NULL, "remove b", "NO_QUORUM isolated c"},
         {"a b c(restarting,unconfirmed)", NULL, "remove b", "leaving: b"},
         {"a b c(disk)", NULL, "remove c", "leaving: c"},
+        {"a b c(slow)", NULL, "remove b", "NO_QUORUM slow c"},
+        {"a b c(slow)", NULL, "remove c", "leaving: c"},
+        {"a(slow) b(slow) c(slow)", NULL, "remove c", "leaving: c"},
+        {"a(poor) b(poor) c", NULL, "remove c", "NO_QUORUM link a b"},
         {"a b c(leaving,absent)", NULL, "remove b", "leaving: b c"},
         {"a b c(leaving)", NULL, "remove c", "wait under_way"},
         {"a b(absent) c(absent) d(learner)", NULL, "remove d", "NO_QUORUM no_quorum b"},
@@ -785,6 +846,11 @@ static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
         {"a(reading) b c", NULL, "", "yes:"},
         {"a b c(absent)", NULL, "", "yes: c"},
         {"a b c(restarting)", NULL, "", "yes: c"},
+        {"a b c(slow)", NULL, "", "yes: c"},
+        {"a(slow) b(slow) c(slow)", NULL, "", "yes: a b c"},
+        {"a b c(slow) d(slow) e(absent)", NULL, "", "yes:"},
+        {"a(poor) b(poor) c", NULL, "", "yes: a b"},
+        {"a(untested) b(untested) c(starting)", NULL, "", "yes: a b c"},
         {"a b c(leaving)", NULL, "", "yes: c"},
         {"a b(absent) c(leaving)", NULL, "",
          "yes:"}, /* the step may have been proposed before b failed */
@@ -822,10 +888,12 @@ static void Z6_may_stop_says_why_it_is_no(void **state)
         {"a b c(absent)", NULL, "a", "c is not connected"},
         {"a b c(disk)", NULL, "a", "the disk of c is full, hangs or has lost data"},
         {"a b c(restarting)", NULL, "a", "c started a moment ago, and does not vote yet"},
+        {"a b c(slow)", NULL, "a", "the disk or the network of c has lately been slow"},
+        {"a b(slow) c(slow)", NULL, "c", "the disk or the network of b has lately been slow"},
         {"a b c(low_space)", NULL, "a", "c has a nearly full disk"},
         {"a b c(unmoved)", NULL, "a", "leases from before the last change may still run"},
         {"a b(cut) c(cut)", NULL, "a",
-         "the cluster needs the link between b and c, which is down or loses long packets"},
+         "the cluster needs the link between b and c, which is down, slow or loses long packets"},
         {"a b", NULL, "a", "the cluster has too few voters to go on without a"},
         {"a b c", "a b", "b", "group 7 has too few voters to go on without b"},
         {"a b c(leaving)", NULL, "a", "the change of c comes first"},
@@ -1085,6 +1153,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(Z1_no_step_of_the_cluster_takes_a_quorum_away),
+        cmocka_unit_test(Z1_no_step_makes_the_quorum_depend_on_a_slow_member_or_link),
         cmocka_unit_test(Z2_a_replacement_keeps_the_copies),
         cmocka_unit_test(a_change_ends_when_the_voters_have_stored_it),
         cmocka_unit_test(Z4_a_lost_group_holds_up_nothing_outside_itself),

@@ -13,7 +13,8 @@ struct wording {
     const char *remedy;
 };
 
-#define NEEDS_LINK "& needs the link between @ and %, which is down or loses long packets"
+#define IS_SLOW "the disk or the network of @ has lately been slow"
+#define NEEDS_LINK "& needs the link between @ and %, which is down, slow or loses long packets"
 
 static struct wording of_delay(enum tn__obstacle_kind kind)
 {
@@ -86,6 +87,9 @@ static struct wording in_group(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_ISOLATED:
         return (struct wording){"@ can't exchange long packets with a majority",
                                 "Check the MTUs, or remove it: tenure groups remove # @"};
+    case TN_OBSTACLE_SLOW:
+        return (struct wording){IS_SLOW,
+                                "Repair that and wait, or remove it: tenure groups remove # @"};
     case TN_OBSTACLE_LINK:
         return (struct wording){NEEDS_LINK, "Check the firewalls and the MTU at both ends, or take "
                                             "the change back: tenure groups cancel #"};
@@ -139,6 +143,9 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
         return (struct wording){
             "@ can't exchange long packets with a majority",
             "Check MTU and firewalls at both ends, or remove it: tenure members remove @"};
+    case TN_OBSTACLE_SLOW:
+        return (struct wording){
+            IS_SLOW, "Repair that and wait ten lease times, or remove it: tenure members remove @"};
     case TN_OBSTACLE_LINK:
         return (struct wording){NEEDS_LINK, "Check the firewalls and the MTU at both ends"};
     case TN_OBSTACLE_CLOSED:
@@ -320,7 +327,8 @@ void tn__obstacle_add_remedy(struct tn__text *text, struct tn__obstacle obstacle
     int32_t place = find_blamed(obstacle, roster);
     tn_member_set blamed = place >= 0 ? 1U << place : 0;
     bool removes = obstacle.kind == TN_OBSTACLE_NOT_CONNECTED ||
-                   obstacle.kind == TN_OBSTACLE_DISK || obstacle.kind == TN_OBSTACLE_ISOLATED;
+                   obstacle.kind == TN_OBSTACLE_DISK || obstacle.kind == TN_OBSTACLE_ISOLATED ||
+                   obstacle.kind == TN_OBSTACLE_SLOW;
     if (namesake_of(obstacle, roster) == NAME_FORMER && strchr(remedy, '@') != NULL) {
         remedy = "It is leaving already, as a new member has its name. If the wait lasts, bring "
                  "the former one back with its data";

@@ -32,12 +32,14 @@
 
 /* ---- What a node sees ------------------------------------------------------------------------ */
 
-/* Why members can't vote in a log. A member is *sound* there if it is in none of the first four. */
+/* Why members can't vote in a log. A member is *sound* there if it is in none of the first five. */
 struct tn__soundness {
     tn_member_set absent;  /* not connected to this node */
     tn_member_set faulty;  /* it is connected, but can't store values */
     tn_member_set damaged; /* the other voters repair its log */
     tn_member_set closed;
+    tn_member_set
+        slow; /* or has lately been (delays.h). It still counts where a group would be lost */
     tn_member_set behind;   /* it waits for a checkpoint */
     tn_member_set deleted;  /* it has deleted the group, and so is `faulty` there for good */
     tn_member_set isolated; /* it is `faulty` because of its links, not its disk (give_way.h) */
@@ -78,9 +80,10 @@ struct tn__seen_group {
     struct tn__placement placement; /* resolved. The cluster's has the key TN_NO_GROUP */
     struct tn__soundness soundness;
     struct tn__seen_log log;
-    tn_member_set only_copy; /* X6: members that may have the only complete copy */
-    tn_member_set unheard;   /* witnesses that have not sent their positions yet */
-    tn_member_set stuck;     /* in a dry run: leaving members that can't leave */
+    tn_member_set only_copy;       /* X6: members that may have the only complete copy */
+    tn_member_set unheard;         /* witnesses that have not sent their positions yet */
+    tn_member_set slow_but_needed; /* slow voters that count as sound, as the quorum needs them */
+    tn_member_set stuck;           /* in a dry run: leaving members that can't leave */
 };
 
 struct tn__seen {
@@ -104,12 +107,16 @@ struct tn__seen {
     tn_member_set restarting;  /* in their restart wait */
     tn_member_set unfit;       /* they have reported a serious trouble (conditions.h) */
     tn_member_set gone;        /* absent so long that others complete their removal */
-    /* They were admitted, or their last connection ended, some seconds ago. So they may be
+    /* They were admitted, or their connection began or ended, some seconds ago. So they may be
      * starting. After its own start, this node counts all members. */
     tn_member_set starting;
     tn_member_set loading; /* the same, within the time that opening a large store may take */
     /* By member index: the members that it reports as connected by a sound link, or 0. */
     tn_member_set reached[TN_MEMBERS_MAX];
+    /* By member index, and the same at both ends: its links that are slow or have flapped, or whose
+     * test is overdue; and those whose test for this roster is still running. */
+    tn_member_set poor_links[TN_MEMBERS_MAX];
+    tn_member_set untested_links[TN_MEMBERS_MAX];
     uint32_t troubles[TN_MEMBERS_MAX];             /* by member index (conditions.h) */
     struct tn__span group_reports[TN_MEMBERS_MAX]; /* the same (group_report.h); empty: none */
 
@@ -130,7 +137,8 @@ struct tn__seen {
 static inline tn_member_set tn__unsound(const struct tn__seen_group *group)
 {
     const struct tn__soundness *soundness = &group->soundness;
-    return soundness->absent | soundness->faulty | soundness->damaged | soundness->closed;
+    return soundness->absent | soundness->faulty | soundness->damaged | soundness->closed |
+           soundness->slow;
 }
 
 /* The obstacle names the first of `members`, if there is one. */

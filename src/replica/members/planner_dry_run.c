@@ -1,6 +1,8 @@
 /* See planner_dry_run.h. */
 #include "replica/members/planner_dry_run.h"
 
+#include <string.h>
+
 #include "base/feature_level.h"
 #include "replica/members/planner_internal.h"
 
@@ -61,6 +63,7 @@ struct tn__seen tn__plan_strict_view(const struct tn__seen *seen, const struct t
     leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
     leader.cluster.log.leads = true;
     leader.unconfirmed = leader.fragile = leader.restarting = leader.cluster.log.silent = 0;
+    memset(leader.untested_links, 0, sizeof(leader.untested_links));
     leader.groups_count = 0;
     leader.groups = seen->scratch;
     for (uint32_t i = 0; i < seen->groups_count; i++) {
@@ -118,6 +121,7 @@ static void begin_run(struct dry_run *run, const struct tn__seen *seen,
     copy->groups = seen->scratch;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX && !is_all_sound; i++) {
         copy->reached[i] = seen->reached[i];
+        copy->poor_links[i] = seen->poor_links[i];
     }
     copy_group(run, seen, is_all_sound, seen->cluster, &copy->cluster);
     if (group != NULL) {

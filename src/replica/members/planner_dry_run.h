@@ -11,7 +11,7 @@ struct tn__seen tn__plan_ideal_view(const struct tn__roster *roster, struct tn__
 
 /* G6: the view in which a strict order is accepted or refused. This node leads the cluster log,
  * which has decided `roster`. The view leaves out what only delays an accepted order: members that
- * have not confirmed, restart waits, repairs, placed groups, and closed groups. */
+ * have not confirmed, tests of links, restart waits, repairs, placed groups, and closed groups. */
 struct tn__seen tn__plan_strict_view(const struct tn__seen *seen, const struct tn__roster *roster);
 
 /* In the functions below, `proposal` is that of a requested change. `group` is the group of

@@ -103,16 +103,24 @@ struct tn__step tn__plan_check_proven(const struct tn__seen *seen,
 /* Does the log lack a quorum? */
 bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *group);
 
-/* The voters in `counted` that have sound links to a majority of `voters`, within `counted`. A
+/* Which links count. Each one demands more than the one before. */
+enum tn__link_demand {
+    LINKS_UP,     /* they are connected, and not known to lose long packets */
+    LINKS_QUICK,  /* they are no poor links */
+    LINKS_TESTED, /* for the newest roster */
+};
+
+/* The voters in `counted` that have such links to a majority of `voters`, within `counted`. A
  * member that has not reported its links is taken to reach all. */
 tn_member_set tn__plan_reaching_majority(const struct tn__seen *seen, tn_member_set voters,
-                                         tn_member_set counted);
+                                         tn_member_set counted, enum tn__link_demand demand);
 
-/* TN_OBSTACLE_LINK for a link between one of `members` and one of `others` that is missing in the
- * report of one of `reporters`. TN_OBSTACLE_NONE: there is none. */
+/* TN_OBSTACLE_LINK for a link between one of `members` and one of `others` that falls short of
+ * `demand`, as one of `reporters` knows. TN_OBSTACLE_NONE: there is none. */
 struct tn__obstacle tn__plan_missing_link(const struct tn__seen *seen,
                                           const struct tn__seen_group *group, tn_member_set members,
-                                          tn_member_set others, tn_member_set reporters);
+                                          tn_member_set others, tn_member_set reporters,
+                                          enum tn__link_demand demand);
 
 /* Z1: is `counted` a majority of both `voters` and `after`? A new voter counts only if all current
  * voters are in `counted`. */

@@ -40,6 +40,8 @@ void tn__seen_check_group(const struct tn__seen *seen, const struct tn__seen_gro
     tn_assert(is_placed(group) || placement->members == members || placement->members == 0);
     tn_assert(!is_placed(group) || group->log.is_open == group->log.leads);
     tn_assert((group->only_copy & seen->roster->witnesses) == 0);
+    tn_assert((group->slow_but_needed & tn__unsound(group)) == 0);
+    tn_assert(is_within(group->slow_but_needed | group->soundness.slow, seen->common.slow));
     assert_soundness(seen, &group->soundness);
     assert_log(&group->log);
 }

@@ -348,13 +348,13 @@ static bool has_order(const struct tn__placement *placement, const struct tn__me
 }
 
 /* Which of these names may have meant a predecessor, which is in the group, too? A remedy names the
- * removal of a successor only if that one is a witness, is away, or has a fault. */
+ * removal of a successor only if that one is a witness, is away, is slow, or has a fault. */
 static tn_member_set find_ambiguous(const struct tn__seen *seen, const struct tn__seen_group *group,
                                     tn_member_set removed)
 {
     tn_member_set ambiguous = 0;
     removed &= group->placement.members & ~group->placement.leaving & ~seen->roster->witnesses &
-               ~group->soundness.absent & ~group->soundness.faulty;
+               ~(group->soundness.absent | group->soundness.faulty | group->soundness.slow);
     for (; removed != 0; removed &= removed - 1) {
         tn_member_set others = tn__roster_namesakes(seen->roster, (uint32_t)__builtin_ctz(removed));
         ambiguous |= (others & group->placement.members) != 0 ? tn__first_member(removed) : 0;

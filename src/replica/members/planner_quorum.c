@@ -22,6 +22,9 @@ struct tn__step tn__plan_check_sound(const struct tn__seen *seen,
     if ((members & soundness->closed) != 0) {
         return waiting(seen, TN_OBSTACLE_CLOSED, key, members & soundness->closed);
     }
+    if ((members & soundness->slow) != 0) {
+        return waiting(seen, TN_OBSTACLE_SLOW, removes, members & soundness->slow);
+    }
     members &= soundness->damaged;
     return members != 0 ? waiting(seen, TN_OBSTACLE_REPAIRING, key, members) : done;
 }
@@ -135,35 +138,42 @@ bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *
     return tn__plan_quorum(seen, group).kind != TN_OBSTACLE_NONE;
 }
 
+/* The members to which this one has such a link. */
+static tn_member_set find_linked(const struct tn__seen *seen, tn_member_set member,
+                                 enum tn__link_demand demand)
+{
+    uint32_t place = (uint32_t)__builtin_ctz(member);
+    tn_member_set linked = seen->reached[place] != 0 ? seen->reached[place] : TN_ALL_MEMBERS;
+    linked &= demand != LINKS_UP ? ~seen->poor_links[place] : TN_ALL_MEMBERS;
+    return linked & (demand == LINKS_TESTED ? ~seen->untested_links[place] : TN_ALL_MEMBERS);
+}
+
 tn_member_set tn__plan_reaching_majority(const struct tn__seen *seen, tn_member_set voters,
-                                         tn_member_set counted)
+                                         tn_member_set counted, enum tn__link_demand demand)
 {
     tn_member_set reaching = 0;
     for (tn_member_set left = voters & counted; left != 0; left &= left - 1) {
-        tn_member_set reached = seen->reached[__builtin_ctz(left)];
-        if (is_majority(reached != 0 ? reached & counted : counted, voters)) {
+        if (is_majority(find_linked(seen, tn__first_member(left), demand) & counted, voters)) {
             reaching |= tn__first_member(left);
         }
     }
     return reaching;
 }
 
-static bool misses(const struct tn__seen *seen, tn_member_set reporter, tn_member_set member)
-{
-    tn_member_set reached = reporter != 0 ? seen->reached[__builtin_ctz(reporter)] : 0;
-    return reached != 0 && (reached & member) == 0;
-}
-
 struct tn__obstacle tn__plan_missing_link(const struct tn__seen *seen,
                                           const struct tn__seen_group *group, tn_member_set members,
-                                          tn_member_set others, tn_member_set reporters)
+                                          tn_member_set others, tn_member_set reporters,
+                                          enum tn__link_demand demand)
 {
     for (; members != 0; members &= members - 1) {
         tn_member_set member = tn__first_member(members);
         for (tn_member_set left = others & ~member; left != 0; left &= left - 1) {
             tn_member_set other = tn__first_member(left);
-            if (misses(seen, member & reporters, other) ||
-                misses(seen, other & reporters, member)) {
+            bool misses =
+                (member & reporters) != 0 && (find_linked(seen, member, demand) & other) == 0;
+            bool is_missed =
+                (other & reporters) != 0 && (find_linked(seen, other, demand) & member) == 0;
+            if (misses || is_missed) {
                 struct tn__obstacle why =
                     tn__obstacle_of(seen, TN_OBSTACLE_LINK, scope_of(group), member);
                 why.other = seen->roster->ids[__builtin_ctz(other)];
@@ -172,6 +182,30 @@ struct tn__obstacle tn__plan_missing_link(const struct tn__seen *seen,
         }
     }
     return done.why;
+}
+
+/* Z1: does one of the voters `after` reach a majority? Its links must be quick and tested, unless
+ * the present voters depend on a poor link already. */
+static struct tn__step check_links(const struct tn__seen *seen, const struct tn__seen_group *group,
+                                   tn_member_set after)
+{
+    tn_member_set ends = after & ~tn__unsound(group);
+    bool is_quick_now = tn__plan_reaching_majority(seen, group->placement.voters,
+                                                   ~tn__unsound(group), LINKS_QUICK) != 0;
+    enum tn__link_demand demand = is_quick_now ? LINKS_QUICK : LINKS_UP;
+    if (tn__plan_reaching_majority(seen, after, ends, demand) == 0) {
+        return (struct tn__step){.kind = TN_STEP_WAIT,
+                                 .why =
+                                     tn__plan_missing_link(seen, group, ends, ends, ends, demand)};
+    }
+    if (is_quick_now && tn__plan_reaching_majority(seen, after, ends, LINKS_TESTED) == 0) {
+        const struct tn__obstacle link =
+            tn__plan_missing_link(seen, group, ends, ends, ends, LINKS_TESTED);
+        return (struct tn__step){
+            .kind = TN_STEP_WAIT,
+            .why = {TN_OBSTACLE_UNCONFIRMED, group->placement.key, .member = link.member}};
+    }
+    return done;
 }
 
 bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after)
@@ -223,10 +257,5 @@ struct tn__step tn__plan_check_majorities(const struct tn__seen *seen,
         !is_majority(proven & ~seen->fragile, after)) {
         return tn__plan_check_proven(seen, group, voters & ~unsound);
     }
-    if (tn__plan_reaching_majority(seen, after, ~unsound) != 0) {
-        return done;
-    }
-    tn_member_set ends = after & ~unsound;
-    return (struct tn__step){.kind = TN_STEP_WAIT,
-                             .why = tn__plan_missing_link(seen, group, ends, ends, ends)};
+    return check_links(seen, group, after);
 }

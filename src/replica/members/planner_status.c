@@ -35,13 +35,14 @@ static struct tn__obstacle blame_link(const struct tn__seen *seen,
     tn_member_set reporters = ~seen->unconfirmed | seen->own;
     struct tn__obstacle link = done.why;
     if (why.kind == TN_OBSTACLE_NOT_CONNECTED) {
-        link = tn__plan_missing_link(seen, group, named, seen->own & running, reporters);
+        link =
+            tn__plan_missing_link(seen, group, named, seen->own & running, reporters, LINKS_QUICK);
     } else if (why.kind == TN_OBSTACLE_CATCHING_UP || why.kind == TN_OBSTACLE_REPAIRING ||
                why.kind == TN_OBSTACLE_UNCONFIRMED) {
-        link = tn__plan_missing_link(seen, group, named, leaders, reporters);
+        link = tn__plan_missing_link(seen, group, named, leaders, reporters, LINKS_QUICK);
     } else if (why.kind == TN_OBSTACLE_UNDER_WAY && !seen->is_recent) {
         link = tn__plan_missing_link(seen, group, running & ~seen->roster->followers, leaders,
-                                     reporters);
+                                     reporters, LINKS_QUICK);
     }
     return link.kind != TN_OBSTACLE_NONE ? link : why;
 }

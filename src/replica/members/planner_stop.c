@@ -48,11 +48,16 @@ static struct tn__obstacle explain_need(const struct tn__seen *seen,
     }
     bool has_majority = is_majority(others & fit, voters);
     if (has_majority && (leaders & fit) != 0) {
-        return tn__plan_missing_link(seen, group, leaders & fit, others & fit, TN_ALL_MEMBERS);
+        return tn__plan_missing_link(seen, group, leaders & fit, others & fit, TN_ALL_MEMBERS,
+                                     LINKS_QUICK);
     }
     tn_member_set lacking = (has_majority ? leaders : others) & ~fit;
     if ((lacking & tn__unsound(group)) != 0) {
         return tn__plan_check_sound(seen, group, lacking).why;
+    }
+    if ((lacking & group->slow_but_needed) != 0) {
+        return tn__obstacle_of(seen, TN_OBSTACLE_SLOW, scope_of(group),
+                               lacking & group->slow_but_needed);
     }
     return (lacking & seen->unfit) != 0
                ? explain_unfit(seen, lacking & seen->unfit)
@@ -86,10 +91,16 @@ static struct upcoming find_upcoming(const struct tn__seen *seen,
     return upcoming;
 }
 
+static tn_member_set find_fit(const struct tn__seen *seen, const struct tn__seen_group *group)
+{
+    return ~(seen->unfit | tn__unsound(group) | group->slow_but_needed);
+}
+
 /* Is one of the members `fit` able to lead, and connected to a majority of such voters? */
 static bool has_leader(const struct tn__seen *seen, tn_member_set voters, tn_member_set fit)
 {
-    return (tn__plan_reaching_majority(seen, voters, fit) & possible_leaders(seen->roster)) != 0;
+    return (tn__plan_reaching_majority(seen, voters, fit, LINKS_QUICK) &
+            possible_leaders(seen->roster)) != 0;
 }
 
 /* Record the voters without which the others can't go on, once the vote of `changed` has changed.
@@ -128,7 +139,7 @@ static void need_for_group(const struct tn__seen *seen, const struct tn__seen_gr
                            struct upcoming upcoming, struct tn__obstacle why[TN_MEMBERS_MAX])
 {
     const struct tn__placement *placement = &group->placement;
-    tn_member_set fit = ~(seen->unfit | tn__unsound(group));
+    tn_member_set fit = find_fit(seen, group);
     tn_member_set former = is_placed(group) ? placement->members : placement->leaving;
     for (tn_member_set left = group->only_copy; left != 0; left &= left - 1) {
         need(why, tn__first_member(left),
@@ -150,8 +161,7 @@ static void need_for_group(const struct tn__seen *seen, const struct tn__seen_gr
 static void need_for_leases(const struct tn__seen *seen, struct tn__obstacle why[TN_MEMBERS_MAX])
 {
     const struct tn__seen_group *cluster = &seen->cluster;
-    need_voters(seen, cluster, 0, seen->moved & ~(seen->unfit | tn__unsound(cluster)),
-                TN_ALL_MEMBERS, why);
+    need_voters(seen, cluster, 0, seen->moved & find_fit(seen, cluster), TN_ALL_MEMBERS, why);
     if (!is_majority(seen->moved, cluster->placement.voters)) {
         need(why, seen->roster->leaving,
              tn__obstacle_of(seen, TN_OBSTACLE_LEASE_WAIT, TN_NO_GROUP, 0));

@@ -11,6 +11,7 @@
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 #include "replica/members/seen.h"
+#include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_health.h"
 #include "replica/replica_give_way.h"
 
@@ -185,20 +186,18 @@ static bool see_groups(const struct tn__replica *replica, enum tn__seen_scope sc
 
 /* ---- The cluster ----------------------------------------------------------------------------- */
 
-static void read_own_report(const struct tn__replica *replica, bool sees_all, struct tn__seen *seen)
+static struct tn__member_report read_own_report(const struct tn__replica *replica, bool sees_all,
+                                                uint8_t head[TN_GROUP_REPORT_HEAD_BYTES])
 {
-    uint32_t self = tn__replica_self(replica);
-    uint8_t head[TN_GROUP_REPORT_HEAD_BYTES];
     size_t length = tn__group_report_begin(head, tn__replica_confirmed(replica),
                                            tn__replica_disk_flags(replica));
-    const struct tn__member_report report = {
-        .troubles = sees_all ? tn__replica_troubles(replica, self) : 0,
-        .reached = seen->view.connected & ~tn__replica_bad_links(replica),
+    return (struct tn__member_report){
+        .troubles = sees_all ? tn__replica_troubles(replica, tn__replica_self(replica)) : 0,
+        .reached = tn__replica_view(replica).connected & ~tn__replica_bad_links(replica),
         .groups = {head, length}};
-    tn__seen_add_member(seen, self, &report);
 }
 
-static void read_report(const struct tn__replica *replica, uint32_t place, struct tn__seen *seen)
+static struct tn__member_report read_report(const struct tn__replica *replica, uint32_t place)
 {
     const struct tn__health *health = &replica->health;
     tn_member_set member = tn__member_bit(place);
@@ -210,13 +209,15 @@ static void read_report(const struct tn__replica *replica, uint32_t place, struc
     if ((health->have_group_reports & member) != 0) {
         report.groups = tn__replica_group_report(replica, place);
     }
-    tn__seen_add_member(seen, place, &report);
+    return report;
 }
 
 /* Begin a view with the connections and the members' reports. */
 static void read_members(const struct tn__replica *replica, bool sees_all, struct tn__seen *seen)
 {
     const struct tn__roster *roster = &replica->members.roster;
+    tn_member_set slow = tn__replica_slow_members(replica, tn__roster_voters(roster));
+    uint8_t head[TN_GROUP_REPORT_HEAD_BYTES];
     *seen = (struct tn__seen){.roster = roster,
                               .view = tn__replica_view(replica),
                               .level = tn__replica_level(replica),
@@ -226,13 +227,18 @@ static void read_members(const struct tn__replica *replica, bool sees_all, struc
         tn_time seen_at = replica->members.seen_at[i];
         seen->starting |= replica->now < seen_at + START_NS ? member : 0;
         seen->loading |= replica->now < seen_at + LOAD_NS ? member : 0;
-        if (member == seen->own) {
-            read_own_report(replica, sees_all, seen);
-        } else if ((seen->view.connected & member) != 0) {
-            read_report(replica, i, seen);
-        } else if (replica->now >= seen_at + FAREWELL_NS) {
-            seen->gone |= member;
+        if ((seen->view.connected & member) == 0) {
+            seen->gone |= replica->now >= seen_at + FAREWELL_NS ? member : 0;
+            continue;
         }
+        struct tn__member_report report = member == seen->own
+                                              ? read_own_report(replica, sees_all, head)
+                                              : read_report(replica, i);
+        report.is_slow = (slow & member) != 0;
+        report.slow_links = tn__replica_slow_links(replica, i);
+        /* Members that never change test no links. */
+        report.untested_links = roster->version != 0 ? ~tn__replica_tested_links(replica, i) : 0;
+        tn__seen_add_member(seen, i, &report);
     }
 }
 

@@ -37,6 +37,9 @@ void tn__seen_add_member(struct tn__seen *seen, uint32_t place,
     uint32_t effects = report->troubles != 0 ? tn__troubles_effects(report->troubles) : 0;
     seen->troubles[place] = report->troubles;
     seen->reached[place] = report->reached;
+    seen->poor_links[place] = report->slow_links & ~member;
+    seen->untested_links[place] = report->untested_links & ~member;
+    seen->common.slow |= report->is_slow ? member : 0;
     seen->group_reports[place] = member != seen->own ? report->groups : (struct tn__span){0};
     seen->restarting |= (effects & TN_EFFECT_RESTARTING) != 0 ? member : 0;
     seen->common.isolated |= (effects & TN_EFFECT_ISOLATED) != 0 ? member : 0;
@@ -224,6 +227,29 @@ static uint32_t see_reports(const struct tn__seen *seen, uint32_t key, struct tn
     return newest;
 }
 
+/* Z1 keeps a majority of quick voters, if there is one. If not, the group depends on slow ones
+ * already, and it must still be possible to change its members. So the fewest that make a majority
+ * count, and all do if no voter is quick. */
+static void count_needed_slow(tn_member_set slow, struct tn__seen_group *group)
+{
+    const tn_member_set configurations[] = {group->log.voters, group->placement.voters};
+    tn_member_set working = ~tn__unsound(group);
+    if ((group->placement.voters & working & ~slow) == 0) {
+        return;
+    }
+    for (size_t i = 0; i < 2; i++) {
+        tn_member_set voters = configurations[i];
+        while ((voters & working & slow) != 0 &&
+               !tn__quorum_reached(voters & working & ~slow, voters)) {
+            tn_member_set left = voters & working & slow;
+            tn_member_set staying = left & ~group->placement.leaving;
+            group->slow_but_needed |= tn__first_member(staying != 0 ? staying : left);
+            slow &= ~group->slow_but_needed;
+        }
+    }
+    group->soundness.slow = slow;
+}
+
 static struct tn__seen_group see_members(const struct tn__seen *seen,
                                          const struct tn__placement *placement, uint32_t key,
                                          const struct tn__own_log *log, bool is_erased)
@@ -234,6 +260,7 @@ static struct tn__seen_group see_members(const struct tn__seen *seen,
                                            .able = TN_ALL_MEMBERS,
                                            .caught_up = placement->voters}};
     struct tn__soundness *soundness = &group.soundness;
+    soundness->slow = 0; /* what a slow member knows of the log is still true */
     /* The only member of a group needs no links to commit. */
     soundness->isolated &= tn__members_in(placement->members) > 1 ? TN_ALL_MEMBERS : 0;
     soundness->only_isolated = soundness->isolated & ~soundness->faulty;
@@ -247,6 +274,7 @@ static struct tn__seen_group see_members(const struct tn__seen *seen,
     if (log != NULL && log->is_in_use) {
         see_log(seen, log, reported, &group);
     }
+    count_needed_slow(seen->common.slow, &group);
     return group;
 }
 
@@ -262,6 +290,26 @@ struct tn__seen_group tn__seen_group(const struct tn__seen *seen,
 
 /* ---- The cluster ----------------------------------------------------------------------------- */
 
+/* A link is as bad as its worse direction. Its test is overdue if both ends have had the roster and
+ * their connections for some seconds. */
+static void join_link_reports(struct tn__seen *seen)
+{
+    tn_member_set connected = seen->view.connected;
+    tn_member_set settled = seen->is_recent ? 0 : connected & ~(seen->starting | seen->unconfirmed);
+    for (tn_member_set left = connected; left != 0; left &= left - 1) {
+        uint32_t place = (uint32_t)__builtin_ctz(left);
+        tn_member_set member = tn__first_member(left);
+        seen->poor_links[place] |=
+            (settled & member) != 0 ? seen->untested_links[place] & settled : 0;
+        tn_member_set ends = (seen->poor_links[place] | seen->untested_links[place]) & connected;
+        for (; ends != 0; ends &= ends - 1) {
+            uint32_t other = (uint32_t)__builtin_ctz(ends);
+            seen->poor_links[other] |= (seen->poor_links[place] >> other & 1U) << place;
+            seen->untested_links[other] |= (seen->untested_links[place] >> other & 1U) << place;
+        }
+    }
+}
+
 void tn__seen_add_cluster(struct tn__seen *seen, uint32_t key, const struct tn__own_log *log)
 {
     const struct tn__roster *roster = seen->roster;
@@ -271,6 +319,7 @@ void tn__seen_add_cluster(struct tn__seen *seen, uint32_t key, const struct tn__
     *cluster = see_members(seen, &all, key, log, false);
     seen->unconfirmed |= cluster->soundness.closed; /* a member opens that log by itself */
     cluster->soundness.closed = 0;
+    join_link_reports(seen);
     if (roster->witnesses != 0 && seen->closed_group != TN_NO_GROUP) { /* X6: copies are unknown */
         cluster->only_copy = roster->voters & ~roster->witnesses & seen->common.absent;
     }

@@ -4,6 +4,7 @@
  * own may lose its majority by that. Only the two predicates below limit the losses, including
  * disks that lose synced data. Each cites the page of the manual that justifies it. Sets of
  * members are bit masks by member id. */
+#include "base/feature_level.h"
 #include "sim/faults/faults_internal.h"
 
 #define STOP_NS (4 * TN_SECOND)
@@ -73,9 +74,9 @@ static bool has_sound_copy(const struct tn__faults *faults, uint32_t group, uint
     return has;
 }
 
-/* log.md, S4: "A bad link may go unnoticed without a sound majority that has the data. A change of
- * the members does not wait for the next test, so it may come to rely on a bad link. Then repair
- * the link." */
+/* log.md, S4: "A bad link may go unnoticed without a sound majority that has the data." A group
+ * with members of its own can lose that majority to a second fault. Any other log can only if a
+ * change has come to rely on the link, which members.md rules out "from feature level 5 on". */
 tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
 {
     const struct tn__world *world = faults->world;
@@ -87,6 +88,7 @@ tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
         bool survives = tn__truth_survives(truth, g, failed) &&
                         tn__truth_is_majority(~failed, group.voters) &&
                         has_sound_copy(faults, g, group.log_voters & ~failed);
+        survives = survives || (!group.is_placed && faults->shape->level >= TN_FEATURE_DELAYS);
         /* A leaving member may vote in an older configuration that is still in force (J10). */
         needed |= survives ? 0 : group.voters | group.log_voters | group.leaving;
     }

@@ -210,13 +210,18 @@ static void keep_a_voter_in_cluster(const struct notice *notice)
     }
 }
 
-/* Apply the remedy "Check the firewalls and the MTU" to one permanently bad link. Network
- * partitions need no repair, because they end with fault injection. */
-static void repair_a_link(struct tn__faults *faults)
+/* Apply the remedy "Check the firewalls and the MTU at both ends". Network partitions need no
+ * repair, because they end with fault injection. */
+static void repair_link(const struct notice *notice)
 {
-    tn_member_set lasting = faults->world->bad_links & faults->world->lasting;
-    if (faults->is_calm && lasting != 0) {
-        tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(lasting));
+    struct tn__faults *faults = notice->faults;
+    const uint32_t ends[] = {notice->machine,
+                             tn__truth_process_of(faults->op.truth, notice->obstacle.other)};
+    for (size_t i = 0; i < 2 && faults->is_calm; i++) {
+        if (ends[i] != TN_WORLD_NONE &&
+            ((faults->world->bad_links & faults->world->lasting) >> ends[i] & 1U) != 0) {
+            tn__faults_lasting_end(faults, ends[i]);
+        }
     }
 }
 
@@ -227,12 +232,13 @@ static void apply(const struct notice *notice)
     case TN_OBSTACLE_NOT_CONNECTED:
     case TN_OBSTACLE_DISK:
     case TN_OBSTACLE_ISOLATED:
+    case TN_OBSTACLE_SLOW:
         if (flip(faults) || !start_if_stopped(notice)) {
             remove_one(notice, notice->member);
         }
         break;
     case TN_OBSTACLE_LINK:
-        repair_a_link(faults);
+        repair_link(notice);
         break;
     case TN_OBSTACLE_CLOSED:
         if (notice->machine != TN_WORLD_NONE && tn__world_runs(faults->world, notice->machine)) {

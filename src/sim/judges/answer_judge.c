@@ -190,7 +190,8 @@ static void judge_may_stop(struct tn__answer_judge *judge, const struct tn__sigh
     const struct tn__members_truth *truth = judge->truth;
     tn_node_id id = (tn_node_id)sight->word;
     for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
-        uint32_t unsound = tn__truth_unsound(truth, sight->process, g);
+        uint32_t unsound =
+            tn__truth_unsound(truth, sight->process, g) | tn__truth_slow(truth, sight->process, g);
         if (tn__truth_survives(truth, g, unsound) &&
             !tn__truth_survives(truth, g, unsound | tn__truth_bit(id))) {
             BROKEN("Z5.may_stop", "member %u may stop, and log %u has no quorum without it", id, g);

@@ -9,7 +9,8 @@
  *   Z4.replaced  A lost member whose name a successor has taken loses its vote in the cluster,
  *                also if one of its groups has no quorum, unless a voter needs a repair there (W3).
  *   Z5.settled   A settled group has a quorum, and needs no former voter.
- *   Z5.may_stop  If MAY STOP is yes, each log that has a quorum keeps one without that member.
+ *   Z5.may_stop  If MAY STOP is yes, each log that has a quorum keeps one without that member,
+ *                and without the slow ones.
  *   Z6           The reason of a refusal or a time-out is true, or was so a moment ago.
  *
  * That each remedy works (Z4) is judged by the run: it must converge with no other help. */

@@ -6,6 +6,7 @@
 
 #include "base/numbers.h"
 #include "lease/quorum.h"
+#include "replica/peers/replica_delays.h"
 #include "replica/replica_give_way.h"
 #include "sim/judges/log_judge_internal.h"
 
@@ -13,6 +14,11 @@
 
 /* A node may report a write that takes longer than this as a disk problem. */
 #define SLOW_WRITE_NS (100 * TN_MILLISECOND)
+
+/* In lease times: a slow member must be remembered for so long, or for three times its delay if
+ * that is less; and it must be forgotten after so long. */
+#define REMEMBERED_LEASES 8U
+#define FORGOTTEN_LEASES 10U
 
 /* ---- What is decided ------------------------------------------------------------------------- */
 
@@ -217,6 +223,9 @@ uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32
             (find_troubles_of_log(truth->world, i, group) & troubles) != 0) {
             continue; /* the trouble may have begun since the last sample */
         }
+        if (truth->world->conditions.of[i].uplink_rate != 0) {
+            continue; /* its reports wait in that uplink, so they may be of any age */
+        }
         tn_node_id id = truth->world->processes[i].id;
         tn_time last = (troubles & TN_TRUTH_APART) != 0 ? own->apart_at[id - 1] : 0;
         for (uint32_t k = 0; k < TN_TRUTH_TROUBLES; k++) {
@@ -239,7 +248,47 @@ uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t obse
 uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group)
 {
-    return tn__truth_troubled(truth, observer, group, UINT32_MAX);
+    return tn__truth_troubled(truth, observer, group, UINT32_MAX) | tn__truth_may_seem_slow(truth);
+}
+
+uint32_t tn__truth_may_seem_slow(const struct tn__members_truth *truth)
+{
+    const struct tn__world *world = truth->world;
+    tn_time span = truth->notice_ns + FORGOTTEN_LEASES * world->options.lease.tables[0].proposer_ns;
+    uint32_t quick = 0;
+    for (uint32_t i = 0; i < world->nodes_count && has_lasted(truth, truth->healed_at, span); i++) {
+        const tn_time *troubled_at = truth->processes[i].troubled_at[0];
+        tn_time last = tn__larger(troubled_at[__builtin_ctz(TN_TRUTH_DISK)],
+                                  troubled_at[__builtin_ctz(TN_TRUTH_LINKS)]);
+        quick |= tn__world_runs(world, i) && world->now >= last + span
+                     ? tn__truth_bit(world->processes[i].id)
+                     : 0;
+    }
+    /* A member's delay includes that of its links to a majority. */
+    return tn__truth_is_majority(quick, tn__truth_ids(truth->roster, truth->roster->voters))
+               ? ~quick
+               : UINT32_MAX;
+}
+
+uint32_t tn__truth_slow(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
+{
+    const struct tn__world *world = truth->world;
+    const struct tn__true_group decided = tn__truth_group(truth, group);
+    uint32_t quick = ~tn__truth_doubtful(truth, observer, group);
+    uint32_t slow = 0;
+    if (tn__replica_level(world->processes[observer].replica) < TN_FEATURE_DELAYS ||
+        tn__world_stays_faulty(world, observer) || !tn__truth_is_majority(quick, decided.voters) ||
+        !tn__truth_is_majority(quick, decided.log_voters)) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        const struct tn__truth_process *other = &truth->processes[i];
+        if (has_lasted(truth, other->slow_since, truth->notice_ns) &&
+            world->now < other->slow_until) {
+            slow |= tn__truth_bit(world->processes[i].id);
+        }
+    }
+    return slow;
 }
 
 bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span)
@@ -307,6 +356,37 @@ static bool awaits_probes(const struct tn__members_truth *truth)
     return truth->mended_at != 0 && !has_lasted(truth, truth->mended_at, span);
 }
 
+/* How long the process has kept the others waiting, by a lasting fault: with the write in flight,
+ * or with an outage of its links that is long enough to end the connections. */
+static tn_time find_delay(const struct tn__members_truth *truth, uint32_t index)
+{
+    const struct tn__world *world = truth->world;
+    const struct tn__truth_process *own = &truth->processes[index];
+    const struct tn__flapping *links = &world->conditions.of[index].links;
+    if (tn__conditions_slow_disk(&world->conditions, index) && own->stalled_since != 0 &&
+        world->processes[index].writer.job == TN_LOG_JOB_WRITE) {
+        return world->now - own->stalled_since;
+    }
+    bool is_cut = tn__flapping_down_for(links, world->now) != 0 &&
+                  tn__members_in(find_reached(world, index)) == 1;
+    return is_cut && has_lasted(truth, truth->moved_at, links->down_ns + links->up_ns)
+               ? links->down_ns
+               : 0;
+}
+
+static void sample_delay(struct tn__members_truth *truth, uint32_t index)
+{
+    struct tn__truth_process *own = &truth->processes[index];
+    tn_time lease_ns = tn__replica_shortest_lease(truth->world->processes[index].replica);
+    tn_time delay_ns = find_delay(truth, index);
+    tn_time now = truth->world->now;
+    if (delay_ns >= lease_ns) {
+        own->slow_until = tn__larger(own->slow_until,
+                                     now + tn__smaller(3 * delay_ns, REMEMBERED_LEASES * lease_ns));
+    }
+    record(&own->slow_since, now < own->slow_until, now);
+}
+
 static void sample_process(struct tn__members_truth *truth, uint32_t index)
 {
     const struct tn__world *world = truth->world;
@@ -351,6 +431,7 @@ static void sample(struct tn__members_truth *truth)
         sample_connections(truth, i);
         if (tn__world_runs(truth->world, i)) {
             sample_process(truth, i);
+            sample_delay(truth, i);
         }
     }
 }
@@ -363,7 +444,7 @@ static void see_move(struct tn__members_truth *truth, const struct tn__sight *si
     struct tn__truth_process *own = &truth->processes[sight->process];
     tn_node_id id = truth->world->processes[sight->process].id;
     truth->moved_at = own->runs_since = sight->real;
-    own->stalled_since = own->level_since = 0;
+    own->stalled_since = own->level_since = own->slow_since = own->slow_until = 0;
     memset(own->apart_since, 0, sizeof(own->apart_since));
     memset(own->damaged_since, 0, sizeof(own->damaged_since));
     for (uint32_t i = 0; i < truth->world->nodes_count && sight->kind == TN_SIGHT_STARTED; i++) {

@@ -10,7 +10,7 @@
  *              TN_TRUTH_APART_NS. Or the network is healed, and the member's disk or log has been
  *              out of order for `notice_ns`, which is time enough to detect and report that.
  *   doubtful   The observer may think so. The member has had any trouble within `notice_ns`, or
- *              the network is not healed yet.
+ *              the network is not healed yet. Or it may still be remembered as slow.
  *
  * Sets of members are bit masks by member id here, not by member index: bit 0 stands for member id
  * 1. */
@@ -45,6 +45,8 @@ struct tn__truth_process {
     tn_time stalled_since;                 /* one write of its log is pending */
     tn_time level_since;                   /* its node file lacks a level that it has learned */
     tn_time full_since;                    /* its disk has no free space */
+    tn_time slow_since; /* it has been slow, or has had to be remembered as that */
+    tn_time slow_until; /* the end of that, unless another write is slow */
     tn_time damaged_since[TN_WORLD_GROUPS_MAX];
     tn_time troubled_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_TROUBLES]; /* when each was last seen */
     tn_time runs_since;                   /* its start, or the end of its pause */
@@ -116,6 +118,14 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
                            uint32_t group);
 uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group);
+
+/* The members that the observer must count as slow in this log, as their disks or links keep
+ * failing for a lease time. 0 unless the other voters are a majority, and beyond doubt. */
+uint32_t tn__truth_slow(const struct tn__members_truth *truth, uint32_t observer, uint32_t group);
+
+/* The members that an observer may count as slow. members.md: such a member "counts again only when
+ * it has been well for a while". */
+uint32_t tn__truth_may_seem_slow(const struct tn__members_truth *truth);
 
 /* The unsound members that the observer must miss in the quorum of `group`. A group does not need
  * the observer's links, so a member is there while another one reports that it reaches it. The last

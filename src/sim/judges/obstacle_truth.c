@@ -38,13 +38,14 @@ static bool has_had(const struct claim *claim, uint32_t troubles)
 }
 
 /* A link has two ends, and the fault may be at either one. */
-static bool has_had_a_bad_link(const struct claim *claim, tn_node_id member)
+static bool has_had_a_bad_link(const struct claim *claim, struct tn__obstacle obstacle)
 {
     const struct tn__members_truth *truth = claim->truth;
-    uint32_t process = tn__truth_process_of(truth, member);
-    return has_had(claim, TN_TRUTH_APART) || process == TN_WORLD_NONE ||
+    uint32_t ends = claim->member | tn__truth_bit(obstacle.other);
+    uint32_t process = tn__truth_process_of(truth, obstacle.member);
+    return process == TN_WORLD_NONE || (tn__truth_may_seem_slow(truth) & ends) != 0 ||
            (tn__truth_troubled(truth, process, claim->log, TN_TRUTH_APART | TN_TRUTH_LINKS) &
-            claim->group.members) != 0;
+            ends) != 0;
 }
 
 static bool lacks_quorum(const struct claim *claim)
@@ -134,8 +135,10 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return has_had(claim, TN_TRUTH_LINKS) ||
                tn__truth_may_seem_lost(truth, claim->log, find_troubled(claim, TN_TRUTH_LINKS),
                                        UINT32_MAX);
+    case TN_OBSTACLE_SLOW:
+        return (tn__truth_may_seem_slow(truth) & claim->member) != 0;
     case TN_OBSTACLE_LINK:
-        return has_had_a_bad_link(claim, obstacle.member);
+        return has_had_a_bad_link(claim, obstacle);
     case TN_OBSTACLE_OPENING:
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);

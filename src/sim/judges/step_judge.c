@@ -24,6 +24,7 @@ static void judge_quorum(struct tn__step_judge *judge, const struct tn__sight *s
 {
     uint32_t unsound = tn__truth_unsound(judge->truth, sight->process, group);
     uint32_t counted = (before & unsound) == 0 ? after : before & ~unsound;
+    uint32_t slow = tn__truth_slow(judge->truth, sight->process, group);
     if ((after & ~before & unsound) != 0) {
         BROKEN("Z1.sound", "member %d is to get a vote, and is unsound in log %u",
                first_id(after & ~before), group);
@@ -31,6 +32,10 @@ static void judge_quorum(struct tn__step_judge *judge, const struct tn__sight *s
         BROKEN("Z1.quorum", "member %d is to %s its vote, while member %d is unsound in log %u",
                first_id(before ^ after), (after & ~before) != 0 ? "get" : "lose",
                first_id(before & unsound), group);
+    } else if ((after & ~before & slow) != 0 || !tn__truth_is_majority(~(unsound | slow), after)) {
+        BROKEN("Z1.quick", "member %d is to %s its vote, and log %u will need the slow member %d",
+               first_id(before ^ after), (after & ~before) != 0 ? "get" : "lose", group,
+               first_id(after & slow));
     }
 }
 

@@ -6,6 +6,7 @@
  *   Z1.quorum   The voters change only if the sound ones are a majority before the step and,
  *               without the leaver, after it. A newcomer counts only if all voters are sound. A
  *               step of the cluster must pass this in each log on all members that has a quorum.
+ *   Z1.quick    If the quick voters are a majority, they stay one, and no slow member gets a vote.
  *   Z2.vote     A sound full member keeps its vote in a group until the added members vote.
  *   Z2.log      A former voter keeps its log of the group until then. */
 #ifndef TN_SIM_STEP_JUDGE_H
