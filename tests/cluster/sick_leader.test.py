@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Two servers and a witness on separate hosts. The leader's link loses long packets, and then the
-next leader's disk hangs. Each time it gives way, and the other server writes (S4)."""
+"""Two servers and a witness on separate hosts. The leader's link loses long packets, while a client
+takes locks with long names. The next leader's uplink is slow, and the third one's disk hangs. Each
+time the leader gives way, and the other server writes (S4)."""
 # needs: bin/tenured bin/tenure tests/slow_disk.so
 import base64
 import json
@@ -34,8 +35,10 @@ def start(host):
                 *(["--witness"] if host.name == "n3" else [])], log="log", env=environment)
 
 
-def put(host):
-    value = base64.b64encode(bytes(3000)).decode()
+def put(host, size=3000):
+    name = os.urandom(512).hex()  # too long for one packet of the bad link
+    ask(f"http://{host.address}:2379/v1/acquire", {"name": name})
+    value = base64.b64encode(bytes(size)).decode()
     return ask(f"http://{host.address}:2379/v3/kv/put", {"key": "aw==", "value": value})[0] == 200
 
 
@@ -49,16 +52,23 @@ def log(host):
     return host.path("log").read_text()
 
 
-def check_gives_way(suite, name, sick, other, reason, seen):
+def shape_uplink(host, verb, queue=""):
+    status, _, error = host.run(["tc", "qdisc", verb, "dev", "eth0", "root", *queue.split()])
+    if status != 0:
+        raise RuntimeError(f"tc: {error}")
+
+
+def check_gives_way(suite, name, sick, other, reason, seen, size=3000):
     def status():
         return other.run([TENURE, "status", "--endpoints", f"{other.address}:2379"])[1]
 
     suite.check(f"{name}_and_the_other_server_leads_and_writes",
-                wait_for(lambda: put(other) and leader(other) == other.name), log(sick))
+                wait_for(lambda: put(other, size) and leader(other) == other.name), log(sick))
     message = f"transfers the leadership to {other.name}, because {reason}"
     suite.check(f"{name}_and_the_leader_logs_why", message in log(sick), log(sick))
-    suite.check(f"{name}_and_the_status_names_the_member",
-                wait_for(lambda: f"{sick.name} {seen}" in status()), status())
+    if seen:
+        suite.check(f"{name}_and_the_status_names_the_member",
+                    wait_for(lambda: f"{sick.name} {seen}" in status()), status())
 
 
 def main():
@@ -72,15 +82,22 @@ def main():
         raise RuntimeError("\n".join(map(log, members)))
     first, second = members[:2] if leader(members[0]) == "n1" else members[1::-1]
 
-    hosts.ip_batch([f"link set {first.port} mtu 1280"])
+    hosts.ip_batch([f"link set {first.port} mtu 1000"])
     check_gives_way(suite, "long_packets_are_lost", first, second, "the writes of another member",
                     "can't exchange long packets")
     hosts.ip_batch([f"link set {first.port} mtu 1500"])
     suite.check("the_member_is_a_candidate_again_when_its_link_works",
                 wait_for(lambda: "can be the leader again" in log(first)), log(first))
 
-    second.write(HANGS, "")
-    check_gives_way(suite, "the_disk_hangs", second, first, "its own disk hangs",
+    shape_uplink(second, "add", "tbf rate 1mbit burst 5k latency 100ms")
+    check_gives_way(suite, "the_uplink_is_slow", second, first, "its links are much slower", None,
+                    size=1000000)
+    shape_uplink(second, "del")
+    suite.check("the_member_is_a_candidate_again_when_its_uplink_is_quick",
+                wait_for(lambda: "can be the leader again" in log(second)), log(second))
+
+    first.write(HANGS, "")
+    check_gives_way(suite, "the_disk_hangs", first, second, "its own disk hangs",
                     "has a disk that fails or hangs")
     cluster.stop_all()
     sys.exit(suite.finish())
