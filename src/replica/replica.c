@@ -427,6 +427,7 @@ void tn__replica_connected(struct tn__replica *replica, uint32_t member, uint64_
     tn__frames_connected(&replica->frames, member, TN_CHANNEL_CONTROL);
     replica->frames.awaits_bulk |= replica->groups_count > 0 ? 1U << member : 0;
     if (member < TN_MEMBERS_MAX) {
+        replica->members.seen_at[member] = replica->now;
         tn__link_delay_connected(&replica->delays.links[member], restart_word, replica->now,
                                  tn__replica_shortest_lease(replica));
     }

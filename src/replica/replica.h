@@ -314,7 +314,7 @@ struct tn__replica_members {
     tn_time proposed_until; /* no other change is proposed before */
     tn_time kept_up_since;  /* this learner has what the voters have; 0: it lacks some */
     tn_time level_until;    /* U5: the wait for others to store the decided level ends */
-    tn_time seen_at[TN_MEMBERS_MAX]; /* when its connection ended, or the start of this node */
+    tn_time seen_at[TN_MEMBERS_MAX]; /* when it came, connected or left; or this node's start */
 };
 
 struct tn__replica {
