@@ -130,7 +130,7 @@ uint32_t tn__troubles_with(uint32_t effects)
 
 /* ---- The conditions that hold ---------------------------------------------------------------- */
 
-void tn__conditions_note(struct tn__facts *conditions, enum tn__condition condition,
+void tn__conditions_note(struct tn__health_status *conditions, enum tn__condition condition,
                          const struct tn__figures *figures)
 {
     size_t room = sizeof(conditions->texts) - conditions->texts_length;
@@ -148,7 +148,7 @@ void tn__conditions_note(struct tn__facts *conditions, enum tn__condition condit
     conditions->texts_length += text.length + 1;
 }
 
-enum tn__verdict tn__conditions_verdict(const struct tn__facts *conditions)
+enum tn__verdict tn__conditions_verdict(const struct tn__health_status *conditions)
 {
     enum tn__verdict worst = TN_VERDICT_OK;
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {

@@ -92,8 +92,8 @@ struct tn__condition_row {
     const char *ended;       /* the log line at its end; NULL: none */
     const char *alert;       /* its rule in packaging/prometheus/tenure.rules.yml; NULL: none */
     uint32_t trouble;        /* TN_TROUBLE_x; 0: it is not reported */
-    /* The enum tn_level at which the node logs this condition when it begins. 0: it is not logged, or
-     * the detecting code logs more. */
+    /* The enum tn_level at which the node logs this condition when it begins. 0: it is not logged,
+     * or the detecting code logs more. */
     uint32_t level;
     /* The checks and alarms that stand for it. A request that excludes one of them ignores it. */
     uint32_t checks;
@@ -138,12 +138,11 @@ uint32_t tn__troubles_effects(uint32_t troubles);
 
 /* The troubles that have one of `effects`. */
 uint32_t tn__troubles_with(uint32_t effects);
-#define TN_TROUBLES_UNFIT tn__troubles_with(TN_EFFECT_ABSENT)
 
 /* ---- The conditions that hold ---------------------------------------------------------------- */
 
 /* Starts zeroed. It points into itself, so do not copy it. */
-struct tn__facts {
+struct tn__health_status {
     const char *reasons[TN_CONDITIONS_END];  /* message and remedy; NULL: it does not hold */
     const char *remedies[TN_CONDITIONS_END]; /* the end of that reason; NULL: it has no remedy */
     size_t texts_length;
@@ -151,10 +150,10 @@ struct tn__facts {
 };
 
 /* Record that a condition holds. `figures` may be NULL. */
-void tn__conditions_note(struct tn__facts *conditions, enum tn__condition condition,
+void tn__conditions_note(struct tn__health_status *conditions, enum tn__condition condition,
                          const struct tn__figures *figures);
 
 /* The member's overall health: the highest severity among the conditions that hold. */
-enum tn__verdict tn__conditions_verdict(const struct tn__facts *conditions);
+enum tn__verdict tn__conditions_verdict(const struct tn__health_status *conditions);
 
 #endif

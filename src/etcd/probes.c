@@ -16,7 +16,8 @@ const char *tn__probe_name(uint32_t probe)
     return NULL;
 }
 
-const char *tn__probe_fault(const struct tn__facts *conditions, uint32_t probes, uint32_t excluded)
+const char *tn__probe_fault(const struct tn__health_status *conditions, uint32_t probes,
+                            uint32_t excluded)
 {
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
         const char *reason = conditions->reasons[condition];
@@ -28,7 +29,7 @@ const char *tn__probe_fault(const struct tn__facts *conditions, uint32_t probes,
     return NULL;
 }
 
-void tn__probe_list(const struct tn__facts *conditions, uint32_t checks, uint32_t excluded,
+void tn__probe_list(const struct tn__health_status *conditions, uint32_t checks, uint32_t excluded,
                     struct tn__text *text)
 {
     /*

@@ -10,20 +10,17 @@
 
 #include "base/conditions.h"
 
-#define TN_FACT_CATCHING_UP TN_CONDITION_CATCHING_UP
-#define TN_FACT_NO_LEADER TN_CONDITION_NO_LEADER
-#define TN_FACT_NO_VOTER TN_CONDITION_NO_VOTER
-
 /* The name of a check or an alarm; NULL: `probe` is neither. */
 const char *tn__probe_name(uint32_t probe);
 
 /* The reason why one of `probes` fails, or NULL if all pass. `excluded` has the checks and alarms
  * that the client has asked to ignore. */
-const char *tn__probe_fault(const struct tn__facts *conditions, uint32_t probes, uint32_t excluded);
+const char *tn__probe_fault(const struct tn__health_status *conditions, uint32_t probes,
+                            uint32_t excluded);
 
 /* Append a line such as "[+]NAME ok" for each of `checks`, as Kubernetes' /readyz does. */
 #define TN_PROBE_LIST_BYTES_MAX 8192U
-void tn__probe_list(const struct tn__facts *conditions, uint32_t checks, uint32_t excluded,
+void tn__probe_list(const struct tn__health_status *conditions, uint32_t checks, uint32_t excluded,
                     struct tn__text *text);
 
 /*

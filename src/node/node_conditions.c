@@ -37,7 +37,7 @@ static struct member_names names_of(const struct tn_node *node, tn_member_set me
 }
 
 /* `cause` NULL: the condition does not hold. */
-static void note_cause(struct tn__facts *conditions, enum tn__condition condition,
+static void note_cause(struct tn__health_status *conditions, enum tn__condition condition,
                        const char *cause)
 {
     if (cause != NULL) {
@@ -47,7 +47,7 @@ static void note_cause(struct tn__facts *conditions, enum tn__condition conditio
 
 /* ---- This member's troubles ------------------------------------------------------------------ */
 
-static void note_stuck(const struct tn__replica *replica, struct tn__facts *conditions)
+static void note_stuck(const struct tn__replica *replica, struct tn__health_status *conditions)
 {
     const struct tn__replica_group *group = tn__replica_stuck_group(replica);
     char index[32];
@@ -98,7 +98,8 @@ static struct shortage find_shortage(const struct tn_node *node, uint32_t own)
 
 /* A full member with a full disk serves until its WAL has no room. A witness exists to store what
  * may come, so it fails at once. DISK_LOW also holds while the disk is full. */
-static void note_space(const struct tn_node *node, uint32_t own, struct tn__facts *conditions)
+static void note_space(const struct tn_node *node, uint32_t own,
+                       struct tn__health_status *conditions)
 {
     const struct tn__free_space *space = &node->replica->health.space;
     bool is_full = space->trouble == TN_TROUBLE_DISK_FULL;
@@ -123,7 +124,7 @@ static void note_space(const struct tn_node *node, uint32_t own, struct tn__fact
 }
 
 /* First note the troubles that have figures. Each other one gets the plain words of its row. */
-static void note_troubles(const struct tn_node *node, struct tn__facts *conditions)
+static void note_troubles(const struct tn_node *node, struct tn__health_status *conditions)
 {
     uint32_t own = tn__replica_troubles(node->replica, node->config.self);
     note_cause(conditions, TN_CONDITION_HALTED, tn__node_halt_fault(node));
@@ -147,7 +148,7 @@ static void note_troubles(const struct tn_node *node, struct tn__facts *conditio
 }
 
 const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t tables,
-                                      struct tn__facts *conditions)
+                                      struct tn__health_status *conditions)
 {
     struct tn__short_lease found;
     if (!tn__lease_find_too_short(node->lease, tables, &found)) {
@@ -175,7 +176,7 @@ const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t table
 
 void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_log *log)
 {
-    struct tn__facts conditions = {0};
+    struct tn__health_status conditions = {0};
     note_troubles(node, &conditions);
     (void)tn__node_note_short_lease(node, UINT32_MAX, &conditions);
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
@@ -202,7 +203,8 @@ static tn_member_set find_away(const struct tn_node *node)
            ~((tn_member_set)1 << node->config.self);
 }
 
-const char *tn__node_note_no_majority(const struct tn_node *node, struct tn__facts *conditions)
+const char *tn__node_note_no_majority(const struct tn_node *node,
+                                      struct tn__health_status *conditions)
 {
     if (!tn__replica_has_quorum(node->replica)) {
         tn_member_set missing = find_away(node) & tn__roster_voters(&node->config.roster);
@@ -213,7 +215,7 @@ const char *tn__node_note_no_majority(const struct tn_node *node, struct tn__fac
     return conditions->reasons[TN_CONDITION_NO_MAJORITY];
 }
 
-static void note_members(const struct tn_node *node, struct tn__facts *conditions)
+static void note_members(const struct tn_node *node, struct tn__health_status *conditions)
 {
     const struct tn__node_config *config = &node->config;
     tn_member_set away = find_away(node);
@@ -237,7 +239,7 @@ static void note_members(const struct tn_node *node, struct tn__facts *condition
 }
 
 /* X5. Without witnesses each majority has the state, and a missing member is warning enough. */
-static void note_copies(const struct tn_node *node, struct tn__facts *conditions)
+static void note_copies(const struct tn_node *node, struct tn__health_status *conditions)
 {
     if (node->config.roster.witnesses == 0) {
         return;
@@ -261,7 +263,8 @@ static void note_copies(const struct tn_node *node, struct tn__facts *conditions
     }
 }
 
-void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__facts *conditions)
+void tn__node_conditions(const struct tn_node *node, tn_time now,
+                         struct tn__health_status *conditions)
 {
     struct tn_lease_status lease;
     tn_lease_status(node->lease, now, &lease);

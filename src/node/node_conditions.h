@@ -9,15 +9,17 @@
 
 /* Note the conditions that hold, with their figures. The restart wait is left to the caller, which
  * knows the lease tables that clients use. */
-void tn__node_conditions(const struct tn_node *node, tn_time now, struct tn__facts *conditions);
+void tn__node_conditions(const struct tn_node *node, tn_time now,
+                         struct tn__health_status *conditions);
 
 /* Note TN_CONDITION_SHORT_LEASE if it holds for one of `tables`, a set of indexes. Returns its
  * reason, or NULL. */
 const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t tables,
-                                      struct tn__facts *conditions);
+                                      struct tn__health_status *conditions);
 
 /* The same for TN_CONDITION_NO_MAJORITY. */
-const char *tn__node_note_no_majority(const struct tn_node *node, struct tn__facts *conditions);
+const char *tn__node_note_no_majority(const struct tn_node *node,
+                                      struct tn__health_status *conditions);
 
 /* The state of tn__node_log_conditions(). Starts zeroed. */
 struct tn__condition_log {

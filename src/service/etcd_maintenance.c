@@ -42,7 +42,7 @@ void tn__etcd_wake_leader_waiters(struct tn__service *service)
 
 /* What an operator should look at. The alarms come last, with their members. Their texts are those
  * of etcd, which end with a blank. */
-static void list_errors(struct tn__etcd_call *call, const struct tn__facts *conditions,
+static void list_errors(struct tn__etcd_call *call, const struct tn__health_status *conditions,
                         const struct tn__etcd_alarm_response *alarms,
                         struct tn__etcd_status_response *response)
 {
@@ -100,7 +100,7 @@ static void answer_status(struct tn__etcd_call *call)
     struct tn__kv_status store;
     struct tn__etcd_header header;
     struct tn__etcd_alarm_response alarms = {0};
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     TN__HOST_WITH(call->service, health, &conditions);
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
@@ -252,7 +252,7 @@ void tn__etcd_move_leader(struct tn__etcd_call *call)
 /* Health as gRPC knows it, which clients ask for before they choose a server. */
 static enum tn__etcd_health health_of(const struct tn__service *service)
 {
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     TN__HOST_WITH(service, health, &conditions);
     bool is_healthy = tn__probe_fault(&conditions, TN_PROBE_GRPC, 0) == NULL;
     return is_healthy ? TN_ETCD_HEALTH_SERVING : TN_ETCD_HEALTH_NOT_SERVING;

@@ -11,7 +11,7 @@
 
 struct tn__service;
 struct tn__etcd_call;
-struct tn__facts;
+struct tn__health_status;
 struct tn__audit_record;
 
 /* ---- Operations on the log: proposals and linearizable reads --------------------------------- */
@@ -162,7 +162,7 @@ struct tn__service_host {
     /* Transfer leadership to `successor`. Returns the errors of tn__replica_hand_over(). */
     int (*hand_over)(void *context, tn_node_id successor);
     /* Collect the health conditions of this member. */
-    void (*health)(void *context, struct tn__facts *facts);
+    void (*health)(void *context, struct tn__health_status *conditions);
     /* Send a message to tn__service_note() of another member. Delivery is not guaranteed. */
     void (*send)(void *context, tn_node_id to, struct tn__span note);
 

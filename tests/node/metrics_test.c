@@ -77,9 +77,9 @@ static size_t write_some(void)
     }
     etcd.peers[0].traffic = (struct tn__peers_traffic){
         .bytes_out = 77, .round_trips = {[1] = 2, [16] = 1}, .round_trips_ns = 5 * TN_SECOND};
-    static const struct tn__facts no_facts;
+    static const struct tn__health_status healthy;
     struct tn__metrics metrics = {.status = &status,
-                                  .facts = &no_facts,
+                                  .conditions = &healthy,
                                   .process = &process,
                                   .etcd = &etcd,
                                   .latencies = &latencies,

@@ -82,7 +82,7 @@ static void each_row_is_complete(void **state)
 static void figures_replace_the_words_in_braces(void **state)
 {
     (void)state;
-    struct tn__facts conditions = {0};
+    struct tn__health_status conditions = {0};
     tn__conditions_note(&conditions, TN_CONDITION_DISK_LOW,
                         TN_FIGURES(NULL, ", with 3 MiB left", "free {1} %s"));
     tn__conditions_note(&conditions, TN_CONDITION_ONE_COPY, NULL);
@@ -100,7 +100,7 @@ static void figures_replace_the_words_in_braces(void **state)
 static void long_figures_hide_no_condition(void **state)
 {
     (void)state;
-    struct tn__facts conditions = {0};
+    struct tn__health_status conditions = {0};
     char cause[3000] = "";
     memset(cause, 'x', sizeof(cause) - 1);
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
@@ -115,7 +115,7 @@ static void long_figures_hide_no_condition(void **state)
 static void the_verdict_is_that_of_the_worst_condition(void **state)
 {
     (void)state;
-    struct tn__facts conditions = {0};
+    struct tn__health_status conditions = {0};
     tn__conditions_note(&conditions, TN_CONDITION_NO_LEADER_YET, NULL);
     tn__conditions_note(&conditions, TN_CONDITION_NO_VOTER, NULL);
     assert_int_equal(tn__conditions_verdict(&conditions), TN_VERDICT_OK);
@@ -200,7 +200,7 @@ static void write_probes(enum tn__condition condition, struct tn__text *line)
         TN_PROBE_LIVEZ, TN_PROBE_READYZ, TN_PROBE_HEALTH,    TN_PROBE_OWN_HEALTH,
         TN_PROBE_GRPC,  TN_PROBE_ERRORS, TN_PROBE_NOT_READY,
     };
-    struct tn__facts conditions = {0};
+    struct tn__health_status conditions = {0};
     conditions.reasons[condition] = "why";
     if (tn__probe_fault(&conditions, UINT32_MAX, 0) == NULL) {
         return;
@@ -260,7 +260,7 @@ static void each_alert_is_the_one_of_its_row(void **state)
     const char *rules = read_source(RULES);
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
         const struct tn__condition_row *row = tn__condition_row(condition);
-        struct tn__facts conditions = {0};
+        struct tn__health_status conditions = {0};
         char rule[LINE_BYTES] = "";
         uint32_t sharing = 0;
         if (row->alert != NULL) {

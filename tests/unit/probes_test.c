@@ -33,7 +33,7 @@ static void the_list_has_the_first_reason_of_each_check(void **state)
     char bytes[TN_PROBE_LIST_BYTES_MAX];
     char reason[2000] = "";
     struct tn__text text;
-    struct tn__facts conditions = {
+    struct tn__health_status conditions = {
         .reasons = {[TN_CONDITION_DISK_FULL] = "a", [TN_CONDITION_NO_LEADER] = "b"}};
     uint32_t checks = TN_CHECK_NODE | TN_CHECK_STORE | TN_CHECK_VOTE | TN_CHECK_LINEARIZABLE_READ;
     tn__text_init(&text, bytes, sizeof(bytes));

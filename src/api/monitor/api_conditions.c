@@ -14,7 +14,7 @@
 /* A store is stuck after two election timeouts without a commit, but at least this long. */
 #define STUCK_NS_MIN TN_SECOND
 
-static void note(struct tn__facts *conditions, enum tn__condition condition, bool holds)
+static void note(struct tn__health_status *conditions, enum tn__condition condition, bool holds)
 {
     if (holds) {
         tn__conditions_note(conditions, condition, NULL);
@@ -26,7 +26,8 @@ static void note(struct tn__facts *conditions, enum tn__condition condition, boo
  * the gRPC health check only if its table is in use. These tables count as in use: the last one,
  * which holds the lease of the key-value store's leader; each table in which this node knows a
  * lock; and all tables if the node has no key-value store, and so serves only locks. */
-static void gather_waits(const struct tn__api *api, tn_time now, struct tn__facts *conditions)
+static void gather_waits(const struct tn__api *api, tn_time now,
+                         struct tn__health_status *conditions)
 {
     const struct tn_node *node = api->node;
     struct tn_lease_status lease;
@@ -47,7 +48,7 @@ static void gather_waits(const struct tn__api *api, tn_time now, struct tn__fact
  * meant to vote is ready only when the member list shows it as a voter. If the store is in use, the
  * member must also be able to vote on the store's log. That log has its own set of voters, and this
  * member's copy of it may be damaged or behind. */
-static void gather_vote(const struct tn__api *api, struct tn__facts *conditions)
+static void gather_vote(const struct tn__api *api, struct tn__health_status *conditions)
 {
     const struct tn_node *node = api->node;
     const struct tn__roster *roster = &tn__node_config_of(node)->roster;
@@ -85,7 +86,7 @@ bool tn__api_has_had_leader(const struct tn__api *api)
     return leader.node != 0;
 }
 
-static void note_no_commits(struct tn__facts *conditions)
+static void note_no_commits(struct tn__health_status *conditions)
 {
     const struct tn__condition_row *isolated = tn__condition_row(TN_CONDITION_ISOLATED);
     char bytes[128];
@@ -98,7 +99,7 @@ static void note_no_commits(struct tn__facts *conditions)
                             : NULL);
 }
 
-void tn__api_note_full_store(struct tn__service *service, struct tn__facts *conditions)
+void tn__api_note_full_store(struct tn__service *service, struct tn__health_status *conditions)
 {
     char bytes[256];
     struct tn__text names;
@@ -108,7 +109,7 @@ void tn__api_note_full_store(struct tn__service *service, struct tn__facts *cond
 }
 
 static void note_timeouts(const struct tn__etcd_timeouts *timeouts, tn_time now,
-                          struct tn__facts *conditions)
+                          struct tn__health_status *conditions)
 {
     char bytes[64];
     struct tn__text text;
@@ -122,7 +123,7 @@ static void note_timeouts(const struct tn__etcd_timeouts *timeouts, tn_time now,
 }
 
 /* Say what a store that is not open waits for. */
-static void note_opening(const struct tn__api *api, struct tn__facts *conditions)
+static void note_opening(const struct tn__api *api, struct tn__health_status *conditions)
 {
     struct tn_group_status group = {0};
     bool is_here = tn__node_groups_look(api->node, TN_STORE_GROUP, &group, 1) == 1;
@@ -136,7 +137,7 @@ static void note_opening(const struct tn__api *api, struct tn__facts *conditions
 
 /* A voter passes the probes while its store opens for the first time, because client requests wait
  * for the opening instead of failing. */
-static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *conditions)
+static void gather_store(struct tn__api *api, tn_time now, struct tn__health_status *conditions)
 {
     struct tn__etcd_store *store = api->store;
     struct tn__kv_status status;
@@ -166,9 +167,9 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *con
 
 /* ---- All conditions -------------------------------------------------------------------------- */
 
-void tn__api_conditions(struct tn__api *api, struct tn__facts *conditions)
+void tn__api_conditions(struct tn__api *api, struct tn__health_status *conditions)
 {
-    *conditions = (struct tn__facts){0};
+    *conditions = (struct tn__health_status){0};
     if (api->clients == NULL) {
         tn__conditions_note(conditions, TN_CONDITION_JOINING,
                             TN_FIGURES(tn__node_wait_of(api->node)));
@@ -189,7 +190,7 @@ static json_t *json_of_words(const char *text)
     return text != NULL ? tn__api_json_bytes(text, strlen(text)) : NULL;
 }
 
-json_t *tn__api_json_health(const struct tn__facts *conditions)
+json_t *tn__api_json_health(const struct tn__health_status *conditions)
 {
     json_t *list = json_array();
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {

@@ -13,13 +13,13 @@ struct tn__service;
 
 /* Collect the conditions that hold now. TN_CONDITION_NO_READ is never among them, because this
  * function does not read from the store. */
-void tn__api_conditions(struct tn__api *api, struct tn__facts *conditions);
+void tn__api_conditions(struct tn__api *api, struct tn__health_status *conditions);
 
 /* Note TN_CONDITION_NOSPACE, with the members that have raised the alarm. */
-void tn__api_note_full_store(struct tn__service *service, struct tn__facts *conditions);
+void tn__api_note_full_store(struct tn__service *service, struct tn__health_status *conditions);
 
 /* Build the field `health` of the response to /v1/status. */
-struct json_t *tn__api_json_health(const struct tn__facts *conditions);
+struct json_t *tn__api_json_health(const struct tn__health_status *conditions);
 
 /* Update the watch of the store's commits. Returns true if they have stalled. */
 bool tn__api_watch_commits(struct tn__api *api, tn_time now);

@@ -14,7 +14,7 @@
 
 bool tn__api_awaits_first_leader(struct tn__api *api, tn_time begun_at)
 {
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     tn__api_conditions(api, &conditions);
     bool is_first =
         conditions.reasons[TN_CONDITION_NO_LEADER_YET] != NULL || !api->store->service.is_open;
@@ -58,7 +58,7 @@ static void answer_health(struct tn__connection *connection, const char *fault)
 
 /* Respond in the format of Kubernetes components: one line per check if verbose or on a failure. */
 static void answer(struct tn__connection *connection, const struct question *question,
-                   const struct tn__facts *conditions)
+                   const struct tn__health_status *conditions)
 {
     const char *fault = tn__probe_fault(conditions, question->probes, question->excluded);
     if ((question->probes & (TN_PROBE_HEALTH | TN_PROBE_OWN_HEALTH)) != 0) {
@@ -87,7 +87,7 @@ static void answer(struct tn__connection *connection, const struct question *que
  * health conditions are collected again. */
 static void answer_after_read(struct tn__etcd_call *call, enum tn__etcd_error error)
 {
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     tn__api_conditions(tn__etcd_store_of(call)->api, &conditions);
     if (error != TN_ETCD_ERROR_NONE) {
         tn__conditions_note(&conditions, TN_CONDITION_NO_READ,
@@ -181,7 +181,7 @@ void tn__api_probe(struct tn__api_call *call)
                      "there is no such check: /readyz?verbose and /livez?verbose list them");
         return;
     }
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     tn__api_charge(call->api, TN_API_COST_STATUS);
     tn__api_conditions(call->api, &conditions);
     if (tn__probe_fault(&conditions, question.probes, question.excluded) == NULL &&
@@ -199,7 +199,7 @@ void tn__api_probe(struct tn__api_call *call)
 static void announce_if_serving(struct tn__api *api)
 {
     const struct tn__node_config *config = tn__node_config_of(api->node);
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     struct tn__etcd_header header;
     tn__api_conditions(api, &conditions);
     if (tn__probe_fault(&conditions, TN_PROBE_GRPC, 0) != NULL) {

@@ -134,7 +134,7 @@ static void write_certificates(struct tn__text *text, const struct tn__metrics *
 }
 
 /* A read is only tried by a probe. */
-static void write_health(struct tn__text *text, const struct tn__facts *conditions)
+static void write_health(struct tn__text *text, const struct tn__health_status *conditions)
 {
     value(text, "tenure_health", "0: ok, 1: a warning, 2: this member can't serve",
           tn__conditions_verdict(conditions));
@@ -341,7 +341,7 @@ size_t tn__metrics_write(const struct tn__metrics *metrics, char *bytes, size_t 
     write_build(&text, metrics);
     write_node(&text, metrics->status);
     write_delays(&text, metrics);
-    write_health(&text, metrics->facts);
+    write_health(&text, metrics->conditions);
     write_certificates(&text, metrics);
     write_counters(&text, metrics);
     write_latencies(&text, metrics->latencies);

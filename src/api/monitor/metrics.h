@@ -46,7 +46,7 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
 
 struct tn__metrics {
     const struct tn_node_status *status;
-    const struct tn__facts *facts;
+    const struct tn__health_status *conditions;
     struct tn__member_delays delays[TN_MEMBERS_MAX]; /* in the order of status->members */
     const struct tn__latencies *latencies;
     const struct tn__metrics_groups *groups;

@@ -49,7 +49,7 @@ static json_t *with_cause(const char *cause)
 static void refuse_unchecked(struct tn__connection *connection, bool changes_cluster,
                              const char *message)
 {
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     tn__api_conditions(connection->api, &conditions);
     const char *fault = conditions.reasons[TN_CONDITION_DISK_FULL];
     fault = fault != NULL ? fault : conditions.reasons[TN_CONDITION_STUCK];
@@ -112,7 +112,7 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
     } else if (changes_cluster &&
                !tn__replica_has_quorum(tn__node_replica_of(connection->api->node))) {
         /* Without a quorum, a change of the cluster fails for any user. */
-        struct tn__facts conditions = {0};
+        struct tn__health_status conditions = {0};
         tn__api_fail(connection, TN_API_ERROR_CONFLICT, with_cause("no_quorum"),
                      "no quorum: %s. If only this member is cut off, ask another one",
                      tn__node_note_no_majority(connection->api->node, &conditions));

@@ -220,7 +220,7 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "witness", json_boolean(config->is_witness));
     json_object_set_new(body, "out_of_date", json_boolean(status->out_of_date));
     json_object_set_new(body, "removed", json_boolean(status->removed));
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     struct tn__api_changes changes;
     struct tn__obstacle of_stops[TN_MEMBERS_MAX];
     tn__api_conditions(api, &conditions);
@@ -334,7 +334,7 @@ void tn__api_page(struct tn__api_call *call)
     char bytes[1024];
     char cluster[3 * TN_NAME_BYTES_MAX + 1];
     struct tn__text text;
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     tn__api_conditions(call->api, &conditions);
     const char *fault = tn__probe_fault(&conditions, TN_PROBE_NOT_READY, 0);
     (void)tn__plain_escape(status->cluster, strlen(status->cluster), cluster, sizeof(cluster));
@@ -376,14 +376,14 @@ void tn__api_metrics(struct tn__api_call *call)
     if (call->api->store != NULL) {
         tn__etcd_metrics_gather(&etcd, call->api->store);
     }
-    struct tn__facts conditions;
+    struct tn__health_status conditions;
     struct tn__api_changes changes;
     tn__api_conditions(call->api, &conditions);
     tn__api_gather_changes(call->api->node, &changes, &conditions);
     memcpy(groups.obstacles, changes.pending.by_obstacle, sizeof(groups.obstacles));
     const struct tn__audit_status audit = tn__audit_file_status(call->api->audit);
     struct tn__metrics metrics = {
-        .facts = &conditions,
+        .conditions = &conditions,
         .status = status,
         .latencies = tn__replica_latencies(tn__node_replica_of(call->api->node)),
         .groups = &groups,

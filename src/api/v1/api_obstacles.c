@@ -36,7 +36,7 @@ void tn__api_stop_obstacles(const struct tn_node *node, struct tn__obstacle why[
 }
 
 void tn__api_gather_changes(const struct tn_node *node, struct tn__api_changes *changes,
-                            struct tn__facts *conditions)
+                            struct tn__health_status *conditions)
 {
     tn__node_pending_changes(node, &changes->pending);
     if (changes->pending.list[0].is_blocked) {

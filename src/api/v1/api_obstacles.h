@@ -27,10 +27,10 @@ struct tn__api_changes {
     char warning[3 * TN_WHY_BYTES_MAX];
 };
 
-/* Collect the pending changes, and add their warning to `facts`, which then points into `changes`.
+/* Collect the pending changes, and note TN_CONDITION_OBSTACLE if one needs an operator.
  * The probes do not call this: it visits each group, and a warning fails no probe. */
 void tn__api_gather_changes(const struct tn_node *node, struct tn__api_changes *changes,
-                            struct tn__facts *conditions);
+                            struct tn__health_status *conditions);
 
 /* The field `changes` of /v1/status. */
 json_t *tn__api_json_changes(const struct tn_node *node, const struct tn__pending_changes *pending);

@@ -118,7 +118,7 @@ static void say_condition(const struct tn__api *api, const struct tn__api_refusa
         refusal->verdict != TN__CLIENT_UNDECIDED && refusal->verdict != TN__CLIENT_NO_HOLDING) {
         return;
     }
-    struct tn__facts conditions = {0};
+    struct tn__health_status conditions = {0};
     const char *reason = tn__node_note_no_majority(api->node, &conditions);
     if (reason == NULL) {
         reason = tn__node_note_short_lease(api->node, refusal->tables, &conditions);

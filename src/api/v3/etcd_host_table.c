@@ -91,7 +91,7 @@ static void report_alarm(void *context, bool is_raised)
     tn__node_event(store->node, TN_NODE_EVENT_ALARM, "the alarm NOSPACE %s",
                    is_raised ? "is raised" : "has ended");
     if (is_raised) {
-        struct tn__facts conditions = {0};
+        struct tn__health_status conditions = {0};
         tn__api_note_full_store(&store->service, &conditions);
         tn__node_log(store->node, TN_LEVEL_ERROR, "%s", conditions.reasons[TN_CONDITION_NOSPACE]);
     } else {
@@ -340,7 +340,7 @@ static int hand_over(void *context, tn_node_id successor)
     return tn__node_group_hand_over(node_of(context), TN_STORE_GROUP, successor);
 }
 
-static void collect_health(void *context, struct tn__facts *conditions)
+static void collect_health(void *context, struct tn__health_status *conditions)
 {
     tn__api_conditions(((const struct tn__etcd_store *)context)->api, conditions);
 }

@@ -455,7 +455,7 @@ static json_t *make_error(const struct tn__etcd_call *call, uint32_t code, const
         (void)tn__condition_describe(tn__etcd_error_condition(call->error), NULL, &with_remedy);
         reason = bytes;
     }
-    struct tn__facts conditions = {0};
+    struct tn__health_status conditions = {0};
     if (call->error == TN_ETCD_ERROR_NO_LEADER || call->error == TN_ETCD_ERROR_TIMEOUT) {
         const struct tn_node *node = tn__etcd_connection(call)->api->node;
         uint32_t last = tn__node_config_of(node)->lease.tables_count - 1;

@@ -209,7 +209,7 @@ void tn__sim_service_contact(void *context, uint32_t place, struct tn__service_c
 void tn__sim_service_begin_change(void *context, struct tn__member_change *change);
 void tn__sim_service_cancel_change(void *context, struct tn__member_change *change);
 int tn__sim_service_hand_over(void *context, tn_node_id successor);
-void tn__sim_service_health(void *context, struct tn__facts *facts);
+void tn__sim_service_health(void *context, struct tn__health_status *conditions);
 struct tn__service_backup *tn__sim_service_backup(void *context, struct tn__arena *arena,
                                                   bool is_for_etcd);
 /* tn__service_calling(), for the parts of the simulator that are also built without the service. */

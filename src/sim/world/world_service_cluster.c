@@ -70,16 +70,17 @@ enum tn__calling tn__sim_service_calling(struct tn__world_service *host)
     return tn__service_calling(&host->service);
 }
 
-void tn__sim_service_health(void *context, struct tn__facts *facts)
+void tn__sim_service_health(void *context, struct tn__health_status *conditions)
 {
     const struct tn__world_service *host = context;
     const struct tn__world_process *process = host->process;
     bool is_voter =
         tn__roster_part(tn__sim_service_roster(context), process->member) == TN_PART_VOTER;
-    *facts = (struct tn__facts){0};
-    facts->reasons[TN_FACT_CATCHING_UP] = host->service.is_open ? NULL : "not open";
-    facts->reasons[TN_FACT_NO_LEADER] = tn__etcd_is_led(&host->service) ? NULL : "no leader";
-    facts->reasons[TN_FACT_NO_VOTER] = is_voter ? NULL : "no voter";
+    *conditions = (struct tn__health_status){0};
+    conditions->reasons[TN_CONDITION_CATCHING_UP] = host->service.is_open ? NULL : "not open";
+    conditions->reasons[TN_CONDITION_NO_LEADER] =
+        tn__etcd_is_led(&host->service) ? NULL : "no leader";
+    conditions->reasons[TN_CONDITION_NO_VOTER] = is_voter ? NULL : "no voter";
 }
 
 /* ---- Backups --------------------------------------------------------------------------------- */

@@ -109,8 +109,12 @@ static int complain(struct tn__tool *tool, json_t *error, bool is_once)
                  *effect != '\0' ? "Nothing was done" : TN_TOOL_MAY_BE_DONE,
                  tn__tool_text(error, "reason", ""));
     } else if (advise(reason) != NULL) {
-        snprintf(message, sizeof(message), "%.300s%s. %s%s", text,
-                 is_unserved ? tn__tool_find_cause(tool, "").text : "", effect, advise(reason));
+        const struct tn__tool_cause cause =
+            is_unserved ? tn__tool_find_cause(tool, "") : (struct tn__tool_cause){""};
+        /* The advice for "no leader" guesses the cause, so a known one replaces it. */
+        bool is_known = reason == TN_REFUSED_NO_LEADER && cause.text[0] != '\0';
+        snprintf(message, sizeof(message), "%.300s%s. %s%s", text, cause.text, effect,
+                 is_known ? "Another member may serve the request" : advise(reason));
     } else {
         bool is_in_doubt = is_once && tn__verdict_of(TN_OK, 500, error) == TN_ANSWER_ASK_ANOTHER;
         snprintf(message, sizeof(message), "%.500s%s", text,

@@ -305,7 +305,7 @@ static void show_changes(const json_t *answer)
     }
 }
 
-/* Why MAY STOP is no: one line for all members that have the same reason. On standard error, too. */
+/* Why MAY STOP is no, on standard error: one line for all members that have the same reason. */
 static void show_stop_obstacles(const json_t *members, bool is_wide)
 {
     size_t count = json_array_size(members);
