@@ -31,7 +31,8 @@ bool tn__coverage_is_missed(const struct tn__coverage *coverage, uint32_t row,
 {
     const struct tn__coverage_row *counted = &coverage->rows[row];
     if (counted->seeds < TN_COVERAGE_SEEDS_MIN || request->swarm.nodes != 0 ||
-        request->swarm.without != 0) {
+        request->swarm.without != 0 ||
+        (request->swarm.is_slow && tn__coverage_state(row)->scope != TN_SCOPE_SLOW)) {
         return false;
     }
     bool has_default_length = request->events_max == 0 && request->span_ns == 0;
