@@ -113,9 +113,10 @@ void tn__judge_slow_renewals(struct tn__service_judge *judge, const struct tn__s
     const struct tn__frame_expected anything = {0};
     struct tn__frame_header header;
     struct tn__note note;
+    uint32_t length = 0;
     if (judge->world->conditions.of[frame->from].uplink_rate == 0 ||
-        tn__frame_open(frame->bytes, frame->bytes_count, &anything, &header) !=
-            TN_FRAME_FAULT_NONE ||
+        tn__frame_scan(frame->bytes, frame->bytes_count, &length) != TN_FRAME_FAULT_NONE ||
+        tn__frame_open(frame->bytes, length, &anything, &header) != TN_FRAME_FAULT_NONE ||
         header.kind != TN_FRAME_NOTE) {
         return;
     }
