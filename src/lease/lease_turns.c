@@ -82,11 +82,13 @@ static void note_waiter(const struct tn__lease_turn *turn, const struct tn_messa
     if (message->kind != TN_MESSAGE_PREPARE) {
         return; /* the sender of an Accept may still lose, and keeps its turn */
     }
-    bool renews = tn__lease_acceptor_is_live(&name->acceptor, turn->now) &&
-                  tn_ballot_same_owner(name->acceptor.accepted, message->ballot) &&
-                  !tn__lease_turns_is_hint(message);
-    if (!renews) {
+    bool meets_lease =
+        tn__lease_acceptor_is_live(&name->acceptor, turn->now) && !tn__lease_turns_is_hint(message);
+    if (!meets_lease) {
         contender->uninformed |= (uint16_t)(sender & ~contender->waiting);
+    } else if (!tn_ballot_same_owner(name->acceptor.accepted, message->ballot)) {
+        /* H7: the sender's timer may have fired, and then it counts this node as absent. */
+        contender->uninformed |= (uint16_t)sender;
     }
     contender->waiting |= sender;
     contender->priorities[turn->event->from] = message->priority;

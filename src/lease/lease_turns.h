@@ -15,7 +15,7 @@
  *
  * Each node records the active members of every name in its table. Only a contender (a node that
  * competes for the name) records the waiting ones, so a waiter repeats its hint to each member that
- * begins to contend.
+ * begins to contend, or that asks for a name that is taken.
  *
  * An owner that releases the name hands it over (H1) to the next waiting member, in the cyclic
  * order of the members. It stays active until it sees a later Accept, or the successor withdraws.

@@ -212,6 +212,34 @@ static void H5_a_waiter_that_has_crashed_gets_one_turn_from_each_owner(void **st
     world_free(world);
 }
 
+/* Member 1 misses the win of member 3. At its timeout it counts the waiter ahead of it as absent. */
+static void H7_a_waiter_that_was_counted_as_absent_keeps_its_turn(void **state)
+{
+    (void)state;
+    const struct tn_lease_table_options table = {.proposer_ns = D_P, .names_max = 64};
+    struct lease_world *world = world_new(4, &table, true);
+    for (uint32_t node = 0; node < 4; node++) {
+        in_turn(world, node, TN_REQUEST_ACQUIRE, 0);
+    }
+    submit(world, 0, TN_REQUEST_RELEASE, TN_TURN_NONE, 0);
+    const struct world_mail late = world->mail[0];
+    assert_int_equal(late.to, 1);
+    world->cut = 1U << 1;
+    world_run(world, world->now + D_P / 4);
+    world->cut = 1U << 3;
+    world->mail[world->mail_count++] = late;
+    world_run(world, world->now + D_P / 4);
+    world->cut = 0;
+    const struct tn_request to_second = {
+        .kind = TN_REQUEST_HAND_OVER, .name_bytes = 1, .successor = 2, .name = NAME};
+    world_submit(world, 3, &to_second);
+    world_run(world, world->now);
+    assert_true(world_owns(world, 1, NAME));
+    in_turn(world, 1, TN_REQUEST_REOPEN, 0);
+    assert_true(world_owns(world, 2, NAME));
+    world_free(world);
+}
+
 static void H5_a_member_in_its_restart_wait_takes_turns_without_a_timer(void **state)
 {
     (void)state;
@@ -412,6 +440,7 @@ int main(void)
         cmocka_unit_test(H1_a_former_owner_does_not_stand_back_after_the_name_has_moved_on),
         cmocka_unit_test(H7_a_waiter_that_has_crashed_delays_those_behind_it_once),
         cmocka_unit_test(H5_a_waiter_that_has_crashed_gets_one_turn_from_each_owner),
+        cmocka_unit_test(H7_a_waiter_that_was_counted_as_absent_keeps_its_turn),
         cmocka_unit_test(H5_a_member_in_its_restart_wait_takes_turns_without_a_timer),
         cmocka_unit_test(H7_a_successor_in_its_restart_wait_retries_at_once),
         cmocka_unit_test(H7_retries_against_votes_whose_release_was_lost_are_bounded),
