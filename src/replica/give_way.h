@@ -41,9 +41,9 @@
  *
  * From TN_FEATURE_DELAYS on, a leader is *congested* while its probes are late by L / 2 (links.h):
  * those to a majority while a slot is open, or those from a member whose values wait. It measures
- * the rate at which its links deliver, and asks the others for a speed test at four times that rate.
- * After L of congestion it gives way to a member that has passed. It does not if its links deliver
- * more than 2 MiB in L: a member's processor may then be the limit, which a test does not show.
+ * the rate at which its links deliver, and asks the others for a speed test at four times that
+ * rate. After L of congestion it gives way to a member that has passed. It does not if its links
+ * deliver more than 2 MiB in L: a processor may then be the limit, which a test does not show.
  *
  * A member that queries is *isolated* if for L it has exchanged long frames with no majority, while
  * another member has; or with no member, while two others have. It then reports that as a trouble

@@ -129,8 +129,8 @@ static void note_leaving(struct tn__replica_group *group, uint32_t member)
     }
 }
 
-/* The leader's queries may be stuck in its slow uplink, so it also gets the answer to a member whose
- * values wait. A congested leader sends its report to all at each check. */
+/* The leader's queries may be stuck in its slow uplink, so it also gets the answer to a member
+ * whose values wait. A congested leader sends its report to all at each check. */
 static void answer_query(const struct tn__replica_group *group, uint32_t member, tn_time lease_ns)
 {
     const struct tn__replica *replica = group->replica;

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import sys
+import threading
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -36,10 +37,14 @@ def start(host):
 
 
 def put(host, size=3000):
-    name = os.urandom(512).hex()  # too long for one packet of the bad link
-    ask(f"http://{host.address}:2379/v1/acquire", {"name": name})
     value = base64.b64encode(bytes(size)).decode()
     return ask(f"http://{host.address}:2379/v3/kv/put", {"key": "aw==", "value": value})[0] == 200
+
+
+def take_long_names(host, done):
+    """Each name is too long for one packet of the bad link."""
+    while not done.wait(0.1):
+        ask(f"http://{host.address}:2379/v1/acquire", {"name": os.urandom(512).hex()})
 
 
 def leader(host):
@@ -82,9 +87,12 @@ def main():
         raise RuntimeError("\n".join(map(log, members)))
     first, second = members[:2] if leader(members[0]) == "n1" else members[1::-1]
 
+    done = threading.Event()
+    threading.Thread(target=take_long_names, args=(second, done), daemon=True).start()
     hosts.ip_batch([f"link set {first.port} mtu 1000"])
     check_gives_way(suite, "long_packets_are_lost", first, second, "the writes of another member",
                     "can't exchange long packets")
+    done.set()
     hosts.ip_batch([f"link set {first.port} mtu 1500"])
     suite.check("the_member_is_a_candidate_again_when_its_link_works",
                 wait_for(lambda: "can be the leader again" in log(first)), log(first))

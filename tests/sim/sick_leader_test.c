@@ -297,8 +297,8 @@ static void S4_slow_links_depose_no_leader(void **state)
     }
 }
 
-/* The leader's links deliver a value of 400 kB in eight lease times. Member 1 writes one such value,
- * or a stream of short ones that is too much for these links. Member 0 is preferred. */
+/* The leader's links deliver a value of 400 kB in eight lease times. Member 1 writes one such
+ * value, or a stream of short ones that is too much for these links. Member 0 is preferred. */
 static void try_slow_leader(const struct shape *shape, bool is_inbound, bool is_stream)
 {
     begin(shape, TN_FEATURE_LEVEL);
