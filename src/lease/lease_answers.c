@@ -278,8 +278,8 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
     }
 }
 
-/* L2: the proposer counts a refusal as final, and may give its attempt up. So a repeated Accept must
- * not complete a majority, which other members would take for an owner. */
+/* L2: the proposer counts a refusal as final, and may give its attempt up. So a repeated Accept
+ * must not complete a majority, which other members would take for an owner. */
 static void refuse_for_good(struct tn__lease_acceptor *acceptor, struct tn_ballot ballot)
 {
     if (tn_ballot_compare(ballot, acceptor->promised) >= 0) { /* another lease is in the way */

@@ -20,8 +20,8 @@
  * not advance. */
 #define RETRIES_MAX 16U
 
-/* The first pause of a refused successor is this part of its head start. So it retries seven times at
- * most. */
+/* The first pause of a refused successor is this part of its head start. So it retries seven times
+ * at most. */
 #define FIRST_PAUSE_DIVISOR 64U
 
 static const struct tn_lease_table_options *wait_options(const struct tn__lease_turn *turn,
