@@ -161,7 +161,7 @@ static void read_reports(const char *text)
 {
     struct tn__seen *seen = &scene.seen;
     tn_member_set ends = marked(text, "cut");
-    seen->starting = seen->loading = marked(text, "starting");
+    seen->joining = seen->starting = seen->loading = marked(text, "starting");
     seen->unfit = marked(text, "restarting|low_space");
     for (uint32_t i = 0; i < scene.roster.count; i++) {
         tn_member_set member = 1U << i;
@@ -648,6 +648,15 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
          "ONLY_COPY last_voter 7 b"},
         {"a b(absent) c(absent) d(witness) e(witness) f(ready)", "[unfollowed] a b d e f(learner)",
          "remove b", "ONLY_COPY witness_majority 7 b"},
+        {"a(closed) b(absent,only_copy) c(witness)", NULL, "remove b", "ONLY_COPY closed 7 a"},
+    };
+    check_rows(rows, COUNT(rows), tell_order);
+}
+
+static void Z3_an_order_for_a_group_is_accepted_only_if_it_would_end(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
         {"a b c d(witness)", "a d", "group -a", "ONLY_COPY last_voter 7 a"},
         {"a b c d(witness)", "a d", "group +b -a", "leaving: a"},
         {"a b c(witness) d(witness)", "a b c d", "group -a", "LAST_VOTER witness_majority 7 a"},
@@ -665,7 +674,6 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b c(absent)", "b c", "group dissolve", "leaving:"},
         {"a b(absent) c(absent)", "b c", "group dissolve", "NO_QUORUM no_quorum b"},
         {"a b c", "a b c(learner,leaving,deleted)", "group +c", "CONFLICT deleted 7 c"},
-        {"a(closed) b(absent,only_copy) c(witness)", NULL, "remove b", "ONLY_COPY closed 7 a"},
     };
     check_rows(rows, COUNT(rows), tell_order);
 }
@@ -1160,6 +1168,7 @@ int main(void)
         cmocka_unit_test(G11_a_lost_group_on_all_members_keeps_a_leader),
         cmocka_unit_test(G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added),
         cmocka_unit_test(Z3_an_order_is_accepted_only_if_it_would_end),
+        cmocka_unit_test(Z3_an_order_for_a_group_is_accepted_only_if_it_would_end),
         cmocka_unit_test(Z6_a_failed_new_voter_blocks_no_order_that_its_removal_needs),
         cmocka_unit_test(Z1_a_removal_is_checked_in_each_group),
         cmocka_unit_test(G6_a_strict_order_is_accepted_only_if_it_is_the_next_change),

@@ -230,7 +230,7 @@ static int32_t find_blamed(struct tn__obstacle obstacle, const struct tn__roster
     return obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
 }
 
-static const char *name_of(tn_node_id member, const struct tn__roster *roster)
+static const char *member_name_of(tn_node_id member, const struct tn__roster *roster)
 {
     int32_t place = member != 0 ? tn__roster_find(roster, member) : -1;
     return place >= 0 ? roster->names[place] : "a member";
@@ -255,9 +255,9 @@ static void fill_in(struct tn__text *text, const char *pattern, const char *arti
     uint32_t id = obstacle.group & TN_GROUP_ID_MAX;
     for (; *pattern != '\0'; pattern++) {
         if (*pattern == '@') {
-            tn__text_add(text, "%s%s", article, name_of(obstacle.member, roster));
+            tn__text_add(text, "%s%s", article, member_name_of(obstacle.member, roster));
         } else if (*pattern == '%') {
-            tn__text_add(text, "%s", name_of(obstacle.other, roster));
+            tn__text_add(text, "%s", member_name_of(obstacle.other, roster));
         } else if (*pattern == '!') {
             tn__text_add(text, "%s", tn__troubles_worst(obstacle.trouble)->of_member);
         } else if (*pattern == '#') {

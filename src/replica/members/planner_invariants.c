@@ -52,7 +52,7 @@ void tn__seen_check(const struct tn__seen *seen)
     tn_assert(is_within(seen->unreported, seen->unconfirmed & seen->unfit & ~seen->own));
     tn_assert(is_within(seen->unfit | seen->fragile | seen->restarting, seen->view.connected));
     tn_assert((seen->gone & seen->view.connected) == 0);
-    tn_assert(is_within(seen->starting, seen->loading));
+    tn_assert(is_within(seen->joining, seen->starting) && is_within(seen->starting, seen->loading));
     tn_assert(seen->closed_of_all == TN_NO_GROUP || seen->closed_group != TN_NO_GROUP);
     tn_assert(seen->is_current || seen->groups_count == 0);
     tn_assert(is_cluster(&seen->cluster) && !is_placed(&seen->cluster));

@@ -7,9 +7,9 @@
 #include "lease/quorum.h"
 #include "replica/members/planner_dry_run.h"
 
-static struct tn__order_verdict refuse(const struct tn__seen *seen, int error,
-                                       enum tn__obstacle_kind kind, uint32_t key,
-                                       tn_member_set members)
+static struct tn__order_verdict refuse_order(const struct tn__seen *seen, int error,
+                                             enum tn__obstacle_kind kind, uint32_t key,
+                                             tn_member_set members)
 {
     return (struct tn__order_verdict){TN_PLAN_REFUSED, error,
                                       tn__obstacle_of(seen, kind, key, members)};
@@ -22,7 +22,7 @@ static struct tn__order_verdict refuse_for(int error, struct tn__obstacle why)
                                         : tn__order_verdict_of(TN_OK);
 }
 
-static struct tn__order_verdict wait_for(struct tn__obstacle why)
+static struct tn__order_verdict delay_order(struct tn__obstacle why)
 {
     return (struct tn__order_verdict){.kind = TN_PLAN_WAIT, .why = why};
 }
@@ -44,9 +44,9 @@ static struct tn__order_verdict unless(struct tn__order_verdict objection,
 struct tn__order_verdict tn__plan_await_reading(const struct tn__seen *seen)
 {
     const struct tn__obstacle quorum = tn__plan_quorum(seen, &seen->cluster);
-    return wait_for(quorum.kind != TN_OBSTACLE_NONE
-                        ? quorum
-                        : tn__obstacle_of(seen, TN_OBSTACLE_READING, TN_NO_GROUP, 0));
+    return delay_order(quorum.kind != TN_OBSTACLE_NONE
+                           ? quorum
+                           : tn__obstacle_of(seen, TN_OBSTACLE_READING, TN_NO_GROUP, 0));
 }
 
 /* The change is committed. It is complete when the planner has no step left for `members`. */
@@ -54,7 +54,7 @@ static struct tn__order_verdict await_end(const struct tn__seen *seen,
                                           const struct tn__seen_group *group, tn_member_set members)
 {
     const struct tn__obstacle why = tn__plan_cause(seen, group, members);
-    return why.kind != TN_OBSTACLE_NONE ? wait_for(why) : tn__order_verdict_of(TN_OK);
+    return why.kind != TN_OBSTACLE_NONE ? delay_order(why) : tn__order_verdict_of(TN_OK);
 }
 
 /* ---- Acceptance ------------------------------------------------------------------------------ */
@@ -121,14 +121,15 @@ static struct tn__order_verdict check_copies(const struct tn__seen *seen, tn_mem
         bool is_uncertain =
             sole == 0 && (needed & group->soundness.absent) != 0 && group->unheard != 0;
         if (is_uncertain) {
-            return wait_for(tn__obstacle_of(seen, TN_OBSTACLE_UNCONFIRMED, key, group->unheard));
+            return delay_order(tn__obstacle_of(seen, TN_OBSTACLE_UNCONFIRMED, key, group->unheard));
         }
         if (needed != 0) {
-            return refuse(seen, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY, key, needed);
+            return refuse_order(seen, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY, key, needed);
         }
     }
     if ((removed & seen->cluster.only_copy) != 0) {
-        return refuse(seen, TN_ERROR_ONLY_COPY, TN_OBSTACLE_CLOSED, seen->closed_group, seen->own);
+        return refuse_order(seen, TN_ERROR_ONLY_COPY, TN_OBSTACLE_CLOSED, seen->closed_group,
+                            seen->own);
     }
     return tn__order_verdict_of(TN_OK);
 }
@@ -169,7 +170,7 @@ static struct tn__order_verdict check_turn(const struct tn__seen *seen, tn_membe
     bool is_soon =
         why.kind == TN_OBSTACLE_LEASE_WAIT ? seen->may_change_soon : seen->is_recent && is_near;
     return is_soon && (changing & member) != 0
-               ? wait_for(why)
+               ? delay_order(why)
                : (struct tn__order_verdict){TN_PLAN_REFUSED, TN_ERROR_HELD, why};
 }
 
@@ -189,7 +190,7 @@ static struct tn__order_verdict plan_removal(const struct tn__seen *seen, tn_mem
 {
     const struct tn__roster *roster = seen->roster;
     if (roster->voters == member) { /* the last voter can't leave, even if there is a learner */
-        return refuse(seen, TN_ERROR_LAST_VOTER, TN_OBSTACLE_LAST_VOTER, TN_NO_GROUP, member);
+        return refuse_order(seen, TN_ERROR_LAST_VOTER, TN_OBSTACLE_LAST_VOTER, TN_NO_GROUP, member);
     }
     proposal->roster.version++;
     tn__members_mark_leaving(&proposal->roster, member);
@@ -227,7 +228,7 @@ static struct tn__order_verdict promote_member(const struct tn__seen *seen, tn_m
         return await_end(seen, &seen->cluster, member);
     }
     if ((roster->ready & member) == 0) {
-        return refuse(seen, TN_ERROR_HELD, TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP, member);
+        return refuse_order(seen, TN_ERROR_HELD, TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP, member);
     }
     proposal->roster.version++;
     proposal->roster.held &= ~member;
@@ -285,13 +286,14 @@ static struct tn__order_verdict cancel_member(const struct tn__seen *seen,
         return leaves ? tn__order_verdict_of(TN_OK) : stay_in_groups(seen, member, proposal);
     }
     if (tn__roster_namesakes(roster, place) != 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP, member);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP, member);
     }
     if ((tn__plan_changing(roster) & member) == 0 && order->removed_places == 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP, member);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
+                            member);
     }
     if (leaves != votes) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, TN_NO_GROUP, member);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, TN_NO_GROUP, member);
     }
     if (!leaves) {
         const struct tn__order_verdict verdict = plan_removal(seen, member, false, proposal);
@@ -304,7 +306,7 @@ static struct tn__order_verdict cancel_member(const struct tn__seen *seen,
     proposal->roster.version++;
     proposal->roster.leaving &= ~member;
     if (!tn__plan_keeps_lists(seen, &proposal->roster, roster->voters)) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, member);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, member);
     }
     const struct tn__order_verdict verdict = propose(seen, NULL, 0, proposal);
     order->added_places |= tn__order_proposes(verdict) ? member : 0;
@@ -381,8 +383,8 @@ static struct tn__order_verdict change_group(const struct tn__seen *seen,
     }
     tn_member_set added = order->added_places;
     if ((added & group->soundness.deleted) != 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, group->placement.key,
-                      added & group->soundness.deleted);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, group->placement.key,
+                            added & group->soundness.deleted);
     }
     if (has_order(&group->placement, order)) {
         order->is_taken = true;
@@ -393,8 +395,8 @@ static struct tn__order_verdict change_group(const struct tn__seen *seen,
     }
     tn_member_set ambiguous = added == 0 ? find_ambiguous(seen, group, order->removed_places) : 0;
     if (ambiguous != 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, group->placement.key,
-                      ambiguous);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, group->placement.key,
+                            ambiguous);
     }
     proposal->placement = tn__placement_change(&group->placement, added, order->removed_places);
     return propose(seen, group, added == 0 ? order->removed_places : 0, proposal);
@@ -415,19 +417,20 @@ static struct tn__order_verdict cancel_group(const struct tn__seen *seen,
         return tn__order_verdict_of(TN_OK);
     }
     if ((leavers & ~placement->voters) != 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
-                      leavers & ~placement->voters);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
+                            leavers & ~placement->voters);
     }
     if ((leavers & group->soundness.deleted) != 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, key,
-                      leavers & group->soundness.deleted);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_DELETED, key,
+                            leavers & group->soundness.deleted);
     }
     bool has_own_change = (learners | (leavers & ~leave_cluster)) != 0;
     if (leave_cluster != 0 && !has_own_change) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key, leave_cluster);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,
+                            leave_cluster);
     }
     if ((leavers | learners) == 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, key, 0);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, key, 0);
     }
     order->added_places = leavers & ~leave_cluster;
     order->removed_places = learners;
@@ -436,7 +439,8 @@ static struct tn__order_verdict cancel_group(const struct tn__seen *seen,
     /* Z6: the learners are needed in place of a member that leaves the cluster. */
     bool are_needed = verdict.error == TN_ERROR_ONLY_COPY || verdict.error == TN_ERROR_LAST_VOTER;
     if (are_needed && leave_cluster != 0) {
-        return refuse(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key, leave_cluster);
+        return refuse_order(seen, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,
+                            leave_cluster);
     }
     return verdict;
 }
@@ -451,7 +455,7 @@ static struct tn__order_verdict dissolve_group(const struct tn__seen *seen,
         return refuse_for(TN_ERROR_NO_QUORUM, quorum);
     }
     if (has_leader && tn__plan_quorum(seen, group).kind == TN_OBSTACLE_NONE) {
-        return refuse(seen, TN_ERROR_HELD, TN_OBSTACLE_HAS_LEADER, key, 0);
+        return refuse_order(seen, TN_ERROR_HELD, TN_OBSTACLE_HAS_LEADER, key, 0);
     }
     proposal->placement = (struct tn__placement){.key = key};
     return proposing(TN_PLAN_PROPOSE_PLACEMENT);

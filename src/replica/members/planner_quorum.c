@@ -19,11 +19,11 @@ struct tn__step tn__plan_check_sound(const struct tn__seen *seen,
     if ((members & soundness->faulty) != 0) {
         return waiting(seen, TN_OBSTACLE_DISK, removes, members & soundness->faulty);
     }
-    if ((members & soundness->closed) != 0) {
-        return waiting(seen, TN_OBSTACLE_CLOSED, key, members & soundness->closed);
-    }
     if ((members & soundness->slow) != 0) {
         return waiting(seen, TN_OBSTACLE_SLOW, removes, members & soundness->slow);
+    }
+    if ((members & soundness->closed) != 0) {
+        return waiting(seen, TN_OBSTACLE_CLOSED, key, members & soundness->closed);
     }
     members &= soundness->damaged;
     return members != 0 ? waiting(seen, TN_OBSTACLE_REPAIRING, key, members) : done;

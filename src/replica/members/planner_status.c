@@ -68,7 +68,7 @@ static bool is_announced(const uint8_t disk_id[16])
 static bool is_joining(const struct tn__seen *seen, tn_member_set member)
 {
     const struct tn__roster *roster = seen->roster;
-    tn_member_set newcomers = seen->starting & ~(roster->voters | roster->ready | roster->leaving);
+    tn_member_set newcomers = seen->joining & ~(roster->voters | roster->ready | roster->leaving);
     return (member & newcomers) != 0 && !is_announced(roster->disk_ids[__builtin_ctz(member)]);
 }
 

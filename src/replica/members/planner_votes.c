@@ -23,7 +23,7 @@ static bool is_sound_in_cluster(const struct tn__seen *seen, tn_member_set membe
 }
 
 /* G11: an unsound member whose name a successor has taken loses its vote, whatever its groups. */
-static bool is_given_up(const struct tn__seen *seen, tn_member_set leaver)
+static bool is_unsound_predecessor(const struct tn__seen *seen, tn_member_set leaver)
 {
     return successor_of(seen->roster, leaver) != 0 && !is_sound_in_cluster(seen, leaver);
 }
@@ -54,7 +54,7 @@ static bool needs_as_leader(const struct tn__seen *seen, const struct tn__seen_g
     const struct tn__placement *placement = &group->placement;
     tn_member_set others = possible_leaders(seen->roster) & ~leaver;
     if ((leaver & placement->members & ~seen->roster->witnesses) == 0 ||
-        is_given_up(seen, leaver)) {
+        is_unsound_predecessor(seen, leaver)) {
         return false;
     }
     if (!is_placed(group)) {

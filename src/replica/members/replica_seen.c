@@ -78,8 +78,8 @@ static enum tn__obstacle_kind read_settings(const struct tn__replica_group *here
 }
 
 /* Returns `log`, or NULL if `here` is. */
-static const struct tn__own_log *read_log(const struct tn__replica_group *here,
-                                          struct tn__own_log *log)
+static const struct tn__own_log *read_own_log(const struct tn__replica_group *here,
+                                              struct tn__own_log *log)
 {
     if (here == NULL) {
         return NULL;
@@ -119,7 +119,7 @@ struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
     const struct tn__replica_group *here = tn__replica_here(replica, placement->key);
     bool is_erased = here == NULL && tn__replica_has_deleted(replica, placement->key);
     struct tn__own_log log;
-    return tn__seen_group(seen, placement, read_log(here, &log), is_erased);
+    return tn__seen_group(seen, placement, read_own_log(here, &log), is_erased);
 }
 
 static void see_open_group(const struct tn__replica_group *here, struct tn__seen *seen)
@@ -226,6 +226,7 @@ static void read_members(const struct tn__replica *replica, bool sees_all, struc
         tn_member_set member = tn__member_bit(i);
         tn_time seen_at = replica->members.seen_at[i];
         seen->starting |= replica->now < seen_at + START_NS ? member : 0;
+        seen->joining |= replica->delays.links[i].restart_word == 0 ? seen->starting & member : 0;
         seen->loading |= replica->now < seen_at + LOAD_NS ? member : 0;
         if ((seen->view.connected & member) == 0) {
             seen->gone |= replica->now >= seen_at + FAREWELL_NS ? member : 0;
@@ -296,7 +297,7 @@ void tn__replica_see_part(const struct tn__replica *replica, enum tn__seen_scope
     seen->has_never_voted = members->learner_in == roster->voter_version;
     see_leases(replica, seen);
     tn__seen_add_cluster(seen, members->group,
-                         read_log(tn__replica_here(replica, members->group), &log));
+                         read_own_log(tn__replica_here(replica, members->group), &log));
     seen->is_current = tn__replica_knows_placements(replica) &&
                        (roster->version <= 1 || seen->cluster.log.is_open) &&
                        see_groups(replica, sees_all ? TN_SEE_ALL_GROUPS : scope, seen);
@@ -351,7 +352,7 @@ struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *here = &replica->groups[replica->order[i]];
         struct tn__own_log log;
-        if (here->executor == NULL || !read_log(here, &log)->has_copies) {
+        if (here->executor == NULL || !read_own_log(here, &log)->has_copies) {
             continue;
         }
         const struct tn__copies copies = tn__count_copies(&seen, here->id, &log);

@@ -123,7 +123,7 @@ static bool knows_voters(const struct tn__seen *seen, const struct tn__seen_grou
 }
 
 /* G3: the configuration must list this learner, and must not be older than its admission. */
-static bool keeps_up(const struct tn__seen *seen, const struct tn__own_log *own)
+static bool learner_keeps_up(const struct tn__seen *seen, const struct tn__own_log *own)
 {
     const struct tn_log_status *status = &own->status;
     bool is_named = ((status->learners | status->voters) & seen->own) != 0 &&
@@ -153,7 +153,7 @@ static void see_progress(const struct tn__seen *seen, const struct tn__own_log *
                        tn__seen_is_followed(roster, seen->level, &own->placement, &own->newest);
     log->is_stored = is_stored && !may_be_old;
     log->is_known = is_stored || (is_idle && (sound & ~own->informed) == 0);
-    log->keeps_up = keeps_up(seen, own);
+    log->keeps_up = learner_keeps_up(seen, own);
 }
 
 static void see_followers(const struct tn__seen *seen, const struct tn__own_log *own,

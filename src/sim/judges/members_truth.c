@@ -217,6 +217,7 @@ uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32
 {
     const struct tn__truth_process *own = &truth->processes[observer];
     tn_time now = truth->world->now;
+    uint32_t reached = find_reached(truth->world, observer);
     uint32_t sound = 0;
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
         if (!tn__world_runs(truth->world, i) ||
@@ -227,7 +228,8 @@ uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32
             continue; /* its reports wait in that uplink, so they may be of any age */
         }
         tn_node_id id = truth->world->processes[i].id;
-        tn_time last = (troubles & TN_TRUTH_APART) != 0 ? own->apart_at[id - 1] : 0;
+        tn_time apart_at = (reached & tn__truth_bit(id)) != 0 ? own->apart_at[id - 1] : now;
+        tn_time last = (troubles & TN_TRUTH_APART) != 0 ? apart_at : 0;
         for (uint32_t k = 0; k < TN_TRUTH_TROUBLES; k++) {
             last =
                 tn__larger(last, (troubles >> k & 1U) * truth->processes[i].troubled_at[group][k]);
