@@ -36,7 +36,10 @@ TITLES_WITHOUT_RECIPE = {
         "What it consists of", "Speed", "Failover", "Limits",  # no procedure
         "Documentation", "Licence",
     ],
-    "concepts/lease_times.md": ["The order matters"],  # tests/cluster/lock.test.py
+    "concepts/lease_times.md": [
+        "The order matters",  # tests/cluster/lock.test.py
+        "Distant members",  # tests/cluster/short_lease.test.py
+    ],
     "concepts/witness.md": [
         "What you give up", "Limits",  # no procedure
         "Clients and monitors",  # tests/cluster/witness_clients.test.py
