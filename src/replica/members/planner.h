@@ -110,7 +110,7 @@ struct tn__seen {
     /* They were admitted, or their connection began or ended, some seconds ago. So they may be
      * starting. After its own start, this node counts all members. */
     tn_member_set starting;
-    tn_member_set joining; /* those of them that have never been connected to this process */
+    tn_member_set joining; /* the same, if the roster is as new. So one whose links flap is none */
     tn_member_set loading; /* the same, within the time that opening a large store may take */
     /* By member index: the members that it reports as connected by a sound link, or 0. */
     tn_member_set reached[TN_MEMBERS_MAX];

@@ -226,7 +226,6 @@ static void read_members(const struct tn__replica *replica, bool sees_all, struc
         tn_member_set member = tn__member_bit(i);
         tn_time seen_at = replica->members.seen_at[i];
         seen->starting |= replica->now < seen_at + START_NS ? member : 0;
-        seen->joining |= replica->delays.links[i].restart_word == 0 ? seen->starting & member : 0;
         seen->loading |= replica->now < seen_at + LOAD_NS ? member : 0;
         if ((seen->view.connected & member) == 0) {
             seen->gone |= replica->now >= seen_at + FAREWELL_NS ? member : 0;
@@ -241,6 +240,7 @@ static void read_members(const struct tn__replica *replica, bool sees_all, struc
         report.untested_links = roster->version != 0 ? ~tn__replica_tested_links(replica, i) : 0;
         tn__seen_add_member(seen, i, &report);
     }
+    seen->joining = replica->now < replica->members.learned_at + START_NS ? seen->starting : 0;
 }
 
 /* May the voters of leases change (J6)? That does not depend on which member changes, so ask about
