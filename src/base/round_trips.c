@@ -29,6 +29,11 @@ void tn__round_trips_add(struct tn__round_trips *trips, uint32_t member, tn_time
     }
     trip->distance_ns = sorted[0];
     trip->median_ns = sorted[(trip->samples_count - 1) / 2];
+    if (trip->samples_count == TN_ROUND_TRIP_SAMPLES &&
+        (trip->median_ns >= trip->peak_ns || ++trip->peak_age == TN_ROUND_TRIP_PEAK_SAMPLES)) {
+        trip->peak_ns = trip->median_ns;
+        trip->peak_age = 0;
+    }
 }
 
 void tn__round_trips_forget(struct tn__round_trips *trips, uint32_t member)

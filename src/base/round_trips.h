@@ -15,9 +15,14 @@
 
 #define TN_ROUND_TRIP_SAMPLES 5U
 
+/* A peak of the round trip is remembered for so many samples: half a minute. */
+#define TN_ROUND_TRIP_PEAK_SAMPLES 60U
+
 struct tn__round_trip {
     tn_time samples_ns[TN_ROUND_TRIP_SAMPLES]; /* the newest first */
     uint32_t samples_count;
+    uint32_t peak_age;   /* the samples since `peak_ns` */
+    tn_time peak_ns;     /* the highest median of five samples that is remembered */
     tn_time median_ns;   /* of an even count, the lower one; 0: there is no sample */
     tn_time distance_ns; /* 0: there is no sample */
 };

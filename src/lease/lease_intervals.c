@@ -86,15 +86,16 @@ static bool is_too_short(tn_time lease_ns, tn_time trip_ns)
     return lease_ns / ROUND_TRIPS_TO_KEEP < trip_ns;
 }
 
-/* The newest sample counts, too: behind a growing queue, samples are rare. */
+/* The newest sample counts, too: behind a growing queue, samples are rare. So does the peak: a slow
+ * uplink measures well while its member owns nothing. */
 bool tn__lease_is_too_slow(const struct tn_lease *lease, uint32_t table, uint32_t member)
 {
     if (lease->round_trips == NULL) {
         return false;
     }
     const struct tn__round_trip *trip = &lease->round_trips->to[member];
-    return is_too_short(used_options(lease, table)->proposer_ns,
-                        tn__larger(trip->median_ns, trip->samples_ns[0]));
+    tn_time trip_ns = tn__larger(trip->peak_ns, tn__larger(trip->median_ns, trip->samples_ns[0]));
+    return is_too_short(used_options(lease, table)->proposer_ns, trip_ns);
 }
 
 /* 0: it is not known yet. */

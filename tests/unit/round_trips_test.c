@@ -63,9 +63,26 @@ static void members_without_a_connection_do_not_count(void **state)
     assert_int_equal(tn__round_trips_longest(NULL, 0x07), 0);
 }
 
+static void a_peak_is_remembered_for_a_while_but_a_single_pause_is_none(void **state)
+{
+    (void)state;
+    struct tn__round_trips trips = {0};
+    const tn_time samples_ns[] = {900, 1, 1, 1, 1, 500, 500, 500, 1, 1};
+    for (size_t i = 0; i < sizeof(samples_ns) / sizeof(samples_ns[0]); i++) {
+        tn__round_trips_add(&trips, 1, samples_ns[i]);
+        assert_int_equal(trips.to[1].peak_ns, i < 4 ? 0 : i < 7 ? 1 : 500);
+    }
+    for (uint32_t i = 0; i < TN_ROUND_TRIP_PEAK_SAMPLES; i++) {
+        assert_int_equal(trips.to[1].peak_ns, 500);
+        tn__round_trips_add(&trips, 1, 1);
+    }
+    assert_int_equal(trips.to[1].peak_ns, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_peak_is_remembered_for_a_while_but_a_single_pause_is_none),
         cmocka_unit_test(two_pauses_in_five_samples_leave_the_round_trip_as_it_is),
         cmocka_unit_test(the_round_trip_follows_a_slower_link_before_the_distance_does),
         cmocka_unit_test(a_majority_answers_when_its_farthest_member_does),
