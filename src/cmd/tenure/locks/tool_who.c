@@ -239,11 +239,18 @@ static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int 
 {
     const struct tn__tool_request request = {.method = "GET", .path = url, .is_stream = true};
     struct tn__tool_answer answer;
-    *status = tn__tool_request(tool, &request, &answer);
-    if (*status == TN_CMD_DONE && answer.status != 200) {
-        *status = tn__tool_refused(tool, &answer);
+    struct tn__tool_failure failure;
+    if (!tn__tool_send(tool, &request, &answer, &failure)) {
+        /* Scripts rely on status 1 for a watch that does not begin, also after a timeout. */
+        *status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s%s", failure.why,
+                                tn__tool_timeout_advice(failure.is_late));
+        return NULL;
     }
-    return *status == TN_CMD_DONE ? &tool->nodes[tool->current] : NULL;
+    if (answer.status != 200) {
+        *status = tn__tool_refused(tool, &answer);
+        return NULL;
+    }
+    return &tool->nodes[tool->current];
 }
 
 /* One run of `locks`. */
