@@ -642,6 +642,32 @@ static void Z1_a_change_tests_the_link_that_it_will_rely_on(void **state)
     story_end(&story);
 }
 
+static bool parts_the_pair(void *context, uint32_t member, uint32_t other)
+{
+    (void)context;
+    return (1U << member | 1U << other) == lossy;
+}
+
+/* d has no link to the group's leader. */
+static void Z4_each_member_names_the_link_that_a_newcomer_lacks(void **state)
+{
+    (void)state;
+    begin(3, "");
+    uint32_t leader = heartbeat.from;
+    lossy = 1U << leader | 1U << 3;
+    story.world->hooks.are_parted = parts_the_pair;
+    uint32_t d = story_join(&story, "d");
+    story_pass(&story, 20 * TN_SECOND);
+    for (uint32_t i = 0; i <= d; i++) {
+        struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
+        assert_int_equal(tn__world_obstacles(story.world, i, list), 1);
+        assert_int_equal(list[0].kind, TN_OBSTACLE_LINK);
+        assert_int_equal(list[0].member, story.world->processes[d].id);
+        assert_int_equal(list[0].other, story.world->processes[leader].id);
+    }
+    story_end(&story);
+}
+
 static bool parts_the_third(void *context, uint32_t member, uint32_t other)
 {
     (void)context;
@@ -966,6 +992,7 @@ int main(void)
         cmocka_unit_test(Z4_a_log_that_has_lost_its_newest_configuration_is_not_called_lost),
         cmocka_unit_test(Z1_a_change_tests_the_link_that_it_will_rely_on),
         cmocka_unit_test(Z5_a_member_that_has_flapped_counts_later_than_one_that_has_restarted),
+        cmocka_unit_test(Z4_each_member_names_the_link_that_a_newcomer_lacks),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
         cmocka_unit_test(Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported),
