@@ -149,8 +149,8 @@ static void see_tenure_end(void *context, const struct tn__sight *sight)
     }
 }
 
-/* No alternation: an owner with sound links goes on owning. With different priorities a name may move to the
- * preferred node, which takes a while, and no further. */
+/* No alternation: an owner with sound links goes on owning. With different priorities a name
+ * may move to the preferred node, which takes a while, and no further. */
 static void await_steadiness(struct tn__simulation *simulation)
 {
     uint32_t names = simulation->swarm.faults.names_count;

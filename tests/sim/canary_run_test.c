@@ -283,8 +283,8 @@ static void spoil_store(void *context, struct tn__world *world, enum tn__simulat
     }
 }
 
-/* Run the seeds that recover a store, until `count` have done so or one fails. Returns the violations of `rule`,
- * or of all rules if that is NULL. */
+/* Run the seeds that recover a store, until `count` have done so or one fails. Returns the
+ * violations of `rule`, or of all rules if that is NULL. */
 static uint32_t recover_stores(uint32_t count, const char *rule,
                                const struct tn__simulation_sabotage *by)
 {

@@ -14,17 +14,30 @@
 
 static uint64_t hits[TN_FAULTS_COUNT];
 
-static void run(enum tn__workload workload, uint64_t seed, uint64_t events,
-                struct tn__simulation_result *result)
+static void run_request(const struct tn__simulation_request *request,
+                        struct tn__simulation_result *result)
 {
-    struct tn__simulation_request request = {.swarm = {.seed = seed, .workload = workload},
-                                             .events_max = events};
-    tn__simulation_run(&request, result);
+    tn__simulation_run(request, result);
     for (uint32_t i = 0; i < result->violations.count && i < TN_VIOLATIONS_MAX; i++) {
-        print_message("# seed %llu: %s: %s\n", (unsigned long long)seed,
+        print_message("# seed %llu: %s: %s\n", (unsigned long long)request->swarm.seed,
                       result->violations.list[i].rule, result->violations.list[i].text);
     }
     assert_int_equal(result->violations.count, 0);
+}
+
+static void run(enum tn__workload workload, uint64_t seed, uint64_t events,
+                struct tn__simulation_result *result)
+{
+    const struct tn__simulation_request request = {.swarm = {.seed = seed, .workload = workload},
+                                                   .events_max = events};
+    run_request(&request, result);
+}
+
+static void count_hits(const struct tn__simulation_result *result)
+{
+    for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
+        hits[i] += result->counts.hits[i];
+    }
 }
 
 /* Returns how much the clients and the owners got done. */
@@ -36,9 +49,7 @@ static uint64_t run_many(enum tn__workload workload, uint64_t seeds, uint64_t ev
     for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + seeds; seed++) {
         run(workload, seed, events, &result);
         done += result.tenures + result.counts.answers;
-        for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
-            hits[i] += result.counts.hits[i];
-        }
+        count_hits(&result);
     }
     return done;
 }
@@ -65,12 +76,24 @@ static void K6_machines_get_the_files_of_other_members(void **state)
     }
 }
 
+static void No_slow_world_breaks_an_invariant(void **state)
+{
+    (void)state;
+    struct tn__simulation_result result;
+    for (uint64_t seed = SEED_FIRST; seed < SEED_FIRST + 60; seed++) {
+        run_request(&(struct tn__simulation_request){.swarm = {.seed = seed, .is_slow = true},
+                                                     .events_max = 2000},
+                    &result);
+        count_hits(&result);
+    }
+}
+
 static void No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens(void **state)
 {
     (void)state;
     assert_true(run_many(TN_WORKLOAD_NODE, 40, 8000) > 1000);
     uint32_t missed = 0;
-    for (uint32_t i = 0; i < TN_FAULT_SLOW_UPLINK; i++) { /* only slow worlds have the others */
+    for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
         if (hits[i] == 0) {
             print_message("# never happened: %s\n", tn__fault_words[i].name);
             missed++;
@@ -212,6 +235,7 @@ int main(void)
         cmocka_unit_test(No_seed_of_leases_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_logs_breaks_an_invariant),
         cmocka_unit_test(K6_machines_get_the_files_of_other_members),
+        cmocka_unit_test(No_slow_world_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens),
         cmocka_unit_test(No_seed_of_key_value_stores_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_witnesses_and_moving_groups_breaks_an_invariant),

@@ -137,7 +137,8 @@ static inline bool tn__faults_ails(const struct tn__faults *faults, enum tn__fau
     return (faults->ailing[fault] >> process & 1U) != 0;
 }
 
-/* The processes with one of TN_LASTING_FAULTS. A place leaves the set when a new machine gets it. */
+/* The processes with one of TN_LASTING_FAULTS. A place leaves the set when a new machine gets
+ * it. */
 static inline tn_member_set tn__faults_lasting(const struct tn__faults *faults)
 {
     return faults->world->lasting;

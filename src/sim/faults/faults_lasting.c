@@ -1,7 +1,7 @@
 /* Faults that last to the end of a run. A member stays dead or cut off, or lacks the link to one
  * peer. Or its links lose long frames, jam one channel, are slow or flap. Or its disk hangs, is
- * full, is slow or flaps. Neither the healing nor a restart ends such a fault. Only a new machine in
- * the member's place does.
+ * full, is slow or flaps. Neither the healing nor a restart ends such a fault. Only a new machine
+ * in the member's place does.
  *
  * A fault may begin at any moment, also during a change of members, if the voters keep a sound
  * majority at that moment. A group on some members may lose its majority.

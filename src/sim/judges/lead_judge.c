@@ -20,7 +20,7 @@
 /* The length of the trial of a steady load, in lease times. */
 #define LOAD_LEASES 14U
 
-/* While all links are slow, each carries so many bytes in a lease time. */
+/* While all links are slow, each carries so many bytes in the shortest L of any group. */
 #define SLOW_LINK_BYTES 125000U
 
 struct trial {
@@ -551,7 +551,8 @@ static void try_sickness(const struct trial *trial)
         tn__faults_lift(trial->faults, fault, writer.process);
     } else if (kind == 2 && fault == TN_FAULT_SLOW_UPLINK) {
         uint64_t rate = world->conditions.link_rate;
-        world->conditions.link_rate = SLOW_LINK_BYTES * TN_SECOND / writer.unit_ns;
+        world->conditions.link_rate =
+            SLOW_LINK_BYTES * TN_SECOND / tn__smaller(writer.unit_ns, trial->times.lease_ns);
         writer.more_bytes = 3 * SLOW_LINK_BYTES;
         try_sound_leader(trial, leader, &writer, "all links are slow");
         world->conditions.link_rate = rate;

@@ -59,8 +59,8 @@ static void call(struct tn__progress_judge *judge, uint32_t process, uint32_t gr
     }
 }
 
-/* The ends of a missing link must serve, too, unless the other end leads. log.md, S4: "A member that
- * has no connection to the leader at all cannot report to it." */
+/* The ends of a missing link must serve, too, unless the other end leads. log.md, S4: "A member
+ * that has no connection to the leader at all cannot report to it." */
 static bool is_excused(const struct tn__world *world, uint32_t process, uint32_t group)
 {
     tn_member_set missing = world->conditions.of[process].missing;
