@@ -10,7 +10,8 @@
  *                              ^                    |
  *                              +-- one lease later -+--> ACQUIRE or RELEASE
  *
- * After a release the member stands back for one lease, so that another one comes first.
+ * After a release the member stands back for one lease, so that another one comes first. It does so
+ * for longer if its links were too congested to renew the lease even once.
  *
  * The leader record (S1). In each tenure this node proposes one entry that names it as the leader,
  * before the proposals that are waiting already. The slot of the entry is the leader's version:
@@ -48,6 +49,9 @@
 #include "replica/peers/replica_links.h"
 #include "replica/peers/replica_status.h"
 #include "replica/replica_give_way.h"
+
+/* A member that can't renew its lease stands back for so many lease times. */
+#define CONGESTED_LEASES 5U
 
 /* ---- Names ----------------------------------------------------------------------------------- */
 
@@ -574,6 +578,21 @@ static void follow_tenure(struct tn__replica_group *group, const struct tn_log_e
 
 /* ---- Leaders --------------------------------------------------------------------------------- */
 
+/* S4: has the lease run out before its first renewal, because pings to a majority wait in queues?
+ * The acceptors still hold it for this member, which would win and lose it again and again. */
+static bool is_too_congested_to_renew(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_time lease_ns = one_lease(replica, group);
+    tn_member_set voters = tn__replica_all_voters(replica);
+    tn_member_set quick = 0;
+    for (tn_member_set left = voters; left != 0; left &= left - 1) {
+        tn_time delay_ns = tn__replica_latest_delay(replica, (uint32_t)__builtin_ctz(left));
+        quick |= delay_ns < lease_ns / 10 ? tn__first_member(left) : 0;
+    }
+    return replica->now < group->way.opened_at + lease_ns && !tn__quorum_reached(quick, voters);
+}
+
 void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notice)
 {
     const struct tn__frames_options *options = &replica->frames.options;
@@ -606,6 +625,11 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
         group->releasing.kind = 0;
         group->stand_back_until =
             notice->kind == TN_NOTICE_RELEASED ? replica->now + one_lease(replica, group) : 0;
+        if (notice->kind == TN_NOTICE_LOST && is_too_congested_to_renew(group)) {
+            (void)view_lease(group, replica->now, &group->releasing);
+            group->releasing.kind = TN_REQUEST_RELEASE;
+            group->stand_back_until = replica->now + CONGESTED_LEASES * one_lease(replica, group);
+        }
         tn__replica_look(replica, group, 0);
         break;
     case TN_NOTICE_LEARNED:

@@ -29,8 +29,10 @@ static void begin(enum tn__fault fault, uint64_t seed)
         .seed = 1,
         .nodes_count = NODES,
         .groups_count = 1,
+        .level = TN_FEATURE_LEVEL,
         .modes = {TN_LOG_MODE_LEASED},
-        .lease = {.tables_count = 1, .tables = {{.proposer_ns = LEASE, .names_max = 16}}}};
+        .lease = {.tables_count = 1,
+                  .tables = {{.proposer_ns = LEASE, .acceptor_ns = 2 * LEASE, .names_max = 16}}}};
     const struct tn__faults_options options = {.faults = tn__fault_bit(fault),
                                                .seed = seed,
                                                .delay_ns = DELAY_NS,
@@ -231,6 +233,21 @@ static void Disks_stay_slow_or_flap_after_the_healing(void **state)
     end();
 }
 
+/* With a round trip of more than a quarter of its time, a lease can be won but not renewed. */
+static void S4_a_leader_that_cannot_renew_does_not_win_again_and_again(void **state)
+{
+    (void)state;
+    begin(TN_FAULT_BURST, 1);
+    uint32_t slow = await_leader();
+    for (uint32_t i = 0; i < NODES; i++) { /* only what it sends is late */
+        world->conditions.of[slow].distance_ns[i] = 2 * (LEASE / 100 * 29);
+    }
+    run_for(5 * LEASE);
+    assert_true(tn__world_leads(world, (slow + 1) % NODES, 0) != 0 ||
+                tn__world_leads(world, (slow + 2) % NODES, 0) != 0);
+    end();
+}
+
 static void A_slow_seed_has_a_lease_time_of_ten_round_trips(void **state)
 {
     (void)state;
@@ -256,6 +273,7 @@ int main(void)
         cmocka_unit_test(Only_the_ends_of_a_missing_link_lose_their_connection),
         cmocka_unit_test(Links_flap_after_the_healing),
         cmocka_unit_test(Disks_stay_slow_or_flap_after_the_healing),
+        cmocka_unit_test(S4_a_leader_that_cannot_renew_does_not_win_again_and_again),
         cmocka_unit_test(A_slow_seed_has_a_lease_time_of_ten_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -122,7 +122,9 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
     tn_member_set voters = group->log.voters;
     tn_member_set away = soundness->absent;
     for (uint32_t i = 0; i < seen->roster->count && !is_cluster(group); i++) {
-        away &= ~seen->reached[i]; /* another member reaches it, so only this node's link is down */
+        /* If another member reaches it, only this node's link is down. A report that has come over
+         * a slow link may be outdated. */
+        away &= (seen->poor_links[i] & seen->own) == 0 ? ~seen->reached[i] : TN_ALL_MEMBERS;
     }
     /* The only voter needs no links to commit. Its learners do, so it is still not sound. */
     bool is_alone = tn__members_in(voters | group->placement.voters) == 1;
