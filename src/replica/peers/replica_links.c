@@ -182,7 +182,7 @@ static void take_probe(struct tn__replica *replica, uint32_t member, struct tn__
     struct tn__bulk_link *link = &replica->links.to[member];
     uint64_t stamp = note.count >= 16 ? tn__get_u64(note.at + 8) : 0;
     tn__bulk_link_arriving(link, TN_FRAME_HEADER_BYTES + note.count, true, replica->now);
-    if (stamp > link->arrived) {
+    if (stamp != 0) { /* it may fall: another process of the member has another clock */
         link->arrived = stamp;
         tn__replica_send_receipts(replica, tn__member_bit(member));
     }
