@@ -394,6 +394,19 @@ def check_no_repetition():
         server.shutdown()
 
 
+def check_list_that_is_behind():
+    """A single server plays a member that has not learned of an announcement yet."""
+    with empty_store() as behind:
+        for verb in ("remove", "cancel"):
+            require("z is not announced",
+                    lambda: not listed("z") and tool("members", "add", "z", "z:2380")[0] == 0)
+            status, out, said = cluster.run([TENURE, "members", verb, "z", "--json",
+                                             "--endpoints", f"{behind},{SOUND}"])
+            suite.check(f"members {verb} goes on to a member that knows the name",
+                        status == 0 and cluster.last_object(out)["node"] > 0, out + said)
+    require("z does not leave", lambda: not listed("z"))
+
+
 def main():
     check_rows()
     check_no_repetition()
@@ -407,6 +420,7 @@ def main():
     await_health()
     for words in ("user add root:secret", "user grant root root"):
         require(words, lambda words=words: tool(*words.split())[0] == 0)
+    check_list_that_is_behind()
     for kind in KINDS:
         if re.search(os.environ.get("ONLY", ""), kind.__name__):
             try_kind(kind)

@@ -27,8 +27,9 @@ int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
     tn_time wait = tool->timeout / tool->nodes_count / 4 * 3;
     wait = wait < WAIT_NS_MAX ? wait : WAIT_NS_MAX;
     json_object_set_new(body, "wait_ms", json_integer((json_int_t)(wait / TN_MILLISECOND)));
+    /* One member may not have learned yet of an announcement that another has acknowledged. */
     const struct tn__tool_request request = {
-        .method = "POST", .path = path, .body = body, .is_once = true};
+        .method = "POST", .path = path, .body = body, .is_once = true, .elsewhere = "not_found"};
     int status = tn__tool_request(tool, &request, answer);
     return status != TN_CMD_DONE || answer->status == 200 ? status : tn__tool_refused(tool, answer);
 }

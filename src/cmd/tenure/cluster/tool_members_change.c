@@ -123,6 +123,7 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
         .body = body,
         .is_once = true,
         .each_ns = waits ? tn__smaller(end - now, HELD_NS) : 0,
+        .elsewhere = removal->id == 0 ? "not_found" : NULL, /* its list may be behind */
     };
     struct tn__tool_failure failure;
     if (!tn__tool_send(tool, &request, &answer, &failure)) {
@@ -136,6 +137,10 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
     }
     note_obstacle(removal, answer.json);
     removal->state = tn__tool_flag(answer.json, "gone") ? REMOVAL_OVER : removal->state;
+    if (removal->id == 0) { /* the first list lacked the name, so the next one counts as first */
+        removal->id = tn__tool_number(answer.json, "node", 0);
+        removal->version = -1;
+    }
     json_decref(answer.json);
     return TN_CMD_DONE;
 }
