@@ -212,7 +212,7 @@ static void H5_a_waiter_that_has_crashed_gets_one_turn_from_each_owner(void **st
     world_free(world);
 }
 
-/* Member 1 misses the win of member 3. At its timeout it counts the waiter ahead of it as absent. */
+/* Member 1 misses the win of member 3. At its timeout it counts the waiter ahead as absent. */
 static void H7_a_waiter_that_was_counted_as_absent_keeps_its_turn(void **state)
 {
     (void)state;
