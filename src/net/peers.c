@@ -605,7 +605,7 @@ static void peer_begin(struct peer *peer, tn_node_id id, const struct tn__peers_
     peer->traffic = (struct tn__peers_traffic){0};
     peer->back_off_step = 0;
     peer->quick_dials = TN_PEERS_QUICK_DIALS;
-    peer->outage_ticks = 0;
+    peer->outage_ticks = peer->away_ticks = peer->timeouts_count = 0;
     peer->why[0] = '\0';
     peer->client_url[0] = '\0';
     if (place == peers->self) {

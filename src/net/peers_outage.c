@@ -2,6 +2,7 @@
  *
  * An outage begins when a member's connection is lost, or when this node starts. It ends when a
  * connection has lasted TN_PEERS_SETTLED_TICKS, so one that breaks again and again is one outage.
+ * A link that flaps more slowly is recognized by its connections, which keep timing out.
  * Outages are counted in ticks, so a pause of this process does not lengthen them. */
 #define _GNU_SOURCE
 #include "net/peers_internal.h"
@@ -12,6 +13,9 @@
 #include "base/lasting.h"
 
 #define LASTING_TICKS (TN_LASTING_S * 1000 / TN_PEERS_TICK_MS)
+
+/* A link flaps if so many connections time out, and none between them lasts for LASTING_TICKS. */
+#define FLAP_TIMEOUTS 3U
 
 /* Can a normal start, stop or removal of a member cause this connection failure? */
 static bool is_transient(enum tn_member_state state, int error)
@@ -25,6 +29,13 @@ static bool is_transient(enum tn_member_state state, int error)
 
 void tn__peer_trouble(struct peer *peer, enum tn_member_state state, int error, const char *why)
 {
+    bool has_timed_out = peer->state == TN_MEMBER_CONNECTED && error == TN_ERROR_TIMEOUT;
+    if (has_timed_out && ++peer->timeouts_count == FLAP_TIMEOUTS) {
+        tn__peers_log(peer->peers, TN_LEVEL_WARNING,
+                      "the connection to member %s (%s) keeps timing out: check the network and "
+                      "the load at both ends",
+                      peer->is.name, peer->is.address_text);
+    }
     bool news = peer->state != state || strcmp(peer->why, why) != 0;
     peer->state = state;
     peer->error = error;
@@ -97,7 +108,11 @@ void tn__peer_count_outage(struct peer *peer)
     peer->bulk_outage_ticks =
         tn__bulk_is_dialled(peer) && !is_settled(peer->bulk) ? peer->bulk_outage_ticks + 1 : 0;
     peer->outage_ticks = is_settled(peer->link) ? 0 : peer->outage_ticks + 1;
-    if (peer->outage_ticks == LASTING_TICKS && !is_connected) {
+    peer->away_ticks = is_connected ? 0 : peer->away_ticks + 1;
+    if (is_connected && peer->link->age_ticks >= LASTING_TICKS) {
+        peer->timeouts_count = 0;
+    }
+    if (peer->away_ticks == LASTING_TICKS) {
         warn_of_outage(peer);
     }
 }

@@ -353,6 +353,52 @@ static void a_connection_that_keeps_breaking_becomes_a_warning(void **state)
     assert_int_equal(sides[1].warnings, 2);
 }
 
+static void count_ticks(struct peer *peer, enum link_phase phase, uint32_t seconds)
+{
+    peer->link->phase = phase;
+    for (uint32_t i = 0; i < seconds * 1000 / TN_PEERS_TICK_MS; i++) {
+        tn__peer_count_outage(peer);
+    }
+    peer->link->phase = LINK_CONNECTED;
+}
+
+static void the_time_of_being_unreachable_begins_with_the_last_connection(void **state)
+{
+    (void)state;
+    connect_both(true);
+    struct peer *peer = &sides[1].peers->peers[0];
+    peer->link->age_ticks = sides[1].warnings = 0;
+    count_ticks(peer, LINK_DIALLING, TN_LASTING_S - 5);
+    count_ticks(peer, LINK_CONNECTED, 2);
+    count_ticks(peer, LINK_DIALLING, TN_LASTING_S - 1);
+    assert_int_equal(sides[1].warnings, 0);
+    count_ticks(peer, LINK_DIALLING, 1);
+    assert_int_equal(sides[1].warnings, 1);
+}
+
+static void lose_connections(struct peer *peer, int error, uint32_t count, uint32_t age_ticks)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        peer->state = TN_MEMBER_CONNECTED;
+        peer->link->age_ticks = age_ticks;
+        tn__peer_count_outage(peer);
+        tn__peer_trouble(peer, TN_MEMBER_WAITING, error, "lost");
+    }
+}
+
+static void a_link_that_flaps_gets_one_warning_and_restarts_get_none(void **state)
+{
+    (void)state;
+    connect_both(true);
+    struct peer *peer = &sides[1].peers->peers[0];
+    sides[1].warnings = 0;
+    lose_connections(peer, TN_ERROR_CLOSED, 6, TN_PEERS_SETTLED_TICKS);
+    lose_connections(peer, TN_ERROR_TIMEOUT, 6, TN_LASTING_S * 1000 / TN_PEERS_TICK_MS);
+    assert_int_equal(sides[1].warnings, 0);
+    lose_connections(peer, TN_ERROR_TIMEOUT, 6, TN_PEERS_SETTLED_TICKS);
+    assert_int_equal(sides[1].warnings, 1);
+}
+
 /* The members of a cluster are often started within seconds of each other. */
 static void a_member_that_has_not_started_yet_is_dialled_again_soon(void **state)
 {
@@ -402,6 +448,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_connection_that_keeps_breaking_becomes_a_warning, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            the_time_of_being_unreachable_begins_with_the_last_connection, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_link_that_flaps_gets_one_warning_and_restarts_get_none,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_round_trip_is_measured_at_once_and_a_late_answer_counts,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_member_that_has_not_started_yet_is_dialled_again_soon,
