@@ -51,6 +51,12 @@ static tn_time find_write_time(const struct tn__replica *replica)
     return tn__larger(delays->last_write_ns, waits ? replica->now - delays->writes_since : 0);
 }
 
+static tn_time find_disk_delay(const struct tn__replica *replica)
+{
+    return tn__larger(find_write_time(replica),
+                      tn__delay_remembered(&replica->delays.disk, replica->now));
+}
+
 static tn_time find_overdue(const struct tn__replica *replica, const struct tn__link_delay *link)
 {
     tn_time gap_ns = tn__larger(PING_GAP_NS, tn__replica_shortest_lease(replica));
@@ -72,7 +78,7 @@ static struct tn__delay_report make_delay_report(const struct tn__replica *repli
     tn_member_set known = peers | tn__member_bit(tn__replica_self(replica));
     tn_member_set voters = tn__replica_all_voters(replica);
     tn_time write_ns = find_write_time(replica);
-    tn_time disk_ns = tn__larger(write_ns, tn__delay_remembered(&delays->disk, replica->now));
+    tn_time disk_ns = find_disk_delay(replica);
     return (struct tn__delay_report){
         .write_ns = write_ns,
         .present_ns = tn__larger(write_ns, tn__delay_of_majority(present_ns, known, voters)),
@@ -232,6 +238,26 @@ tn_member_set tn__replica_slow_members(const struct tn__replica *replica, tn_mem
     }
     return tn__delays_find_slow(remembered_ns, present_ns, known, voters,
                                 tn__replica_shortest_lease(replica));
+}
+
+bool tn__replica_is_slow_itself(const struct tn__replica *replica)
+{
+    tn_member_set own = tn__member_bit(tn__replica_self(replica));
+    tn_member_set voters = tn__replica_all_voters(replica);
+    if ((tn__replica_slow_members(replica, voters) & own) == 0) {
+        return false;
+    }
+    tn_time links_ns[TN_MEMBERS_MAX] = {0};
+    for (tn_member_set left = voters & ~own; left != 0; left &= left - 1) {
+        struct tn__delay link = replica->delays.links[__builtin_ctz(left)].delay;
+        if ((tn__replica_connected_peers(replica) & tn__first_member(left)) == 0) {
+            link.present_ns = 0;
+        }
+        links_ns[__builtin_ctz(left)] = tn__delay_remembered(&link, replica->now);
+    }
+    tn_time own_ns =
+        tn__larger(find_disk_delay(replica), tn__delay_of_majority(links_ns, voters, voters));
+    return tn__delay_is_slow(own_ns, 0, tn__replica_shortest_lease(replica));
 }
 
 tn_member_set tn__replica_slow_links(const struct tn__replica *replica, uint32_t member)

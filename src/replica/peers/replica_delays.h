@@ -32,6 +32,10 @@
  * do not count for MAY STOP and the planner. */
 tn_member_set tn__replica_slow_members(const struct tn__replica *replica, tn_member_set voters);
 
+/* Is this member slow, by a fault of its own? A link has two ends. So its links count against it
+ * only if those to the absent voters have lately been slow as well. Only for display. */
+bool tn__replica_is_slow_itself(const struct tn__replica *replica);
+
 /* The members to which `member` reports a link that is slow, or was so a moment ago. */
 tn_member_set tn__replica_slow_links(const struct tn__replica *replica, uint32_t member);
 

@@ -76,12 +76,6 @@ void tn__replica_free_space(struct tn__replica *replica, uint64_t free_bytes,
     tn__free_space_update(&replica->health.space, free_bytes, &needs, now);
 }
 
-static bool is_slow_member(const struct tn__replica *replica)
-{
-    tn_member_set slow = tn__replica_slow_members(replica, tn__replica_all_voters(replica));
-    return (slow >> tn__replica_self(replica) & 1U) != 0;
-}
-
 static uint32_t find_own_troubles(const struct tn__replica *replica)
 {
     struct tn_lease_status lease = {0};
@@ -93,7 +87,7 @@ static uint32_t find_own_troubles(const struct tn__replica *replica)
            (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
            (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : 0) |
            (tn__replica_bad_links(replica) != 0 ? TN_TROUBLE_BAD_LINK : 0) |
-           (is_slow_member(replica) ? TN_TROUBLE_SLOW : 0) |
+           (tn__replica_is_slow_itself(replica) ? TN_TROUBLE_SLOW : 0) |
            (tn__replica_drops_writes(replica) ? TN_TROUBLE_DROPS_WRITES : 0) |
            (lease.ceiling_failed != 0 ? TN_TROUBLE_DISK_FAULT : 0) |
            (lease.restart_wait_end > replica->now ? TN_TROUBLE_RESTART_WAIT : 0);
