@@ -911,6 +911,16 @@ static void Z6_may_stop_says_why_it_is_no(void **state)
         {"a b c", "[on_all] c(damaged)", "a", "c repairs its damaged log from the other members"},
         {"a b c(starting)", "[on_all,store] c(closed)", "a", "the store is not open at c yet"},
         {"a b c(restarting)", "a b", "a", "group 7 has too few voters to go on without a"},
+        {"a b(absent) c(absent)", NULL, "a", "the cluster has no quorum without b"},
+        {"a b(absent)", NULL, "a", "the cluster has no quorum without b"},
+        {"a(disk) b(disk) c(disk)", NULL, "c", "the cluster has no quorum without a"},
+        {"a b c d", "a b(disk) c(disk)", "a", "group 7 has no quorum without b"},
+        {"a(self,disk) b c", "[on_all,unstored]", "a",
+         "the disk of a is full, hangs or has lost data"},
+        {"a(self,isolated) b c", "[on_all,unstored]", "a",
+         "a can't exchange long packets with a majority"},
+        {"a b(cut,absent) c(self,learner,cut)", NULL, "a",
+         "the cluster needs the link between c and b, which is down, slow or loses long packets"},
     };
     check_rows(rows, COUNT(rows), tell_stop_reason);
 }
@@ -936,6 +946,10 @@ static void Z4_a_wait_that_a_missing_link_keeps_from_ending_names_it(void **stat
         {"a(cut) b(self) c(cut) d(learner)", NULL, "d", "shows: catching_up d"},
         {"a(cut) b(self) c d(learner,cut,starting)", NULL, "d", "shows: catching_up d"},
         {"a b(self) c(witness,cut) d(learner,cut)", NULL, "d", "shows: catching_up d"},
+        {"a b(cut,absent) c(self,learner,cut)", NULL, "c", "shows: link c b"},
+        {"a b(cut,absent,starting) c(self,learner,cut)", NULL, "c", "shows: link c b"},
+        {"a b(absent) c(self,learner)", NULL, "c", "shows: no_quorum b"},
+        {"a(disk) b(cut,absent) c(self,learner,cut)", NULL, "c", "shows: no_quorum b"},
     };
     check_rows(rows, COUNT(rows), tell_member_status);
 }

@@ -68,7 +68,8 @@ static struct wording of_refusal(enum tn__obstacle_kind kind)
         return (struct wording){"@ !", "Repair that first: see tenure status at @"};
     case TN_OBSTACLE_TOO_FEW_VOTERS:
         return (struct wording){"& has too few voters to go on without @",
-                                "Add members until three vote, or accept the outage"};
+                                "Wait for the members that are joining, add members until three "
+                                "vote, or accept the outage"};
     default:
         return of_delay(kind);
     }

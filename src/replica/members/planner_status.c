@@ -57,6 +57,23 @@ struct tn__obstacle tn__plan_cause(const struct tn__seen *seen, const struct tn_
     return blame_link(seen, why.group == TN_NO_GROUP ? &seen->cluster : group, why);
 }
 
+struct tn__obstacle tn__plan_allow_for_own_links(const struct tn__seen *seen,
+                                                 struct tn__obstacle why)
+{
+    if (why.kind != TN_OBSTACLE_NO_QUORUM || why.group != TN_NO_GROUP) {
+        return why;
+    }
+    struct tn__seen_group cluster = seen->cluster;
+    for (uint32_t i = 0; i < seen->roster->count; i++) {
+        cluster.soundness.absent &= ~seen->reached[i];
+    }
+    tn_member_set hidden = seen->cluster.soundness.absent & ~cluster.soundness.absent &
+                           (cluster.placement.voters | cluster.log.voters);
+    const struct tn__obstacle link = tn__plan_missing_link(
+        seen, &cluster, seen->own & tn__roster_members(seen->roster), hidden, seen->own, LINKS_UP);
+    return link.kind != TN_OBSTACLE_NONE && !tn__plan_is_lost(seen, &cluster) ? link : why;
+}
+
 /* ---- Members that are starting --------------------------------------------------------------- */
 
 /* An operator has added the member, and has yet to start it. A founder's disk id is all zeros. */
@@ -120,7 +137,7 @@ struct tn__obstacle tn__plan_member_status(const struct tn__seen *seen, uint32_t
 {
     tn_member_set member = tn__member_bit(place);
     if ((tn__plan_changing(seen->roster) & member) != 0) {
-        return tn__plan_status(seen, &seen->cluster, member);
+        return tn__plan_allow_for_own_links(seen, tn__plan_status(seen, &seen->cluster, member));
     }
     return (seen->roster->held & member) != 0 ? status_of_held(seen, member) : done.why;
 }

@@ -41,6 +41,9 @@ static struct tn__obstacle explain_need(const struct tn__seen *seen,
                                         const struct tn__seen_group *group, tn_member_set voters,
                                         tn_member_set fit, tn_member_set member)
 {
+    if (tn__plan_is_lost(seen, group)) {
+        return tn__plan_quorum(seen, group);
+    }
     tn_member_set others = voters & ~member;
     tn_member_set leaders = others & possible_leaders(seen->roster);
     if (!is_majority(others, voters) || leaders == 0) {
@@ -62,6 +65,19 @@ static struct tn__obstacle explain_need(const struct tn__seen *seen,
     return (lacking & seen->unfit) != 0
                ? explain_unfit(seen, lacking & seen->unfit)
                : tn__obstacle_of(seen, TN_OBSTACLE_LEASE_WAIT, TN_NO_GROUP, 0);
+}
+
+/* Why has this node not seen the voters store the last change? Its own log does not follow while it
+ * is faulty, so waiting does not help then. */
+static struct tn__obstacle explain_unapplied(const struct tn__seen *seen,
+                                             const struct tn__seen_group *group)
+{
+    const struct tn__obstacle why = tn__plan_status(seen, group, 0);
+    tn_member_set faulty = seen->own & group->placement.members & group->soundness.faulty;
+    if (faulty != 0 && !tn__obstacle_needs_operator(why.kind)) {
+        return tn__plan_check_sound(seen, group, faulty).why;
+    }
+    return why.kind != TN_OBSTACLE_NONE ? why : under_way(group).why;
 }
 
 /* ---- The rule -------------------------------------------------------------------------------- */
@@ -152,9 +168,7 @@ static void need_for_group(const struct tn__seen *seen, const struct tn__seen_gr
                     why);
     }
     if (!is_applied(group)) {
-        const struct tn__obstacle reason = tn__plan_status(seen, group, 0);
-        need(why, placement->voters | former,
-             reason.kind != TN_OBSTACLE_NONE ? reason : under_way(group).why);
+        need(why, placement->voters | former, explain_unapplied(seen, group));
     }
 }
 
@@ -202,6 +216,7 @@ tn_member_set tn__plan_may_stop(const struct tn__seen *seen,
         need(why, members, tn__plan_await_reading(seen).why);
     }
     for (uint32_t i = 0; i < seen->roster->count; i++) {
+        why[i] = tn__plan_allow_for_own_links(seen, why[i]);
         why[i] = tn__plan_allow_for_start(seen, &seen->cluster, why[i]);
         may_stop |= why[i].kind == TN_OBSTACLE_NONE ? tn__member_bit(i) : 0;
     }
