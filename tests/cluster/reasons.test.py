@@ -5,6 +5,7 @@
 import functools
 import pathlib
 import re
+import signal
 import sys
 import tempfile
 
@@ -91,6 +92,34 @@ def all_disks_are_slow():
                 wait_for(lambda: three.put("a") and "timeouts" not in three.conditions("a")))
 
 
+def check_is_remembered(fault):
+    check_says(f"no_other_may_stop_after_{fault}", lambda: said("a", "members"),
+               "a, b may not stop: the disk or the network of c has lately been slow")
+    suite.check(f"and_the_column_says_so_after_{fault}", three.may_stop("a") == "c",
+                three.listed("a"))
+
+
+def one_link_flaps():
+    three.network.cut([three.hosts["c"]], [three.hosts["a"], three.hosts["b"]])
+    wait_for(lambda: not any(three.listed(one)[other]["connected"]
+                             for one, other in ("ac", "bc", "ca", "cb")))
+    three.network.heal()
+    check_is_remembered("a_flap")
+
+
+def one_member_pauses():
+    """Without b, all that a measures is its link to c."""
+    three.members["c"].send_signal(signal.SIGSTOP)
+    wait_for(lambda: not any(three.listed(name)["c"]["connected"] for name in "ab"))
+    three.members["c"].send_signal(signal.SIGCONT)
+    check_is_remembered("a_pause")
+    three.members["b"].terminate()
+    three.members["b"].wait()
+    suite.check("the_healthy_end_of_the_link_is_not_called_slow",
+                not wait_for(lambda: "slow" in three.conditions("a"), 2), three.conditions("a"))
+    three.start("b")
+
+
 def two_of_three_fail():
     suite.check("no_reason_is_given_while_all_may_stop",
                 "may not stop" not in said("a", "members") + said("a", "status"))
@@ -105,11 +134,26 @@ def two_of_three_fail():
     three.kill("b")
     way_out = ("start b and c", "tenure recover", "lost_quorum.md")
     check_says("status_names_the_way_out", lambda: said("a", "status"), *way_out)
+    check_says("members_names_the_lost_quorum", lambda: said("a", "members"),
+               "\na may not stop: the cluster has no quorum without b", "tenure recover")
+    suite.check("and_gives_no_reason_for_a_dead_member",
+                said("a", "members").count("may not stop") == 1, said("a", "members"))
     for words in (("put", "k", "v"), ("lock", "--wait", "0", "job", "--", "true"),
                   ("members", "remove", "b")):
         check_says(f"so_does_{words[0]}", functools.partial(said, "a", *words), *way_out)
     for name in "bc":
         three.start(name)
+
+
+def two_members_vote():
+    three.tool("a", "members", "remove", "c")
+    suite.check("a_cluster_of_two_gives_no_reason_to_a_script", wait_for(
+        lambda: len(three.listed("a")) == 2 and "may not stop" not in said("a", "members")),
+        said("a", "members"))
+    wait_for(lambda: three.ask("a", "/v3/cluster/member/add",
+                               {"peerURLs": ["http://c:2380"], "isLearner": True})[0] == 200)
+    check_says("it_does_while_a_third_member_is_awaited", lambda: said("a", "members"),
+               "a may not stop: the cluster has too few voters", "b may not stop")
 
 
 def all_disks_are_full():
@@ -119,11 +163,13 @@ def all_disks_are_full():
         [cluster.TENURED, "--data-dir", f"{DISK}/data", "--insecure", "--listen-client",
          "0.0.0.0:2379"], log="tenured.log")
     wait_for(lambda: three.put("a"))
+    check_says("the_wide_list_says_that_a_single_member_may_not_stop",
+               lambda: said("a", "members", "--wide"), "too few voters")
     three.fill("a")
     wait_for(lambda: not three.put("a", 1 << 20) and "disk_full" in three.conditions("a"))
     wait_for(lambda: not three.put("a"))
-    suite.check("the_wide_list_says_that_a_single_member_may_not_stop",
-                "too few voters" in said("a", "members", "--wide"), said("a", "members", "--wide"))
+    check_says("members_names_the_full_disk", lambda: said("a", "members"),
+               "no quorum to rely on, as the disk of default is full", "Free space")
     for words in (("put", "k", "v"), ("del", "k")):
         error = said("a", *words)
         suite.check(f"{words[0]}_names_the_full_disk",
@@ -138,11 +184,12 @@ def main():
     for name in NAMES:
         three.start(name, *(("--quota-backend-bytes", "300000") if name == "c" else ()),
                     **SLOW_DISK)
-    for step in (one_quota_is_too_small, one_disk_is_slow, all_disks_are_slow,
-                 two_of_three_fail, all_disks_are_full):
+    for step in (one_quota_is_too_small, one_disk_is_slow, all_disks_are_slow, one_link_flaps,
+                 one_member_pauses, two_of_three_fail, two_members_vote):
         if not three.await_health():
             raise RuntimeError(f"no health before {step.__name__}\n{three.logs()}")
         step()
+    all_disks_are_full()
 
 
 cluster.play(main, suite, tempfile.mkdtemp(prefix="reasons-"))

@@ -28,6 +28,20 @@ def tool(*words):
     return status, out + errors
 
 
+def restart_all(*flags):
+    for member in members.members.values():
+        member.terminate()
+        member.wait()
+    members.start_all(*flags)
+
+
+def blames_the_timeout():
+    """A member wins elections, but loses the lead before the store has its first entry."""
+    for index in range(3):
+        run([TENURE, "put", "k", "v", "--timeout", "500ms", "--endpoints", members.endpoint(index)])
+    return "may not stop: no leader stays" in tool("members")[1]
+
+
 def main():
     distance = Distance("127.0.0.1", 0.05)
     relays = [int(distance.add("127.0.0.1", port).split(":")[1]) for port in members.peer_ports]
@@ -37,6 +51,8 @@ def main():
                 members.log(0))
     _, said = tool("status")
     suite.check("the_status_names_it", re.search(ELECTION, said), said)
+    _, said = tool("members")
+    suite.check("the_list_of_members_names_it", re.search(f"warning: {ELECTION}", said), said)
     status, refusal = call(members.client_ports[0], "acquire", name="job", wait_ms=300)
     lock = re.search(LOCK, refusal.get("message", ""))
     suite.check("a_lock_that_fails_names_it", status != 200 and lock, refusal)
@@ -44,10 +60,11 @@ def main():
     election = re.search(ELECTION, said)
     suite.check("a_write_that_fails_names_it", status != 0 and election, said)
 
-    for index in range(3):
-        members.members[index].terminate()
-        members.members[index].wait()
-    members.start_all("--table", f"names={lock[1]}ms", "--table", f"leader={election[1]}ms")
+    restart_all("--table", "names=100ms", "--table", "leader=350ms")
+    suite.check("may_stop_does_not_ask_to_wait_for_the_store", wait_for(blames_the_timeout),
+                tool("members")[1])
+
+    restart_all("--table", f"names={lock[1]}ms", "--table", f"leader={election[1]}ms")
     members.wait_ready()
     suite.check("the_warning_ends_with_these_values",
                 wait_for(lambda: "too short" not in tool("status")[1]))

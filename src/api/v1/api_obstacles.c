@@ -2,15 +2,31 @@
 #define _GNU_SOURCE
 #include "api/v1/api_obstacles.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include <tenure/error.h>
 
+#include "node/node_conditions.h"
 #include "replica/members/replica_seen.h"
 
 static json_t *text_of(const char *text)
 {
     return tn__api_json_bytes(text, strlen(text));
+}
+
+/* A step needs a leader, and there is none for long if the election timeout is too short. */
+static void blame_short_lease(const struct tn_node *node, struct tn_obstacle *shown)
+{
+    struct tn__health_status conditions = {0};
+    uint32_t last = tn__node_config_of(node)->lease.tables_count - 1;
+    if (tn__node_note_short_lease(node, 1U << last, &conditions) != NULL) {
+        snprintf(shown->reason, sizeof(shown->reason),
+                 "no leader stays, as the election timeout is too short for the round trip");
+        snprintf(shown->remedy, sizeof(shown->remedy),
+                 "Do not wait: restart all members with the timeout that tenure status names");
+        shown->needs_operator = true;
+    }
 }
 
 json_t *tn__api_json_obstacle(const struct tn_node *node, struct tn__obstacle obstacle)
@@ -20,6 +36,9 @@ json_t *tn__api_json_obstacle(const struct tn_node *node, struct tn__obstacle ob
         return json_null();
     }
     tn__node_describe_obstacle(node, obstacle, &shown);
+    if (obstacle.kind == TN_OBSTACLE_UNDER_WAY) {
+        blame_short_lease(node, &shown);
+    }
     return json_pack("{s:s, s:o?, s:o?, s:o, s:o, s:b}", "name", shown.name, "group",
                      shown.group >= 0 ? json_integer(shown.group) : NULL, "member",
                      shown.member[0] != '\0' ? text_of(shown.member) : NULL, "reason",

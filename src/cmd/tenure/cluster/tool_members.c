@@ -17,6 +17,7 @@
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_show.h"
 #include "os/clock.h"
+#include "replica/members/obstacle_text.h"
 
 /* For the first answer of each member. A firewall may drop what is sent to its client port. */
 #define ASK_MEMBER_NS TN_SECOND
@@ -305,29 +306,66 @@ static void show_changes(const json_t *answer)
     }
 }
 
-/* Why MAY STOP is no, on standard error: one line for all members that have the same reason. */
-static void show_stop_obstacles(const json_t *members, bool is_wide)
+static bool has_pending_change(const json_t *answer)
 {
+    const json_t *member;
+    size_t i;
+    bool has = json_array_size(json_object_get(answer, "announced")) > 0;
+    json_array_foreach(json_object_get(answer, "members"), i, member)
+    {
+        has = has || json_is_object(json_object_get(member, "obstacle"));
+    }
+    return has;
+}
+
+static bool is_obstacle(const json_t *why, enum tn__obstacle_kind kind)
+{
+    return strcmp(tn__tool_text(why, "name", ""), tn__obstacle_name(kind)) == 0;
+}
+
+/* Why MAY STOP is no, on standard error: one line for all members that have the same reason. A
+ * member that is away has stopped already, so it is named only if it has the only copy. */
+static void show_stop_obstacles(const json_t *answer, bool is_wide)
+{
+    const json_t *members = json_object_get(answer, "members");
     size_t count = json_array_size(members);
     for (size_t first = 0; first < count; first++) {
         const json_t *why = json_object_get(json_array_get(members, first), "stop_obstacle");
         char bytes[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + 2) + 1];
         struct tn__text names;
-        bool is_new = is_wide ? json_is_object(why) : tn__tool_is_stop_fault(why);
+        bool is_new = is_wide ? json_is_object(why)
+                              : tn__tool_is_stop_news(why, members, has_pending_change(answer));
         tn__text_init(&names, bytes, sizeof(bytes));
         for (size_t i = 0; i < count && is_new; i++) {
             const json_t *member = json_array_get(members, i);
-            if (json_equal(json_object_get(member, "stop_obstacle"), why)) {
-                is_new = i >= first;
+            if (!json_equal(json_object_get(member, "stop_obstacle"), why)) {
+                continue;
+            }
+            is_new = i >= first;
+            if (tn__tool_flag(member, "connected") || is_obstacle(why, TN_OBSTACLE_ONLY_COPY)) {
                 tn__text_add(&names, "%s%s", names.length > 0 ? ", " : "",
                              tn__tool_text(member, "name", "?"));
             }
         }
-        if (is_new) {
-            tn__cmd_print(stderr, "%s may not stop: %s. %s\n", bytes,
+        if (is_new && (names.length > 0 || is_obstacle(why, TN_OBSTACLE_NO_QUORUM))) {
+            tn__cmd_print(stderr, "%s%s%s. %s\n", bytes, names.length > 0 ? " may not stop: " : "",
                           tn__tool_text(why, "reason", "?"), tn__tool_text(why, "remedy", "?"));
         }
     }
+}
+
+/* With such a lease time, members that look healthy do no work. */
+static void warn_of_short_lease(struct tn__tool *tool)
+{
+    struct tn__tool_answer status;
+    /* Without an answer there is no condition. */
+    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/status", NULL,
+                             tn__clock_now() + tool->timeout, &status);
+    const json_t *condition = tn__tool_condition(status.json, TN_CONDITION_SHORT_LEASE);
+    if (condition != NULL) {
+        tn__cmd_print(stderr, "warning: %s\n", tn__tool_text(condition, "reason", "?"));
+    }
+    json_decref(status.json);
 }
 
 /* A server of release afc5a8d9 gives neither its version nor the level. */
@@ -426,7 +464,8 @@ int tn__tool_show_members(struct tn__tool *tool)
     print_members(members, tn__tool_number(answer.json, "level", 0), is_wide);
     show_copies(answer.json);
     show_changes(answer.json);
-    show_stop_obstacles(members, is_wide);
+    show_stop_obstacles(answer.json, is_wide);
+    warn_of_short_lease(tool);
     warn_of_unasked(members);
     json_decref(answer.json);
     return TN_CMD_DONE;

@@ -66,15 +66,19 @@ static void show_changes(const json_t *changes)
     }
 }
 
-bool tn__tool_is_stop_fault(const json_t *obstacle)
+bool tn__tool_is_stop_news(const json_t *obstacle, const json_t *members, bool is_changing)
 {
     const char *by_design = tn__obstacle_name(TN_OBSTACLE_TOO_FEW_VOTERS);
-    return json_is_object(obstacle) && strcmp(tn__tool_text(obstacle, "name", ""), by_design) != 0;
+    return json_is_object(obstacle) &&
+           (is_changing || json_array_size(members) > 2 ||
+            strcmp(tn__tool_text(obstacle, "name", ""), by_design) != 0);
 }
 
-static void show_stop_obstacle(const json_t *obstacle)
+static void show_stop_obstacle(const json_t *node)
 {
-    if (tn__tool_is_stop_fault(obstacle)) {
+    const json_t *obstacle = json_object_get(node, "stop_obstacle");
+    bool is_changing = tn__tool_number(json_object_get(node, "changes"), "count", 0) > 0;
+    if (tn__tool_is_stop_news(obstacle, json_object_get(node, "members"), is_changing)) {
         tn__cmd_print(stdout, "  may not stop: %s. %s\n", tn__tool_text(obstacle, "reason", "?"),
                       tn__tool_text(obstacle, "remedy", "?"));
     }
@@ -108,7 +112,9 @@ static void show_node(const json_t *node)
         }
     }
     show_changes(is_out_of_date ? NULL : json_object_get(node, "changes"));
-    show_stop_obstacle(fault != NULL ? NULL : json_object_get(node, "stop_obstacle"));
+    if (fault == NULL) {
+        show_stop_obstacle(node);
+    }
     if (silent > 0 && !is_out_of_date) {
         char left[24];
         tn__flag_print_duration(left, sizeof(left),
