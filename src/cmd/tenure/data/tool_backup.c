@@ -22,9 +22,11 @@
 #include "cmd/tenure/data/tool_salvage.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 #define SNAPSHOT_PATH "/v3/maintenance/snapshot"
 #define GROUP_PATH "/v1/groups/backup"
+#define REVISION_UNKNOWN INT64_MAX /* no backup reaches it */
 
 /* ---- From a server --------------------------------------------------------------------------- */
 
@@ -142,10 +144,36 @@ static int add_to_output(void *output, struct tn__span bytes)
     return tn__output_add(output, bytes);
 }
 
-static int fetch(struct tn__tool *tool, struct tn__output *output)
+/* A member without a quorum sends its backup all the same. So a linearizable read finds the
+ * revision that the backup must reach. REVISION_UNKNOWN: no endpoint has served the read. */
+static int64_t read_revision(struct tn__tool *tool)
+{
+    struct tn__tool_answer answer;
+    struct tn__tool_failure failure;
+    const struct tn__tool_request request = {
+        .method = "POST",
+        .path = "/v3/kv/range",
+        .body = json_pack("{s:o, s:b}", "key", tn__tool_encode("", 1), "count_only", true),
+    };
+    uint32_t first = tool->current;
+    int64_t revision = REVISION_UNKNOWN;
+    if (tn__tool_send(tool, &request, &answer, &failure) && answer.status == 200) {
+        revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+    } else {
+        tool->current = first;
+    }
+    json_decref(answer.json);
+    return revision;
+}
+
+/* `latest` gets the revision of the store. */
+static int fetch(struct tn__tool *tool, struct tn__output *output, int64_t *latest)
 {
     const struct tn__backup_sink sink = {output, add_to_output, tn__output_left(output)};
     int status = tn__tool_login(tool, "user");
+    if (status == TN_CMD_DONE && !is_for_group(tool)) {
+        *latest = read_revision(tool);
+    }
     return status == TN_CMD_DONE ? tn__backup_fetch(tool, &sink) : status;
 }
 
@@ -208,12 +236,13 @@ static int read_directory(struct tn__tool *tool, struct tn__output *output, cons
 /* ---- The command ----------------------------------------------------------------------------- */
 
 static void print_saved(const struct tn__tool *tool, const char *path, const char *name,
-                        const struct tn__backup_head *head, uint64_t bytes)
+                        const struct tn__backup_head *head, uint64_t bytes, bool may_be_stale)
 {
     const char *position = head->is_of_group ? "slot" : "revision";
     if (tool->json) {
-        tn__tool_print(json_pack("{s:s, s:I, s:I}", "file", path, position,
-                                 (json_int_t)head->revision, "bytes", (json_int_t)bytes));
+        tn__tool_print(json_pack("{s:s, s:I, s:I, s:o*}", "file", path, position,
+                                 (json_int_t)head->revision, "bytes", (json_int_t)bytes,
+                                 "may_be_stale", may_be_stale ? json_true() : NULL));
     } else {
         char size[32];
         tn__progress_bytes(size, sizeof(size), bytes);
@@ -223,14 +252,22 @@ static void print_saved(const struct tn__tool *tool, const char *path, const cha
     }
 }
 
-static int finish(struct tn__tool *tool, struct tn__output *output, const char *path)
+static int finish(struct tn__tool *tool, struct tn__output *output, const char *path,
+                  int64_t latest)
 {
     struct tn__backup_head head;
     int status = tn__output_finish(output, &head);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    print_saved(tool, path, output->name, &head, output->bytes);
+    bool may_be_stale = (int64_t)head.revision < latest;
+    if (may_be_stale) {
+        tn__cmd_print(stderr,
+                      "%stenure: the backup may lack the latest writes: no majority has confirmed "
+                      "that %.100s is up to date. See tenure status\n",
+                      tn__journal_stderr(TN_LEVEL_WARNING), tool->nodes[tool->current].endpoint);
+    }
+    print_saved(tool, path, output->name, &head, output->bytes, may_be_stale);
     return TN_CMD_DONE;
 }
 
@@ -291,13 +328,14 @@ int tn__tool_backup(struct tn__tool *tool)
                              "only the running program can save a group: leave out --data-dir");
     }
     struct tn__output output;
+    int64_t latest = 0;
     int status = tn__output_open(&output, tool, path);
     if (status == TN_CMD_DONE) {
-        status =
-            directory != NULL ? read_directory(tool, &output, directory) : fetch(tool, &output);
+        status = directory != NULL ? read_directory(tool, &output, directory)
+                                   : fetch(tool, &output, &latest);
     }
     if (status == TN_CMD_DONE) {
-        status = finish(tool, &output, path);
+        status = finish(tool, &output, path, latest);
     }
     tn__output_close(&output);
     return status;
