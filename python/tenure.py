@@ -67,6 +67,7 @@ _WATCHED_MAX = 256  # a waiter with more keys to watch watches the whole queue
 # The error of a clock's rate that is allowed for, unless the cluster states a larger one.
 _DRIFT = 0.0005
 _SETTINGS_SECONDS = 60.0  # for so long a server's settings are used
+_FIT_SECONDS = 1.0  # for so long a server that could grant locks is not probed again
 
 # A caller that gives up a wait stays so many seconds for the server to confirm it.
 _GIVE_UP_SECONDS = 1.0
@@ -264,6 +265,7 @@ class _Server:
         self._address = (url.hostname, url.port)
         self._context = None if url.scheme == "http" else context
         self.settings = (_Settings(), -math.inf)  # as the server has stated them, and when
+        self._fit_at = -math.inf
 
     def connect(self, timeout):
         """A connection that is not made yet. Proxies in the environment are not used."""
@@ -288,6 +290,35 @@ class _Server:
             return False
         finally:
             connection.close()
+
+    def _fails(self, paths: tuple[str, ...], timeout: float) -> bool:
+        """Does one of these probes fail? A server that does not know them passes."""
+        with contextlib.closing(self.connect(timeout)) as connection:
+            for path in paths:
+                connection.request("GET", path)
+                response = connection.getresponse()
+                response.read()
+                if response.status == 503:
+                    return True
+        return False
+
+    def is_unfit(self, timeout: float) -> bool:
+        """Does it report that it lacks a majority or a vote? Raises if it is silent."""
+        if abs(now() - self._fit_at) < _FIT_SECONDS:
+            return False
+        # After one of these errors, the request that follows meets the same fault.
+        with contextlib.suppress(ConnectionError, http.client.HTTPException):
+            if self._fails(("/readyz/majority", "/readyz/non_learner"), timeout):
+                return True
+            self._fit_at = now()
+        return False
+
+    def serves(self, timeout: float) -> bool:
+        """Is it a full member with a quorum, or a server that can't tell?"""
+        try:
+            return not self._fails(("/serving?exclude=NOSPACE",), timeout)
+        except (OSError, http.client.HTTPException):
+            return False
 
 
 def _decode(text: bytes, status: int) -> dict:
@@ -1099,6 +1130,14 @@ class _ServerClaim(_Claim):
         self._stop_if_released()
         return failure
 
+    def _check_server(self, timeout: float) -> None:
+        """A member without a majority or a vote lets a request wait until it has them. So the
+        request goes there only if no other server serves."""
+        others = [server for server in self._client.servers if server is not self._server]
+        if others and self._server.is_unfit(timeout) and any(
+                server.serves(min(timeout, 1.0)) for server in others):
+            raise _Transient("no_quorum", f"{self._server.endpoint} is not ready to grant locks")
+
     def _stop_if_released(self) -> None:
         if self.released.is_set:
             raise Error("cancelled", "the wait was given up")
@@ -1234,6 +1273,7 @@ class _KindCheck:
         self._claim = claim
         self._server, self._connection = claim._server, claim._connection
         self._begun = self._silent_since = now()
+        self._unasked = len(claim._client.servers) - 1
         self._was_in_use = False
         self._token, self._token_since = 0, 0.0  # of the own lock, when it was last in use
         self._request_id = secrets.token_hex(16)
@@ -1292,6 +1332,9 @@ class _KindCheck:
         self._close()
         self._server = servers[(servers.index(self._server) + 1) % len(servers)]
         self._connection = self._server.connect(self._claim._client.timeout)
+        if self._unasked > 0:  # each server gets a whole election timeout
+            self._unasked -= 1
+            self._silent_since = max(self._silent_since, now())
 
     def _call(self, path: str, body: dict | None = None) -> dict:
         connection = self._connection
@@ -1358,6 +1401,7 @@ class _LockClaim(_ServerClaim):
 
     def _ask(self) -> None:
         self._id = None
+        self._check_server(self._client.timeout)
         try:
             grant, sent = self._wait_at_server()
         except Error as error:
@@ -1537,6 +1581,7 @@ class _DurableClaim(_ServerClaim):
 
     def _ask(self) -> None:
         self._until = 0.0  # the lease may have ended since a failure
+        self._check_server(self._waiting_step())
         while True:
             self._stop_if_released()
             if now() >= self._renewal_time():

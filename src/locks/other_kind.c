@@ -21,6 +21,11 @@ tn_time tn__kind_check_deadline(const struct tn__kind_check *check)
     return check->silent_since + check->election_ns;
 }
 
+void tn__kind_check_fail_over(struct tn__kind_check *check, tn_time now)
+{
+    check->silent_since = tn__larger(check->silent_since, now);
+}
+
 /* A durable client has found the own lock in use. */
 static enum tn__kind_step kind_take_refusal(struct tn__kind_check *check, uint64_t token,
                                             tn_time now)

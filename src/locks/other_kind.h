@@ -14,7 +14,7 @@
  *                                   /   |   \
  *              free, or not offered     |    in use by a holder
  *             HOLD                      |                GIVE_UP: release, pause, lock again
- *                        no answer for an election timeout
+ *                no answer for an election timeout, at any endpoint
  *                                 HOLD_UNCHECKED
  *
  * Several readers check at once, and each holds the own lock for a moment. A check takes it for
@@ -70,6 +70,10 @@ struct tn__kind_check tn__kind_check_begin(bool is_durable, tn_time election_ns,
 
 /* When the present request counts as unanswered. */
 tn_time tn__kind_check_deadline(const struct tn__kind_check *check);
+
+/* The next request goes to an endpoint that was not asked yet. It gets a whole election timeout,
+ * because the one before may have used it up. Call this before tn__kind_check_take(). */
+void tn__kind_check_fail_over(struct tn__kind_check *check, tn_time now);
 
 /* Take the outcome of a request, and return the next step. `token`: with IN_USE, that of the own
  * lock; 0: unknown. */

@@ -289,6 +289,15 @@ def an_unanswered_check_is_skipped(members, client):
         suite.check("after an election timeout", now() >= begun + 1, now() - begun)
 
 
+def an_unanswered_check_goes_to_the_next_endpoint(members, client):
+    for kind, other, path in (("own", "reader", b"/v1/durable"), ("writer", "own", b"/v1/acquire")):
+        deaf, name = Balancer(members.client_ports[:1], swallows=path), next(names)
+        with holding(Tool(members.endpoints, name, other)):
+            expect(f"{kind} asks the next endpoint",
+                   client(f"{deaf.endpoint},{members.endpoint(1)}", name, kind, 0),
+                   "taken", CONFLICT)
+
+
 def a_check_takes_no_read_lease(members):
     def count(name):
         return sum(counter(port, name) for port in members.client_ports)
@@ -376,6 +385,7 @@ def main():
         readers_check_at_once(members, client, crowd)
         a_check_that_is_not_released_is_no_holder(members, client)
         an_unanswered_check_is_skipped(members, client)
+        an_unanswered_check_goes_to_the_next_endpoint(members, client)
     an_own_lock_finds_etcds_lock_among_much_data(members)
     nested_locks(members)
     operators_are_told_of_the_other_kind(members)

@@ -23,7 +23,8 @@
 
 struct checker {
     struct tn__keeper *keeper;
-    struct tn__http *node; /* the endpoint that is asked */
+    struct tn__http *node;  /* the endpoint that is asked */
+    uint32_t unasked_count; /* endpoints */
     struct tn__kind_check rule;
     uint64_t token;              /* of the own lock, if the last answer was IN_USE */
     char why[TN_HTTP_WHY_BYTES]; /* the last failure */
@@ -198,6 +199,10 @@ static enum tn__kind_step take_step(struct checker *checker, enum tn__kind_step 
     if (answer == TN_KIND_NO_ANSWER && step == TN_KIND_ASK) {
         tn__http_disconnect(checker->node); /* a load balancer may choose another member */
         checker->node = tn__tool_after(tool, checker->node);
+        if (checker->unasked_count > 0) {
+            checker->unasked_count--;
+            tn__kind_check_fail_over(&checker->rule, tn__clock_now());
+        }
     }
     return tn__kind_check_take(&checker->rule, answer, checker->token, tn__clock_now());
 }
@@ -219,6 +224,7 @@ static bool finds_other_kind(struct tn__keeper *keeper)
     struct checker checker = {
         .keeper = keeper,
         .node = keeper->calls,
+        .unasked_count = keeper->tool->nodes_count - 1,
         .rule = tn__kind_check_begin(keeper->is_durable, election_ns, tn__clock_now()),
     };
     enum tn__kind_step step = take_step(&checker, TN_KIND_ASK);

@@ -457,6 +457,46 @@ static void report_trouble(const struct tn__keeper *keeper, char *printed, size_
     }
 }
 
+static bool another_serves(const struct tn__keeper *keeper)
+{
+    struct tn__tool *tool = keeper->tool;
+    const struct tn__http *current = &tool->nodes[tool->current];
+    bool serves = false;
+    for (struct tn__http *node = tn__tool_after(tool, current); node != current && !serves;
+         node = tn__tool_after(tool, node)) {
+        node->wake = keeper->wake;
+        serves = tn__tool_probe(node, tn__clock_now() + HEALTH_NS) == TN_ANSWER_FINAL;
+        node->wake = -1;
+        tn__http_disconnect(node);
+    }
+    return serves;
+}
+
+/* A member without a majority or a vote lets a request wait until it has them. So the request goes
+ * there only if no other endpoint serves. GRANTED: send it. */
+static enum tn__keeper_outcome check_member(struct tn__keeper *keeper, struct tn__http *node,
+                                            tn_time answer_by)
+{
+    static const char *const checks[] = {"/readyz/majority", "/readyz/non_learner"};
+    size_t count = keeper->tool->nodes_count > 1 ? sizeof(checks) / sizeof(checks[0]) : 0;
+    bool is_unfit = false;
+    for (size_t i = 0; i < count && !is_unfit; i++) {
+        struct tn__http_answer answer;
+        int result = tn__http_call(node, "GET", checks[i], NULL, answer_by, &answer);
+        if (result != TN_OK) {
+            bool is_over = result == TN_ERROR_TIMEOUT || result == TN_ERROR_CANCELLED;
+            return is_over ? tn__keeper_broken(keeper, result, node->why) : TN_WAIT_GRANTED;
+        }
+        is_unfit = answer.status == 503;
+        free(answer.body);
+    }
+    if (!is_unfit || !another_serves(keeper)) {
+        return TN_WAIT_GRANTED;
+    }
+    return tn__keeper_decide(keeper, TN_WAIT_ELSEWHERE, TN_CMD_FAILED, "unreachable",
+                             "%.100s is not ready to grant locks", node->endpoint);
+}
+
 /* Ask the current endpoint, which has until `answer_by` beside the wait. */
 static enum tn__keeper_outcome ask_in_turn(struct tn__keeper *keeper, tn_time until,
                                            tn_time answer_by)
@@ -465,7 +505,6 @@ static enum tn__keeper_outcome ask_in_turn(struct tn__keeper *keeper, tn_time un
     struct tn__http *node = &tool->nodes[tool->current];
     tn_time now = tn__clock_now();
     tn_time longest = keeper->detached ? DETACHED_WAIT_NS : SESSION_WAIT_NS;
-    tn_time wait = until > now ? until - now : 0;
     keeper->unanswered = false;
     tn__http_close(&keeper->session);
     if (tn__http_open(&keeper->session, node->endpoint, &tool->tls) != TN_OK) {
@@ -473,9 +512,17 @@ static enum tn__keeper_outcome ask_in_turn(struct tn__keeper *keeper, tn_time un
     }
     keeper->session.wake = keeper->wake;
     node->wake = keeper->wake;
+    enum tn__keeper_outcome outcome =
+        check_member(keeper, keeper->is_durable ? node : &keeper->session, answer_by);
+    if (outcome != TN_WAIT_GRANTED) {
+        keeper->session.wake = node->wake = -1;
+        return outcome;
+    }
+    tn_time checked = tn__clock_now();
+    tn_time wait = until > checked ? until - checked : 0;
+    answer_by += checked - now;
     if (keeper->is_durable) {
-        enum tn__keeper_outcome outcome =
-            tn__durable_ask(keeper, wait < longest ? wait : longest, answer_by);
+        outcome = tn__durable_ask(keeper, wait < longest ? wait : longest, answer_by);
         node->wake = -1;
         return outcome;
     }
@@ -486,7 +533,7 @@ static enum tn__keeper_outcome ask_in_turn(struct tn__keeper *keeper, tn_time un
             "stays so until this one has ended",
             keeper->name);
     }
-    enum tn__keeper_outcome outcome = ask(keeper, wait < longest ? wait : longest, answer_by);
+    outcome = ask(keeper, wait < longest ? wait : longest, answer_by);
     keeper->session.wake = node->wake = -1;
     return outcome;
 }
