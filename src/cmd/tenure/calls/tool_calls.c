@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include "base/numbers.h"
+#include "base/text.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/access/tool_settings.h"
+#include "cmd/tenure/cluster/tool_show.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
@@ -167,20 +169,28 @@ const char *tn__tool_timeout_advice(bool is_late)
     return is_late ? ". To wait longer, raise --timeout" : "";
 }
 
-/* The time of --timeout may be used up, so this takes a fifth more at most. */
+/* The time of --timeout may be used up, so this takes a fifth more at most. A lease time that is
+ * too short fails no probe. The status has it, and comes first, as /health may wait for a read. */
 struct tn__tool_cause tn__tool_find_cause(struct tn__tool *tool, const char *otherwise)
 {
     struct tn__tool_cause cause;
+    struct tn__text text;
     struct tn__tool_answer answer;
     struct tn__http *node = &tool->nodes[tool->current];
     tn_time end = tn__clock_now() + tn__smaller(tool->timeout / 5, TN_SECOND);
+    tn__text_init(&text, cause.text, sizeof(cause.text));
+    (void)tn__tool_call_node(node, "GET", "/v1/status", NULL, end, &answer);
+    const json_t *lease = tn__tool_condition(answer.json, TN_CONDITION_SHORT_LEASE);
+    if (lease != NULL) {
+        tn__text_add(&text, ". The member reports: %.300s", tn__tool_text(lease, "reason", "?"));
+    }
+    json_decref(answer.json);
     (void)tn__tool_call_node(node, "GET", "/health?exclude=NOSPACE", NULL, end, &answer);
     const char *reason = tn__tool_text(answer.json, "reason", "");
     if (reason[0] != '\0' && strstr(reason, "etcdserver: ") == NULL) {
-        snprintf(cause.text, sizeof(cause.text), ". %.100s is not healthy: %.500s", node->endpoint,
-                 reason);
-    } else {
-        snprintf(cause.text, sizeof(cause.text), "%s", otherwise);
+        tn__text_add(&text, ". %.100s is not healthy: %.500s", node->endpoint, reason);
+    } else if (text.length == 0) {
+        tn__text_add(&text, "%s", otherwise);
     }
     json_decref(answer.json);
     return cause;
