@@ -120,6 +120,8 @@ struct tn__service_host {
      * not elected its first leader yet?
      */
     bool (*awaits_first_leader)(void *context, tn_time begun_at);
+    /* Is the disk full, and the WAL's reserved space used up? Then no new command is executed. */
+    bool (*waits_for_space)(void *context);
     /* Lock and unlock the store. It executes no command while it is locked. */
     void (*hold)(void *context);
     void (*release)(void *context);

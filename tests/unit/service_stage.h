@@ -179,6 +179,7 @@ static const struct tn__service_host host = {
     .report_open = host_report_open,
     .view = host_view,
     .awaits_first_leader = host_awaits_first_leader,
+    .waits_for_space = host_no,
     .hold = host_hold,
     .release = stage_unlock,
     .try_hold = host_try_hold,

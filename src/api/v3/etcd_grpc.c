@@ -11,9 +11,12 @@
 #include "etcd/protobuf.h"
 #include "http/grpc.h"
 #include "os/clock.h"
+#include "service/etcd_internal.h"
 
 /* A call reads no further messages while its client leaves so much unread. */
 #define UNREAD_BYTES (64U << 10)
+
+#define CODE_UNAVAILABLE 14U
 
 /* What a stream costs beside its messages. */
 #define STREAM_BYTES 4096U
@@ -487,12 +490,24 @@ static void finish(struct tn__etcd_call *call)
     send_out(grpc_of(call));
 }
 
+/* A member with a full disk does not lead. So without another leader all disks may be full, and the
+ * client needs the true text more than another attempt. */
+static bool may_succeed_elsewhere(const struct tn__etcd_call *call)
+{
+    if (call->error != TN_ETCD_ERROR_DISK_FULL) {
+        return tn__etcd_error_refuses_write(call->error);
+    }
+    const struct tn__group_view view = tn__etcd_view(call->service);
+    return view.owner != 0 && view.owner != view.standing.self;
+}
+
 static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
 {
     struct tn__grpc_call *own = grpc_of(call);
     /* etcd's Go client repeats a write at its next endpoint after this text, but after no other
      * one with the status UNAVAILABLE, not even "no leader" (isSafeRetryMutableRPC). */
-    if (tn__etcd_error_refuses_write(call->error)) {
+    if (may_succeed_elsewhere(call)) {
+        code = CODE_UNAVAILABLE;
         message = "there is no connection available";
     }
     size_t size = 3 * strlen(message) + 1;

@@ -42,6 +42,12 @@ static void fill_view(void *context, struct tn__group_view *view)
     view->is_stopping = store->api->stop_at != 0;
 }
 
+static bool waits_for_space(void *context)
+{
+    const struct tn__etcd_store *store = context;
+    return tn__replica_waits_for_space(tn__node_replica_of(store->node));
+}
+
 static bool awaits_first_leader(void *context, tn_time begun_at)
 {
     const struct tn__etcd_store *store = context;
@@ -523,6 +529,7 @@ const struct tn__service_host tn__etcd_host = {
     .report_open = report_open,
     .view = fill_view,
     .awaits_first_leader = awaits_first_leader,
+    .waits_for_space = waits_for_space,
     .hold = tn__etcd_store_hold,
     .release = release,
     .try_hold = try_hold,
