@@ -285,10 +285,11 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
 enum tn__etcd_error tn__etcd_write_refusal(const struct tn__service *service)
 {
     const struct tn__group_view view = tn__etcd_view(service);
-    return view.has_left      ? TN_ETCD_ERROR_REMOVED
-           : view.is_stopping ? TN_ETCD_ERROR_STOPPING
-           : view.is_isolated ? TN_ETCD_ERROR_ISOLATED
-                              : TN_ETCD_ERROR_NONE;
+    return view.has_left                        ? TN_ETCD_ERROR_REMOVED
+           : view.is_stopping                   ? TN_ETCD_ERROR_STOPPING
+           : view.is_isolated                   ? TN_ETCD_ERROR_ISOLATED
+           : TN__HOST(service, waits_for_space) ? TN_ETCD_ERROR_DISK_FULL
+                                                : TN_ETCD_ERROR_NONE;
 }
 
 bool tn__etcd_awaits_vote(struct tn__service *service)

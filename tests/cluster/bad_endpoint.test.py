@@ -3,7 +3,7 @@
 
 The sound members a and b come after it, so each command must do what it does without that member.
 A command of `tenure --help` that has no row here fails the test.
-ONLY=PATTERN in the environment selects the kinds whose names match."""
+ONLY=PATTERN in the environment selects the kinds whose names match, and ROWS=PATTERN the rows."""
 # needs: bin/tenured bin/tenure tests/lingering.so
 # timeout: 900
 import concurrent.futures
@@ -83,8 +83,13 @@ ROWS = {
     "user list": Row("sound user add $K:secret; bad user list | grep $K"),
     "role add": Row("bad role add $K; sound role list | grep $K"),
     "backup": Row("sound put $K v; first=$(revision); bad backup $K.backup --json >$K.json\n"
+                  "test $(grep -c may_be_stale $K.json) = 0\n"
                   "test $(grep -o '\"revision\":[0-9]*' $K.json | cut -d: -f2) -ge $first"),
     "lock": Row("bad lock $K -- echo held", "held"),
+    "lock --wait": Row("bad lock --wait 8s $K -- echo held", "held"),
+    "lock --detach": Row("bad lock --wait 8s --detach --ttl 1s $K"),
+    "lock beside a reader": Row("sound lock --shared --detach --ttl 60s $K\n"
+                                "bad lock --wait 0 $K -- true || echo status $?", "status 3"),
     "lock --durable": Row("bad lock --durable $K -- echo held", "held"),
     "unlock": Row("bad unlock $(hold)", "unlocked"),
     "unlock --durable": Row("bad unlock $(sound lock --durable --detach --ttl 60s $K | first)"),
@@ -152,6 +157,13 @@ def start(name, *flags, **variables):
          "--cluster-key-file", KEY, "--bcrypt-cost", 4, *flags], log="tenured.log")
 
 
+def mount_disk(name, mib):
+    """Only that host sees the disk. It goes away with its mount point."""
+    (SCRATCH / name).mkdir()
+    hosts.must([*machines[name].prefix, "mount", "-t", "tmpfs", "-o", f"size={mib}m,mode=700",
+                "disk", str(SCRATCH / name)])
+
+
 def kill(name):
     members[name].kill()
     members.pop(name).wait()
@@ -197,11 +209,11 @@ def cut_off_x():
     network.cut([machines["x"]], [machines["a"], machines["b"]])
 
 
-def check_refusal(name, cause):
+def check_refusal(name, cause, expected=(503, "etcdserver: no leader")):
     """A write is refused as not done, and etcd's Go client takes it to the next member."""
     status, body = put(name)
-    suite.check(f"{cause}: a write is refused as not done", status == 503 and
-                (body["message"], body.get("cause")) == ("etcdserver: no leader", cause), body)
+    suite.check(f"{cause}: a write is refused as not done",
+                (status, body.get("message"), body.get("cause")) == (*expected, cause), body)
     status, _, said = cluster.run([TENURE, "put", "k", "v", "--endpoints", url(name)])
     suite.check(f"{cause}: the tool says that nothing was done",
                 status == 1 and "Nothing was done. Try another member" in said, said)
@@ -211,6 +223,14 @@ def check_refusal(name, cause):
     results = [cluster.run(["etcdctl", "--endpoints", f"{url(name)},{url('a')}", "txn"],
                            typed="\nput k v\n\n\n") for _ in range(6)]
     suite.check(f"{cause}: etcdctl goes on", all(one[0] == 0 for one in results), results)
+
+
+def check_stale_backup(name):
+    status, out, said = cluster.run([TENURE, "backup", str(SCRATCH / "stale.backup"), "--json",
+                                     "--endpoints", url(name)])
+    suite.check("a backup without a quorum is saved, with a warning",
+                status == 0 and "may lack the latest writes" in said and
+                cluster.last_object(out).get("may_be_stale") is True, out + said)
 
 
 # ---- The kinds. Each makes one bad member, and yields its name.
@@ -234,6 +254,7 @@ def frozen():
 def cut_off():
     cut_off_x()
     require("x still has a majority", lambda: ask(f"{url('x')}/readyz/majority")[0] == 503)
+    check_stale_backup("x")
     yield "x"
     network.heal()
 
@@ -272,15 +293,32 @@ def stopping():
 
 
 @contextlib.contextmanager
-def fourth_member(role, *flags, **variables):
-    shutil.rmtree(SCRATCH / "y", ignore_errors=True)
+def disk_full():
+    """Other data fills its disk, and then its WAL uses up the reserved space."""
+    other = SCRATCH / "x" / "other"
+    machines["x"].shell(f"dd if=/dev/zero of={other} bs=64k count=4096")
+    require("x has not measured its disk", lambda: "disk_full" in listed("x")["troubles"])
+    status, _, said = cluster.run([TENURE, "del", "k", "--endpoints", url("x")])
+    suite.check("disk_full: a deletion succeeds while the WAL has room", status == 0, said)
+    require("the WAL of x has room", lambda: all(put("a", 300000) for _ in range(4)) and
+            ask(f"{url('x')}/readyz/store")[0] == 503)
+    put("a")
+    tool("compact")
+    check_refusal("x", "disk_full", (429, "etcdserver: the disk of the data directory is full"))
+    yield "x"
+    machines["x"].shell(f"rm {other}")
+
+
+@contextlib.contextmanager
+def fourth_member(role, *flags, ready="/readyz", **variables):
     start("y", *flags, **variables)
     require(f"y is no {role}",
-            lambda: listed("y").get("role") == role and ask(f"{url('y')}/readyz")[0] == 200)
+            lambda: listed("y").get("role") == role and ask(url("y") + ready)[0] == 200)
     yield
     if listed("y"):
         require("y is not removed", lambda: tool("members", "remove", "y")[0] == 0)
     kill("y")
+    shutil.rmtree(SCRATCH / "y")
 
 
 @contextlib.contextmanager
@@ -290,6 +328,16 @@ def learner():
         {"peerURLs": ["http://y:2380"], "isLearner": True})[0] == 200)
     with fourth_member("learner"):
         yield "y"
+
+
+@contextlib.contextmanager
+def unpromoted():
+    """A learner that is to vote, but has too little free space to stand in for a dead voter."""
+    mount_disk("y", 20)
+    with dead(), fourth_member("learner", ready="/readyz/majority"):
+        yield "y"
+        suite.check("unpromoted: it has stayed a learner", listed("y")["role"] == "learner",
+                    tool("members"))
 
 
 @contextlib.contextmanager
@@ -308,7 +356,8 @@ def removed():
         yield "y"
 
 
-KINDS = (dead, frozen, cut_off, isolated, stopping, learner, witness, removed)
+KINDS = (dead, frozen, cut_off, isolated, stopping, learner, unpromoted, witness, removed,
+         disk_full)
 
 
 # ---- Running the rows
@@ -339,6 +388,7 @@ def run_row(name, number, variables):
 
 def try_kind(kind):
     numbers = {name: 100 * KINDS.index(kind) + i + 1 for i, name in enumerate(ROWS)}
+    rows = {name: row for name, row in ROWS.items() if re.search(os.environ.get("ROWS", ""), name)}
     await_health()
     with kind() as bad, empty_store() as empty:
         variables = {"BAD": f"{url(bad)},{SOUND}", "EMPTY": empty}
@@ -346,9 +396,9 @@ def try_kind(kind):
         def run_line(names):
             return [(name, run_row(name, numbers[name], variables)) for name in names]
 
-        for wave in sorted({row.wave for row in ROWS.values()}):
+        for wave in sorted({row.wave for row in rows.values()}):
             lines = {}
-            for name, row in ROWS.items():
+            for name, row in rows.items():
                 if row.wave == wave:
                     lines.setdefault(row.line or name, []).append(name)
             with concurrent.futures.ThreadPoolExecutor(len(lines)) as pool:
@@ -412,6 +462,7 @@ def main():
     check_no_repetition()
     KEY.write_text(os.urandom(32).hex())
     KEY.chmod(0o600)
+    mount_disk("x", 200)
     cluster.run([TENURE, "init", "--name", "a", "--data-dir", str(SCRATCH / "a")])
     for name in "abx":
         # Else the kernel hands several packets to the bridge as one, whatever its MTU.

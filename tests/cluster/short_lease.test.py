@@ -10,6 +10,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house"), str(HERE.parent.parent / "bench")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
+from balancer import Balancer  # noqa: E402
 from cluster import TENURE, run, wait_for  # noqa: E402
 from distance import Distance  # noqa: E402
 from lock_calls import call  # noqa: E402
@@ -59,6 +60,10 @@ def main():
     status, said = tool("put", "key", "value", "--timeout", "20s")
     election = re.search(ELECTION, said)
     suite.check("a_write_that_fails_names_it", status != 0 and election, said)
+    deaf = Balancer(members.client_ports[:1], swallows=b"/v3/kv/put")
+    status, _, said = run([TENURE, "put", "key", "value", "--endpoints", deaf.endpoint])
+    suite.check("a_write_without_an_answer_names_it",
+                status == 124 and re.search(ELECTION, said), said)
 
     restart_all("--table", "names=100ms", "--table", "leader=350ms")
     suite.check("may_stop_does_not_ask_to_wait_for_the_store", wait_for(blames_the_timeout),

@@ -285,6 +285,12 @@ static void fill_view(void *context, struct tn__group_view *view)
     }
 }
 
+static bool waits_for_space(void *context)
+{
+    const struct tn__world_service *host = context;
+    return tn__replica_waits_for_space(host->process->replica);
+}
+
 static bool awaits_first_leader(void *context, tn_time begun_at)
 {
     tn_assert(begun_at <= now_of(context));
@@ -496,6 +502,7 @@ static const struct tn__service_host host_table = {
     .report_open = report_open,
     .view = fill_view,
     .awaits_first_leader = awaits_first_leader,
+    .waits_for_space = waits_for_space,
     .hold = tn__sim_service_hold,
     .release = tn__sim_service_release,
     .try_hold = try_hold,
