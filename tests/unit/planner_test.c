@@ -388,6 +388,7 @@ static void Z1_no_step_makes_the_quorum_depend_on_a_slow_member_or_link(void **s
         {"a(poor) b(poor) c(leaving,absent)", NULL, "cluster", "take c"},
         {"a(untested) b(untested) c(leaving,starting)", NULL, "cluster", "wait unconfirmed a"},
         {"a(untested) b(untested) c(leaving)", NULL, "cluster", "wait link a b"},
+        {"a(untested) b(untested) c(leaving,absent)", NULL, "cluster", "wait link a b"},
         {"a(untested) b(untested) c d(leaving,starting)", NULL, "cluster", "take d"},
     };
     check_rows(rows, COUNT(rows), tell_step);

@@ -1,8 +1,6 @@
 /* See planner_dry_run.h. */
 #include "replica/members/planner_dry_run.h"
 
-#include <string.h>
-
 #include "base/feature_level.h"
 #include "replica/members/planner_internal.h"
 
@@ -63,7 +61,9 @@ struct tn__seen tn__plan_strict_view(const struct tn__seen *seen, const struct t
     leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
     leader.cluster.log.leads = true;
     leader.unconfirmed = leader.fragile = leader.restarting = leader.cluster.log.silent = 0;
-    memset(leader.untested_links, 0, sizeof(leader.untested_links));
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        leader.untested_links[i] &= leader.poor_links[i]; /* the other tests are about to end */
+    }
     leader.groups_count = 0;
     leader.groups = seen->scratch;
     for (uint32_t i = 0; i < seen->groups_count; i++) {

@@ -103,11 +103,12 @@ struct tn__step tn__plan_check_proven(const struct tn__seen *seen,
 /* Does the log lack a quorum? */
 bool tn__plan_is_lost(const struct tn__seen *seen, const struct tn__seen_group *group);
 
-/* Which links count. Each one demands more than the one before. */
+/* Which links count. All of them are connected, and not known to lose long packets. */
 enum tn__link_demand {
-    LINKS_UP,     /* they are connected, and not known to lose long packets */
-    LINKS_QUICK,  /* they are no poor links */
-    LINKS_TESTED, /* for the newest roster */
+    LINKS_UP = 0,
+    LINKS_QUICK = 1,  /* they are no poor links */
+    LINKS_TESTED = 2, /* a probe has passed them since the newest roster */
+    LINKS_QUICK_AND_TESTED = LINKS_QUICK | LINKS_TESTED,
 };
 
 /* The voters in `counted` that have such links to a majority of `voters`, within `counted`. A

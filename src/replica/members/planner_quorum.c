@@ -146,8 +146,8 @@ static tn_member_set find_linked(const struct tn__seen *seen, tn_member_set memb
 {
     uint32_t place = (uint32_t)__builtin_ctz(member);
     tn_member_set linked = seen->reached[place] != 0 ? seen->reached[place] : TN_ALL_MEMBERS;
-    linked &= demand != LINKS_UP ? ~seen->poor_links[place] : TN_ALL_MEMBERS;
-    return linked & (demand == LINKS_TESTED ? ~seen->untested_links[place] : TN_ALL_MEMBERS);
+    linked &= (demand & LINKS_QUICK) != 0 ? ~seen->poor_links[place] : TN_ALL_MEMBERS;
+    return linked & ((demand & LINKS_TESTED) != 0 ? ~seen->untested_links[place] : TN_ALL_MEMBERS);
 }
 
 tn_member_set tn__plan_reaching_majority(const struct tn__seen *seen, tn_member_set voters,
@@ -186,8 +186,8 @@ struct tn__obstacle tn__plan_missing_link(const struct tn__seen *seen,
     return done.why;
 }
 
-/* Z1: does one of the voters `after` reach a majority? Its links must be quick and tested, unless
- * the present voters depend on a poor link already. */
+/* Z1: does one of the voters `after` reach a majority? Its links must be tested. They must also be
+ * quick, unless the present voters depend on a poor link already. */
 static struct tn__step check_links(const struct tn__seen *seen, const struct tn__seen_group *group,
                                    tn_member_set after)
 {
@@ -200,14 +200,17 @@ static struct tn__step check_links(const struct tn__seen *seen, const struct tn_
                                  .why =
                                      tn__plan_missing_link(seen, group, ends, ends, ends, demand)};
     }
-    if (is_quick_now && tn__plan_reaching_majority(seen, after, ends, LINKS_TESTED) == 0) {
-        const struct tn__obstacle link =
-            tn__plan_missing_link(seen, group, ends, ends, ends, LINKS_TESTED);
-        return (struct tn__step){
-            .kind = TN_STEP_WAIT,
-            .why = {TN_OBSTACLE_UNCONFIRMED, group->placement.key, .member = link.member}};
+    demand = is_quick_now ? LINKS_QUICK_AND_TESTED : LINKS_TESTED;
+    if (tn__plan_reaching_majority(seen, after, ends, demand) != 0) {
+        return done;
     }
-    return done;
+    struct tn__obstacle why = tn__plan_missing_link(seen, group, ends, ends, ends, demand);
+    /* An overdue test makes its link a poor one. Other tests are about to end. */
+    if (tn__plan_reaching_majority(seen, after, ends, LINKS_QUICK) != 0) {
+        why = (struct tn__obstacle){TN_OBSTACLE_UNCONFIRMED, group->placement.key,
+                                    .member = why.member};
+    }
+    return (struct tn__step){.kind = TN_STEP_WAIT, .why = why};
 }
 
 bool tn__plan_keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_set after)
