@@ -88,6 +88,16 @@ static void an_outage_is_a_flap_and_a_restart_is_none(void **state)
     assert_int_equal(tn__delay_remembered(&link.delay, 70 * LEASE), 0);
 }
 
+static void the_time_between_two_pings_is_no_outage(void **state)
+{
+    (void)state;
+    struct tn__link_delay link = {0};
+    tn__link_delay_connected(&link, 7, LEASE, LEASE);
+    tn__link_delay_sample(&link, MS, MS, 2 * LEASE, LEASE);
+    tn__link_delay_connected(&link, 7, 2 * LEASE + 510 * MS, LEASE);
+    assert_int_equal(tn__delay_remembered(&link.delay, 3 * LEASE), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -96,6 +106,7 @@ int main(void)
         cmocka_unit_test(a_short_relapse_does_not_shorten_the_memory),
         cmocka_unit_test(distance_is_no_delay_but_a_queue_is),
         cmocka_unit_test(an_outage_is_a_flap_and_a_restart_is_none),
+        cmocka_unit_test(the_time_between_two_pings_is_no_outage),
     };
     return cmocka_run_group_tests_name("delays", tests, NULL, NULL);
 }

@@ -10,6 +10,9 @@
 /* A delay is remembered for so many times its length. */
 #define MEMORY_FACTOR 4U
 
+/* A working link has a sample within this time, or within 3 L / 4 if that is longer. */
+#define SAMPLE_GAP_NS TN_SECOND
+
 bool tn__delay_is_slow(tn_time delay_ns, tn_time usual_ns, tn_time lease_ns)
 {
     return delay_ns >= lease_ns / 2 && delay_ns / SLOW_FACTOR >= usual_ns;
@@ -67,7 +70,9 @@ void tn__link_delay_connected(struct tn__link_delay *link, uint64_t restart_word
                               tn_time lease_ns)
 {
     if (link->restart_word == restart_word) {
-        tn__delay_set(&link->delay, now - link->heard_at, now, lease_ns);
+        tn_time silence_ns = now - link->heard_at;
+        bool is_outage = silence_ns > tn__larger(SAMPLE_GAP_NS, lease_ns / 4 * 3);
+        tn__delay_set(&link->delay, is_outage ? silence_ns : 0, now, lease_ns);
         tn__delay_set(&link->delay, 0, now, lease_ns);
     } else {
         link->delay = (struct tn__delay){0};
