@@ -53,7 +53,7 @@ tn_member_set tn__forward_place(const struct tn__forward *forward, tn_node_id me
     return place >= 0 ? 1U << place : 0;
 }
 
-static tn_member_set other_full_members(const struct tn__forward *forward)
+tn_member_set tn__forward_others(const struct tn__forward *forward)
 {
     const struct tn__roster *roster = tn__forward_cluster(forward).roster;
     return tn__roster_members(roster) & ~roster->witnesses &
@@ -62,7 +62,7 @@ static tn_member_set other_full_members(const struct tn__forward *forward)
 
 tn_time tn__forward_reply_ns(const struct tn__forward *forward)
 {
-    return 2 * tn__lease_longest_trip(forward->options.leases, other_full_members(forward));
+    return 2 * tn__lease_longest_trip(forward->options.leases, tn__forward_others(forward));
 }
 
 /* An id does not show its table, so the longest lease time counts. A client with less time ends its
@@ -105,7 +105,7 @@ struct tn__forward_entry *tn__forward_add(struct tn__forward *forward,
         .ttl_ns = request->ttl_ns,
         .lock = request->lock,
         .group = request->group,
-        .awaited = other_full_members(forward),
+        .awaited = tn__forward_others(forward),
         .successor = request->successor,
         .operation = operation,
         .step = operation,
@@ -168,7 +168,7 @@ bool tn__forward_ask(struct tn__forward *forward, struct tn__forward_entry *entr
     if (!TN__FORWARD_HOST(forward, identify, &entry->caller, &request.identity)) {
         return false;
     }
-    tn_member_set reached = other_full_members(forward) & tn__forward_cluster(forward).connected;
+    tn_member_set reached = tn__forward_others(forward) & tn__forward_cluster(forward).connected;
     entry->missing |= entry->awaited & ~reached;
     entry->awaited &= reached;
     send_forward_request(forward, entry->awaited, &request);
@@ -310,7 +310,7 @@ void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_re
         verdict == TN__CLIENT_OK ? tn__forward_add(forward, request, caller, now) : NULL;
     if (entry == NULL) {
         const struct tn__forward_entry refused = {.caller = *caller,
-                                                  .missing = other_full_members(forward),
+                                                  .missing = tn__forward_others(forward),
                                                   .member = member,
                                                   .operation = operation};
         report_entry_failure(forward, &refused,
@@ -468,7 +468,7 @@ void tn__forward_stop(struct tn__forward *forward)
 {
     const struct tn__forward_request request = {.operation = TN_FORWARD_STOPPED,
                                                 .version = forward->options.clients->options.run};
-    send_forward_request(forward, other_full_members(forward), &request);
+    send_forward_request(forward, tn__forward_others(forward), &request);
 }
 
 tn_time tn__forward_deadline(const struct tn__forward *forward)

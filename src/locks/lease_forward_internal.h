@@ -76,6 +76,9 @@ void tn__forward_wake_at(struct tn__forward *forward, const struct tn__forward_e
 /* The set with the member's place; empty if it is no member. */
 tn_member_set tn__forward_place(const struct tn__forward *forward, tn_node_id member);
 
+/* The full members except this one. */
+tn_member_set tn__forward_others(const struct tn__forward *forward);
+
 /* By the measured round trips, a reply is overdue after this time; 0: none are measured. */
 tn_time tn__forward_reply_ns(const struct tn__forward *forward);
 

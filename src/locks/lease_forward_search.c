@@ -5,8 +5,8 @@
  *
  *     waits here --another member owns the name--> FIND to all --all: unknown--> waits here
  *                                                    |   ^  '--granted there--> leaves the queue,
- *                                    waits there, too v  | a pause                and has that lock
- *                                                   FIND to that member
+ *                         waits there too, or silent v   | a pause                and has that lock
+ *                                                  FIND to all again
  *
  * The client's `search` is the index + 1 of its entry. An entry counts only while its caller has
  * the client's id, because a wait may end without an answer. */
@@ -211,6 +211,8 @@ void tn__forward_search_timer(struct tn__forward *forward, struct tn__forward_en
                               tn_time now)
 {
     if (now < entry->deadline) {
+        /* A member that stops may have moved the lock to one that has replied already. */
+        entry->awaited |= tn__forward_others(forward) & ~entry->missing;
         send_search(forward, entry, now);
     } else {
         entry->awaited = 0;

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "lease/lease_intervals.h"
-#include "locks/lease_forward.h"
+#include "locks/lease_forward_internal.h"
 
 enum { SELF = 1, OTHER = 2, WITNESS = 3, REMOVED = 4, SUCCESSOR = 5, NEW = 6, RUN = 7 };
 enum { ENTRIES = 4, NO_OUTCOME = 255 };
@@ -261,6 +261,23 @@ static void a_distant_member_gets_four_round_trips_to_reply(void **state)
     assert_int_equal(tn__forward_deadline(stage.forward), START + 1600 * TN_MILLISECOND);
 }
 
+/* OTHER stops, and sends its lock to SUCCESSOR. The question overtakes that lock. */
+static void C15_all_members_are_asked_again_while_one_is_silent(void **state)
+{
+    (void)state;
+    uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
+    const struct tn__forward_request request = {
+        .operation = TN_FORWARD_FIND, .name = tn__span_of("name"), .request_id = tn__span_of("r")};
+    struct tn__forward_entry *entry =
+        tn__forward_add(stage.forward, &request, &(struct tn__forward_caller){0}, START);
+    tn__forward_search_timer(stage.forward, entry, START);
+    assert_true(tn__forward_receive(stage.forward, SUCCESSOR,
+                                    reply_with(bytes, TN__CLIENT_NO_HOLDING), START));
+    tn__forward_timer(stage.forward, tn__forward_deadline(stage.forward));
+    assert_int_equal(stage.sent_count, 4);
+    assert_int_equal(stage.to, SUCCESSOR);
+}
+
 static void a_full_table_refuses(void **state)
 {
     (void)state;
@@ -350,6 +367,7 @@ int main(void)
         TEST(C14_the_time_of_a_reply_counts_from_its_request),
         TEST(a_member_that_cannot_check_the_user_yet_is_asked_again),
         TEST(a_distant_member_gets_four_round_trips_to_reply),
+        TEST(C15_all_members_are_asked_again_while_one_is_silent),
         TEST(a_full_table_refuses),
         TEST(C17_the_owner_applies_its_rules_and_ignores_a_witness),
         TEST(the_longest_messages_fit_and_no_part_of_one_is_read),
