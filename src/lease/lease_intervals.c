@@ -24,6 +24,17 @@ static tn_time longest_delay(const struct tn_lease *lease, uint32_t table)
     return used_options(lease, table)->proposer_ns / ROUND_TRIPS_IN_A_LEASE / 2;
 }
 
+/* No attempt can win over a round trip of more than half a lease time. A longer one comes from a
+ * pause or a queue, and a wait that followed it would outlast that cause. */
+static tn_time within_lease_times(const struct tn_lease *lease, tn_time trip_ns)
+{
+    tn_time longest = 0;
+    for (uint32_t i = 0; i < lease->tables_count; i++) {
+        longest = tn__larger(longest, used_options(lease, i)->proposer_ns);
+    }
+    return tn__smaller(trip_ns, longest / 2);
+}
+
 void tn__lease_follow_round_trips(struct tn_lease *lease, const struct tn__round_trips *trips)
 {
     lease->round_trips = trips;
@@ -31,20 +42,22 @@ void tn__lease_follow_round_trips(struct tn_lease *lease, const struct tn__round
 
 tn_time tn__lease_longest_trip(const struct tn_lease *lease, tn_member_set members)
 {
-    return tn__round_trips_longest(lease->round_trips, members);
+    return within_lease_times(lease, tn__round_trips_longest(lease->round_trips, members));
 }
 
 tn_time tn__lease_majority_trip(const struct tn_lease *lease)
 {
-    return tn__round_trips_to_majority(lease->round_trips, lease->change.newest.voters,
-                                       lease->self);
+    tn_time trip =
+        tn__round_trips_to_majority(lease->round_trips, lease->change.newest.voters, lease->self);
+    return within_lease_times(lease, trip);
 }
 
 tn_time tn__lease_voter_trip(const struct tn_lease *lease, uint32_t table)
 {
     tn_time longest = tn__lease_longest_trip(lease, lease->change.newest.voters);
     tn_time most = 2 * longest_delay(lease, table);
-    return longest <= most ? longest : tn__larger(most, tn__lease_majority_trip(lease));
+    tn_time trip = longest <= most ? longest : tn__larger(most, tn__lease_majority_trip(lease));
+    return tn__smaller(trip, used_options(lease, table)->proposer_ns / 2);
 }
 
 tn_time tn__lease_resend_ns(const struct tn_lease *lease, uint32_t table)
@@ -137,8 +150,8 @@ bool tn__lease_find_too_short(const struct tn_lease *lease, uint32_t tables,
             found->lease_ns = used_options(lease, i)->proposer_ns;
         }
     }
-    tn_time least =
-        ROUND_TRIPS_IN_A_LEASE * tn__lease_longest_trip(lease, lease->change.newest.voters);
+    tn_time least = ROUND_TRIPS_IN_A_LEASE *
+                    tn__round_trips_longest(lease->round_trips, lease->change.newest.voters);
     tn_time unit = (least < TN_SECOND ? 100 : 500) * TN_MILLISECOND;
     found->enough_ns = (least + unit - 1) / unit * unit;
     return is_too_short(found->lease_ns, found->trip_ns);

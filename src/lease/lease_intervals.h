@@ -3,7 +3,7 @@
  *
  * Each wait is an option of the table, lengthened by the measured round trips. Without
  * measurements it is the option alone. No lease time follows them, so safety does not depend on
- * anything here.
+ * anything here. A round trip counts for half a lease time at most.
  *
  * A node measures only its own links. Where it waits for messages between two other members, it
  * relies on the lease time instead, which should be at least ten round trips on each link.

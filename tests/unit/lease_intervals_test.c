@@ -243,6 +243,20 @@ static void a_lease_time_is_too_short_below_five_round_trips_to_a_majority(void 
     free_sites(sites);
 }
 
+/* A process that is paused just after it has connected gets one sample, as long as the pause. */
+static void no_wait_follows_a_round_trip_beyond_half_a_lease_time(void **state)
+{
+    (void)state;
+    struct sites *sites = new_sites(3, NEAR, TN_OBSERVE_ONLINE);
+    set_link(sites, 0, 1, 1000 * D_P);
+    set_link(sites, 0, 2, 1000 * D_P);
+    const struct tn_lease *lease = sites->world->nodes[0].replica->lease;
+    assert_int_equal(tn__lease_majority_trip(lease), D_P / 2);
+    assert_int_equal(tn__lease_longest_trip(lease, 6), D_P / 2);
+    assert_int_equal(tn__lease_rival_attempt_ns(lease, 0), D_P);
+    free_sites(sites);
+}
+
 static void a_pause_does_not_make_a_lease_time_too_short(void **state)
 {
     (void)state;
@@ -270,6 +284,7 @@ int main(void)
         cmocka_unit_test(P1_a_renewal_is_complete_after_a_third_of_the_lease),
         cmocka_unit_test(H3_an_owner_does_not_yield_to_a_member_that_could_not_keep_the_lease),
         cmocka_unit_test(a_lease_time_is_too_short_below_five_round_trips_to_a_majority),
+        cmocka_unit_test(no_wait_follows_a_round_trip_beyond_half_a_lease_time),
         cmocka_unit_test(a_pause_does_not_make_a_lease_time_too_short),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
