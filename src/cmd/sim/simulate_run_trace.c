@@ -53,7 +53,7 @@ static const char *const item_names[TN_MESSAGE_KINDS_END] = {
     "ACCEPT", "ACCEPTED", "REFUSED", "RELEASE", "LEARN"};
 static const char *const lease_names[] = {"",      "OPENED",   "RENEWED", "REOPENED",
                                           "LOST",  "RELEASED", "FAILED",  "LEARNED",
-                                          "FREED", "INCIDENT", "LEFT",    "JOINED"};
+                                          "FREED", "INCIDENT", "VOTES"};
 static const char *const lease_event_names[] = {
     "", "FRAME", "TIMER", "WRITTEN", "WRITE_FAILED", "REQUEST", "CONNECTED", "CRASHED"};
 static const char *const message_names[TN_LOG_MESSAGE_KINDS_END] = {

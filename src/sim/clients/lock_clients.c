@@ -185,7 +185,9 @@ static void ask(struct tn__lock_clients *clients, struct tn__lock_client *client
         .priority = client->token == 0 ? client->priority : 0,
         .name_bytes = 1,
         .client_bytes = 1,
-        .request_bytes = sizeof(client->request),
+        /* C17: no member would tell a witness whether it has this request. */
+        .request_bytes =
+            tn__world_is_witness(clients->world, process) ? 0 : sizeof(client->request),
         .certified = tn__lock_identity(client).is_certified,
         .name = &name,
         .label = "",
