@@ -207,10 +207,20 @@ void tn__forward_search_reply(struct tn__forward *forward, struct tn__forward_en
     }
 }
 
+/* Has the name come to this member since the try was refused? No other one has its lock then. */
+static bool has_come_here(const struct tn__forward *forward, const struct tn__forward_entry *entry,
+                          tn_time now)
+{
+    struct tn_lease_view view;
+    (void)tn_lease_who(forward->options.leases, entry->table, entry->name, entry->name_bytes, now,
+                       &view);
+    return entry->refusal != TN__CLIENT_OK && view.node == forward->options.clients->options.member;
+}
+
 void tn__forward_search_timer(struct tn__forward *forward, struct tn__forward_entry *entry,
                               tn_time now)
 {
-    if (now < entry->deadline) {
+    if (now < entry->deadline && !has_come_here(forward, entry, now)) {
         /* A member that stops may have moved the lock to one that has replied already. */
         entry->awaited |= tn__forward_others(forward) & ~entry->missing;
         send_search(forward, entry, now);
