@@ -276,7 +276,8 @@ struct writer {
 static void write_and_poll(const struct trial *trial, struct writer *writer)
 {
     struct tn__world *world = trial->world;
-    if (world->now >= writer->next_at) {
+    /* The operator may remove a sick member during a trial. */
+    if (world->now >= writer->next_at && tn__world_runs(world, writer->process)) {
         const struct tn__log_operation operation = {
             .group = trial->group,
             .kind = TN_LOG_OPERATION_COMMAND,
