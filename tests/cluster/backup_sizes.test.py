@@ -48,6 +48,9 @@ def accepts_empty_pieces():
 
         def do_POST(self):
             self.rfile.read(int(self.headers["Content-Length"]))
+            if not self.path.endswith("/snapshot"):
+                self.send_error(404)
+                return
             self.send_response(200)
             self.send_header("Transfer-Encoding", "chunked")
             self.end_headers()
@@ -57,10 +60,11 @@ def accepts_empty_pieces():
         def log_message(self, *_):
             pass
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.handle_request, daemon=True).start()
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
         copy = SCRATCH / "copy"
         status, _, err = tenure("backup", copy, "--endpoints", f"127.0.0.1:{server.server_port}")
+        server.shutdown()
     suite.check("a_message_without_bytes_is_no_error",
                 status == 0 and copy.read_bytes() == whole, err)
 
