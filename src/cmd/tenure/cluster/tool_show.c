@@ -69,8 +69,10 @@ static void show_changes(const json_t *changes)
 bool tn__tool_is_stop_news(const json_t *obstacle, const json_t *members, bool is_changing)
 {
     const char *by_design = tn__obstacle_name(TN_OBSTACLE_TOO_FEW_VOTERS);
+    bool is_of_group = json_is_integer(json_object_get(obstacle, "group"));
+    bool is_small = is_of_group || json_array_size(members) <= 2;
     return json_is_object(obstacle) &&
-           (is_changing || json_array_size(members) > 2 ||
+           (is_changing || !is_small ||
             strcmp(tn__tool_text(obstacle, "name", ""), by_design) != 0);
 }
 
