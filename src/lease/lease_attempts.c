@@ -151,6 +151,21 @@ static bool needs_silent_self(const struct tn__lease_turn *turn, uint32_t table,
            is_stuck(turn, table, proposer);
 }
 
+/* H1: is a successor left without a majority, because its own acceptor has promised a higher ballot
+ * since? It then ends the attempt before the Accept. The Release of an Accept's votes would tell
+ * the others that it has given up its turn. */
+static bool is_successor_outbid(const struct tn__lease_turn *turn, uint32_t table,
+                                const struct tn__lease_contender *contender)
+{
+    const struct tn__lease_proposer *proposer = &contender->proposer;
+    const struct tn__lease_name *name =
+        tn__lease_table_name(tn__lease_table_at(turn->lease, table), contender->name);
+    tn_member_set lost = tn__member_bit(turn->lease->self) | proposer->closed;
+    return contender->is_successor != 0 && proposer->phase == TN__LEASE_PREPARING &&
+           tn_ballot_compare(name->acceptor.promised, proposer->ballot) > 0 &&
+           tn__quorum_ruled_out(lost, proposer->voters);
+}
+
 /* ---- Starting ------------------------------------------------------------------------------- */
 
 /* A4: when this node and all members that it has seen restart are past their restart wait. It is 0
@@ -405,7 +420,8 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
         }
         break;
     case TN__LEASE_COUNTED:
-        if (needs_silent_self(turn, message->table, contender)) {
+        if (needs_silent_self(turn, message->table, contender) ||
+            is_successor_outbid(turn, message->table, contender)) {
             end_refused(turn, message->table, contender);
         } else if (is_stuck(turn, message->table, &contender->proposer)) {
             tn__lease_waits_shorten(turn, message->table, contender);

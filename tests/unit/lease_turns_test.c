@@ -177,6 +177,25 @@ static void H1_a_former_owner_does_not_stand_back_after_the_name_has_moved_on(vo
     world_free(world);
 }
 
+/* Its Accept could not win, and the Release of those votes would give its turn away. */
+static void H1_a_successor_that_is_outbid_ends_its_attempt_before_the_accept(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_OWNER);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    uint32_t failures = world_count(world, 1, TN_NOTICE_FAILED);
+    submit(world, 0, TN_REQUEST_REOPEN, TN_TURN_WAIT, 0);
+    submit(world, 2, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+    deliver_to(world, 0, 1);
+    deliver_to(world, 2, 1);
+    deliver_to(world, 2, 0);
+    deliver_to(world, 1, 0);
+    deliver_to(world, 0, 1);
+    assert_int_equal(world_count(world, 1, TN_NOTICE_FAILED), failures + 1);
+    world_free(world);
+}
+
 static void H7_a_waiter_that_has_crashed_delays_those_behind_it_once(void **state)
 {
     (void)state;
@@ -438,6 +457,7 @@ int main(void)
         cmocka_unit_test(H5_a_member_whose_accept_was_refused_still_gets_its_turn),
         cmocka_unit_test(P7_a_collision_beside_a_dead_member_costs_no_lease_time),
         cmocka_unit_test(H1_a_former_owner_does_not_stand_back_after_the_name_has_moved_on),
+        cmocka_unit_test(H1_a_successor_that_is_outbid_ends_its_attempt_before_the_accept),
         cmocka_unit_test(H7_a_waiter_that_has_crashed_delays_those_behind_it_once),
         cmocka_unit_test(H5_a_waiter_that_has_crashed_gets_one_turn_from_each_owner),
         cmocka_unit_test(H7_a_waiter_that_was_counted_as_absent_keeps_its_turn),
