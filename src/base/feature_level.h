@@ -171,4 +171,7 @@
  * level is not valid (kv/kv_secret.h). */
 #define TN_FEATURE_NEW_SECRETS 5U
 
+/* From this feature level on, members compare the digests of their states. */
+#define TN_FEATURE_DIGESTS 6U
+
 #endif

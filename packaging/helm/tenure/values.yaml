@@ -1,4 +1,4 @@
-# The image of tenure in your registry, such as registry.example/tenure/tenured:0.5.0. Required.
+# The image of tenure in your registry, such as registry.example/tenure/tenured:0.6.0. Required.
 image: ""
 imagePullSecrets: []  # such as [{name: my-registry}]
 
