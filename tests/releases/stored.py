@@ -276,6 +276,58 @@ class Backup(Members):
         compare(stored, {**store.content(), **store.history()}, "the restored store")
 
 
+class Access(Members):
+    """Quotas, leases of users, recorded certificates and a replaced secret for tokens. Half of them
+    are in a checkpoint, and half in later log entries."""
+
+    def serve(self, build):
+        (self.folder / "key").touch(0o600)
+        (self.folder / "key").write_text("0123456789abcdef" * 4)
+        self.start_servers(build, "--cluster-key-file=key", "--derived-tls=allow")
+
+    def tenure(self, build, *words):
+        status, out, err = cluster.run(
+            [build / "bin/tenure", *words, "--json", "--cluster-key-file=key", "--timeout=100s",
+             f"--endpoints=https://{self.endpoint('a')}"], PATIENCE, cwd=self.folder)
+        if status != 0:
+            raise Failed(f"tenure {words[0]}: {out}{err}")
+        return [json.loads(line) for line in out.splitlines()]
+
+    def fill(self, build, user):
+        self.tenure(build, "auth", "new-secret")
+        for prefix in (f"/{user}/", "/removed/"):
+            self.tenure(build, "quota", "set", prefix, "1MB")
+        self.tenure(build, "quota", "remove", "/removed/")
+        for label in ("kept", "revoked"):
+            issued, = self.tenure(build, "cert", user, "--write", f"/{user}/", "--label", label)
+            shutil.rmtree(self.folder / user)
+        self.tenure(build, "cert", "--revoke", issued["id"])
+        self.tenure(build, "quota", "set", "--leases-of", user, "3")
+        store = Store(self, "a").log_in()
+        store.put(f"/{user}/key", "counted")
+        store.call("lease/grant", TTL=LEASE_SECONDS)
+
+    def lists(self, build):
+        return {"quotas": self.tenure(build, "quota", "list"),
+                "certificates": self.tenure(build, "cert", "--list")}
+
+    def make(self, build, _program):
+        self.serve(build)
+        Store(self, "a").close_to_strangers()
+        self.fill(build, "ann")
+        Store(self, "a").log_in().cause_checkpoint()
+        self.fill(build, "bob")
+        stored = self.lists(build)
+        self.stop()
+        (self.folder / "key").unlink()
+        return stored
+
+    def check(self, build, _program, stored):
+        self.serve(build)
+        Store(self, "a").log_in()
+        compare(stored, self.lists(build), "a")
+
+
 class Groups(Members):
     """A program with two groups (groups.c). The first has a checkpoint, if the release makes any.
     The log of each has a request that was repeated with its once-only id."""
@@ -347,7 +399,7 @@ class Placed(Members):
 
 KINDS = {"one_server": (Servers, "a"), "three_servers": (Servers, "abc"), "backup": (Backup, "a"),
          "one_program": (Groups, "a"), "three_programs": (Groups, "abc"),
-         "witness": (Witnessed, "abc"), "placed_group": (Placed, "abc")}
+         "witness": (Witnessed, "abc"), "placed_group": (Placed, "abc"), "access": (Access, "a")}
 
 
 def members_of(kind, folder, release_number):
