@@ -348,6 +348,9 @@ static void write_all(struct tn__replica *replica, struct tn__replica_group *gro
         group->line.appended = record->write;
         record->group = group->id;
         record->entries_first = 0;
+        if (group->executor != NULL) {
+            tn__executor_writing(group->executor, record, entries);
+        }
         replica->world.write(replica->world.context, record, entries);
     }
 }

@@ -507,7 +507,7 @@ static void K1_none_is_made_while_a_machine_is_ahead(void **unused)
     assert_int_equal(tn__executor_new(&executor, &options), 0);
     for (uint64_t slot = 1; slot <= 2; slot++) {
         const struct tn_log_entry entry = {.slot = slot, .value = {.kind = TN_LOG_VALUE_NOOP}};
-        tn__executor_commit(executor, &entry, 1, slot);
+        tn__executor_commit(executor, &entry, 1);
         (void)tn__executor_run(executor, 0, 1);
         assert_int_equal(tn__executor_wants_checkpoint(executor, 0, 1), slot == 2);
     }

@@ -105,7 +105,7 @@ static void commit(struct tn__executor *executor, uint64_t slot, const struct it
         .value = {.kind = TN_LOG_VALUE_PAYLOAD,
                   .bytes = item->count,
                   .handle = tn__payload_make(&tn__memory_heap, item->bytes, item->count)}};
-    tn__executor_commit(executor, &entry, 1, 0);
+    tn__executor_commit(executor, &entry, 1);
     tn__block_release(tn__block_of(entry.value.handle));
 }
 

@@ -147,7 +147,7 @@ static uint64_t commit(const struct tn__log_envelope *envelope, uint64_t token)
         .value = {.kind = TN_LOG_VALUE_PAYLOAD,
                   .bytes = length,
                   .handle = tn__payload_make(&tn__memory_heap, bytes, length)}};
-    tn__executor_commit(executor, &entry, 1, 0);
+    tn__executor_commit(executor, &entry, 1);
     tn__block_release(tn__block_of(entry.value.handle));
     assert_int_equal(tn__executor_run(executor, 0, 9), TN_TIME_NEVER);
     assert_int_equal(tn__executor_turn(executor, 0), entry.slot);

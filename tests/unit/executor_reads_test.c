@@ -100,7 +100,7 @@ static void begin(void)
         entry.value.kind = TN_LOG_VALUE_PAYLOAD;
         entry.value.bytes = sizeof(bytes);
         entry.value.handle = tn__payload_make(&tn__memory_heap, bytes, sizeof(bytes));
-        tn__executor_commit(executor, &entry, 1, 0);
+        tn__executor_commit(executor, &entry, 1);
         tn__block_release(tn__block_of(entry.value.handle));
     }
 }

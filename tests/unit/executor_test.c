@@ -264,10 +264,20 @@ static void member_end(struct member *member)
     assert_int_equal(tn__block_list_check(&member->held), 0);
 }
 
+static void begin_write(struct member *member, uint64_t slot, uint64_t write)
+{
+    const struct tn_log_record record = {.write = write, .entries_count = 1};
+    tn__executor_writing(member->executor, &record, &(struct tn_log_entry){.slot = slot});
+}
+
+/* `write` 0: the slot gets no new write. */
 static void commit(struct member *member, const struct item *item, uint64_t write)
 {
     struct tn_log_entry entry = entry_of(item);
-    tn__executor_commit(member->executor, &entry, 1, write);
+    if (write != 0) {
+        begin_write(member, entry.slot, write);
+    }
+    tn__executor_commit(member->executor, &entry, 1);
     release_entry(&entry);
     tn__executor_check(member->executor);
 }
@@ -588,7 +598,7 @@ static void what_the_index_lacks_is_not_read_back(void **state)
     struct member member = {.log = plain_log()};
     start_bounded(&member, 2, 0);
     for (uint64_t slot = 1; slot <= 6; slot++) {
-        commit(&member, &member.log[slot], slot);
+        commit(&member, &member.log[slot], slot <= 2 ? 0 : 6);
     }
     execute_until(&member, 2);
     for (uint64_t write = 2; write <= 5; write++) {
@@ -724,30 +734,63 @@ static void an_end_in_the_midst_gives_everything_back(void **state)
     assert_int_equal(member.reads, 0);
 }
 
-static int load_no_files(void *data, uint32_t group, const char *directory)
+static uint64_t execute_all(struct member *member)
 {
-    (void)data;
-    (void)group;
-    (void)directory;
-    return TN_ERROR_IO;
+    tn__executor_turn(member->executor, member->now);
+    assert_int_equal(tn__executor_run(member->executor, member->now, 99), TN_TIME_NEVER);
+    tn__executor_check(member->executor);
+    assert_int_equal(member->reading, 0); /* nothing is read back for this */
+    return tn__executor_executed(member->executor);
 }
 
-static void K6_a_machine_with_files_gets_no_value_before_the_log_has_stored_one(void **state)
+static void K8_a_machine_with_covered_gets_a_value_when_the_log_has_stored_it(void **state)
 {
     (void)state;
     struct member member = {.log = plain_log()};
     member_start(&member);
-    member.executor->machines[0].load_files = load_no_files; /* this test has no directory */
-    commit(&member, &member.log[1], 1);
-    tn__executor_turn(member.executor, member.now);
-    assert_int_equal(tn__executor_run(member.executor, member.now, 9), TN_TIME_NEVER);
-    assert_int_equal(tn__executor_executed(member.executor), 0);
-
-    tn__executor_written(member.executor, 1);
-    execute_until(&member, 1);
-    commit(&member, &member.log[2], 2); /* later values do not wait for this member's disk */
-    execute_until(&member, 2);
+    for (uint64_t slot = 1; slot <= 4; slot++) {
+        begin_write(&member, slot, slot);
+    }
+    begin_write(&member, 3, 5); /* a new leader replaces the value */
+    for (uint64_t slot = 1; slot <= 4; slot++) {
+        commit(&member, &member.log[slot], 0);
+    }
+    assert_int_equal(execute_all(&member), 0);
+    assert_true(tn__executor_written(member.executor, 1));
+    assert_int_equal(execute_all(&member), 1);
+    assert_true(tn__executor_written(member.executor, 2));
+    assert_false(tn__executor_written(member.executor, 4));
+    assert_int_equal(execute_all(&member), 2);
+    assert_true(tn__executor_written(member.executor, 5));
+    assert_int_equal(execute_all(&member), 4);
+    commit(&member, &member.log[5], 6); /* it still waits when the group is closed */
     member_end(&member);
+}
+
+static void K8_machines_without_covered_do_not_wait_for_the_disk(void **state)
+{
+    (void)state;
+    struct member member = {.log = plain_log()};
+    struct tn__executor_options options = options_of(&member);
+    member.machines[0].covered = member.machines[1].covered = NULL;
+    assert_int_equal(tn__executor_new(&member.executor, &options), TN_OK);
+    commit(&member, &member.log[1], 1);
+    assert_int_equal(execute_all(&member), 1);
+    assert_false(tn__executor_written(member.executor, 1));
+    member_end(&member);
+}
+
+static void K8_no_slot_counts_as_stored_early_if_many_writes_are_pending(void **state)
+{
+    (void)state;
+    const uint64_t under_way = 3ULL * TN_PENDING_WRITES_MAX;
+    struct tn__pending_writes pending = {0};
+    for (uint64_t write = 1; write <= 10 * under_way; write++) { /* of the slot of that number */
+        uint64_t durable = write > under_way ? write - under_way : 0;
+        tn__pending_writes_add(&pending, write, write);
+        tn__pending_writes_complete(&pending, durable);
+        assert_in_range(durable - tn__pending_writes_stored(&pending), 0, under_way);
+    }
 }
 
 int main(void)
@@ -765,7 +808,9 @@ int main(void)
         cmocka_unit_test(a_machine_is_stuck_after_ten_seconds_of_failures_at_one_slot),
         cmocka_unit_test(a_long_execution_is_not_stuck_also_if_it_fails_at_its_end),
         cmocka_unit_test(an_end_in_the_midst_gives_everything_back),
-        cmocka_unit_test(K6_a_machine_with_files_gets_no_value_before_the_log_has_stored_one),
+        cmocka_unit_test(K8_a_machine_with_covered_gets_a_value_when_the_log_has_stored_it),
+        cmocka_unit_test(K8_machines_without_covered_do_not_wait_for_the_disk),
+        cmocka_unit_test(K8_no_slot_counts_as_stored_early_if_many_writes_are_pending),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -160,7 +160,7 @@ static void end(struct race *race)
 static void commit(struct race *race, uint64_t slot)
 {
     struct tn_log_entry entry = entry_of(slot);
-    tn__executor_commit(race->executor, &entry, 1, 0);
+    tn__executor_commit(race->executor, &entry, 1);
     tn__block_release(tn__block_of(entry.value.handle));
 }
 

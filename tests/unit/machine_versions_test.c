@@ -97,7 +97,7 @@ static struct tn__system_state run(struct member *member, struct tn__system_stat
             .value = {.kind = TN_LOG_VALUE_PAYLOAD,
                       .bytes = count,
                       .handle = tn__payload_make(&tn__memory_heap, bytes, count)}};
-        tn__executor_commit(member->executor, &entry, 1, 0);
+        tn__executor_commit(member->executor, &entry, 1);
         tn__block_release(tn__block_of(entry.value.handle));
     }
     for (uint32_t i = 0; i <= SLOTS && now != TN_TIME_NEVER; i++) {

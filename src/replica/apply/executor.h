@@ -24,6 +24,10 @@
  * log. An entry is read back only after the write that holds it is in the log's index, as the index
  * may have an older value of the slot until then.
  *
+ * Log first (K8). A slot can be committed before this member has stored it. If a machine has
+ * covered(), the loop queues such an entry, but moves `put` past it only when its write is durable.
+ * So after a crash the log has each value that the machine has.
+ *
  * Execution. A once-only id that was executed before is not executed again: its kept result is the
  * answer (N4, log_once.h). Else the machine of the envelope's id executes the value. Values for
  * id 0 and of other kinds are not executed. A registration gives the client its id, and a leader
@@ -51,12 +55,12 @@
  * loop never takes a call for lost whose answer is on its way.
  *
  * Invariants (tn__executor_check):
- *   1. released <= taken <= put, and at most `items_max` items lie between released and put.
- *   2. Slots come one after the other without a gap (P8): the entries between `taken` and `put` are
- *      those from executed + 1 to `queued`.
+ *   1. released <= taken <= put <= last. At most `items_max` items lie between released and last.
+ *   2. Slots come one after the other without a gap (P8): the entries between `taken` and `last`
+ *      are those from executed + 1 to `queued`.
  *   3. queued <= committed. No entry is read back while queued = committed.
- *   4. The payload of each item between `released` and `put` is held by the loop.
- *   5. `bytes` is the sum of the values between `released` and `put`.
+ *   4. The payload of each item between `released` and `last` is held by the loop.
+ *   5. `bytes` is the sum of the values between `released` and `last`.
  *   6. The system state is that of the last executed slot (system_state.h), or of the last slot of
  *      an open run. */
 #ifndef TN_REPLICA_EXECUTOR_H
@@ -75,6 +79,7 @@
 #include "replica/durable/checkpoints.h"
 #include "replica/apply/log_envelope.h"
 #include "replica/apply/payload.h"
+#include "replica/apply/pending_writes.h"
 #include "replica/durable/positions.h"
 #include "replica/apply/system_state.h"
 #include "replica/durable/transfer.h"
@@ -245,6 +250,7 @@ struct tn__executor {
     _Atomic bool stopped;
     _Atomic uint8_t halt;             /* enum tn_halt; both sides set it, and it stays */
     _Atomic bool tells;               /* the loop waits for executions; the executor clears it */
+    bool stores_state;                /* K8: a machine has covered() */
     struct tn__executor_place last;   /* where the next item goes */
     struct tn__executor_place oldest; /* the first item that is not released */
     uint64_t bytes;                   /* of values between `oldest` and `last` */
@@ -253,10 +259,7 @@ struct tn__executor {
     uint64_t reading;                 /* first slot that is being read back; 0: none is */
     tn_time read_at;                  /* reading failed: try again then; 0: no */
     uint64_t readable;                /* the log's index has all slots up to here */
-    uint64_t write;                   /* the newest write of the group */
-    uint64_t indexed;                 /* the newest write that is in the log's index */
-    uint64_t noted_slot;              /* is readable when `noted_write` is in the index */
-    uint64_t noted_write;
+    struct tn__pending_writes pending;
 
     struct tn__executor_reads reads;
 
@@ -329,13 +332,17 @@ void tn__executor_free(struct tn__executor *executor);
 
 /* ---- The loop's side ------------------------------------------------------------------------- */
 
-/* These entries are committed, after all earlier ones. `write`: the newest write that the group has
- * asked for. */
-void tn__executor_commit(struct tn__executor *executor, const struct tn_log_entry *entries,
-                         uint32_t count, uint64_t write);
+/* The group has asked for this write. */
+void tn__executor_writing(struct tn__executor *executor, const struct tn_log_record *record,
+                          const struct tn_log_entry *entries);
 
-/* All writes of the group up to this one are in the log's index. */
-void tn__executor_written(struct tn__executor *executor, uint64_t write);
+/* These entries are committed, after all earlier ones. The group has asked for their writes. */
+void tn__executor_commit(struct tn__executor *executor, const struct tn_log_entry *entries,
+                         uint32_t count);
+
+/* All writes of the group up to this one are durable, and in the log's index. True: entries have
+ * waited for that, so the executor's side is to be run. */
+bool tn__executor_written(struct tn__executor *executor, uint64_t write);
 
 /* Queue a read: `caller` is answered once `slot` is executed. False: not now, as the queue is full
  * or lacks the slot. Try again after commits and turns. */

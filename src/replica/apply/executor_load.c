@@ -79,8 +79,7 @@ bool tn__executor_end_load(struct tn__executor *executor, struct tn_log_recovere
     }
     if (slot > tn__executor_committed(executor)) {
         atomic_store_explicit(&executor->committed, slot, memory_order_release);
-        executor->readable = executor->noted_slot = slot;
-        executor->noted_write = executor->indexed;
+        executor->readable = slot;
     }
     tn__checkpoints_received(&executor->checkpoints, slot, loading->bytes,
                              atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed));

@@ -42,7 +42,7 @@ bool tn__executor_end_position(struct tn__executor *executor, uint64_t committed
         return false;
     }
     uint64_t slot = executor->state.slot;
-    executor->queued = executor->passed = executor->readable = executor->noted_slot = slot;
+    executor->queued = executor->passed = executor->readable = slot;
     atomic_store_explicit(&executor->committed, slot, memory_order_release);
     atomic_store_explicit(&executor->executed, slot, memory_order_release);
     executor->checkpoints.slot = slot;

@@ -50,6 +50,7 @@ static void ask_covered(struct tn__executor *executor)
         uint64_t covered =
             machine->covered != NULL ? machine->covered(machine->data, options->group) : 0;
         note_covered(executor, i, covered);
+        executor->stores_state = executor->stores_state || machine->covered != NULL;
     }
 }
 
@@ -124,7 +125,7 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
     }
     made->options.machines = made->machines;
     made->options.committed = options->is_witness ? options->state->slot : options->committed;
-    made->committed = made->readable = made->noted_slot = made->options.committed;
+    made->committed = made->readable = made->options.committed;
     made->executed = made->queued = made->passed = options->state->slot;
     struct tn__executor_block *block = make_block(made, 0);
     made->last.block = made->oldest.block = made->next.block = block;
@@ -292,9 +293,17 @@ static struct tn__executor_item *find_room(struct tn__executor *executor)
     return tn__executor_item_at(last);
 }
 
+/* Where the items end that may be executed. K8: a machine with covered() gets only stored ones. */
+static uint64_t executable_end(const struct tn__executor *executor)
+{
+    uint64_t stored = tn__larger(executor->readable, executor->passed); /* or in a checkpoint */
+    bool waits = executor->stores_state && executor->queued > stored;
+    return executor->last.position - (waits ? executor->queued - stored : 0);
+}
+
 static void publish_entries(struct tn__executor *executor)
 {
-    atomic_store_explicit(&executor->put, executor->last.position, memory_order_release);
+    atomic_store_explicit(&executor->put, executable_end(executor), memory_order_release);
 }
 
 /* Queue as many of these entries as there is room for. */
@@ -323,51 +332,45 @@ static void queue_entries(struct tn__executor *executor, const struct tn_log_ent
     publish_entries(executor);
 }
 
-/* Find out up to which slot the log can be read. One slot at a time is noted, together with the
- * write that must be in the index for it. */
+/* Find out up to which slot the log can be read. */
 static void note_readable(struct tn__executor *executor)
 {
+    uint64_t stored = tn__pending_writes_stored(&executor->pending);
     uint64_t committed = tn__executor_committed(executor);
-    while (executor->readable < committed && executor->noted_write <= executor->indexed) {
-        executor->readable = executor->noted_slot;
-        executor->noted_slot = committed;
-        executor->noted_write = executor->write;
-    }
+    executor->readable = tn__larger(executor->readable, tn__smaller(stored, committed));
 }
 
-/* K6: a start refuses files that have a slot while the log has none (opening.c). So that no crash
- * leaves such files, the first entries are executed only when the log has stored them. */
-static bool awaits_first_write(const struct tn__executor *executor)
+void tn__executor_writing(struct tn__executor *executor, const struct tn_log_record *record,
+                          const struct tn_log_entry *entries)
 {
-    for (uint32_t i = 0; executor->readable == 0 && i < executor->options.machines_count; i++) {
-        if (executor->machines[i].load_files != NULL) {
-            return true;
-        }
+    uint32_t count = record->entries_count;
+    if (record->passed != 0) { /* K2: the later slots follow a gap until this record is durable */
+        tn__pending_writes_add(&executor->pending, record->write, 1);
+    } else if (count > 0 && entries[count - 1].slot > executor->readable) {
+        tn__pending_writes_add(&executor->pending, record->write, entries[0].slot);
     }
-    return false;
 }
 
 void tn__executor_commit(struct tn__executor *executor, const struct tn_log_entry *entries,
-                         uint32_t count, uint64_t write)
+                         uint32_t count)
 {
     uint64_t committed = tn__executor_committed(executor);
     tn_assert(count > 0 && entries[0].slot == committed + 1); /* P8 */
-    tn_assert(write >= executor->write);
-    executor->write = write;
     release_entries(executor, tn__executor_taken(executor));
     atomic_store_explicit(&executor->committed, committed + count, memory_order_release);
     note_readable(executor);
-    if (executor->queued == committed && !executor->loading.is_under_way &&
-        !awaits_first_write(executor)) {
+    if (executor->queued == committed && !executor->loading.is_under_way) {
         queue_entries(executor, entries, count);
     }
 }
 
-void tn__executor_written(struct tn__executor *executor, uint64_t write)
+bool tn__executor_written(struct tn__executor *executor, uint64_t write)
 {
-    tn_assert(write >= executor->indexed);
-    executor->indexed = write;
+    uint64_t end = executable_end(executor);
+    tn__pending_writes_complete(&executor->pending, write);
     note_readable(executor);
+    publish_entries(executor);
+    return executable_end(executor) > end;
 }
 
 void tn__executor_halt(struct tn__executor *executor, enum tn_halt reason)
@@ -498,6 +501,7 @@ void tn__executor_close(struct tn__executor *executor)
     tn__checkpoints_close(&executor->checkpoints);
     tn__transfer_close(&executor->transfer);
     tn__executor_unpin_backup(executor);
+    publish_entries(executor);
     executor->next = executor->last;
     executor->run.machines = 0;
     atomic_store(&executor->taken, executor->last.position);
@@ -630,7 +634,7 @@ void tn__executor_check(const struct tn__executor *executor)
     tn_assert(executor->oldest.position <= taken); /* invariant 1 */
     tn_assert(taken <= executor->last.position && taken <= executor->next.position);
     tn_assert((taken < executor->next.position) == (executor->run.machines != 0));
-    tn_assert(atomic_load(&executor->put) == executor->last.position);
+    tn_assert(atomic_load(&executor->put) == executable_end(executor));
     tn_assert(executor->last.position - executor->oldest.position <= executor->options.items_max);
     tn_assert(executor->passed <= tn__executor_executed(executor));
     tn_assert(tn__executor_executed(executor) <= executor->queued);

@@ -363,7 +363,7 @@ void tn__replica_calls_commit(struct tn__replica_group *group, const struct tn_l
     if (group->is_witnessed) {
         tn__replica_witness_commit(group, entries, count);
     } else if (group->executor != NULL) {
-        tn__executor_commit(group->executor, entries, count, group->line.appended);
+        tn__executor_commit(group->executor, entries, count);
         tn__reads_queue(&group->reads);
         tn__replica_wake_executor(group, group->proposals->lists[TN_CALL_QUEUED].count > 0);
     }
@@ -404,7 +404,9 @@ void tn__replica_calls_notice(struct tn__replica_group *group, const struct tn_l
 void tn__replica_calls_written(struct tn__replica_group *group, uint64_t write)
 {
     if (group->executor != NULL) {
-        tn__executor_written(group->executor, write);
+        if (tn__executor_written(group->executor, write)) {
+            tn__replica_wake_executor(group, true);
+        }
         if (tn__executor_is_behind(group->executor)) {
             tn__replica_look_executed(group);
         }

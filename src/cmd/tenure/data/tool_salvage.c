@@ -217,7 +217,7 @@ static int execute(struct reader *reader, struct salvaged *slot)
             return TN_ERROR_NO_MEMORY;
         }
     }
-    tn__executor_commit(reader->executor, &entry, 1, 0);
+    tn__executor_commit(reader->executor, &entry, 1);
     (void)tn__executor_run(reader->executor, now, 2);
     (void)tn__executor_turn(reader->executor, now);
     if (entry.value.handle != 0) {
