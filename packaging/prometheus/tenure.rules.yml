@@ -142,7 +142,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the key-value store is full"
-          description: "Clients can't write, as the store has reached the limit of the member that tenure status names. Delete keys, or raise --quota-backend-bytes and the memory there. Then run: tenure compact; tenure alarm disarm."
+          description: "Clients can't write, as the store has reached the limit of the member that tenure status names. Delete keys, or raise --quota-backend-bytes and the memory there. Then run: tenure compact; tenure alarm disarm. No rollback goes back past a compaction."
 
       - alert: TenureStoreNearlyFull
         expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.9

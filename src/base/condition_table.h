@@ -72,7 +72,7 @@
         .message = "the key-value store is full, and refuses writes: it has reached the quota or " \
                    "memory limit of {a member}",                                                   \
         .remedy = "delete keys, or raise --quota-backend-bytes and the memory there. Then run: "   \
-                  "tenure compact; tenure alarm disarm",                                           \
+                  "tenure compact; tenure alarm disarm. No rollback goes back past a compaction",  \
         .ended = "clients can write to the key-value store again",                                 \
         .checks = TN_ALARM_NOSPACE,                                                                \
         .fails = TN_PROBE_HEALTH | TN_PROBE_OWN_HEALTH | TN_PROBE_ERRORS,                          \

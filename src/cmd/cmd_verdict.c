@@ -25,7 +25,7 @@ static const struct known_text {
     enum tn__answer_reason reason;
     enum tn__answer_verdict verdict;
 } known_texts[] = {
-    {"quota exceeded", TN_REFUSED_OTHER, TN_ANSWER_FINAL}, /* first: its message quotes a name */
+    {"quota exceeded", TN_REFUSED_OVER_QUOTA, TN_ANSWER_FINAL}, /* first: its text quotes a name */
     {"request timed out", TN_REFUSED_TIMED_OUT, TN_ANSWER_ASK_ANOTHER},
     {"no leader", TN_REFUSED_NO_LEADER, TN_ANSWER_NOT_DONE},
     {"not leader", TN_REFUSED_NOT_LEADER, TN_ANSWER_NOT_DONE},

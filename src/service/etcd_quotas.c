@@ -26,7 +26,7 @@ static void explain_bytes(const struct tn__kv_admission *admission, struct tn__t
     tn__text_add(text,
                  "the keys below \"%s\" take %llu bytes with their history, the request adds %llu, "
                  "and the limit is %llu. Delete keys there and run tenure compact, or raise the "
-                 "limit with tenure quota set",
+                 "limit with tenure quota set. No rollback goes back past a compaction",
                  prefix, (unsigned long long)usage->bytes,
                  (unsigned long long)admission->wanted_bytes, (unsigned long long)usage->limit);
 }

@@ -306,6 +306,20 @@ def full_store(server):
     server.check("then_it_goes_on", status == 0 and server.pairs() == before, out)
 
 
+def full_quota(server):
+    if server.name == "etcd":  # it has no quotas for prefixes
+        return
+    before, command = server.mistake("/quota", 3, value="v" * 1000)
+    began = server.revision()
+    assert server.run("quota", "set", "/quota/", "4000")[0] == 0
+    status, out = server.run(*command, "--yes")
+    server.check("a_full_quota_advises_no_compaction", status == 1 and "tenure compact" not in out
+                 and f"Do not compact past revision {command[-1]}," in out, out)
+    assert server.run("quota", "set", "/quota/", "1MB")[0] == 0
+    status, out = server.run(*command, "--yes", "--until", began)
+    server.check("a_higher_quota_lets_it_go_on", status == 0 and server.pairs() == before, out)
+
+
 def deletion_at_a_terminal(server):
     server.write("/k", 2)
     server.check("a_script_gets_only_the_count", server.run("del", "/k/0000") == (0, "1\n"))
@@ -327,7 +341,7 @@ def main():
         suite.skip("the same against etcd", "no etcd here")
     for program in [cluster.TENURED] + ["etcd"] * bool(shutil.which("etcd")):
         server = Server(program)
-        for test in (undoing, interruptions, deleted_again, leases, full_store,
+        for test in (undoing, interruptions, deleted_again, leases, full_store, full_quota,
                      deletion_at_a_terminal, compaction, large_values, rights):
             test(server)
         server.stop()

@@ -58,7 +58,8 @@ static void warn_of_usage(bool is_of_leases, uint64_t used, uint64_t limit)
              "lease revoke --leases-of USER");
     } else if (used >= limit) {
         warn("the limit is already reached, so writes below this prefix fail from now on. Raise "
-             "it, or delete keys there and run tenure compact");
+             "it, or delete keys there and run tenure compact. No rollback goes back past a "
+             "compaction");
     } else if (used == 0 && !is_of_leases) {
         warn("no key has this prefix. Check its spelling with tenure du. To limit the leases of a "
              "user, write: tenure quota set --leases-of USER COUNT");

@@ -277,6 +277,20 @@ static json_t *make_transaction(const struct write *writes, size_t count)
     return request;
 }
 
+/* Report and free the server's refusal. Its advice is replaced, because a compaction would delete
+ * the values to restore. */
+static int fail_over_quota(const struct rollback *rollback, json_t *refusal)
+{
+    json_t *message = json_sprintf(
+        "etcdserver: quota exceeded: the old values and their restored copies both count. Find the "
+        "prefix with tenure quota list, and raise its limit with tenure quota set. Do not compact "
+        "past revision %" PRId64 ", as that deletes the values to restore",
+        rollback->target);
+    json_object_set(refusal, "error", message);
+    json_object_set_new(refusal, "message", message);
+    return tn__tool_store_refused(rollback->tool, "/v3/kv/txn", refusal);
+}
+
 /* Send one transaction. `*obstacle` is TN_ROLLBACK_EQUAL if it was executed, and otherwise the
  * reason to halve it. `*revision` gets that of the answer. */
 static int send_writes(struct rollback *rollback, const struct write *writes, size_t count,
@@ -316,6 +330,8 @@ static int send_writes(struct rollback *rollback, const struct write *writes, si
                                "compact %" PRId64 ", but with no later revision. Then: tenure "
                                "alarm disarm",
                                rollback->target);
+    } else if (reason == TN_REFUSED_OVER_QUOTA) {
+        return fail_over_quota(rollback, answer.json);
     } else {
         return tn__tool_store_refused(tool, "/v3/kv/txn", answer.json);
     }
