@@ -303,7 +303,7 @@ def main():
     missing = [name for name in ("kube-apiserver", "kube-controller-manager", "kubectl", "openssl")
                if not shutil.which(name)]
     if missing:
-        suite.skip("kubernetes", f"{' and '.join(missing)} not found: see try_kubernetes.md")
+        suite.skip("kubernetes", f"{' and '.join(missing)} not found: see kubernetes.md")
         return suite.finish()
     with tempfile.TemporaryDirectory(prefix="kubernetes-") as name:
         # Shorter than the time between compactions: see docs/guides/kubernetes.md.

@@ -19,9 +19,9 @@ from box import cluster  # noqa: E402
 from engine import attempt, expect, shell  # noqa: E402
 from pages import page, replaced  # noqa: E402
 
-DOCKER = page("guides/docker.md")
-COMPOSE = page("guides/compose.md")
-BACKUP = page("guides/docker_backup.md")
+DOCKER = page("guides/docker.md#run-a-server")
+COMPOSE = page("guides/docker.md#run-three-members-with-docker-compose")
+BACKUP = page("guides/docker.md#back-up-restore-and-recover")
 RUN = DOCKER.block("docker run -d")
 REMOVE = DOCKER.inline("docker stop tenure && docker rm tenure")
 UNPRIVILEGED = DOCKER.inline("--user 65532:65532")

@@ -9,7 +9,7 @@ import sys
 from helm_world import play_with_helm, the_chart_is_installed
 from kubernetes_world import HOME, SERVICE, SOURCE, cluster, eventually, expect, page
 
-UPGRADES = page("guides/helm_upgrade.md")
+UPGRADES = page("guides/helm.md#upgrade")
 LOCKS_COUNT = 5  # of each kind
 # Both kinds of job append "begin ROLE" and "end ROLE" to the lock's file, and work until the file
 # "stop ROLE" exists. A job that loses its lock ends sooner, and with another status than 0.

@@ -1,7 +1,7 @@
 """What the tests of the Helm chart share."""
 from kubernetes_world import World, expect, page, play
 
-INSTALL = page("guides/helm.md")
+INSTALL = page("guides/helm.md#install")
 UPGRADE = "helm upgrade tenure packaging/helm/tenure --reuse-values"
 
 

@@ -20,9 +20,9 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "recipes"))
 from pages import SOURCE, page, replaced  # noqa: E402
 from world import cluster, eventually, expect, patiently, store, tap, traffic  # noqa: E402
 
-BACKUP = page("guides/pods_backup.md")
-RECOVER = page("guides/pods_recover.md")
-MEMBERS = page("guides/helm_members.md")
+BACKUP = page("guides/pods_backup.md#back-up-and-restore")
+RECOVER = page("guides/pods_backup.md#recover-from-a-lost-quorum")
+MEMBERS = page("guides/helm.md#change-the-members")
 SERVICE = "tenure-clients.default.svc"
 HOME = kubernetes_node.FOLDER / "operator"
 SCRIPT_SECONDS = 600

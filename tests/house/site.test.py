@@ -31,7 +31,7 @@ HAS_PLAYGROUND = "--playground" in sys.argv
 PHONE, DESKTOP = 360, 1300
 # What a user types, and the page that must be among the first three results.
 SEARCHES = {
-    "restore backup": "docs/guides/restore.html",
+    "restore backup": "docs/guides/backup.html",
     "cron": "docs/guides/cron_job.html",
     "prometheus": "docs/guides/prometheus.html",
     "--witness-log-bytes": "man/tenured.8.html",
@@ -149,7 +149,7 @@ def a_phone_shows_whole_pages(reader):
         suite.check(f"{path} fits a phone", not wide and width <= PHONE, (width, wide))
     reader.open_search()
     suite.check("the search works on a phone", SEARCHES["cron"] in reader.search("cron")[:3])
-    reader.open(reader.home + "docs/guides/restore.html")
+    reader.open(reader.home + "docs/guides/split_brain.html")
     reader.click(".md-header__button[for=__drawer]")
     reader.value("document.getAnimations().forEach(one => one.finish())")
     reader.save("phone-menu")

@@ -8,7 +8,7 @@ import sys
 from pages import page, replaced
 from world import World, cluster, eventually, hosts, tap
 
-GUIDE = page("guides/add_nodes.md")
+GUIDE = page("guides/state_machine.md#add-nodes")
 COUNTER = (cluster.SOURCE / "examples/counter.c").read_text()
 OPTIONS = 'struct tn_node_options options = {.cluster = "counter"};'
 PEERS = "a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103"

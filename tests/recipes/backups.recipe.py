@@ -6,11 +6,11 @@ from manual_world import ManualWorld, three_machines_become_a_cluster
 from pages import page, replaced
 from world import eventually, expect, patiently, play, store, traffic
 
-BACKUP = page("guides/backup.md")
+BACKUP = page("guides/backup.md#make-a-backup")
 COMPATIBILITY = page("reference/etcd_compatibility.md")
 OPERATIONS = page("operations.md")
-RESTORE = page("guides/restore.md")
-USERS = page("guides/users.md")
+RESTORE = page("guides/backup.md#restore-a-backup")
+USERS = page("guides/connect_client.md#users-and-roles")
 BUMP = 1_000_000_000
 
 

@@ -10,10 +10,10 @@ from secure_world import SecureWorld
 from world import eventually, expect, play, store, traffic
 
 CHANGE_KEY = page("guides/change_key.md")
-EXPIRY = page("guides/expired_certificate.md")
+EXPIRY = page("guides/renew_certificates.md#recover-from-an-expired-certificate")
 OWN_CERTS = page("guides/own_certificates.md")
-RENEWAL = page("guides/renew_certificates.md")
-REVOCATION = page("guides/revoke_certificate.md")
+RENEWAL = page("guides/renew_certificates.md#renew-a-certificate-or-a-ca")
+REVOCATION = page("guides/renew_certificates.md#revoke-a-certificate")
 DERIVED = page("guides/derived_certificates.md")
 CLIENT_SETTINGS = "/etc/default/tenure"
 

@@ -4,13 +4,13 @@ from manual_world import ManualWorld, three_machines_become_a_cluster
 from pages import page, replaced
 from world import eventually, expect, hosts, play
 
-ADDRESS = page("guides/change_address.md")
-LEADER = page("guides/move_leader.md")
+ADDRESS = page("guides/add_remove_members.md#change-a-members-address")
+LEADER = page("guides/restart.md#choose-which-member-leads")
 LOCKS = page("guides/inspect_locks.md")
-MEMBERSHIP = page("guides/add_remove_members.md")
+MEMBERSHIP = page("guides/add_remove_members.md#add-or-remove-a-member")
 OPERATIONS = page("operations.md")
-REPLACE = page("guides/replace_member.md")
-RESTART = page("guides/restart.md")
+REPLACE = page("guides/replace_member.md#replace-a-member")
+RESTART = page("guides/restart.md#restart-the-members")
 SERVICE = page("guides/single_service.md")
 
 

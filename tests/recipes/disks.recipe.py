@@ -6,10 +6,11 @@ from secure_world import SecureWorld
 from systemd_world import add_disk, systemd
 from world import eventually, expect, play
 
-DISK = page("guides/data_disk.md")
-LOST_KEY = page("guides/restore_without_key.md")
-SETUP = page("guides/three_machines.md")
-SOCKET = page("guides/unix_socket.md")
+DISK = page("guides/three_machines.md#put-the-data-on-a-disk-of-its-own")
+LOST_KEY = page("guides/backup.md#restore-without-the-cluster-key")
+REPLACE = page("guides/replace_member.md#replace-a-member")
+SETUP = page("guides/three_machines.md#install-and-start")
+SOCKET = page("guides/connect_client.md#serve-local-clients-on-a-unix-socket")
 AUDIT_LOG = page("guides/audit_log.md").inline("TENURED_AUDIT_LOG=/var/log/tenure/audit.log")
 
 
@@ -43,7 +44,7 @@ def members_start_on_disks_of_their_own(world):
     world.go_into_service()
     first = world.members[0]
     former = id_of(world, first)
-    world.sh(first, page("guides/backup.md").block("examples/backups.conf"))
+    world.sh(first, page("guides/backup.md#make-a-backup").block("examples/backups.conf"))
     world.reboot(first)
     expect(id_of(world, first) == former, "the member is the same after a reboot")
     eventually("the audit log and a backup are on their disks", lambda: world.sh(
@@ -101,7 +102,7 @@ def the_data_of_a_member_moves_to_a_disk(world):
 
 
 def a_member_on_a_disk_is_replaced(world):
-    world.sh(world.members[2], page("guides/replace_member.md").block("mkdir -m 700"))
+    world.sh(world.members[2], REPLACE.block("mkdir -m 700"))
     world.await_ready()
 
 
@@ -123,7 +124,7 @@ def a_program_of_the_group_connects_to_a_socket(world):
 def a_backup_is_restored_on_new_machines_with_a_new_key(world):
     first, *others = world.members
     saved = list(world.traffic.acknowledged)
-    world.sh(first, page("guides/backup.md").block("tenure backup /backups/store"))
+    world.sh(first, page("guides/backup.md#make-a-backup").block("tenure backup /backups/store"))
     backup = systemd.share(first.path("/backups/store"))
     with world.traffic.paused():
         for host in world.members:

@@ -8,8 +8,8 @@ from pages import page, replaced
 from world import PATIENCE, eventually, expect, play, store
 
 COMPATIBILITY = page("reference/etcd_compatibility.md")
-ETCD_MEMBERS = page("guides/etcd_members.md")
-FULL_STORE = page("guides/full_store.md")
+ETCD_MEMBERS = page("guides/add_remove_members.md#the-same-with-etcdctl")
+FULL_STORE = page("guides/full_store.md#a-full-store")
 README = page("../README.md")
 QUOTA = 96 * 2**20  # the default would take 2 GiB of memory at each member
 

@@ -11,8 +11,8 @@ from world import PATIENCE, eventually, expect, play, store
 
 COMPATIBILITY = page("reference/etcd_compatibility.md")
 OWN_CERTS = page("guides/own_certificates.md")
-RENEWAL = page("guides/renew_certificates.md")
-REVOCATION = page("guides/revoke_certificate.md")
+RENEWAL = page("guides/renew_certificates.md#renew-a-certificate-or-a-ca")
+REVOCATION = page("guides/renew_certificates.md#revoke-a-certificate")
 PEER_FILES = r"--peer-\S*file \S+"
 
 

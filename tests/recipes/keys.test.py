@@ -11,18 +11,18 @@ from pages import Page, page, replaced
 from setup_world import SetupWorld
 from world import cluster, eventually, expect, hosts, tap
 
-BACKUP = page("guides/backup.md")
+BACKUP = page("guides/backup.md#make-a-backup")
 GO = page("guides/go.md")
-LEADER = page("guides/find_leader.md")
-PAGINATION = page("guides/pagination.md")
+LEADER = page("guides/inspect_locks.md#find-the-leaders-address")
+PAGINATION = page("guides/watch_prefix.md#read-many-keys-in-pages-pagination")
 # The page has only inline commands, and its headings are no procedures.
 QUESTIONS = Page("docs/concepts/questions.md")
-SWAP = page("guides/compare_and_swap.md")
-TRIAL = page("guides/try_snapshot.md")
-TTL = page("guides/keys_with_ttl.md")
+SWAP = page("guides/write_keys.md#compare-and-swap")
+TRIAL = page("guides/from_etcd.md#try-it-on-a-snapshot")
+TTL = page("guides/write_keys.md#let-a-key-expire")
 UNDO = page("guides/undo_deletion.md")
-USERS = page("guides/users.md")
-WATCH = page("guides/watch_prefix.md")
+USERS = page("guides/connect_client.md#users-and-roles")
+WATCH = page("guides/watch_prefix.md#get-then-watch-without-missing-a-change")
 
 
 def start_server(world, host):

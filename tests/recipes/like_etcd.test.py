@@ -6,10 +6,10 @@ from etcd_world import EtcdWorld, members_restart_one_after_the_other
 from pages import page, replaced
 from world import eventually, expect, play, store
 
-BACKUP = page("guides/backup.md")
+BACKUP = page("guides/backup.md#make-a-backup")
 COMPATIBILITY = page("reference/etcd_compatibility.md")
 OPTIONS = page("reference/configuration.md")
-RESTORE = page("guides/restore.md")
+RESTORE = page("guides/backup.md#restore-a-backup")
 
 
 @OPTIONS.tests("In the place of etcd")

@@ -7,13 +7,13 @@ from manual_world import ManualWorld, damage_log, three_machines_become_a_cluste
 from pages import page, replaced
 from world import eventually, expect, play, store
 
-DAMAGED_LOG = page("guides/damaged_log.md")
-DEAD_DISK = page("guides/dead_disk.md")
-FULL_DISK = page("guides/full_disk.md")
+DAMAGED_LOG = page("guides/replace_member.md#a-damaged-log")
+DEAD_DISK = page("guides/replace_member.md#a-failed-disk-or-machine")
+FULL_DISK = page("guides/full_store.md#a-full-disk")
 OLD_COPY = page("guides/old_copy.md")
 QUORUM = page("guides/lost_quorum.md")
 RECOVERY = page("recovery.md")
-REPLACE = page("guides/replace_member.md")
+REPLACE = page("guides/replace_member.md#replace-a-member")
 UNDO = page("guides/undo_deletion.md")
 
 

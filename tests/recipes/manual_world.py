@@ -1,13 +1,13 @@
-"""Hosts that are set up as in plain_key.md: tenured is a systemd service, clients use the member
+"""Hosts that are set up with a plain key: tenured is a systemd service, clients use the member
 on their own host, and the service `billing` runs under a lock on all hosts."""
 from pages import page, replaced
 from systemd_world import SystemdWorld
 from world import SHARED, cluster, eventually, expect, hosts, traffic
 
-PLAIN_KEY = page("guides/plain_key.md")
-RESTART = page("guides/restart.md")
+PLAIN_KEY = page("guides/three_machines.md#with-a-plain-key-without-tls")
+RESTART = page("guides/restart.md#restart-the-members")
 SERVICE = page("guides/single_service.md")
-SETUP = page("guides/three_machines.md")
+SETUP = page("guides/three_machines.md#install-and-start")
 SETTINGS = "/etc/default/tenured"
 # flock on a shared file detects whether two copies ever run at once.
 BILLING = f"""#!/bin/sh

@@ -8,8 +8,8 @@ from pages import Page, page, replaced
 from setup_world import SETUP, SetupWorld
 from world import PATIENCE, eventually, expect, hosts, tap
 
-MONITOR = page("guides/monitor.md")
-RESTART = page("guides/restart.md")
+MONITOR = page("guides/prometheus.md#probes-commands-and-logs")
+RESTART = page("guides/restart.md#restart-the-members")
 # The page's other sections are no procedures.
 TROUBLESHOOTING = Page("docs/reference/troubleshooting.md")
 METRICS = MONITOR.inline("ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381")

@@ -1,7 +1,8 @@
 """The pages of the manual, from which the recipes take their commands.
 
-A recipe names a page by its path below docs/: `RESTORE = page("guides/restore.md")`. It calls
-block(), inline() and tests() with literal texts, on that constant or directly on page(...).
+A recipe names a page by its path below docs/, or one section with its subsections by the anchor:
+`RESTORE = page("guides/backup.md#restore-a-backup")`. It calls block(), inline() and tests() with
+literal texts, on that constant or directly on page(...).
 pages.test.py finds these calls without running the recipe, and compares them with the pages.
 """
 import functools
@@ -14,10 +15,21 @@ FENCED = re.compile(r"^```\w*\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 OUTPUT = re.compile(r"^```text\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
+def section_of(text, anchor):
+    """The section (##) with this anchor, including its heading."""
+    for section in re.split(r"^(?=## )", text, flags=re.MULTILINE)[1:]:
+        title = section.splitlines()[0].removeprefix("## ")
+        if re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") == anchor:
+            return section
+    raise LookupError(f"\"{text.splitlines()[0]}\" has no section #{anchor}")
+
+
 class Page:
     def __init__(self, path):
         self.path = path
-        text = (SOURCE / path).read_text()
+        file, _, anchor = path.partition("#")
+        text = (SOURCE / file).read_text()
+        text = section_of(text, anchor) if anchor else text
         self.blocks = FENCED.findall(text)
         self.outputs = OUTPUT.findall(text)
         prose = FENCED.sub("", text)

@@ -20,14 +20,15 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "usage",  # tests/cluster/report.test.py and screen.test.py
     "export",  # tests/install/tutorial.test.py
     "patroni",  # make patroni
-    "kubernetes", "try_kubernetes", "kubernetes_backup",  # make kubernetes
-    "embedding", "state_machine", "cpp", "cmake", "event_loop",  # tests/install
-    "state_in_files", "sqlite", "test_machine", "group_backup", "shards",  # the library's tests
+    "kubernetes",  # make kubernetes
+    "embedding", "cpp", "cmake", "event_loop",  # tests/install
+    "state_in_files", "sqlite", "group_backup", "shards",  # the library's tests
 )}
 BLOCKS_WITHOUT_RECIPE = {
     "../README.md": ["make && ", "tenured --lease 1s"],  # one machine: readme.test.py
     "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
+    "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
 TITLES_WITHOUT_RECIPE = {
@@ -50,13 +51,13 @@ TITLES_WITHOUT_RECIPE = {
         "Send the lines to the journal",  # tests/hosts/journal.test.py
         "Without an audit log",  # tests/cluster/audit_log.test.py
     ],
-    "guides/change_address.md": [
+    "guides/add_remove_members.md": [
         "After a wrong `etcdctl member update`",  # tests/cluster/moves.test.py
     ],
-    "guides/dead_disk.md": [
+    "guides/replace_member.md": [
         "A single server without a backup",  # no command; its warning: log_levels.test.py
     ],
-    "guides/full_disk.md": [
+    "guides/full_store.md": [
         "What works meanwhile", "btrfs, ZFS and snapshots",  # tests/cluster/file_systems.test.py
     ],
     "guides/fencing.md": ["S3, and other storage that cannot check a token"],  # no command
@@ -72,8 +73,9 @@ TITLES_WITHOUT_RECIPE = {
         "What a request costs",  # bench/sites.py
         "An example of the latency with unequal distances",  # no procedure
     ],
+    "guides/state_machine.md": ["Test it in the simulator"],  # the library's tests
     "guides/three_machines.md": ["Install"],  # tests/install
-    "guides/upgrade.md": ['"Written by a later version"'],  # tests/cluster/later_version.test.py
+    "guides/restart.md": ['"Written by a later version"'],  # tests/cluster/later_version.test.py
     "start/install.md": [  # tests/install
         "The Debian package", "The static programs", "The wheel for Python", "Publish a release",
         "What is tested",
@@ -98,7 +100,7 @@ def path_named_by(node):
 
 
 def calls_of_recipes():
-    """Maps a page's path to the methods that recipes call on it, and these to their texts."""
+    """Maps a page or section to the methods that recipes call on it, and these to their texts."""
     calls = collections.defaultdict(dict)
     for file in sorted([*HERE.glob("*.py"), *HERE.parent.glob("hosts/*.py")]):
         if file.name.startswith("pages."):
@@ -125,18 +127,27 @@ def look_up(method, texts, problems):
     return found
 
 
-def check_page(suite, path, calls):
-    page, problems = pages.page(path), []
-    blocks = look_up(page.block, calls.get("block", []) + BLOCKS_WITHOUT_RECIPE.get(path, []),
-                     problems)
+def taken_from(path, calls, problems):
+    """The blocks and titles of a page or section that these calls name."""
+    page = pages.page(path)
     look_up(page.inline, calls.get("inline", []), problems)
-    titles = calls.get("tests", []) + TITLES_WITHOUT_RECIPE.get(path, [])
+    titles = calls.get("tests", [])
     problems += [f"no title \"{title}\"" for title in titles if title not in page.titles]
+    heading = page.titles[:1] if "#" in path and "tests" in calls else []
+    return look_up(page.block, calls.get("block", []), problems) + titles + heading
+
+
+def check_page(suite, path, all_calls):
+    page, problems = pages.page(path), []
+    parts = {part: calls for part, calls in all_calls.items() if part.partition("#")[0] == path}
+    taken = taken_from(path, {"block": BLOCKS_WITHOUT_RECIPE.get(path, []),
+                              "tests": TITLES_WITHOUT_RECIPE.get(path, [])}, problems)
+    for part, calls in parts.items():
+        taken += taken_from(part, calls, problems)
     suite.check(f"{page.path} has what the recipes take from it", not problems,
                 "\n".join([*problems, "Change the recipe in tests/recipes with the page."]))
-    untested = [block for block in page.blocks if block not in blocks + page.outputs]
-    untested += [title for title in page.titles if title not in titles]
-    if path.startswith("guides/") and "tests" not in calls:
+    untested = [one for one in page.blocks + page.titles if one not in taken + page.outputs]
+    if path.startswith("guides/") and not any("tests" in calls for calls in parts.values()):
         untested.append("No step is marked with tests() of this page.")
     suite.check(f"each procedure of {page.path} has a recipe", not untested,
                 "\n".join([*untested, "Add a step in tests/recipes, or a reason here."]))
@@ -148,10 +159,11 @@ def main():
     guides = {f"guides/{file.name}" for file in (pages.SOURCE / "docs/guides").glob("*.md")}
     gone = GUIDES_WITHOUT_RECIPE - guides
     suite.check("each guide that is listed as without a recipe exists", not gone, "\n".join(gone))
+    used = {part.partition("#")[0] for part in calls}
     # A guide's first recipe ends its exemption.
-    for path in sorted({*calls, *(guides - GUIDES_WITHOUT_RECIPE), *BLOCKS_WITHOUT_RECIPE,
+    for path in sorted({*used, *(guides - GUIDES_WITHOUT_RECIPE), *BLOCKS_WITHOUT_RECIPE,
                         *TITLES_WITHOUT_RECIPE}):
-        check_page(suite, path, calls[path])
+        check_page(suite, path, calls)
     return suite.finish()
 
 

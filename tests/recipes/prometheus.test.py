@@ -9,7 +9,7 @@ from pages import page, replaced
 from setup_world import SetupWorld
 from world import cluster, eventually, expect, hosts, tap
 
-PROMETHEUS = page("guides/prometheus.md")
+PROMETHEUS = page("guides/prometheus.md#collect-metrics-with-prometheus")
 FOLDER = "/etc/prometheus"
 
 

@@ -15,12 +15,12 @@ from world import HERE, PATIENCE, cluster, hosts, tap
 sys.path.append(str(HERE.parent / "install"))
 from repository import publish  # noqa: E402
 
-ASYNCIO = page("guides/python_asyncio.md")
-DURABLE = page("guides/python_durable.md")
+ASYNCIO = page("guides/python.md#asyncio")
+DURABLE = page("guides/python.md#durable-locks-read-write-locks-and-semaphores")
 FILES = page("guides/python_files.md")
 MEMBER = page("guides/python_member.md")
 PYTHON = page("guides/python.md")
-REQUESTS = page("guides/python_requests.md")
+REQUESTS = page("guides/python_member.md#options-of-a-proposal")
 INTERPRETER = "/usr/bin/python3"  # the interpreter that sees Debian's packages
 PEERS = "a=db1:2380,b=db2:2380,c=db3:2380"
 # Replaces the first example's print(), so that all hosts write to one file.

@@ -8,8 +8,8 @@ from pages import page, replaced
 from setup_world import SetupWorld
 from world import eventually, expect, hosts, store, tap
 
-QUOTAS = page("guides/quotas.md")
-LEASES = page("guides/lease_quotas.md")
+QUOTAS = page("guides/quotas.md#limit-the-bytes-below-a-prefix")
+LEASES = page("guides/quotas.md#limit-a-users-leases")
 SHOP = "/registry/events/shop/"
 REFUSED = LEASES.inline("quota exceeded")
 AS_APP = "--ca app/cluster-ca.pem --cert app/client.pem --key app/client.key"

@@ -7,7 +7,7 @@ from pages import page, replaced
 from setup_world import SetupWorld
 from world import eventually, expect, hosts, tap
 
-RESTORE = page("guides/restore.md")
+RESTORE = page("guides/backup.md#restore-a-backup")
 
 
 def put_with(world, folder, host):

@@ -8,7 +8,7 @@ from pages import page, replaced
 from setup_world import SetupWorld
 from world import eventually, expect, hosts, tap
 
-DEAD_DISK = page("guides/dead_disk.md")
+DEAD_DISK = page("guides/replace_member.md#a-failed-disk-or-machine")
 SPLIT_BRAIN = page("guides/split_brain.md")
 
 

@@ -9,8 +9,8 @@ from world import cluster, eventually, expect, play
 
 AUDIT_LOG = page("guides/audit_log.md")
 CHANGE_KEY = page("guides/change_key.md")
-CONNECT = page("guides/connect_client.md")
-LOST = page("guides/lost_certificate.md")
+CONNECT = page("guides/connect_client.md#give-a-client-a-certificate")
+LOST = page("guides/connect_client.md#revoke-a-lost-certificate")
 UNDO = page("guides/undo_deletion.md")
 
 

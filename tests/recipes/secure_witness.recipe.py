@@ -5,7 +5,7 @@ from secure_world import SecureWorld
 from witness_world import WitnessWorld
 from world import play
 
-WITNESS = page("guides/set_up_witness.md")
+WITNESS = page("guides/set_up_witness.md#a-new-cluster")
 
 
 class SecureWitnessWorld(SecureWorld, WitnessWorld):

@@ -6,9 +6,9 @@ from pages import page, replaced
 from world import expect
 
 CHANGE_KEY = page("guides/change_key.md")
-CONNECT = page("guides/connect_client.md")
+CONNECT = page("guides/connect_client.md#give-a-client-a-certificate")
 DERIVED = page("guides/derived_certificates.md")
-SETUP = page("guides/three_machines.md")
+SETUP = page("guides/three_machines.md#install-and-start")
 
 
 class SecureWorld(ManualWorld):

@@ -12,11 +12,11 @@ from world import eventually, expect, play
 COMPATIBILITY = page("reference/etcd_compatibility.md")
 LEASE_TIMES = page("concepts/lease_times.md")
 METRICS = page("reference/metrics.md")
-MONITOR = page("guides/monitor.md")
+MONITOR = page("guides/prometheus.md#probes-commands-and-logs")
 OPTIONS = page("reference/configuration.md")
-PLAIN_KEY = page("guides/plain_key.md")
-PROMETHEUS = page("guides/prometheus.md")
-SOCKET = page("guides/unix_socket.md")
+PLAIN_KEY = page("guides/three_machines.md#with-a-plain-key-without-tls")
+PROMETHEUS = page("guides/prometheus.md#collect-metrics-with-prometheus")
+SOCKET = page("guides/connect_client.md#serve-local-clients-on-a-unix-socket")
 WITHOUT_TLS = page("concepts/without_tls.md")
 CONFIGURATION = "/etc/tenure/tenured.yml"
 

@@ -5,7 +5,7 @@ import traceback
 from pages import page, replaced
 from world import World, eventually
 
-SETUP = page("guides/three_machines.md")
+SETUP = page("guides/three_machines.md#install-and-start")
 # As the systemd unit starts it.
 SERVER = ("set -a; . /etc/default/tenured; exec tenured --data-dir /var/lib/tenure "
           "--cluster-key-file /etc/tenure/cluster.key")

@@ -7,8 +7,8 @@ from pages import page, replaced
 from world import PATIENCE, eventually, expect, play, store
 
 COMPATIBILITY = page("reference/etcd_compatibility.md")
-DAMAGED_LOG = page("guides/damaged_log.md")
-MIGRATE = page("guides/migrate.md")
+DAMAGED_LOG = page("guides/replace_member.md#a-damaged-log")
+MIGRATE = page("guides/from_etcd.md#copy-the-data-to-other-machines")
 
 
 def etcd_carries_the_store(world):

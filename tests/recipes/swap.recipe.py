@@ -5,8 +5,8 @@ from pages import page
 from swap_world import DebianWorld, etcd_carries_the_store
 from world import expect, play
 
-BACK = page("guides/back_to_etcd.md")
-FROM_ETCD = page("guides/from_etcd.md")
+BACK = page("guides/from_etcd.md#go-back-to-etcd")
+FROM_ETCD = page("guides/from_etcd.md#switch-in-place")
 
 
 @FROM_ETCD.tests("With systemd")

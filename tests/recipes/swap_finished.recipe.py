@@ -7,8 +7,8 @@ from pages import page, replaced
 from swap_world import DebianWorld, etcd_carries_the_store
 from world import eventually, expect, play
 
-BACK = page("guides/back_to_etcd.md")
-FINISH = page("guides/finish_switch.md")
+BACK = page("guides/from_etcd.md#go-back-to-etcd")
+FINISH = page("guides/from_etcd.md#finish-the-switch")
 
 CERTIFY = """cd /etc/etcd
 openssl req -newkey rsa:2048 -nodes -subj /CN=member -keyout node.key -out node.csr \\

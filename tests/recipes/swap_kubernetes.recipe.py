@@ -16,7 +16,7 @@ from world import PATIENCE, SHARED, cluster, eventually, expect, hosts, play
 
 import kubernetes  # of tests/cluster, which world has put into the path
 
-KUBEADM = page("guides/from_etcd_kubeadm.md")
+KUBEADM = page("guides/from_etcd.md#with-kubeadm")
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 PKI = KUBEADM.inline("/etc/kubernetes/pki/etcd")
 ACCESS = (f"{PKI}/ca.crt", f"{PKI}/healthcheck-client.crt", f"{PKI}/healthcheck-client.key")
@@ -28,7 +28,7 @@ class KubeadmWorld(SwapWorld):
     def __init__(self):
         for program in ("etcd", "kubeadm", "kube-apiserver", "kubectl"):
             if not shutil.which(program):
-                hosts.skip(f"{program} was not found: see docs/guides/try_kubernetes.md")
+                hosts.skip(f"{program} was not found: see docs/guides/kubernetes.md")
         super().__init__()
         self.pods = {}
         self.watch = None

@@ -12,7 +12,7 @@ from world import SHARED, cluster, eventually, expect, hosts, play
 
 import patroni  # of tests/cluster, which world has put into the path
 
-PATRONI = page("guides/from_etcd_patroni.md")
+PATRONI = page("guides/from_etcd.md#with-patroni")
 
 
 class PatroniWorld(DebianWorld):

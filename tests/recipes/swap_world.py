@@ -8,8 +8,8 @@ from pages import page, replaced
 from systemd_world import SystemdWorld
 from world import World, eventually, expect, hosts
 
-BACK = page("guides/back_to_etcd.md")
-FROM_ETCD = page("guides/from_etcd.md")
+BACK = page("guides/from_etcd.md#go-back-to-etcd")
+FROM_ETCD = page("guides/from_etcd.md#switch-in-place")
 
 REFUSAL = "may have acknowledged writes"
 SWITCHES_MAX = 4  # a client that the recipe cannot stop may write after the operator's key

@@ -9,7 +9,7 @@ from world import PATIENCE, SHARED, eventually, expect, hosts, play
 
 CRON_JOB = page("guides/cron_job.md")
 LOCKS = page("guides/inspect_locks.md")
-RESTART = page("guides/restart.md")
+RESTART = page("guides/restart.md#restart-the-members")
 SERVICE = page("guides/single_service.md")
 
 

@@ -39,7 +39,7 @@ class FilesWorld(UpgradeWorld):
         command = page("start/install.md").inline(
             "tar -x -f FILE && cp -rf tenure-*-linux-*/* /usr/local/")
         self.sh(host, f"cd $(mktemp -d)\n{command.replace('FILE', archive)}\n"
-                      + page("guides/upgrade.md").inline("systemctl daemon-reload"))
+                      + page("guides/restart.md").inline("systemctl daemon-reload"))
 
     def install_old(self, host):
         self.unpack(host, self.old_archive)

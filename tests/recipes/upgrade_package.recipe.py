@@ -12,7 +12,7 @@ from upgrade_world import (UpgradeWorld, a_member_is_upgraded_and_goes_back,
 from world import eventually, expect, play
 
 CHANGE_KEY = page("guides/change_key.md")
-SECOND_CLUSTER = page("guides/second_cluster.md")
+SECOND_CLUSTER = page("guides/replace_member.md#the-first-machine-was-set-up-again")
 ALONE_SECONDS = 10  # a founder asks the addresses of its --join several times in this time
 
 
@@ -90,7 +90,7 @@ def the_first_machine_is_installed_anew_and_makes_no_second_cluster(world):
 def it_joins_with_the_key_of_the_others(world):
     first = world.network.hosts[0]
     world.sh(first, SECOND_CLUSTER.block("scp -p"))
-    world.sh(first, page("guides/replace_member.md").block("mkdir -m 700"))
+    world.sh(first, page("guides/replace_member.md#replace-a-member").block("mkdir -m 700"))
     world.members.insert(0, first)
     world.await_ready()
 

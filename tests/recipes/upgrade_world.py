@@ -15,7 +15,7 @@ from world import eventually, expect
 import releases  # of tests/releases, which systemd has put into the path
 
 AUDIT_LOG = page("guides/audit_log.md")
-BACKUP = page("guides/backup.md")
+BACKUP = page("guides/backup.md#make-a-backup")
 DISKS = {"a": (),
          "b": ("/var/lib/private/tenure", "/var/log/private/tenure"),
          "c": ("/var/lib/private", "/var/log/private/tenure-backups")}
@@ -115,7 +115,7 @@ def a_member_is_upgraded_and_goes_back(world):
     world.await_backup(host)
 
 
-@page("guides/upgrade.md").tests()
+@page("guides/restart.md#upgrade-to-a-new-release").tests()
 def all_members_are_upgraded(world):
     for host in world.members:
         world.change_version(host, world.install_new)

@@ -6,8 +6,8 @@ from world import play
 
 FAILURE = page("guides/witness_failure.md")
 QUORUM = page("guides/lost_quorum.md")
-REPLACE = page("guides/replace_member.md")
-ROLE = page("guides/witness_role.md")
+REPLACE = page("guides/replace_member.md#replace-a-member")
+ROLE = page("guides/set_up_witness.md#turn-a-server-into-a-witness-and-back")
 
 
 @FAILURE.tests("When one fails")

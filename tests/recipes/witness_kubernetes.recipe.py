@@ -14,7 +14,7 @@ class KubernetesWorld(WitnessWorld):
     def __init__(self):
         for program in ("kube-apiserver", "kubectl"):
             if not shutil.which(program):
-                hosts.skip(f"{program} was not found: see docs/guides/try_kubernetes.md")
+                hosts.skip(f"{program} was not found: see docs/guides/kubernetes.md")
         super().__init__()
         self.beds = {}  # by the name of the server
 

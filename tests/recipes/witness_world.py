@@ -6,7 +6,7 @@ from pages import page
 from world import SHARED, eventually, expect
 
 CONCEPT = page("concepts/witness.md")
-WITNESS = page("guides/set_up_witness.md")
+WITNESS = page("guides/set_up_witness.md#a-new-cluster")
 
 
 class WitnessWorld(ManualWorld):

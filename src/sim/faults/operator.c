@@ -143,7 +143,7 @@ static bool is_retired(const struct tn__faults *faults, uint32_t process)
 
 /* Is it time to start a stopped machine? While faults are injected, it is stopped for a limited
  * time. Afterwards it stays down until an obstacle names it, or until no server is left to show an
- * obstacle (dead_disk.md: "Start it again"). */
+ * obstacle (replace_member.md: "Start it again"). */
 static bool is_start_due(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;

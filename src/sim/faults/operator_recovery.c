@@ -21,7 +21,7 @@ static bool has_machine_ahead(const struct tn__world *world, uint32_t process, u
 }
 
 /* witness_failure.md: "`tenure recover` and `tenure backup` refuse a witness's directory."
- * dead_disk.md, of a damaged WAL: "At a single server, save what can be read, and restore that". */
+ * replace_member.md, of a damaged WAL: "At a single server, save what can be read, and restore that". */
 static bool can_survive(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;

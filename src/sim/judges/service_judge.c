@@ -413,7 +413,7 @@ static void check_waiting_call(struct tn__service_judge *judge, struct tn__judge
     }
 }
 
-/* lost_certificate.md: the members end the streams and waits of a revoked certificate "within a
+/* connect_client.md: the members end the streams and waits of a revoked certificate "within a
  * second or two". That needs no leader and no steady cluster. A call that awaits an outcome from
  * the group has the time limit of that request. */
 static void check_revoked_call(struct tn__service_judge *judge, struct tn__judged_call *call)
