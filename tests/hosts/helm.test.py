@@ -6,7 +6,7 @@ import kubernetes_world as shared
 from helm_world import UPGRADE, play_with_helm, the_chart_is_installed
 from kubernetes_world import eventually, expect, page, replaced
 
-INSTALL = page("guides/helm.md#install")
+INSTALL = page("guides/helm.md")
 UPGRADES = page("guides/helm.md#upgrade")
 BACKUP = page("guides/pods_backup.md#back-up-and-restore")
 MEMBERS = page("guides/helm.md#change-the-members")

@@ -15,7 +15,7 @@ try:
 except ImportError:
     box.skip("the rendered chart is read with the Python module yaml")
 
-INSTALL = page("guides/helm.md#install")
+INSTALL = page("guides/helm.md")
 MEMBERS = page("guides/helm.md#change-the-members")
 CREATE_KEY, TEMPLATE = INSTALL.block("helm template").splitlines()
 

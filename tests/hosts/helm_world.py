@@ -1,7 +1,7 @@
 """What the tests of the Helm chart share."""
 from kubernetes_world import World, expect, page, play
 
-INSTALL = page("guides/helm.md#install")
+INSTALL = page("guides/helm.md")
 UPGRADE = "helm upgrade tenure packaging/helm/tenure --reuse-values"
 
 
@@ -13,7 +13,7 @@ def start_clients(world):
     world.start_clients(folder / "cluster-ca.pem", folder / "client.pem", folder / "client.key")
 
 
-@INSTALL.tests()
+@INSTALL.tests("Install")
 def the_chart_is_installed(world):
     out = world.sh(INSTALL.block("helm install"))
     expect(out.endswith(INSTALL.block("members are up")), "the guide's output", out)

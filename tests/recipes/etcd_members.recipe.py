@@ -9,7 +9,7 @@ from world import PATIENCE, eventually, expect, play, store
 
 COMPATIBILITY = page("reference/etcd_compatibility.md")
 ETCD_MEMBERS = page("guides/add_remove_members.md#the-same-with-etcdctl")
-FULL_STORE = page("guides/full_store.md#a-full-store")
+FULL_STORE = page("guides/full_store.md")
 README = page("../README.md")
 QUOTA = 96 * 2**20  # the default would take 2 GiB of memory at each member
 
@@ -84,7 +84,7 @@ def the_leader_is_removed(world):
 
 
 @COMPATIBILITY.tests("A full store")
-@FULL_STORE.tests()
+@FULL_STORE.tests("A full store")
 def a_full_store_gets_room_again(world):
     # Host b does not listen on localhost.
     host = next(host for host in world.members if host.short != "b")

@@ -20,7 +20,6 @@ DURABLE = page("guides/python.md#durable-locks-read-write-locks-and-semaphores")
 FILES = page("guides/python_files.md")
 MEMBER = page("guides/python_member.md")
 PYTHON = page("guides/python.md")
-REQUESTS = page("guides/python_member.md#options-of-a-proposal")
 INTERPRETER = "/usr/bin/python3"  # the interpreter that sees Debian's packages
 PEERS = "a=db1:2380,b=db2:2380,c=db3:2380"
 # Replaces the first example's print(), so that all hosts write to one file.
@@ -111,15 +110,15 @@ def three_programs_count_and_lead_in_turn(machines, _scratch):
     return "" if len(lines) == 3 and not any(statuses) else "\n".join(outputs(machines))
 
 
-@REQUESTS.tests("Let a client repeat its request", "Execute a value only while this member leads",
-                "asyncio", "Compute a value from the current state")
+@MEMBER.tests("Let a client repeat its request", "Execute a value only while this member leads",
+              "asyncio", "Compute a value from the current state")
 def requests_are_executed_once(machines, _scratch):
     program = "\n".join([
         MEMBER.block("import tenure_node").partition("with tenure_node.Node")[0],
         'counter = Counter(); group = tenure_node.Node(name="alone").group(counter)',
-        REQUESTS.block("assert again"), REQUESTS.block("leader_version"),
-        'node = tenure_node.Node(name="prepared")', REQUESTS.block("skip_preparation"),
-        REQUESTS.block("import asyncio"), "print('total', asyncio.run(serve_new_client()))"])
+        MEMBER.block("assert again"), MEMBER.block("leader_version"),
+        'node = tenure_node.Node(name="prepared")', MEMBER.block("skip_preparation"),
+        MEMBER.block("import asyncio"), "print('total', asyncio.run(serve_new_client()))"])
     status = start(machines[0], program).wait(PATIENCE)
     output = outputs(machines[:1])[0]
     return "" if status == 0 and "total b'18'" in output else output or "no output"

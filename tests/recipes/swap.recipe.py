@@ -6,10 +6,10 @@ from swap_world import DebianWorld, etcd_carries_the_store
 from world import expect, play
 
 BACK = page("guides/from_etcd.md#go-back-to-etcd")
-FROM_ETCD = page("guides/from_etcd.md#switch-in-place")
+FROM_ETCD = page("guides/from_etcd.md")
 
 
-@FROM_ETCD.tests("With systemd")
+@FROM_ETCD.tests("Switch in place", "With systemd")
 def all_members_switch_after_a_refusal(world):
     """etcd 3.4's database does not show that it has applied a lease grant that is the last
     entry."""
