@@ -12,6 +12,7 @@
 #include "os/file_posix.h"
 #include "os/file_probe.h"
 #include "os/memory.h"
+#include "replica/durable/prefix_cut.h"
 
 /* What is written at least where the page cache stands between: a page. */
 #define BLOCK_BYTES_BUFFERED 4096U
@@ -72,6 +73,16 @@ static bool is_sole_founder(struct tn_node *node)
     return roster.founded > 1 && roster.voters == 1U << node->config.self;
 }
 
+static int cut_recovered_log(struct tn__store *store, const struct tn__node_file *node_file,
+                             char *why, size_t why_size)
+{
+    const struct tn__checkpoint_place place = {
+        .files = node_file->files, .directory = node_file->directory, .memory = tn__node_memory};
+    struct tn__roster roster;
+    tn__node_members_copy(store->groups->node, &roster);
+    return tn__prefix_cut(&store->recovery, store->wal, &roster, &place, why, why_size);
+}
+
 static int open_wal(struct tn__store *store, char *why, size_t why_size)
 {
     if (tn__memory_has_faulty_allocator()) {
@@ -101,7 +112,8 @@ static int open_wal(struct tn__store *store, char *why, size_t why_size)
     }
     tn__recovery_finish(&store->recovery, store->wal);
     tn__store_remove_checkpoints(store);
-    if (is_sole_founder(node)) {
+    error = cut_recovered_log(store, node_file, why, why_size);
+    if (error == 0 && is_sole_founder(node)) {
         error =
             tn__recovery_find_restored(&store->recovery, &node_file->files, node_file->directory);
     }

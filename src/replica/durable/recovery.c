@@ -8,6 +8,8 @@
 
 #include "base/assert.h"
 #include "base/group_keys.h"
+#include "base/mark.h"
+#include "base/numbers.h"
 #include "log/log_configuration.h"
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
@@ -330,6 +332,7 @@ static int join_log_to_checkpoint(const struct tn__recovery *recovery,
         bool leads = false;
         int error = follow_chain(group, source, &point, state->slot, &leads);
         if (leads && point.checksum == state->checksum) {
+            tn_mark("recovery: the log leads to a later checkpoint");
             if (doubts) { /* nothing proves what is older */
                 recovered->retained = recovered->committed + 1;
                 recovered->passed = recovered->committed;
@@ -337,6 +340,7 @@ static int join_log_to_checkpoint(const struct tn__recovery *recovery,
             recovered->committed = point.slot;
             recovered->checksum = point.checksum;
         } else {
+            tn_mark("recovery: a later checkpoint replaces the log");
             begin_at(state, recovered);
         }
         return error;
@@ -347,6 +351,7 @@ static int join_log_to_checkpoint(const struct tn__recovery *recovery,
         int error = follow_chain(group, source, &point, recovered->committed, is_there);
         *is_there = *is_there && point.checksum == recovered->checksum;
         if (*is_there) { /* nothing proves what is older */
+            tn_mark("recovery: checksums confirm a damaged log");
             recovered->retained = state->slot + 1;
             recovered->passed = state->slot;
         }
@@ -390,6 +395,7 @@ static int secure_checkpoint(const struct tn__recovery_group *group,
         return 0;
     }
     tn_assert(recovered->passed <= source->state->slot);
+    tn_mark("recovery: the checkpoint is written anew");
     int error = tn__checkpoint_renew(source->place, group->key);
     return error == TN_ERROR_DISK_FULL ? 0 : error;
 }
@@ -407,6 +413,7 @@ int tn__recovery_begin(const struct tn__recovery *recovery, const struct tn__rec
     if (error == 0 && source->accepts_loss) {
         error = accept_loss(group, source, is_there, recovered);
     } else if (!is_there) {
+        tn_mark("recovery: committed slots are missing");
         recovered->damaged = recovered->damaged == 0 ? 1 : recovered->damaged;
         begin_at(state, recovered);
     }
@@ -430,6 +437,51 @@ int tn__recovery_begin(const struct tn__recovery *recovery, const struct tn__rec
 }
 
 /* ---- The machine ----------------------------------------------------------------------------- */
+
+/* No log machine has room for more slots than this above its committed index. */
+#define ACCEPTED_SLOTS_MAX (1U << 20)
+
+/* The last slot that is worth reading. Only a damaged group has later ones: without the checkpoint
+ * of a restore, its log begins billions of slots after what it has committed. */
+static uint64_t last_accepted_slot(const struct tn__recovery_group *group, uint64_t committed)
+{
+    return tn__smaller(group->highest, committed + ACCEPTED_SLOTS_MAX);
+}
+
+int tn__recovery_prefix(const struct tn__recovery_group *group,
+                        const struct tn__recovery_source *source, uint64_t committed,
+                        struct tn__prefix *prefix)
+{
+    *prefix = tn__prefix_begin(committed);
+    for (uint64_t slot = committed + 1; slot <= last_accepted_slot(group, prefix->kept); slot++) {
+        const struct tn_log_entry *entry = NULL;
+        const void *bytes = NULL;
+        int error = source->read(source->context, group->key, slot, &entry, &bytes);
+        if (error == 0) {
+            (void)tn__prefix_add(prefix, slot, entry->ballot);
+        } else if (error != TN_ERROR_NOT_FOUND) {
+            return error;
+        }
+    }
+    return 0;
+}
+
+/* After an accepted loss, no other member can fill a gap. So the entries after the prefix become
+ * no-ops, unless the machines' own state has the slots of the gap. */
+static int find_last_kept(const struct tn__recovery_group *group,
+                          const struct tn__recovery_source *source, uint64_t committed,
+                          uint64_t *kept)
+{
+    *kept = group->highest;
+    if (!source->accepts_loss || group->recovered.damaged == 0 ||
+        source->covered >= group->highest) {
+        return 0;
+    }
+    struct tn__prefix prefix;
+    int error = tn__recovery_prefix(group, source, tn__larger(committed, source->covered), &prefix);
+    *kept = prefix.kept;
+    return error;
+}
 
 static int restore_entry(const struct tn__recovery_source *source, struct tn_log *log,
                          const struct tn_log_entry *entry, const void *bytes)
@@ -455,16 +507,20 @@ int tn__recovery_fill(const struct tn__recovery_group *group,
                       const struct tn__recovery_source *source,
                       const struct tn_log_recovered *recovered, struct tn_log *log)
 {
-    int error = 0;
+    uint64_t kept;
+    int error = find_last_kept(group, source, recovered->committed, &kept);
+    uint64_t last = last_accepted_slot(group, recovered->committed);
     uint64_t first = source->serve_from != 0 ? source->serve_from : recovered->committed + 1;
     tn_assert(first <= recovered->committed + 1);
-    for (uint64_t slot = first; slot <= group->highest && error == 0; slot++) {
+    for (uint64_t slot = first; slot <= last && error == 0; slot++) {
         const struct tn_log_entry *entry = NULL;
         const void *bytes = NULL;
         error = source->read(source->context, group->key, slot, &entry, &bytes);
         if (error == 0) {
             tn_assert(entry->slot == slot);
-            error = restore_entry(source, log, entry, bytes);
+            const struct tn_log_entry no_op = {
+                .slot = slot, .ballot = entry->ballot, .value.kind = TN_LOG_VALUE_NOOP};
+            error = restore_entry(source, log, slot <= kept ? entry : &no_op, bytes);
         } else if (error == TN_ERROR_NOT_FOUND) {
             error = 0; /* a hole: nothing was accepted there, or it is lost (W3) */
         }
@@ -524,6 +580,7 @@ int tn__recovery_settle(struct tn__recovery *recovery, uint32_t id, enum tn__log
     }
     if (group->next_key != 0) {
         tn_assert(group->next_key > group->key);
+        tn_mark("recovery: a deletion is durable");
         *deleted = group->key;
         release_block(recovery, group->changes);
         *group = (struct tn__recovery_group){

@@ -4,6 +4,7 @@
  *   tn__recovery_init()
  *   tn__wal_open() with tn__recovery_visitor()   notes keys, the highest slots and configurations
  *   tn__recovery_finish()                        takes what was found of each group
+ *   tn__prefix_cut()                             only acts after `tenure recover` (prefix_cut.h)
  *   for each group, when it is opened:
  *     tn__recovery_begin()   decides what counts: tn_log_init() gets it
  *     tn__recovery_fill()    gives the machine the accepted entries
@@ -27,7 +28,8 @@
  * checkpoint takes the place of slots that the log has, its file is written anew.
  *
  * A node without other members has nowhere to fetch from. Its program may accept the loss: then
- * what can be read counts, if the machines' own durable state covers what is missing.
+ * what can be read counts, if the machines' own durable state covers what is missing. Above the
+ * committed slots, only a prefix counts (prefix.h).
  *
  * Invariants (tn__recovery_check): R1 each group stands under the id of its key. R2 its
  * changes are in slot order. */
@@ -39,6 +41,7 @@
 #include "base/group_keys.h"
 #include "base/buffer.h"
 #include "replica/durable/log_writer.h"
+#include "replica/durable/prefix.h"
 #include "replica/members/membership.h"
 #include "replica/apply/system_state.h"
 #include "store/checkpoint.h"
@@ -126,6 +129,11 @@ enum tn__first_members tn__recovery_first(struct tn__recovery_group *group, uint
 int tn__recovery_begin(const struct tn__recovery *recovery, const struct tn__recovery_group *group,
                        const struct tn__recovery_source *source,
                        struct tn_log_recovered *recovered);
+/* G4: apply the rule of prefix.h to the entries above `committed`. Errors: those of source->read,
+ * which is all that it needs of the source. */
+int tn__recovery_prefix(const struct tn__recovery_group *group,
+                        const struct tn__recovery_source *source, uint64_t committed,
+                        struct tn__prefix *prefix);
 /* Fill the machine that was made of `recovered`. Errors: those of source->read,
  * TN_ERROR_NO_MEMORY. */
 int tn__recovery_fill(const struct tn__recovery_group *group,

@@ -62,6 +62,12 @@ static void note_values(struct tn__recovery_judge *judge, uint32_t index)
     group->was_dissolved = tn__log_judge_is_dissolved(judge->truth->logs, index);
     for (uint64_t s = 1; s < judged->slots_count; s++) {
         const struct tn__judged_slot *slot = &judged->slots[s];
+        const struct tn__judged_copy *copy = &slot->copies[judge->survivor];
+        const struct tn__judged_copy *before = &slot[-1].copies[judge->survivor];
+        if ((s > stored && !copy->is_there) ||
+            (s > stored + 1 && tn_log_ballot_compare(before->ballot, copy->ballot) < 0)) {
+            break; /* a recovery drops all after a gap, or from a newer ballot on */
+        }
         if (slot->is_chosen && (s <= stored || has_chosen_value(slot, judge->survivor))) {
             *digest_at(group, s) = slot->chosen;
             group->kept = s;

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "check/growing_array.h"
 #include "replica/durable/leftovers.h"
+#include "replica/durable/prefix_cut.h"
 #include "replica/durable/repair.h"
 #include "sim/world/world_internal.h"
 
@@ -253,6 +254,9 @@ static int open_log(struct tn__world_process *process, char *why, size_t why_siz
     }
     if (error == TN_OK) {
         tn__recovery_finish(&process->recovery, process->wal);
+        const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
+        error = tn__prefix_cut(&process->recovery, process->wal, &record->members, &place, why,
+                               why_size);
     }
     for (uint32_t g = 0; g < world->options.groups_count && error == TN_OK; g++) {
         const struct tn__recovery_group *found = process->recovery.groups[g];

@@ -1,6 +1,7 @@
 /* recover DIR: a majority of the members is lost for good, and one goes on alone (G4).
  *
- * Shows what the directory has, asks, and writes the node file. The node must not run. */
+ * Shows what the directory has, asks, and writes the node file. The node must not run. Its next
+ * start cuts the logs (prefix_cut.h). */
 #define _GNU_SOURCE
 #include "cmd/tenure/data/tool_restore.h"
 
@@ -15,79 +16,43 @@
 #include "node/disk/node_later.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
+#include "replica/durable/prefix_scan.h"
 #include "start/directory.h"
-#include "store/wal_scan.h"
-
-/* How far this member has a group. */
-struct recover_group {
-    uint32_t id;
-    uint64_t slot;
-};
-
-struct recover_groups {
-    struct recover_group *list;
-    uint32_t count;
-    bool is_damaged; /* a part of the log can't be read */
-};
-
-/* ---- What the log has ------------------------------------------------------------------------ */
-
-static int on_record(void *context, const struct tn__wal_batch_head *head,
-                     const struct tn__wal_record *record, struct tn__wal_place place,
-                     const uint8_t *bytes)
-{
-    struct recover_groups *groups = context;
-    uint32_t id = record->group & TN_GROUP_ID_MAX; /* less how often it was deleted */
-    uint64_t slot = record->count > 0 ? record->slot_first + record->count - 1 : 0;
-    uint32_t i = 0;
-    (void)head;
-    (void)place;
-    (void)bytes;
-    slot = record->committed > slot ? record->committed : slot;
-    while (i < groups->count && groups->list[i].id != id) {
-        i++;
-    }
-    if (i == groups->count) {
-        struct recover_group *grown = realloc(groups->list, (i + 1) * sizeof(*grown));
-        if (grown == NULL) {
-            return TN_ERROR_NO_MEMORY;
-        }
-        groups->list = grown;
-        groups->list[groups->count++] = (struct recover_group){.id = id};
-    }
-    groups->list[i].slot = slot > groups->list[i].slot ? slot : groups->list[i].slot;
-    return TN_OK;
-}
-
-/* Errors: those of tn__wal_scan_run(). */
-static int read_log(struct recover_groups *groups, tn__file directory, struct tn__text *why)
-{
-    struct tn__wal_scan scan = {
-        .directory = directory,
-        .window = {.files = tn__file_posix(),
-                   .memory = {tn__memory_resize, NULL},
-                   .file = TN_FILE_NONE},
-        .visitor = {.context = groups, .record = on_record},
-        .why = why,
-        .block_bytes = TN_WAL_BLOCK_BYTES_MAX,
-        .read_mode = TN_FILE_READ,
-        .any_identity = true,
-    };
-    int error = tn__wal_scan_run(&scan);
-    groups->is_damaged = scan.damaged;
-    tn__wal_scan_free(&scan);
-    return error;
-}
 
 /* ---- Showing and asking ---------------------------------------------------------------------- */
 
-/* Is this a group of programs? The cluster log has the highest id. */
-static bool is_shown(const struct recover_group *group)
+static uint32_t id_of(const struct tn__scanned_group *group)
 {
-    return group->id < TN_GROUP_ID_MAX;
+    return group->key & TN_GROUP_ID_MAX;
 }
 
-static void show(const struct tn__node_record *record, const struct recover_groups *groups)
+static bool is_shown(const struct tn__scanned_group *group)
+{
+    return id_of(group) != TN_CLUSTER_GROUP;
+}
+
+static void show_group(const struct tn__scanned_group *group)
+{
+    char name[32] = "the key-value store";
+    if (id_of(group) != TN_STORE_GROUP) {
+        snprintf(name, sizeof(name), "group %u", (unsigned)id_of(group));
+    }
+    tn__cmd_print(stdout, "Last log index of %s: %llu\n", name, (unsigned long long)group->kept);
+    if (group->dropped > 0) {
+        tn__cmd_print(
+            stdout, "  Recovery drops %llu later %s: earlier ones are missing or unconfirmed.\n",
+            (unsigned long long)group->dropped, group->dropped == 1 ? "entry" : "entries");
+    }
+    if (group->committed > group->kept) {
+        tn__cmd_print(
+            stdout,
+            "  It was committed up to index %llu, but the checkpoint (snapshot) or a part\n"
+            "  of the log is missing or damaged. Prefer another survivor.\n",
+            (unsigned long long)group->committed);
+    }
+}
+
+static void show(const struct tn__node_record *record, const struct tn__prefix_scan *scan)
 {
     const struct tn__roster *members = &record->members;
     const char *own = members->names[tn__roster_find(members, (tn_node_id)record->node)];
@@ -102,17 +67,12 @@ static void show(const struct tn__node_record *record, const struct recover_grou
                           (members->voters >> i & 1U) != 0 ? ", votes" : "");
         }
     }
-    for (uint32_t i = 0; i < groups->count; i++) {
-        const struct recover_group *group = &groups->list[i];
-        if (group->id == TN_STORE_GROUP) {
-            tn__cmd_print(stdout, "Last log index of the key-value store: %llu\n",
-                          (unsigned long long)group->slot);
-        } else if (is_shown(group)) {
-            tn__cmd_print(stdout, "Last log index of group %u: %llu\n", (unsigned)group->id,
-                          (unsigned long long)group->slot);
+    for (uint32_t i = 0; i < scan->groups_count; i++) {
+        if (is_shown(&scan->groups[i])) {
+            show_group(&scan->groups[i]);
         }
     }
-    if (groups->is_damaged) {
+    if (scan->is_damaged) {
         tn__cmd_print(
             stdout,
             "\nThe log of %s is damaged. Alone, it can't repair it, and accepts no writes to "
@@ -136,15 +96,13 @@ static void show(const struct tn__node_record *record, const struct recover_grou
                       own);
     }
     tn__cmd_print(
-        stdout,
-        "\nRecover only if a majority of the members will never come back. Stop all\n"
-        "survivors first, and recover only the one with the highest log index. Then move\n"
-        "the others' data directories aside and start them, so that they join.\n"
-        "You will lose the writes that never reached %s, and all locks of clients.\n",
-        own);
+        stdout, "\nRecover only if a majority of the members will never come back. Stop all\n"
+                "survivors first, and recover only the one with the highest log index. Then move\n"
+                "the others' data directories aside and start them, so that they join.\n"
+                "You will lose the writes after that index, and all locks of clients.\n");
 }
 
-static json_t *json_of(const struct tn__node_record *record, const struct recover_groups *groups,
+static json_t *json_of(const struct tn__node_record *record, const struct tn__prefix_scan *scan,
                        bool is_done)
 {
     const struct tn__roster *members = &record->members;
@@ -155,15 +113,18 @@ static json_t *json_of(const struct tn__node_record *record, const struct recove
             json_array_append_new(names, json_string(members->names[i]));
         }
     }
-    for (uint32_t i = 0; i < groups->count; i++) {
-        if (is_shown(&groups->list[i])) {
-            json_array_append_new(logs, json_pack("{s:i, s:I}", "group", (int)groups->list[i].id,
-                                                  "slot", (json_int_t)groups->list[i].slot));
+    for (uint32_t i = 0; i < scan->groups_count; i++) {
+        const struct tn__scanned_group *group = &scan->groups[i];
+        if (is_shown(group)) {
+            json_array_append_new(
+                logs, json_pack("{s:i, s:I, s:I, s:I}", "group", (int)id_of(group), "slot",
+                                (json_int_t)group->kept, "dropped", (json_int_t)group->dropped,
+                                "committed", (json_int_t)group->committed));
         }
     }
     int32_t own = tn__roster_find(members, (tn_node_id)record->node);
     return json_pack("{s:s, s:o, s:o, s:b, s:b, s:b}", "name", members->names[own], "members",
-                     names, "groups", logs, "damaged", (int)groups->is_damaged, "recovered",
+                     names, "groups", logs, "damaged", (int)scan->is_damaged, "recovered",
                      (int)is_done, "has_witness", (int)(members->witnesses != 0));
 }
 
@@ -178,7 +139,7 @@ bool tn__tool_is_sure(const char *question)
 /* ---- The command ----------------------------------------------------------------------------- */
 
 static int recover(struct tn__tool *tool, struct tn__node_file *file,
-                   const struct recover_groups *groups)
+                   const struct tn__prefix_scan *scan)
 {
     const struct tn__node_record found = file->record;
     bool asks = !tn__flag_switch(&tool->options, "yes");
@@ -192,11 +153,11 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
                              "full member, or restore a backup");
     }
     if (!tool->json) {
-        show(&found, groups);
+        show(&found, scan);
     }
     if (asks && (tool->json || !tn__tool_is_sure("Make this member a cluster of one?"))) {
         if (tool->json) {
-            tn__tool_print(json_of(&found, groups, false));
+            tn__tool_print(json_of(&found, scan, false));
             return TN_CMD_DONE;
         }
         return tn__tool_fail(tool, TN_CMD_FAILED, "cancelled", "nothing was changed");
@@ -216,7 +177,7 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
                              tn__backup_file_error(error));
     }
     if (tool->json) {
-        tn__tool_print(json_of(&found, groups, true));
+        tn__tool_print(json_of(&found, scan, true));
     } else {
         tn__cmd_print(stdout, "\nDone: this member is a cluster of its own. Start it with its "
                               "ordinary command line.\n");
@@ -228,7 +189,7 @@ int tn__tool_recover(struct tn__tool *tool)
 {
     const char *path = tool->options.arguments[0];
     const struct tn__files files = tn__file_posix();
-    struct recover_groups groups = {0};
+    struct tn__prefix_scan scan = {0};
     struct tn__text text;
     char why[TN_WHY_BYTES_MAX + 1] = "";
     struct tn__node_file *file = calloc(1, sizeof(*file));
@@ -241,15 +202,17 @@ int tn__tool_recover(struct tn__tool *tool)
     int status = TN_CMD_FAILED;
     if (error == TN_OK) {
         tn__text_init(&text, why, sizeof(why));
-        error = read_log(&groups, file->directory, &text);
-        status = error == TN_OK ? recover(tool, file, &groups) : status;
+        const struct tn__checkpoint_place place = {
+            .files = files, .directory = file->directory, .memory = tn__memory_heap};
+        error = tn__prefix_scan(&scan, &place, file->record.log_segment, &text);
+        status = error == TN_OK ? recover(tool, file, &scan) : status;
         tn__node_file_close(file);
     }
     if (error != TN_OK) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s",
                                why[0] != '\0' ? why : tn_strerror(error));
     }
-    free(groups.list);
+    tn__prefix_scan_free(&scan);
     free(file);
     return status;
 }

@@ -11,7 +11,7 @@ struct tn__salvage {
     bool is_damaged;  /* some of the log can't be read: later slots may be lost, too */
 };
 
-/* Execute what the directory has of the store's log, up to the first slot that can't be read.
+/* Execute what the directory has of the store's log, up to the end of its prefix (prefix.h).
  * Changes nothing there. Errors: TN_ERROR_LOCKED (the member runs), TN_ERROR_NOT_FOUND (it has no
  * store); those of node files, logs and checkpoints. `why` gets a sentence. */
 int tn__salvage_read(struct tn__salvage *salvage, const char *path, struct tn__kv *kv, char *why,
