@@ -20,7 +20,7 @@ from releases import HERE, PATCH_FOR_TRIAL, RELEASES, SOURCE, must
 import tap  # members.py has added its folder
 
 NOT_TRIED = {
-    "sets tenure hold TENURE_TABLE",  # withdrawn: CHANGELOG.md has what to do
+    "sets tenure hold TENURE_TABLE",  # withdrawn: former_releases.md has what to do
     "reads tenured TENURED_CLUSTER",  # it takes any text, so no bad value shows that it is read
 }
 
