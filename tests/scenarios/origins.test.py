@@ -4,7 +4,8 @@
 # needs: tests/group_leader_test tests/group_machines_test tests/group_members_test
 # needs: tests/group_prepare_test tests/group_trouble_test
 """origins.md is true. Its commands run, and each scenario and test case prints the words
-that the page quotes. Its functions are defined in the linked files, and its public names exist."""
+that the page quotes in a comment after its link. Each row says in words what its run shows. Its
+functions are defined in the linked files, and its public names exist."""
 import functools
 import os
 import pathlib
@@ -20,11 +21,12 @@ BUILD = pathlib.Path(os.environ.get("TN_BUILD_DIR", SOURCE / "build"))
 DOCUMENTS = 5
 PLAY = "build/bin/tenure-sim play --explain "
 FUNCTION = r"\[`(\w+)\(\)`\]\(\.\./\.\./([^)]*)\)"
-QUOTES = r'((?:,? "[^"]+")+)'
+QUOTES = r'<!--((?:,? "[^"]+")+) -->'
 SCENARIO = r"\[(\w+)\]\(\.\./\.\./(tests/scenarios/\w+\.txt)\)" + QUOTES
 CASE = r"\[(\w+)\]\(\.\./\.\./(tests/\w+/\w+_test\.c)\) `(\w+)`" + QUOTES
 GOOD_CODE = "[`tell_returned()`](../../src/lease/lease.c)"
-GOOD_RUN = '[log_write](../../tests/scenarios/log_write.txt) "commits"'
+WRITE = "[log_write](../../tests/scenarios/log_write.txt)"
+GOOD_RUN = f'It works: {WRITE}<!-- "commits" -->'
 GOOD_CASE = "[lease_test](../../tests/unit/lease_test.c) `H2_who_drops_stands_back_for_two_leases`"
 PLANTED = f"""
     {PLAY}tests/scenarios/gone.txt
@@ -32,13 +34,14 @@ PLANTED = f"""
 | a | `TN_GONE`, `gone_ns`, `tn_gone()` | {GOOD_CODE} | {GOOD_RUN} |
 | a call | b | [`tn_assert()`](../../src/lease/lease.c) | {GOOD_RUN} |
 | a declaration | b | [`tn_group_close()`](../../include/tenure/group.h) | {GOOD_RUN} |
-| only in the question | b | {GOOD_CODE} | {GOOD_RUN}, "When is a value" |
-| another name | b | {GOOD_CODE} | [log_window](../../tests/scenarios/log_write.txt) "commits" |
-| no case | b | {GOOD_CODE} | [group_test](../../tests/node/group_test.c) `make` "slot" |
-| only in the name | b | {GOOD_CODE} | {GOOD_CASE} "owners", "stands_back" |
-| a silent case | b | {GOOD_CODE} | {GOOD_CASE} |
+| only in the question | b | {GOOD_CODE} | It works: {WRITE}<!-- "commits", "When is a value" --> |
+| another name | b | {GOOD_CODE} | {GOOD_RUN.replace("[log_write]", "[log_window]")} |
+| no case | b | {GOOD_CODE} | No: [group_test](../../tests/node/group_test.c) `make`<!-- "a" --> |
+| only in the name | b | {GOOD_CODE} | It works: {GOOD_CASE}<!-- "owners", "stands_back" --> |
+| no sentence | b | {GOOD_CODE} | {WRITE}<!-- "commits" --> |
+| a silent case | b | {GOOD_CODE} | It works: {GOOD_CASE} |
 | no link | b | `tell_returned()` | {GOOD_RUN} |
-| no words | b | {GOOD_CODE} | [log_write](../../tests/scenarios/log_write.txt) |
+| no words | b | {GOOD_CODE} | It works: {WRITE} |
 """
 
 
@@ -92,7 +95,7 @@ def faults_of(page):
         if there == "there":
             continue
         if not (re.fullmatch(rf"({FUNCTION}(, )?)+", code)
-                and re.fullmatch(rf"(({SCENARIO}|{CASE})(, )?)+", run)):
+                and re.fullmatch(rf"[A-Z][^\[]+: (({SCENARIO}|{CASE})(, )?)+", run)):
             yield f"no code or no run for: {there}"
         for name in re.findall(r"`(\w+)(?:\(\))?`", here):
             if not re.search(rf"\b{name}\b", public):
@@ -111,7 +114,7 @@ suite.check("origins_planted_faults_are_found", found == [
     "log_write does not print: When is a value",
     "log_window links to tests/scenarios/log_write.txt", "group_test fails or lacks the case make",
     "H2_who_drops_stands_back_for_two_leases does not print: stands_back",
-    "no code or no run for: a silent case",
+    "no code or no run for: no sentence", "no code or no run for: a silent case",
     "no code or no run for: no link", "no code or no run for: no words"], "\n".join(found))
 text = (SOURCE / "docs/internals/origins.md").read_text()
 sections = re.split(r"(?m)^## \d+\. ", text)[1:]
