@@ -66,7 +66,7 @@ struct tn__wal_visitor {
                   const struct tn_log_entry *entries, const void *const *bytes);
 };
 
-/* What recovery found (docs/guides/damaged_log.md says what to do about it). */
+/* What recovery found (docs/guides/replace_member.md says what to do about it). */
 struct tn__wal_report {
     uint64_t segments_count;
     uint64_t batches_count;
