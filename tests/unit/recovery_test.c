@@ -53,6 +53,7 @@ static void make(struct log *log)
     for (uint64_t slot = 1; slot <= HIGHEST; slot++) {
         struct tn_log_entry *entry = &log->entries[slot];
         *entry = (struct tn_log_entry){.slot = slot, .value = {.kind = TN_LOG_VALUE_PAYLOAD}};
+        entry->ballot = (struct tn_log_ballot){.attempt = 1, .node = 1, .restart_word = 1};
         entry->value.bytes = 8;
         entry->value.digest = (uint32_t)(1000 + slot);
         checksum = slot <= COMMITTED ? tn_log_checksum(checksum, slot, &entry->value) : checksum;
@@ -337,6 +338,48 @@ static void W3_a_damaged_group_that_was_stopped_stays_damaged(void **state)
     assert_int_equal(recovered.damaged, 1);
 }
 
+static uint32_t payloads_given;
+
+static uint64_t give_payload(void *context, const void *bytes, uint32_t count)
+{
+    (void)context;
+    (void)bytes;
+    (void)count;
+    return ++payloads_given;
+}
+
+/* The middle one of three accepted values is lost. Returns how many the log machine gets. */
+static uint32_t fill_around_a_gap(bool accepts_loss, uint64_t covered)
+{
+    struct log log;
+    make(&log);
+    log.entries[COMMITTED + 2].slot = 0;
+    log.source.give = give_payload;
+    log.source.accepts_loss = accepts_loss;
+    log.source.covered = covered;
+    struct tn_log_recovered recovered;
+    assert_int_equal(tn__recovery_begin(&log.recovery, log.group, &log.source, &recovered), 0);
+    struct tn_log_options options = {
+        .nodes_count = 3, .nodes = {1, 2, 3}, .window_slots = 16, .restart_word = 5ULL << 32};
+    assert_int_equal(tn_log_options_complete(&options, NULL, 0), 0);
+    void *memory = aligned_alloc(64, (tn_log_size(&options) + 63) / 64 * 64);
+    memset(memory, 0, tn_log_size(&options));
+    struct tn_log *machine = tn_log_init(memory, &options, &recovered, 1000);
+    payloads_given = 0;
+    assert_int_equal(tn__recovery_fill(log.group, &log.source, &recovered, machine), 0);
+    tn__recovery_free(&log.recovery);
+    free(memory);
+    return payloads_given;
+}
+
+static void G4_an_accepted_loss_drops_the_values_after_a_gap(void **state)
+{
+    (void)state;
+    assert_int_equal(fill_around_a_gap(true, 0), 1);
+    assert_int_equal(fill_around_a_gap(true, COMMITTED + 2), 2);
+    assert_int_equal(fill_around_a_gap(false, 0), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -352,6 +395,7 @@ int main(void)
         cmocka_unit_test(V4_who_may_have_lost_promises_has_no_vote_after_a_deletion),
         cmocka_unit_test(P1_a_damaged_log_behind_its_checkpoint_hands_on_nothing_unproven),
         cmocka_unit_test(W3_a_damaged_group_that_was_stopped_stays_damaged),
+        cmocka_unit_test(G4_an_accepted_loss_drops_the_values_after_a_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,359 @@
+/* G4: the prefix of a real log on a simulated disk: what the scan reports, and what a start cuts.
+ * A log is written as a string with one character for each slot: the ballot of a value, a dot for
+ * a gap, and a dash for a no-op. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "os/memory.h"
+#include "replica/durable/prefix_cut.h"
+#include "replica/durable/prefix_scan.h"
+#include "sim/world/sim_disk.h"
+#include "store/wal_codec.h"
+
+enum {
+    GROUP = 2,
+    SURVIVOR = 1,
+    LOST_LEADER = 2,
+    FOUNDED = 1025,
+    SLOTS_MAX = 16,
+};
+
+static struct tn__sim_disk *disk;
+static struct tn__checkpoint_place place;
+static struct tn__wal *wal;
+static struct tn__wal_report report;
+static struct tn__recovery recovery;
+static struct tn__roster roster;
+static tn_node_id leader;
+static struct tn_log_value values[SLOTS_MAX + 1]; /* the last one written to each slot */
+
+static void stop(enum tn__sim_disk_crash crash)
+{
+    tn__wal_close(wal);
+    wal = NULL;
+    tn__recovery_free(&recovery);
+    tn__sim_disk_restart(disk, crash);
+    place =
+        (struct tn__checkpoint_place){.files = tn__sim_disk_files(disk), .memory = tn__memory_heap};
+    assert_int_equal(
+        place.files.operations->open_directory(place.files.context, "d", true, &place.directory),
+        TN_OK);
+}
+
+static int start(void)
+{
+    const struct tn__wal_options options = {.files = place.files,
+                                            .directory = place.directory,
+                                            .segment_bytes = 65536,
+                                            .block_bytes = 512,
+                                            .value_bytes_max = 100,
+                                            .allocate = tn__memory_resize};
+    char why[TN_WHY_BYTES_MAX + 1];
+    assert_int_equal(tn__recovery_init(&recovery, &tn__memory_heap, 4, &report), TN_OK);
+    const struct tn__wal_visitor visitor = tn__recovery_visitor(&recovery);
+    int error = tn__wal_open(&wal, &options, &visitor, &report, why, sizeof(why));
+    if (error != TN_OK) {
+        wal = NULL;
+        return error;
+    }
+    tn__recovery_finish(&recovery, wal);
+    return tn__prefix_cut(&recovery, wal, &roster, &place, why, sizeof(why));
+}
+
+static int end(void **state)
+{
+    (void)state;
+    if (disk != NULL) {
+        stop(TN_SIM_DISK_LOSE_ALL);
+        tn__sim_disk_free(disk);
+        disk = NULL;
+    }
+    return 0;
+}
+
+static void begin(uint64_t seed)
+{
+    end(NULL);
+    disk = tn__sim_disk_new(seed);
+    roster = (struct tn__roster){
+        .count = 1, .ids = {SURVIVOR}, .version = FOUNDED, .founded = FOUNDED, .founders = 1};
+    leader = LOST_LEADER;
+    stop(TN_SIM_DISK_LOSE_ALL);
+    assert_int_equal(start(), TN_OK);
+}
+
+static const void *bytes_of(void *context, uint64_t handle)
+{
+    (void)context;
+    (void)handle;
+    return "123456789";
+}
+
+static void write_record(struct tn_log_record record, const struct tn_log_entry *entry)
+{
+    struct tn__wal_batch *batch;
+    assert_int_equal(tn__wal_batch_new(wal, &batch), TN_OK);
+    assert_int_equal(tn__wal_batch_add(batch, &record, entry, bytes_of, NULL), TN_OK);
+    assert_int_equal(tn__wal_write(wal, batch), TN_OK);
+    assert_int_equal(tn__wal_index(wal, batch), TN_OK);
+    tn__wal_batch_free(batch);
+}
+
+static void accept_value(uint64_t slot, uint32_t ballot, uint64_t committed,
+                         struct tn_log_value value)
+{
+    const struct tn_log_entry entry = {
+        slot, {.attempt = ballot, .node = leader, .restart_word = 1}, value};
+    struct tn_log_record record = {.group = GROUP,
+                                   .kind = TN_LOG_RECORD_ACCEPT,
+                                   .entries_count = 1,
+                                   .ballot = entry.ballot,
+                                   .committed = committed};
+    for (uint64_t i = 1; i <= committed; i++) {
+        record.checksum = tn_log_checksum(record.checksum, i, &values[i]);
+    }
+    write_record(record, &entry);
+}
+
+/* Each ballot has another value. Each record calls the slots before it committed, up to a limit. */
+static void accept_log(const char *log, uint64_t committed_max)
+{
+    for (uint64_t slot = 1; slot <= strlen(log); slot++) {
+        if (log[slot - 1] != '.') {
+            uint32_t ballot = (uint32_t)(log[slot - 1] - '0');
+            values[slot] = (struct tn_log_value){
+                .kind = TN_LOG_VALUE_PAYLOAD, .handle = 1, .bytes = ballot, .digest = ballot};
+            accept_value(slot, ballot, slot <= committed_max ? slot - 1 : committed_max,
+                         values[slot]);
+        }
+    }
+}
+
+static void accept_members(uint64_t slot, uint32_t version)
+{
+    accept_value(
+        slot, 1, 0,
+        (struct tn_log_value){.kind = TN_LOG_VALUE_CONFIGURATION, .voters = 3, .version = version});
+}
+
+static void save_checkpoint(uint64_t slot)
+{
+    const struct tn__checkpoint_head head = {
+        .group = GROUP, .block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN, .slot = slot};
+    struct tn_checkpoint *to;
+    assert_int_equal(tn__checkpoint_create(&to, &place, &head), TN_OK);
+    assert_int_equal(tn__checkpoint_begin_part(to, TN_CHECKPOINT_PART_SYSTEM), TN_OK);
+    assert_int_equal(tn__checkpoint_end_part(to), TN_OK);
+    assert_int_equal(tn__checkpoint_finish(to), TN_OK);
+    tn__checkpoint_close(to);
+}
+
+static void damage_slot(uint64_t slot)
+{
+    struct tn__wal_position position;
+    char name[TN_WAL_NAME_BYTES];
+    assert_int_equal(tn__wal_seal(wal), TN_OK);
+    assert_int_equal(tn__wal_locate(wal, GROUP, slot, &position), TN_OK);
+    tn__wal_name(name, position.segment, false);
+    assert_true(tn__sim_disk_flip(disk, name, 8 * (position.offset + position.bytes - 1)));
+}
+
+static struct tn__scanned_group expect_scan(uint64_t kept, uint64_t dropped)
+{
+    char bytes[TN_WHY_BYTES_MAX + 1];
+    struct tn__text why;
+    struct tn__prefix_scan scan;
+    tn__text_init(&why, bytes, sizeof(bytes));
+    stop(TN_SIM_DISK_LOSE_ALL);
+    assert_int_equal(tn__prefix_scan(&scan, &place, 0, &why), TN_OK);
+    assert_int_equal(scan.groups_count, 1);
+    const struct tn__scanned_group group = *tn__prefix_scan_group(&scan, GROUP);
+    tn__prefix_scan_free(&scan);
+    assert_int_equal(group.kept, kept);
+    assert_int_equal(group.dropped, dropped);
+    return group;
+}
+
+static void expect_after_start(const char *expected)
+{
+    struct tn__wal_slots *cursor = calloc(1, sizeof(*cursor));
+    char log[SLOTS_MAX + 1] = "";
+    stop(TN_SIM_DISK_LOSE_ALL);
+    assert_int_equal(start(), TN_OK);
+    for (uint64_t slot = 1; slot <= recovery.groups[GROUP]->highest; slot++) {
+        struct tn__wal_position at;
+        const struct tn_log_entry *entry;
+        const void *bytes;
+        log[slot - 1] = '.';
+        if (tn__wal_locate(wal, GROUP, slot, &at) == TN_OK) {
+            assert_int_equal(tn__wal_slots_read(wal, cursor, &at, GROUP, slot, &entry, &bytes), 0);
+            bool is_no_op = entry->value.kind == TN_LOG_VALUE_NOOP;
+            log[slot - 1] = "-123456789"[is_no_op ? 0 : entry->ballot.attempt];
+        }
+    }
+    tn__wal_slots_end(cursor);
+    free(cursor);
+    assert_string_equal(log, expected);
+}
+
+static void G4_a_start_cuts_what_the_scan_has_announced(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *log;
+        uint64_t committed, checkpoint, kept, dropped;
+        const char *cut;
+    } rows[] = {
+        {"1111", 1, 0, 4, 0, "1111"},       {"11.1.1", 1, 0, 2, 2, "11.-.-"},
+        {".11", 0, 0, 0, 2, ".--"},         {"1122", 1, 0, 2, 2, "11--"},
+        {"1122", 2, 0, 4, 0, "1122"},       {"1122", 1, 2, 4, 0, "1122"},
+        {"2211", 0, 0, 4, 0, "2211"},       {"3121", 0, 0, 2, 2, "31--"},
+        {"1..22.2", 1, 3, 5, 1, "1..22.-"}, {"1.1", 0, 9, 9, 0, "1.1"},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        begin(1);
+        accept_log(rows[i].log, rows[i].committed);
+        if (rows[i].checkpoint != 0) {
+            save_checkpoint(rows[i].checkpoint);
+        }
+        for (uint32_t recoveries = 0; recoveries < 2; recoveries++) {
+            expect_scan(rows[i].kept, rows[i].dropped);
+            expect_after_start(rows[i].cut);
+        }
+    }
+}
+
+/* The first start that succeeds admits a member, so no later one cuts. */
+static void G4_the_cut_survives_a_crash_at_each_step(void **state)
+{
+    (void)state;
+    bool has_crashed = true;
+    for (uint64_t step = 1; has_crashed; step++) {
+        for (uint64_t seed = 1; seed <= 6; seed++) {
+            begin(seed);
+            accept_log("11.1111111111111", 1);
+            stop(TN_SIM_DISK_LOSE_ALL);
+            tn__sim_disk_arm(disk, &(struct tn__sim_disk_plan){.crash_at = step});
+            has_crashed = start() != TN_OK;
+            if (has_crashed) {
+                stop((enum tn__sim_disk_crash)(seed % 3));
+                assert_int_equal(start(), TN_OK);
+            }
+            roster.version += 1;
+            expect_after_start("11.-------------");
+        }
+    }
+}
+
+static void G4_dropped_entries_stay_away_when_the_gap_is_filled(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_log("11.11", 1);
+    expect_after_start("11.--");
+    accept_log(".22", 1);
+    expect_after_start("122--");
+}
+
+static void G4_a_dropped_configuration_is_forgotten(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_members(2, 7);
+    expect_after_start(".-");
+    assert_int_equal(recovery.groups[GROUP]->changes_count, 0);
+}
+
+static void G4_votes_that_other_members_may_count_are_not_cut(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_log("11.1", 0);
+    roster.founded = roster.version = 1;
+    expect_after_start("11.1");
+    roster.founded = FOUNDED;
+    roster.version = FOUNDED + 1;
+    expect_after_start("11.1");
+    roster.version = FOUNDED;
+    accept_members(2, FOUNDED + 1);
+    expect_after_start("11.1");
+}
+
+static void G4_damage_cuts_no_write_of_the_new_cluster(void **state)
+{
+    (void)state;
+    for (tn_node_id node = SURVIVOR; node <= LOST_LEADER; node++) {
+        begin(1);
+        leader = node;
+        accept_log("1111", 1);
+        damage_slot(3);
+        expect_after_start(node == SURVIVOR ? "11.1" : "11.-");
+    }
+}
+
+static void G4_damage_ends_the_prefix_below_the_committed_index(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_log("1122333", 6);
+    damage_slot(5);
+    assert_int_equal(expect_scan(4, 2).committed, 6);
+}
+
+static void G4_a_value_that_damage_has_uncovered_ends_the_prefix(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_log("111", 2);
+    accept_log("..2222", 5);
+    damage_slot(3);
+    expect_scan(3, 3);
+}
+
+static void G4_a_log_counts_only_with_its_checkpoint(void **state)
+{
+    (void)state;
+    const uint64_t restored = 1ULL << 36;
+    begin(1);
+    save_checkpoint(restored);
+    expect_scan(restored, 0);
+    assert_int_equal(start(), TN_OK);
+    accept_members(restored + 1, 1);
+    expect_scan(restored + 1, 0);
+    assert_true(tn__sim_disk_flip(disk, "00000002.checkpoint", 8ULL * TN_CHECKPOINT_HEAD_BYTES));
+    expect_scan(0, 1);
+}
+
+static void G4_a_deleted_group_has_no_entries(void **state)
+{
+    (void)state;
+    const uint32_t next_key = GROUP + TN_GROUP_KEY_STEP;
+    begin(1);
+    accept_log("111.1", 2);
+    save_checkpoint(2);
+    write_record((struct tn_log_record){.group = next_key, .kind = TN_LOG_RECORD_PROMISE}, NULL);
+    assert_int_equal(expect_scan(0, 0).key, next_key);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(G4_a_start_cuts_what_the_scan_has_announced),
+        cmocka_unit_test(G4_the_cut_survives_a_crash_at_each_step),
+        cmocka_unit_test(G4_dropped_entries_stay_away_when_the_gap_is_filled),
+        cmocka_unit_test(G4_a_dropped_configuration_is_forgotten),
+        cmocka_unit_test(G4_votes_that_other_members_may_count_are_not_cut),
+        cmocka_unit_test(G4_damage_cuts_no_write_of_the_new_cluster),
+        cmocka_unit_test(G4_damage_ends_the_prefix_below_the_committed_index),
+        cmocka_unit_test(G4_a_value_that_damage_has_uncovered_ends_the_prefix),
+        cmocka_unit_test(G4_a_log_counts_only_with_its_checkpoint),
+        cmocka_unit_test(G4_a_deleted_group_has_no_entries),
+    };
+    return cmocka_run_group_tests(tests, NULL, end);
+}
