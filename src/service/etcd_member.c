@@ -48,6 +48,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "base/recoveries.h"
 
 /*
  * At startup, the member catches up by a linearizable read before it serves clients. These are the
@@ -146,6 +147,16 @@ static void take_catching_up(struct tn__service *service, bool is_latest)
     }
 }
 
+/* A survivor that was still catching up may lack the raises of earlier recoveries. */
+static bool has_missed_a_raise(struct tn__service *service)
+{
+    struct tn__kv_status status;
+    tn__etcd_lock(service);
+    tn__kv_status(service->kv, &status);
+    tn__etcd_unlock(service);
+    return status.revision / TN_KV_RAISED < tn__roster_generation(tn__etcd_view(service).roster);
+}
+
 static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__service *service = ask->service;
@@ -155,6 +166,8 @@ static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
         /* The store has halted, so it is not opened for clients. */
     } else if (service->member.opening == TN_ETCD_OPENING_READS) {
         take_catching_up(service, error == TN_ETCD_ERROR_NONE);
+    } else if (error == TN_ETCD_ERROR_NONE && has_missed_a_raise(service)) {
+        tn__etcd_try_opening(service);
     } else if (error == TN_ETCD_ERROR_NONE) {
         open_for_clients(service, true);
     } else {

@@ -112,14 +112,16 @@ static const struct tn__flags_command command_table[] = {
                       .help = "found a cluster: make its first member",
                       .epilogue = "DIR is empty or missing. Then start the member with the same "
                                   "--name and\n--data-dir.\n"},
-    [TN_TOOL_RECOVER] = {.name = "recover",
-                         .arguments = "DIR",
-                         .help = "go on alone after a majority is lost for good",
-                         .arguments_min = 1,
-                         .arguments_max = 1,
-                         .epilogue =
-                             "DIR is the data directory of the member that goes on. It must "
-                             "not run.\n\n" TOKENS_RISE},
+    [TN_TOOL_RECOVER] =
+        {.name = "recover",
+         .arguments = "DIR",
+         .help = "go on alone after a majority is lost for good",
+         .arguments_min = 1,
+         .arguments_max = 1,
+         .epilogue = "DIR is the data directory of the member that goes on. It must "
+                     "not run.\n\nEach log is kept up to its first gap. Before it asks, the "
+                     "command shows the\nlast log index that it keeps, and how many later "
+                     "entries it drops.\n\n" TOKENS_RISE},
     [TN_TOOL_BACKUP] = {.name = "backup",
                         .arguments = "FILE",
                         .help = "save the key-value store, or a group, to a file",

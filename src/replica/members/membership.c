@@ -6,6 +6,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/recoveries.h"
 #include "lease/quorum.h"
 
 /* Begin the next roster. */
@@ -252,16 +253,13 @@ bool tn__members_govern(const struct tn__roster *roster, const struct tn_log_con
 
 /* ---- Recovery -------------------------------------------------------------------------------- */
 
-/* Higher than any version that a lost member may have seen decided. */
-#define RECOVERY_VERSIONS 1024U
-
 void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t ceiling,
                          const uint8_t cluster_id[16], struct tn__roster *to)
 {
     tn_assert(from->version >= 1 && from->ids[place] != 0);
     tn_assert(!tn__roster_is_witness(from, place)); /* X11 */
     *to = *from;
-    to->version += RECOVERY_VERSIONS;
+    to->version += TN_RECOVERY_VERSIONS;
     to->placed = from->placed != 0 ? to->version : 0;
     to->founded = to->version;
     to->voter_version += 1;
