@@ -3,11 +3,11 @@
  *     if (is_torn) {
  *         tn_mark("wal: a torn batch is cut off");
  *
- * In the product a mark expands to nothing. The simulator links a second copy of each file in
- * src/sim/marks.cmake, compiled with TN_MARKS. There a mark calls the simulator, which counts it
- * as a rare state, and may crash or stall the process (src/sim/faults/faults_marks.c).
+ * In the product a mark expands to nothing. The simulator links a second copy of each file with
+ * marks, compiled with TN_MARKS (src/sim/marks.cmake). There a mark calls the simulator, which
+ * counts it as a rare state, and may crash or stall the process (src/sim/faults/faults_marks.c).
  *
- * The linker collects all marks in one section, so a mark needs no row in a table. A long campaign
+ * The linker collects all marks in one section, so a mark needs no row in a table. A long test
  * fails if it never reaches one of them. So mark only branches that simulated faults can reach. */
 #ifndef TN_BASE_MARK_H
 #define TN_BASE_MARK_H

@@ -9,7 +9,8 @@
  *   inv.G6 every handle fits the stack of those to be forgotten
  *   inv.G7 a round's reads lie before those that wait
  *   inv.G8 what was learned and not yet committed is in the ring
- *   inv.G9 the read lease is of a ballot at or above the promise (R5) */
+ *   inv.G9 the read lease is of a ballot at or above the promise (R5)
+ *   inv.G10 an open round of reads includes the newest configuration that is known (Reads 3) */
 #include "log/log_check.h"
 
 #include "base/assert.h"
@@ -69,6 +70,10 @@ static void check_rest(const struct tn_log *log, tn_time now)
     tn_assert(log->learner.committed <= log->acceptor.highest);
     tn_assert(log->reads.head <= log->reads.end); /* inv.G7 */
     tn_assert(log->reads.end <= log->reads.tail);
+    if (log->reads.phase == TN__LOG_ROUND_ASKING || log->reads.phase == TN__LOG_ROUND_RESOLVING) {
+        const struct tn_log_configurations *known = &log->configurations;
+        tn_assert(log->reads.version >= known->list[known->count - 1].version); /* inv.G10 */
+    }
     tn_assert(log->fresh_at <= now || now == 0);
     tn_assert(log->leader <= TN__LOG_NOBODY);
     tn_assert(log->stopped == 0 || log->proposer.phase == TN__LOG_IDLE);

@@ -5,8 +5,8 @@
 
 #include "sim/simulation.h"
 
-/* The states of members, and then those of etcd's server. */
-#define TN_COVERAGE_ROWS ((uint32_t)TN_CHANGES_COUNT + (uint32_t)TN_SERVED_COUNT)
+/* The states of members, then those of etcd's server, and then the coverage marks. */
+#define TN_COVERAGE_FIRST_MARK ((uint32_t)TN_CHANGES_COUNT + (uint32_t)TN_SERVED_COUNT)
 
 /* A state's rate is checked only if at least this many seeds can reach it. */
 #define TN_COVERAGE_SEEDS_MIN 500U
@@ -20,17 +20,19 @@ struct tn__coverage_row {
 
 /* Starts zeroed. */
 struct tn__coverage {
-    struct tn__coverage_row rows[TN_COVERAGE_ROWS];
+    struct tn__coverage_row rows[TN_COVERAGE_FIRST_MARK + TN_MARKS_MAX];
 };
 
-const struct tn__rare_state *tn__coverage_state(uint32_t row);
+uint32_t tn__coverage_rows_count(void);
+struct tn__rare_state tn__coverage_state(uint32_t row);
 
 void tn__coverage_add(struct tn__coverage *coverage, const struct tn__simulation_result *result);
 
 /* Was this state reached too seldom by seeds of this request? The minimum rates (floors) apply to
  * runs of the default length. In other runs one seed must reach the state. With a fixed number of
  * nodes, or with faults left off, some states can't be reached, so none is judged. With slow worlds
- * only, just their own states are judged. */
+ * only, just their own states are judged. No single workload reaches all coverage marks, so
+ * tests/sim/marks_reached_test.c judges those. */
 bool tn__coverage_is_missed(const struct tn__coverage *coverage, uint32_t row,
                             const struct tn__simulation_request *request);
 

@@ -1,11 +1,14 @@
 /* Rare states that a long campaign must reach while faults happen. A campaign that seldom reaches
  * such a state hardly tests it, so that campaign fails.
  *
- * To add a state, add a row, and count it in tn__world_counts.changes where it is seen. */
+ * To add a state, add a row, and count it in tn__world_counts.changes where it is seen. If the
+ * state is a branch of pure code, put a coverage mark there instead (base/mark.h). */
 #ifndef TN_SIM_RARE_STATES_H
 #define TN_SIM_RARE_STATES_H
 
 #include <stdint.h>
+
+#include "base/mark.h"
 
 /* The seeds that can reach a state (tn__swarm_scopes()). */
 enum tn__scope {
@@ -18,6 +21,7 @@ enum tn__scope {
     TN_SCOPE_VOTERS,   /* a model of the log changes the voters */
     TN_SCOPE_RECOVERY, /* a majority is lost when the faults end */
     TN_SCOPE_SLOW,     /* a slow world with clients of logs, and trials of leaders */
+    TN_SCOPE_MARKS,    /* a world with logs */
     TN_SCOPES_COUNT,
 };
 
@@ -76,5 +80,11 @@ struct tn__rare_state {
 };
 
 extern const struct tn__rare_state tn__change_states[TN_CHANGES_COUNT];
+
+#define TN_MARKS_MAX 128U
+
+/* The coverage marks of this program, in the linker's order. libtenure-sim has none. */
+uint32_t tn__marks_count(void);
+const struct tn__mark *tn__mark_at(uint32_t index);
 
 #endif

@@ -473,6 +473,60 @@ static void pick_slow_world(uint64_t *random, struct tn__swarm *swarm)
     pick_network(random, swarm, tn__random_below(random, 2) == 0 || faults == 0);
 }
 
+/* ---- Aimed faults ---------------------------------------------------------------------------- */
+
+#define DAMAGE_FAULTS (BIT(LOST_SYNC) | BIT(MISDIRECTED) | BIT(ROT))
+
+/* Faults that would keep the cluster from writing for much of a run. */
+#define BLOCKING_FAULTS                                                                            \
+    (TN_LASTING_FAULTS | TN_OPERATOR_FAULTS | BIT(PAUSE) | BIT(STALL) | BIT(GRAPH) | BIT(FLAP) |   \
+     BIT(LOSS) | BIT(LOSS_BURST))
+
+/* Frequent checkpoints, short logs, damaged disks, and many values that are never chosen. */
+static void stress_storage(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__faults_options *faults = &swarm->faults;
+    faults->stresses_storage = true;
+    faults->faults &= ~BLOCKING_FAULTS | (swarm->world.changes != 0 ? BIT(NEW_DIRECTORY) : 0);
+    faults->faults |= BIT(UNCHOSEN) | BIT(OPERATED) | BIT(SCATTER) | DAMAGE_FAULTS;
+    faults->episode_ns = PICK(random, 1000, 3000) * TN_MILLISECOND;
+    if (tn__random_below(random, 4) != 0) { /* these prevent most checkpoints */
+        faults->faults &= ~(BIT(RECORD_FAILED) | BIT(CRASH_IN_WRITE));
+    }
+    if (tn__random_below(random, 2) == 0) { /* such a member never votes again */
+        faults->faults &= ~BIT(LOG_LOST);
+    }
+    if (tn__random_below(random, 2) == 0 && swarm->world.level >= TN_FEATURE_MACHINE_FILES) {
+        swarm->world.covers = swarm->world.has_files = 1;
+        swarm->world.once_bytes_max = 0;
+    }
+    if (swarm->world.changes == 0) { /* a leader proposes many values alone */
+        swarm->world.log.window_slots = 64;
+        swarm->world.log.retain_slots = 128;
+        swarm->clients.count = 12;
+    }
+    swarm->world.checkpoint_bytes = 1000;
+    swarm->world.keep_slots = PICK(random, 0, 0, 8, 200);
+    swarm->clients.padding_max = 1000;
+    swarm->clients.batch_percent = (uint32_t)PICK(random, 10, 40);
+    swarm->clients.read_percent = (uint32_t)PICK(random, 10, 30);
+    swarm->clients.timeout_ns = 300 * TN_MILLISECOND;
+    swarm->clients.think_ns =
+        larger(swarm->clients.think_ns, PICK(random, 100, 300) * TN_MILLISECOND);
+    swarm->spares_lease_trials = true;
+}
+
+/* This has its own random numbers, and so changes no other choice. */
+static void pick_aims(struct tn__swarm *swarm)
+{
+    uint64_t random = ~swarm->world.seed;
+    swarm->faults.faults |= BIT(AT_MARK);
+    if (tn__random_below(&random, 3) == 0 && swarm->world.nodes_count >= 3 &&
+        swarm->world.store == 0 && !swarm->is_slow) {
+        stress_storage(&random, swarm);
+    }
+}
+
 /* ---- The whole swarm ------------------------------------------------------------------------- */
 
 /* What the run is about, and how many nodes and groups it has. */
@@ -560,6 +614,9 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     if (swarm->is_slow) {
         pick_slow_world(&random, swarm);
     }
+    if (request->aims && world->groups_count > 0) {
+        pick_aims(swarm);
+    }
     swarm->faults.faults &= ~request->without;
 }
 
@@ -572,7 +629,7 @@ uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)
            has_model << TN_SCOPE_VOTERS | world->changes << TN_SCOPE_MEMBERS |
            world->has_witnesses << TN_SCOPE_WITNESSES | world->moves_groups << TN_SCOPE_GROUPS |
            swarm->faults.upgrades << TN_SCOPE_UPGRADES | swarm->faults.retimes << TN_SCOPE_TIMES |
-           world->store << TN_SCOPE_STORE;
+           world->store << TN_SCOPE_STORE | (uint32_t)(world->groups_count > 0) << TN_SCOPE_MARKS;
 }
 
 static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)

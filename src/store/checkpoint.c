@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/feature_level.h"
+#include "base/mark.h"
 #include "base/text.h"
 
 #define FORMAT_VERSION 1U
@@ -201,6 +202,7 @@ int tn__checkpoint_switch(const struct tn__checkpoint_place *place, uint32_t gro
         free_former(place, former, (uint64_t)FREED_BLOCKS * block_bytes);
     }
     if (is_open) {
+        tn_mark("checkpoint: it has replaced a former one");
         operations->close(context, former);
     }
     return error;
@@ -462,6 +464,7 @@ int tn__checkpoint_renew(const struct tn__checkpoint_place *place, uint32_t grou
     tn__file from = TN_FILE_NONE;
     tn__file to = TN_FILE_NONE;
     tn__checkpoint_name(whole, group, "");
+    tn_mark("checkpoint: an opening writes it again");
     tn__checkpoint_name(fresh, group, ".new");
     int error = operations->unlink(context, place->directory, fresh);
     if (error == 0 || error == TN_ERROR_NOT_FOUND) {

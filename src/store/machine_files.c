@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/mark.h"
 #include "base/numbers.h"
 
 /* Of a file in the checkpoint's part: its machine, the length of its name, and its own length. */
@@ -397,6 +398,7 @@ static bool remove_if_stale(void *context, const char *name)
     const char *suffix;
     if (strlen(name) == INBOX_NAME_LENGTH && tn__checkpoint_is_name(name, &key, &suffix) &&
         key == stale->key && strncmp(name, stale->kept.text, INBOX_STEM_LENGTH) != 0) {
+        tn_mark("files: a stale inbox is removed");
         tn__files_remove_directory(stale->parent, name);
     }
     return true;
@@ -611,6 +613,7 @@ int tn__files_write_piece(struct tn_files *files, const struct tn__checkpoint_he
         disk->operations->write_back(disk->context, file->file);
     }
     if (ends_file) {
+        tn_mark("files: a file is received");
         close_if_open(disk, &file->file);
     }
     return error;

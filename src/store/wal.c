@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/mark.h"
 #include "base/text.h"
 #include "store/wal_internal.h"
 
@@ -215,6 +216,7 @@ static int enter_next(struct tn__wal *wal, uint64_t bytes)
     if (error != TN_OK) {
         return error == TN_ERROR_DISK_FULL ? error : fail_log(wal, error);
     }
+    tn_mark("wal: the next segment begins");
     tn__wal_next_enter(wal);
     error = tn__wal_put(wal, wal->own, true);
     wal->sealed = true;
@@ -229,6 +231,7 @@ static int make_space(struct tn__wal *wal)
     if (first_needed(wal) == wal->segment_first || rest < wal->options.block_bytes) {
         return TN_ERROR_DISK_FULL;
     }
+    tn_mark("wal: a full disk drops old segments");
     advance_first(wal);
     tn__wal_batch_clear(wal->own);
     int error = tn__wal_put(wal, wal->own, true);
@@ -498,6 +501,7 @@ int tn__wal_heal(struct tn__wal *wal)
     if (stated != TN_OK) {
         return stated;
     }
+    tn_mark("wal: the end of a repair is written");
     uint64_t healed = wal->healed;
     /* Only a start that has found new damage makes every group look for what it may have lost. What
      * was written since may be damaged later, and then counts. */

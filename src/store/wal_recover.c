@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/mark.h"
 #include "store/wal_internal.h"
 
 struct recovery {
@@ -156,6 +157,7 @@ static int write_first(struct tn__wal *wal, struct tn__wal_scan *scan, struct tn
     memcpy(head.cluster_id, wal->options.cluster_id, sizeof(head.cluster_id));
     memcpy(head.disk_id, wal->options.disk_id, sizeof(head.disk_id));
     if (error == TN_OK) {
+        tn_mark("wal: a start names its new segment");
         error = tn__wal_next_name(wal, &head);
     }
     uint64_t at = wal->current.at;
@@ -201,8 +203,10 @@ static int begin_first(struct tn__wal *wal, const struct tn__wal_scan *scan,
     uint64_t number = (last > scan->segment_known ? last : scan->segment_known) + 1;
     wal->sequence = scan->mark;
     if (scan->damaged) {
+        tn_mark("wal: a start finds damage");
         wal->sequence = sequence_beyond(wal, scan);
     } else if (last > 0 && scan->segments[scan->segments_count - 1].begins == 0) {
+        tn_mark("wal: a start replaces an unused segment");
         number = last; /* made ahead and never used: replaced */
     }
     wal->before = wal->sequence;
@@ -246,6 +250,7 @@ static uint64_t copied_below(const struct tn__wal_scan *scan)
     for (uint64_t i = scan->damaged ? scan->segments_count : 0; i > 0; i--) {
         const struct tn__wal_scan_segment *segment = &scan->segments[i - 1];
         if (segment->batch_first > 0 && is_undamaged(scan, segment)) {
+            tn_mark("wal: an earlier start has copied the tail");
             return segment->batch_first;
         }
     }
@@ -316,6 +321,7 @@ static int remove_leftovers(struct tn__wal *wal)
                                         &leftovers);
         for (uint32_t i = 0; i < leftovers.count && error == TN_OK; i++) {
             char name[TN_WAL_NAME_BYTES];
+            tn_mark("wal: a start removes an unfinished segment");
             tn__wal_name(name, leftovers.numbers[i], true);
             error = files->operations->unlink(files->context, wal->options.directory, name);
         }
@@ -335,6 +341,7 @@ static int cut_ends(struct tn__wal *wal, const struct tn__wal_scan *scan)
         char name[TN_WAL_NAME_BYTES];
         tn__wal_name(name, segment->number, false);
         if (old && segment->begins > scan->mark) {
+            tn_mark("wal: a start removes a rewritten segment");
             error = files->operations->unlink(files->context, wal->options.directory, name);
             continue;
         }
@@ -345,6 +352,7 @@ static int cut_ends(struct tn__wal *wal, const struct tn__wal_scan *scan)
         error = files->operations->open(files->context, wal->options.directory, name,
                                         TN_FILE_READ | TN_FILE_WRITE, &file);
         if (error == TN_OK) {
+            tn_mark("wal: a start cuts the end of a segment");
             error = files->operations->truncate(files->context, file, segment->end);
             files->operations->close(files->context, file);
         }
@@ -409,6 +417,7 @@ static int finish_recovery(struct tn__wal *wal, struct tn__wal_scan *scan,
     /* Of a damaged log the old tail stays beside its copy: vouched for, or each start would copy
      * both. */
     if (error == TN_OK && scan->damaged) {
+        tn_mark("wal: a start seals a damaged log");
         error = tn__wal_seal(wal);
     }
     if (error != TN_OK) {

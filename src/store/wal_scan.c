@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/feature_level.h"
+#include "base/mark.h"
 #include "base/numbers.h"
 
 /* Read at once: large enough for any disk, small enough for the processor's cache to matter little.
@@ -188,6 +189,9 @@ static void gaps_judge(struct tn__wal_scan *scan)
         /* One write was under way at a time: two torn places are not both torn. */
         bool vouched = scan->vouched >= gap->sequence || (torn_places > 1 && gap->bytes > 0);
         gap->torn = gap->torn && !vouched;
+        if (gap->torn && gap->bytes > 0) {
+            tn_mark("wal: the last batch is torn");
+        }
         scan->bytes_cut += gap->torn ? gap->bytes : 0;
         gap->lost = !gap->torn && gap->segment >= scan->segment_first;
         gap->counts = gap->lost && gap->last > scan->healed;
@@ -317,6 +321,7 @@ int tn__wal_scan_salvage(struct tn__wal_scan *scan, const struct tn__wal_batch_h
         uint32_t crc;
         uint64_t left = head->used - at;
         if (tn__wal_record_check(bytes + at, left, scan->seed, place, &record, &crc)) {
+            tn_mark("wal: a record of a damaged batch is saved");
             error = show_record(scan, NULL, &record, place, bytes + at);
         } else if (record.bytes < TN_WAL_RECORD_BYTES || record.bytes > left) {
             break; /* where the next one begins is not known */
@@ -377,6 +382,7 @@ static int segment_walk(struct tn__wal_scan *scan, uint64_t index)
     bool goes_on = scan->next > 0 && segment->begins == scan->next;
     int error = TN_OK;
     if (segment->number != before + 1 && !goes_on) {
+        tn_mark("wal: a segment in the middle is missing");
         error = gap_of_segment(scan, before + 1, "the file is missing");
         if (error != TN_OK) {
             return error;
@@ -385,6 +391,7 @@ static int segment_walk(struct tn__wal_scan *scan, uint64_t index)
         scan->next = 0;
     }
     if (!segment->head_whole) {
+        tn_mark("wal: a segment's header is damaged");
         error = gap_of_segment(scan, segment->number, "its header is damaged");
     }
     if (error == TN_OK) {
@@ -425,11 +432,13 @@ static int row_judge(struct tn__wal_scan *scan)
         error = gap_of_segment(scan, last, "the file is shorter than it was made");
     }
     if (error == TN_OK && last < scan->segment_known) {
+        tn_mark("wal: the newest segment is missing");
         error =
             gap_of_segment(scan, last + 1 > scan->segment_first ? last + 1 : scan->segment_first,
                            "the file is missing");
     }
     if (error == TN_OK && first > scan->segment_first) {
+        tn_mark("wal: the oldest segment is missing");
         error = gap_at_front(scan, scan->segment_first, "the file is missing");
     }
     return error;

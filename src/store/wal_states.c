@@ -7,6 +7,7 @@
 #include <tenure/limits.h>
 
 #include "base/assert.h"
+#include "base/mark.h"
 
 void tn__wal_states_free(struct tn__wal_states *states)
 {
@@ -66,6 +67,9 @@ static struct tn__wal_state *find_or_add(struct tn__wal_states *states, uint32_t
     bool doubtful = is_doubtful(states, group);
     memmove(&states->items[at + 1], &states->items[at],
             (states->count - at) * sizeof(states->items[0]));
+    if (doubtful) {
+        tn_mark("wal: a lost group gets a state again");
+    }
     states->items[at] = (struct tn__wal_state){.group = group, .doubtful = doubtful};
     states->count++;
     return &states->items[at];

@@ -19,6 +19,7 @@ int main(int argc, char **argv)
     struct tn__run_campaign stores = {
         .request = {.swarm = {.seed = 700, .workload = TN_WORKLOAD_STORE}},
         .seeds = 10, .threads = 1, .quiet = true};
+    nodes.request.swarm.aims = logs.request.swarm.aims = stores.request.swarm.aims = true;
     return tn__run_campaign(argc == 1 ? &nodes : argv[1][0] == 'l' ? &logs : &stores);
 }
 MAIN
@@ -35,7 +36,8 @@ for file in src/sim/*.c src/sim/*/*.c src/replica/*.c src/replica/*/*.c \
 done
 hash_of() {
     # shellcheck disable=SC2086
-    "$1" -std=c17 "$2" -D_GNU_SOURCE -Iinclude -Isrc $sources -pthread -o "$work/sim" || return 1
+    "$1" -std=c17 "$2" -D_GNU_SOURCE -DTN_MARKS -Iinclude -Isrc $sources -pthread \
+        -o "$work/sim" || return 1
     "$work/sim" | sed -n 's/^hash //p' | tr -d '\n'
     "$work/sim" logs | sed -n 's/^hash / /p' | tr -d '\n'
     "$work/sim" stores | sed -n 's/^hash / /p'

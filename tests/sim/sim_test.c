@@ -94,7 +94,7 @@ static void No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens(v
     assert_true(run_many(TN_WORKLOAD_NODE, 40, 8000) > 1000);
     uint32_t missed = 0;
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
-        if (hits[i] == 0) {
+        if (hits[i] == 0 && i != TN_FAULT_AT_MARK && i != TN_FAULT_UNCHOSEN) { /* marks_test.c */
             print_message("# never happened: %s\n", tn__fault_words[i].name);
             missed++;
         }

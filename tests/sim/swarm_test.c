@@ -34,7 +34,8 @@ static void Every_drawn_world_keeps_T2_and_T3_and_every_fault_is_on_and_off(void
     char why[256];
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct tn__swarm swarm;
-        const struct tn__swarm_request request = {.seed = seed, .is_slow = seed % 2 == 0};
+        const struct tn__swarm_request request = {
+            .seed = seed, .is_slow = seed % 2 == 0, .aims = true};
         tn__swarm_draw(&request, &swarm);
         on |= swarm.faults.faults;
         off |= ~swarm.faults.faults;

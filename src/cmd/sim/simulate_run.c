@@ -75,6 +75,7 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
                               : strcmp(workload, "store") == 0   ? TN_WORKLOAD_STORE
                                                                  : TN_WORKLOAD_NODE;
     request->swarm.is_slow = tn__flag_switch(flags, "slow");
+    request->swarm.aims = true;
     request->span_ns = tn__flag_number(flags, "seconds") * TN_SECOND;
     request->events_max = tn__flag_number(flags, "events");
     if (request->span_ns != 0 && request->events_max == 0) {

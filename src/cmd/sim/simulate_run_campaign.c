@@ -196,13 +196,13 @@ static void print_states(const struct tn__coverage *coverage)
 {
     printf("%8s %8s %12s %12s %8s  %s\n", "seeds", "reached", "under faults", "times", "floor",
            "rare state");
-    for (uint32_t i = 0; i < TN_COVERAGE_ROWS; i++) {
+    for (uint32_t i = 0; i < tn__coverage_rows_count(); i++) {
         const struct tn__coverage_row *row = &coverage->rows[i];
-        const struct tn__rare_state *state = tn__coverage_state(i);
+        const struct tn__rare_state state = tn__coverage_state(i);
         if (row->seeds > 0) {
             printf("%8" PRIu64 " %8" PRIu64 " %12" PRIu64 " %12" PRIu64 " %6.1f %%  %s\n",
                    row->seeds, row->seeds_reached, row->seeds_under_faults, row->times_under_faults,
-                   state->floor / 10.0, state->text);
+                   state.floor / 10.0, state.text);
         }
     }
 }
@@ -223,11 +223,11 @@ static uint32_t faults_missed(const struct totals *totals)
 static uint32_t states_missed(const struct totals *totals)
 {
     uint32_t missed = 0;
-    for (uint32_t i = 0; i < TN_COVERAGE_ROWS; i++) {
+    for (uint32_t i = 0; i < tn__coverage_rows_count(); i++) {
         const struct tn__coverage_row *row = &totals->coverage.rows[i];
         if (tn__coverage_is_missed(&totals->coverage, i, &totals->campaign->request)) {
             printf("too seldom, under faults in %" PRIu64 " of %" PRIu64 " seeds: %s\n",
-                   row->seeds_under_faults, row->seeds, tn__coverage_state(i)->text);
+                   row->seeds_under_faults, row->seeds, tn__coverage_state(i).text);
             missed++;
         }
     }

@@ -6,6 +6,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/mark.h"
 #include "base/numbers.h"
 #include "base/random.h"
 #include "base/text.h"
@@ -116,6 +117,7 @@ static bool awaits_truncation(const struct tn__checkpoints *checkpoints)
 void tn__checkpoints_stop_waiting(struct tn__checkpoints *checkpoints)
 {
     if (state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && awaits_truncation(checkpoints)) {
+        tn_mark("checkpoint: it is cancelled for a received one");
         checkpoints->job_error = TN_ERROR_CANCELLED;
         atomic_store(&checkpoints->awaits_machines, false);
     }
@@ -202,6 +204,7 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
     checkpoints->tries += 1;
     checkpoints->error = checkpoints->job_error;
     if (checkpoints->error != TN_OK) {
+        tn_mark("checkpoint: saving has failed");
         checkpoints->asked = 0; /* the waiting callers get the error */
         checkpoints->has_shrunk = checkpoints->has_shrunk || checkpoints->job_follows_shrinking;
         checkpoints->resume_at = now + CHECKPOINT_PAUSE_NS;
@@ -210,6 +213,7 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
     }
     tn_assert(checkpoints->job_slot > checkpoints->slot);
     uint64_t slots = checkpoints->job_slot - checkpoints->slot;
+    tn_mark("checkpoint: it is saved");
     measure_tail(checkpoints);
     checkpoints->short_tail_slots =
         checkpoints->job_follows_shrinking ? short_tail(checkpoints, slots) : UINT64_MAX;
@@ -500,6 +504,7 @@ int tn__checkpoints_write_position(const struct tn__checkpoints_options *options
         error = save_pairs(job.to, TN_CHECKPOINT_PART_HOLDERS, pair, holders != 0 ? 1 : 0);
     }
     error = error == TN_OK ? tn__checkpoint_finish(job.to) : error;
+    tn_mark("checkpoint: a witness has written its position");
     *bytes = error == TN_OK ? tn__checkpoint_bytes(job.to) : 0;
     tn__checkpoint_close(job.to);
     return error;

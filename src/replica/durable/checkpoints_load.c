@@ -5,6 +5,7 @@
 
 #include <tenure/error.h>
 
+#include "base/mark.h"
 #include "base/numbers.h"
 #include "base/text.h"
 
@@ -88,6 +89,7 @@ int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkp
     if (error != TN_OK) {
         return error;
     }
+    tn_mark("transfer: the copy becomes the checkpoint");
     error = tn__checkpoint_switch(place, key, name, tn__checkpoint_head(*from)->block_bytes);
     if (error != TN_OK) {
         tn__checkpoint_close(*from);
@@ -200,6 +202,7 @@ static int load_files(struct tn__checkpoint_target *target, const struct tn__che
     bool restores = must_load_restored_files(target, head, machine->id, needed, covered);
     if (covered < needed || restores) {
         char path[TN_FILES_PATH_BYTES];
+        tn_mark("files: a machine loads its inbox");
         int error = tn__files_find_inbox(target->place, head, machine->id, path);
         if (error != TN_OK) {
             return error == TN_ERROR_NOT_FOUND ? TN_ERROR_OUT_OF_DATE : error;

@@ -4,6 +4,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/mark.h"
 
 /*
  * The cluster log (the replicated log of the membership) also records the creation of each
@@ -62,6 +63,7 @@ int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *reco
         error = keep_named_group(recovery, wal, table->entries[i - 1].key);
     }
     if (error == TN_OK) {
+        tn_mark("repair: all groups have what they had lost");
         tn__log_writer_whole(writer);
     }
     return error;

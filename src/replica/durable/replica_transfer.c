@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/mark.h"
 #include "base/numbers.h"
 #include "log/log_progress.h"
 #include "replica/peers/replica_delays.h"
@@ -101,8 +102,10 @@ static void look_at_load(struct tn__replica_group *group)
     }
     tn__transfer_rest(transfer);
     if (found.committed > 0) {
+        tn_mark("transfer: the machines are loaded");
         take_over(group, &found);
     } else {
+        tn_mark("transfer: the copy could not be loaded");
         tn__replica_begin_transfer(group);
     }
 }
@@ -133,6 +136,7 @@ static void take_transfer_faults(struct tn__replica_group *group)
     if (replaces) {
         tn__checkpoints_ask(checkpoints, checkpoints->slot + 1);
         tn__replica_look_at_checkpoint(group);
+        tn_mark("transfer: the sender cannot read its checkpoint");
     }
 }
 

@@ -6,6 +6,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/mark.h"
 #include "base/numbers.h"
 #include "log/log_round_trips.h"
 #include "replica/durable/transfer_internal.h"
@@ -88,6 +89,7 @@ static void discard(struct tn__transfer *transfer)
     struct tn__receiver *receiver = &transfer->receiver;
     tn_assert(job_of(&receiver->job) != TN_TRANSFER_GIVEN);
     if (receiver->state == TN_RECEIVER_COPIES && receiver->kept > 0) {
+        tn_mark("transfer: a partial copy is abandoned");
         tn__transfer_report_receiver(transfer, TN_TRANSFER_ABANDONED);
     }
     for (uint32_t i = 0; i < TN_TRANSFER_WINDOW; i++) {
@@ -263,6 +265,7 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
     struct tn__receiver *receiver = &transfer->receiver;
     hand_on_job(&receiver->job, TN_TRANSFER_FREE);
     if (receiver->job_error != TN_OK) {
+        tn_mark("transfer: a piece could not be stored");
         bool damaged = receiver->job_error == TN_ERROR_DAMAGED;
         receiver->discarded += damaged ? 1 : 0;
         if (receiver->job_error == TN_ERROR_VERSION || (!damaged && receiver->failures++ == 0)) {
@@ -284,6 +287,7 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
         begin_anew(transfer, now, 0); /* K2: the log went on while the last piece was written */
     } else if (receiver->job_whole) {
         close_file(transfer, &receiver->file);
+        tn_mark("transfer: the copy is complete");
         receiver->state = TN_RECEIVER_WHOLE;
         receiver->again_at = now + LOADS_NS;
         tn__transfer_report_receiver(transfer, TN_TRANSFER_COMPLETE);

@@ -139,6 +139,9 @@ static tn__faults_episode *const episodes[TN_FAULTS_COUNT] = {
 #undef TN_FAULT_BEGIN
 };
 
+/* Episodes are picked from the first so many faults. So a later row changes the run of no seed. */
+#define EPISODE_ROWS (TN_FAULT_BANDWIDTH + 1U)
+
 static void begin_episode(void *context, uint64_t whom)
 {
     struct tn__faults *faults = context;
@@ -148,8 +151,8 @@ static void begin_episode(void *context, uint64_t whom)
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.episode_ns), begin_episode,
                     whom);
     uint32_t process = tn__world_someone(faults->world, &faults->random);
-    for (uint32_t tries = 0; tries < TN_FAULTS_COUNT && process != TN_WORLD_NONE; tries++) {
-        enum tn__fault fault = (enum tn__fault)tn__faults_below(faults, TN_FAULTS_COUNT);
+    for (uint32_t tries = 0; tries < EPISODE_ROWS && process != TN_WORLD_NONE; tries++) {
+        enum tn__fault fault = (enum tn__fault)tn__faults_below(faults, EPISODE_ROWS);
         if (episodes[fault] != NULL && tn__faults_has(faults, fault)) {
             faults->hits[fault] += episodes[fault](faults, fault, process);
             return;
@@ -174,6 +177,7 @@ void tn__faults_free(struct tn__faults *faults)
         tn__sim_disk_free(faults->backups[i].disk);
     }
     tn__sim_disk_free(faults->true_directory.disk);
+    tn__faults_marks_end(faults);
     free(faults);
 }
 
@@ -204,6 +208,8 @@ static void see(void *context, const struct tn__sight *sight)
 {
     struct tn__faults *faults = context;
     const struct tn_notice *notice = sight->lease;
+    tn__faults_marks_see(faults, sight);
+    tn__faults_unchosen_see(faults, sight);
     if (notice != NULL && notice->kind == TN_NOTICE_OPENED &&
         notice->name_bytes == sizeof("log/0") - 1) {
         faults->tokens[sight->process][notice->name[notice->name_bytes - 1] - '0'] = notice->token;
@@ -247,6 +253,8 @@ struct tn__faults *tn__faults_new(struct tn__world *world, const struct tn__faul
     tn__faults_voters_begin(faults);
     tn__faults_mistakes_begin(faults);
     tn__faults_lasting_begin(faults);
+    tn__faults_marks_begin(faults);
+    tn__faults_unchosen_begin(faults);
     if (options->retimes != 0) {
         tn__faults_wake(faults, options->episode_ns, tn__faults_retime, 0);
     }

@@ -102,7 +102,9 @@
     X(SLOW_WRITES, "D21", none, "each write of a member takes up to ten lease times to the end")   \
     X(DISK_FLAPS, "D22", none, "the disk of a member hangs and works in turn to the end")          \
     X(DISTANT, "N21", none, "the members are far apart, with round trips of up to 300 ms")         \
-    X(BANDWIDTH, "N22", none, "each link carries a limited number of bytes a second")
+    X(BANDWIDTH, "N22", none, "each link carries a limited number of bytes a second")              \
+    X(AT_MARK, "C16", none, "a node crashes or stalls at a coverage mark")                         \
+    X(UNCHOSEN, "N23", none, "a leader is cut off until others have filled its open slots")
 
 enum tn__fault {
 #define TN_FAULT_ENUM(name, id, episode, sentence) TN_FAULT_##name,
@@ -180,6 +182,7 @@ struct tn__faults_options {
     uint32_t retimes;      /* 1: an operator changes the lease time (Q1 to Q5) */
     uint32_t careless;     /* 1: changes of voters wait for nothing (J6): a canary */
     uint32_t harms_checkpoints; /* 1: checkpoints are damaged or lost; the log must have it all */
+    bool stresses_storage;      /* more marks are picked */
 };
 
 /* How much longer than `delay_ns` a frame of a few kilobytes may take between sound members. */

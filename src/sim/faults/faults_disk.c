@@ -59,11 +59,32 @@ bool tn__faults_may_hurt(struct tn__faults *faults, uint32_t process)
 
 /* ---- Lies ------------------------------------------------------------------------------------ */
 
+/* The first block of a record that has replaced an unchosen value. False: the log has none that a
+ * later batch vouches for. */
+static bool find_replacing_block(const struct tn__faults *faults, uint32_t process,
+                                 char name[TN_WAL_NAME_BYTES], uint64_t *offset)
+{
+    const struct tn__world_directory *data = &faults->world->processes[process].data;
+    const struct tn__wal_position *record = &faults->unchosen.replacing[process];
+    uint8_t block[BLOCK];
+    *offset = record->offset / BLOCK * BLOCK;
+    if (record->segment == 0 || record->segment > data->vouched.segment ||
+        (record->segment == data->vouched.segment && *offset + BLOCK > data->vouched.offset)) {
+        return false;
+    }
+    tn__wal_name(name, record->segment, false);
+    return tn__sim_disk_look(data->disk, name, *offset, block, BLOCK);
+}
+
 /* A block of the log that a later batch vouches for. False: there is none. */
 static bool pick_block(struct tn__faults *faults, uint32_t process, char name[TN_WAL_NAME_BYTES],
                        uint64_t *offset)
 {
     const struct tn__world_directory *data = &faults->world->processes[process].data;
+    if (find_replacing_block(faults, process, name, offset)) {
+        faults->unchosen.replacing[process].segment = 0;
+        return true;
+    }
     uint64_t newest = data->vouched.segment;
     uint64_t segment =
         newest - tn__faults_below(faults, newest < OLDER_SEGMENTS ? newest : OLDER_SEGMENTS);
@@ -206,6 +227,7 @@ tn_time tn__faults_use_disk(struct tn__faults *faults, uint32_t process, enum tn
     } else if (tn__faults_strikes(faults, TN_FAULT_CRASH_IN_WRITE, troubles[job].crash_ppm)) {
         plan->crash_at = 1 + tn__faults_below(faults, operations);
     }
+    plan->may_crash = tn__faults_has(faults, TN_FAULT_AT_MARK);
     plan->short_transfers = tn__faults_strikes(faults, TN_FAULT_SHORT, MILLION / 50);
     if ((job == TN_JOB_WRITE && tn__faults_ails(faults, TN_FAULT_DISK_FULL, process)) ||
         tn__faults_ails(faults, TN_FAULT_STAYS_FULL, process)) {

@@ -4,6 +4,8 @@
  *   faults_network.c   the faults of each frame
  *   faults_process.c   crashes, starts, pauses, clocks, what takes how long; what operators do
  *   faults_disk.c      writes, and disks that lie
+ *   faults_marks.c     crashes and stalls at coverage marks
+ *   faults_unchosen.c  accepted values that are never chosen
  *   faults_lasting.c   faults that the healing does not end
  *   faults_conditions.c   distances, bandwidths, write times and periods of flapping
  *   faults_bandwidth.c    frames that wait for their link
@@ -62,6 +64,34 @@ struct tn__faults_link {
     uint32_t silent_ticks; /* of the receiver, in a row, up to the number that ends a connection */
 };
 
+/* An action is its index in the table of faults_marks.c, plus 1. 0: none. */
+struct tn__faults_marks {
+    uint64_t random;
+    uint8_t actions[TN_MARKS_MAX];   /* by mark: the action that the seed has picked */
+    uint8_t strikes[TN_MARKS_MAX];   /* by mark: how often that action was taken lately */
+    tn_time struck_at[TN_MARKS_MAX]; /* by mark: when it was taken last */
+    uint8_t pending;                 /* the action for the process whose turn ends next */
+    tn_time pending_at;              /* when its mark was reached */
+    tn_member_set restarts_quickly;  /* after their next crash */
+};
+
+#define TN__STORED_SLOTS 64U
+
+struct tn__stored_value {
+    uint64_t slot;
+    uint64_t digest;
+};
+
+struct tn__faults_unchosen {
+    uint32_t leader; /* the process that is cut off, while the network has UNCHOSEN */
+    uint32_t group;
+    bool awaits_checkpoint; /* the cut lasts until the others have dropped its open slot */
+    /* The last values that each process has stored, in a ring by slot. */
+    struct tn__stored_value stored[TN_WORLD_NODES_MAX][TN_WORLD_GROUPS_MAX][TN__STORED_SLOTS];
+    /* By process: the newest record whose last entry has replaced another value. Segment 0: none. */
+    struct tn__wal_position replacing[TN_WORLD_NODES_MAX];
+};
+
 struct tn__faults {
     struct tn__world *world;
     const struct tn__world_options *shape; /* of the world */
@@ -101,6 +131,9 @@ struct tn__faults {
     tn_time change_at; /* when the next change of members may begin */
     struct tn__voters_log voters;
     struct tn__operator op;
+
+    struct tn__faults_marks marks;
+    struct tn__faults_unchosen unchosen;
 
     /* A mistake at a start, of one node at a time. */
     uint32_t mistaken;                                  /* the node; TN_WORLD_NONE: none */
@@ -263,6 +296,8 @@ enum tn__sim_disk_crash tn__faults_crash_kind(struct tn__faults *faults);
 void tn__faults_reopen(struct tn__faults *faults, uint32_t process, uint32_t group);
 /* Or it deletes the group. */
 void tn__faults_delete_group(struct tn__faults *faults, uint32_t process, uint32_t group);
+/* One of the two, with a group picked at random. */
+void tn__faults_close_any_group(struct tn__faults *faults, uint32_t process);
 
 /* A process has ended. `restart_word` 0: its machine, too. */
 void tn__faults_reporter_begin(struct tn__faults *faults, uint32_t of, uint64_t restart_word);
@@ -287,6 +322,18 @@ bool tn__faults_has_state(const struct tn__faults *faults, uint32_t process,
                           enum tn_log_state state);
 /* Has each disk that lied got back what it may have lost? */
 bool tn__faults_all_sound(struct tn__faults *faults);
+
+/* ---- faults_marks.c -------------------------------------------------------------------------- */
+
+/* Between these two calls, the marks that this thread reaches belong to this plan. */
+void tn__faults_marks_begin(struct tn__faults *faults);
+void tn__faults_marks_end(const struct tn__faults *faults);
+void tn__faults_marks_see(struct tn__faults *faults, const struct tn__sight *sight);
+
+/* ---- faults_unchosen.c ----------------------------------------------------------------------- */
+
+void tn__faults_unchosen_begin(struct tn__faults *faults);
+void tn__faults_unchosen_see(struct tn__faults *faults, const struct tn__sight *sight);
 
 /* ---- faults_voters.c ------------------------------------------------------------------------- */
 

@@ -76,6 +76,7 @@ static struct tn__sim_disk_plan draw_start(struct tn__faults *faults, uint32_t p
 {
     struct tn__sim_disk_plan plan = {0};
     bool may_fail = faults->starts_failed[process] < START_TRIES_MAX;
+    plan.may_crash = tn__faults_has(faults, TN_FAULT_AT_MARK);
     if (may_fail && tn__faults_draw(faults, TN_FAULT_CRASH_IN_START, MILLION / 3)) {
         plan.crash_at = 1 + tn__faults_below(faults, faults->shape->groups_count > 0 ? 60 : 24);
     } else if (may_fail && tn__faults_strikes(faults, TN_FAULT_READ_ERROR, MILLION / 10)) {
@@ -105,11 +106,12 @@ void tn__faults_start(void *context, uint64_t whom)
     if (disk != NULL) {
         tn__sim_disk_arm(disk, &plan);
     }
+    uint64_t marks_hit = faults->hits[TN_FAULT_AT_MARK];
     if (tn__world_start(world, process) != TN_OK) {
         /* A canary's process may start so often that its disk is full. A program's machine may
          * fail to load. */
         tn_assert(plan.crash_at != 0 || plan.fail_at != 0 || world->options.unsafe != 0 ||
-                  world->program.open != NULL);
+                  world->program.open != NULL || faults->hits[TN_FAULT_AT_MARK] != marks_hit);
         faults->hits[TN_FAULT_CRASH_IN_START] += plan.crash_at != 0 ? 1 : 0;
         faults->starts_failed[process]++;
         tn__faults_wake(faults, tn__faults_span(faults, faults->table->proposer_ns / 8),
@@ -427,6 +429,15 @@ void tn__faults_delete_group(struct tn__faults *faults, uint32_t process, uint32
 {
     if (tn__world_close_group(faults->world, process, group)) {
         settle_soon(faults, process, group, true);
+    }
+}
+
+void tn__faults_close_any_group(struct tn__faults *faults, uint32_t process)
+{
+    uint32_t groups = faults->shape->groups_count - faults->shape->changes;
+    uint32_t group = (uint32_t)tn__faults_below(faults, groups);
+    if (tn__faults_below(faults, 2) == 0 || !close_group(faults, process, group, true)) {
+        tn__faults_reopen(faults, process, group);
     }
 }
 

@@ -196,6 +196,7 @@ static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *si
 {
     uint32_t process = sight->process;
     judge->harmed &= ~(1U << process);
+    judge->lost_promises[process] = 0;
     struct tn__judged_group *group;
     for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         group->nodes[process] = (struct tn__judged_node){0};
@@ -263,6 +264,7 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
             whole = false;
         }
     }
+    tn__judge_opening(judge, sight);
     *node = (struct tn__judged_node){.durable = found->promise,
                                      .said = node->said,
                                      .seen = found->promise,
@@ -328,6 +330,7 @@ static void see_started(struct tn__log_judge *judge, const struct tn__sight *sig
             judge_state(judge, sight, g, "K1");
         }
     }
+    tn__judge_closed_groups(judge, sight);
     judge->harmed &= is_whole ? ~(1U << sight->process) : UINT32_MAX;
 }
 

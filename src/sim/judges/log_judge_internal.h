@@ -2,6 +2,7 @@
  *
  *   log_judge.c          life, what is seen, acceptors and their disks
  *   log_judge_replay.c   the committed log executed once more, and what clients were told
+ *   log_judge_openings.c what a member claims when it opens a group
  *   log_judge_delays.c   how long commits wait for the holders of read leases
  */
 #ifndef TN_SIM_LOG_JUDGE_INTERNAL_H
@@ -125,6 +126,7 @@ struct tn__log_judge {
     struct tn__log_operation *operations; /* by name - 1 */
     uint64_t operations_count;
     tn_member_set harmed; /* disks that have lied, until a start finds all their groups whole */
+    uint32_t lost_promises[TN_WORLD_NODES_MAX]; /* V4, by process: a bit for each group */
     /* By version, if the cluster changes: whose the places are. */
     tn_node_id rosters[TN__JUDGED_ROSTERS_MAX][TN_WORLD_NODES_MAX];
     uint32_t rosters_count;
@@ -161,6 +163,14 @@ void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
 /* One of the entries that the process has committed. */
 void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
                       const struct tn_log_entry *entry);
+
+/* ---- log_judge_openings.c -------------------------------------------------------------------- */
+
+/* The process has read a group from its disk. */
+void tn__judge_opening(struct tn__log_judge *judge, const struct tn__sight *sight);
+
+/* The process has started, and has not opened the groups that it had deleted. */
+void tn__judge_closed_groups(struct tn__log_judge *judge, const struct tn__sight *sight);
 
 /* ---- log_judge_delays.c ---------------------------------------------------------------------- */
 

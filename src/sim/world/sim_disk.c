@@ -31,6 +31,7 @@ struct whole_name {
 struct tn__sim_disk {
     uint64_t random;
     uint64_t operations;
+    uint64_t crash_in; /* operations that are left, of tn__sim_disk_crash_in(); 0: no crash */
     bool crashed;
     struct tn__sim_disk_plan plan;
     struct tn__disk_files files;
@@ -49,6 +50,9 @@ static int begin(struct tn__sim_disk *disk, bool changes, bool is_open)
         return TN_ERROR_IO;
     }
     disk->operations++;
+    if (plan->may_crash && disk->crash_in != 0 && --disk->crash_in == 0) {
+        disk->plan.crash_at = disk->operations;
+    }
     if (plan->read_only && changes) {
         return TN_ERROR_READ_ONLY;
     }
@@ -471,6 +475,16 @@ uint64_t tn__sim_disk_operations(const struct tn__sim_disk *disk)
     return disk->operations;
 }
 
+void tn__sim_disk_crash_in(struct tn__sim_disk *disk, uint64_t operations)
+{
+    disk->crash_in = operations;
+}
+
+bool tn__sim_disk_may_crash(const struct tn__sim_disk *disk)
+{
+    return disk->plan.may_crash;
+}
+
 bool tn__sim_disk_crashed(const struct tn__sim_disk *disk)
 {
     return disk->crashed;
@@ -483,6 +497,7 @@ static void stop(struct tn__sim_disk *disk)
         close_handle(disk, &disk->handles[i]);
     }
     disk->crashed = false;
+    disk->crash_in = 0;
     tn__sim_disk_arm(disk, &(struct tn__sim_disk_plan){0});
 }
 

@@ -43,6 +43,7 @@ struct tn__sim_disk_plan {
     bool lies;            /* what is synced is called durable, and is not */
     bool short_transfers; /* reads and writes move 1 to 8 bytes at a time at first */
     bool read_only;       /* all changes fail with TN_ERROR_READ_ONLY */
+    bool may_crash;       /* the caller handles a crash in any operation */
     uint64_t space_bytes; /* of all files together; 0: unbounded */
 };
 
@@ -57,6 +58,13 @@ void tn__sim_disk_arm(struct tn__sim_disk *disk, const struct tn__sim_disk_plan 
 
 /* Operations numbered since then. */
 uint64_t tn__sim_disk_operations(const struct tn__sim_disk *disk);
+
+/* Crash in the nth operation from now on. Only operations under a plan with `may_crash` count. This
+ * outlasts tn__sim_disk_arm(), and ends at a restart. */
+void tn__sim_disk_crash_in(struct tn__sim_disk *disk, uint64_t operations);
+
+/* Does the present plan have `may_crash`? */
+bool tn__sim_disk_may_crash(const struct tn__sim_disk *disk);
 
 /* Has a planned crash come? */
 bool tn__sim_disk_crashed(const struct tn__sim_disk *disk);

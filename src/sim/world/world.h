@@ -311,7 +311,8 @@ struct tn__world_counts {
     uint64_t file_loads;      /* machines that were loaded from the files of another member */
     uint64_t hits[128];       /* how often each fault has happened (enum tn__fault) */
     uint64_t changes[TN_CHANGES_COUNT];
-    uint64_t served[32]; /* by enum tn__served (service_judge.h) */
+    uint64_t marks[TN_MARKS_MAX]; /* by the index of tn__mark_at() */
+    uint64_t served[32];          /* by enum tn__served (service_judge.h) */
 };
 
 /* ---- The world ------------------------------------------------------------------------------- */

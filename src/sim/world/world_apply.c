@@ -247,11 +247,24 @@ struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *p
                                          .machines = {files, process->directory, "data"}};
 }
 
+/* K1. checkpoints.h: "the disk never has a state without the log that led to it". */
+static void judge_save(const struct tn__world_process *process, uint32_t key, uint64_t slot)
+{
+    struct tn__wal_position position;
+    if (!process->is_dying && tn__wal_locate(process->wal, key, slot, &position) != TN_OK) {
+        tn__world_object(process->world, process->index, "K1",
+                         "a checkpoint is saved before the log has stored its slot");
+    }
+}
+
 void tn__sim_save(void *context, uint32_t key, struct tn__checkpoints *checkpoints)
 {
     uint32_t group = tn__world_index_of(key);
     const struct tn__world_process *process = context;
     tn_assert(checkpoints == &process->groups[group].executor->checkpoints);
+    if (checkpoints->job_error == TN_OK) {
+        judge_save(process, key, checkpoints->job_slot);
+    }
     tn__sim_begin(context, TN_JOB_SAVE, group);
 }
 
