@@ -97,6 +97,10 @@ def the_same_answers(url):
         old, new = curl(url + path, "--http1.1", *words), curl(url + path, *words)
         suite.check(f"{name}_is_answered_alike",
                     old[:2] == ("1.1", status) and new == ("2", *old[1:]), f"{old} {new}"[:900])
+    for method, path in (("GET", "/v2/machines"), ("PUT", "/v2/keys/a"), ("DELETE", "/v2/keys/a")):
+        _, status, text = curl(url + path, "--http1.1", "-X", method)
+        suite.check(f"{method} {path} is told that only v3 exists",
+                    status == 404 and "only etcd's v3 API" in text, f"{status} {text}")
     head = curl(url + "/", "-I", "-H", "Accept: text/html")[2]
     suite.check("head_has_the_headers_alone",
                 "x-frame-options: DENY" in head and "connection:" not in head and "<" not in head,

@@ -528,6 +528,10 @@ static const struct route *take_route(struct tn__api_call *call)
         connection->allow = is_post ? "POST" : "GET, HEAD";
         tn__api_fail(connection, TN_API_ERROR_METHOD, NULL, "use the method %s for %s",
                      is_post ? "POST" : "GET", other->path);
+    } else if (route == NULL && tn__http_target_is_below(&call->target, "/v2")) {
+        tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
+                     "tenure has only etcd's v3 API, and this is a request of the v2 API. Switch "
+                     "the client to v3: ETCDCTL_API=3 for etcdctl, the section etcd3 for Patroni");
     } else if (route == NULL) {
         tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "there is no such path: see the documentation of the client port%s",
