@@ -3,7 +3,7 @@
 _tenure() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command= i
     local commands="lock unlock who locks hand-over leader members groups init recover backup restore status top"
-    commands+=" log get put del watch history rollback txn lease du quota compact alarm bench auth user role migrate setup cert"
+    commands+=" log get put del watch history rollback txn lease du quota compact alarm bench auth user role migrate setup cert version"
     local options="--endpoints --user --timeout --json --ca --cacert --cert --key --help --version"
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
@@ -15,7 +15,7 @@ _tenure() {
             ;;
         lock | unlock | who | locks | hand-over | leader | members | init | recover | backup | restore | \
             status | top | log | get | put | del | watch | txn | lease | compact | alarm | bench | \
-            groups | du | quota | history | rollback | auth | user | role | migrate | setup | cert)
+            groups | du | quota | history | rollback | auth | user | role | migrate | setup | cert | version)
             command=${command:-${COMP_WORDS[i]}}
             ;;
         esac
@@ -50,6 +50,7 @@ _tenure() {
         options+=" --help --version"
         ;;
     recover) options="--yes --json --help --version" ;;
+    version) options="--json --help --version" ;;
     log) options="--group --from --json --help --version" ;;
     esac
     if [[ $options == *-user* ]]; then

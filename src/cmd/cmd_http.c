@@ -27,6 +27,27 @@
 #include "net/address.h"
 #include "os/clock.h"
 
+static _Thread_local struct tn__http_observer thread_observer;
+
+void tn__http_observe(struct tn__http_observer observer)
+{
+    thread_observer = observer;
+}
+
+static void report_wait(const struct tn__http *http)
+{
+    if (thread_observer.on_wait != NULL) {
+        thread_observer.on_wait(http);
+    }
+}
+
+static void report_end(void)
+{
+    if (thread_observer.on_end != NULL) {
+        thread_observer.on_end();
+    }
+}
+
 __attribute__((format(printf, 3, 4))) static int fail(struct tn__http *http, int error,
                                                       const char *format, ...)
 {
@@ -422,6 +443,7 @@ static int begin_request(struct tn__http *http, const char *method, const char *
     http->is_witness = false;
     for (int attempt = 0;; attempt++) {
         bool kept = http->used;
+        report_wait(http);
         int status = tn__http_connect(http, deadline);
         answer->sent = tn__clock_now();
         if (status == TN_OK) {
@@ -433,6 +455,7 @@ static int begin_request(struct tn__http *http, const char *method, const char *
         if (status == TN_OK && http->response.status == 503) {
             status = check_for_witness(http, deadline);
         }
+        report_end();
         answer->status = http->response.status;
         if (status == TN_OK) {
             return TN_OK;
@@ -524,7 +547,9 @@ int tn__http_rest(struct tn__http *http, tn_time deadline, struct tn__http_answe
             bytes = larger;
             size *= 2;
         }
+        report_wait(http);
         status = pump(http, bytes, size, &length, deadline);
+        report_end();
     }
     http->line_bytes = 0;
     if (bytes == NULL) {

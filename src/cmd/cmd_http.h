@@ -88,6 +88,16 @@ struct tn__http_answer {
     size_t body_bytes;
 };
 
+/* Called before and after each wait for the head of an answer, or for more of its body. A wait for a
+ * line of a stream is not included. */
+struct tn__http_observer {
+    void (*on_wait)(const struct tn__http *http);
+    void (*on_end)(void);
+};
+
+/* Observe all later requests of the calling thread. */
+void tn__http_observe(struct tn__http_observer observer);
+
 /* Prepare an endpoint: "[http[s]://]HOST:PORT" or "unix[s]://PATH"; `tls` makes the first secure
  * without the scheme too (may be NULL). Errors: TN_ERROR_INVALID, TN_ERROR_NO_MEMORY. */
 int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__http_tls *tls);

@@ -76,6 +76,8 @@ struct tn__flags_command {
     uint32_t arguments_max;
     bool rest;            /* may be followed by `-- COMMAND...` */
     const char *epilogue; /* at the end of its --help; NULL: that of the program */
+    uint32_t group;       /* index into the program's `groups` */
+    const char *example;  /* a command line for its --help, or NULL */
 };
 
 struct tn__flags_program {
@@ -88,7 +90,8 @@ struct tn__flags_program {
     size_t options_count;
     const struct tn__flags_command *commands; /* NULL: the program has none */
     size_t commands_count;
-    bool takes_files; /* without commands: any number of arguments */
+    const char *const *groups; /* headings of the commands in --help, NULL at the end; or NULL */
+    bool takes_files;          /* without commands: any number of arguments */
     /* The table has only a part of the program's flags. All other words are `arguments`, with
      * --help, --version, and everything from `--` on. */
     bool shares;

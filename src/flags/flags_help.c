@@ -71,15 +71,53 @@ void tn__flags_help_unused(FILE *out, const struct tn__flags_program *program)
     }
 }
 
+/* Print the command's common options, or its own ones. Returns their number. */
+static size_t show_options(FILE *out, const struct tn__flags_program *program,
+                           const struct tn__flags_command *command, bool are_common)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < program->options_count; i++) {
+        const struct tn__flag *option = &program->options[i];
+        if (option->environment == NULL && !option->hidden && belongs(program, option, command) &&
+            belongs(program, option, NULL) == are_common) {
+            show_option(out, option);
+            count++;
+        }
+    }
+    return count;
+}
+
+static void show_group(FILE *out, const struct tn__flags_program *program, uint32_t group)
+{
+    for (size_t i = 0; i < program->commands_count; i++) {
+        const struct tn__flags_command *one = &program->commands[i];
+        if (one->group == group) {
+            end_names(out, fprintf(out, "  %s %s", one->name, one->arguments));
+            fprintf(out, "%s\n", one->help);
+        }
+    }
+}
+
+static void show_commands(FILE *out, const struct tn__flags_program *program)
+{
+    fprintf(out, "\nCommands (%s COMMAND --help shows its options):\n", program->name);
+    if (program->groups == NULL) {
+        show_group(out, program, 0);
+        return;
+    }
+    for (uint32_t group = 0; program->groups[group] != NULL; group++) {
+        fprintf(out, "\n%s:\n", program->groups[group]);
+        show_group(out, program, group);
+    }
+}
+
 void tn__flags_help_options(FILE *out, const struct tn__flags_program *program,
                             const struct tn__flags_command *command)
 {
-    for (size_t i = 0; i < program->options_count; i++) {
-        const struct tn__flag *option = &program->options[i];
-        if (option->environment == NULL && !option->hidden && belongs(program, option, command)) {
-            show_option(out, option);
-        }
+    if (show_options(out, program, command, false) > 0) {
+        fprintf(out, "\nCommon options:\n");
     }
+    (void)show_options(out, program, command, true);
     if (!program->shares) {
         fprintf(out, "%-*sshow this help\n%-*sshow the version\n", NAME_COLUMNS, "  --help",
                 NAME_COLUMNS, "  --version");
@@ -114,12 +152,10 @@ void tn__flags_help(FILE *out, const struct tn__flags_program *program,
         fprintf(out, "\n%s", program->examples);
     }
     if (command == NULL && program->commands != NULL) {
-        fprintf(out, "\nCommands (%s COMMAND --help shows its options):\n", program->name);
-        for (size_t i = 0; i < program->commands_count; i++) {
-            const struct tn__flags_command *one = &program->commands[i];
-            end_names(out, fprintf(out, "  %s %s", one->name, one->arguments));
-            fprintf(out, "%s\n", one->help);
-        }
+        show_commands(out, program);
+    }
+    if (command != NULL && command->example != NULL) {
+        fprintf(out, "\nExample:\n  %s\n", command->example);
     }
     fprintf(out, "\nOptions:\n");
     tn__flags_help_options(out, program, command);

@@ -3,9 +3,11 @@
 # needs: bin/tenure-sim
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -18,7 +20,8 @@ PROGRAMS = {
                [[]] + [[c] for c in
                        ("lock unlock who locks hand-over leader status top log get put del watch "
                         "txn lease bench backup restore auth user role migrate members init "
-                        "recover compact alarm groups du history rollback setup cert").split()]),
+                        "recover compact alarm groups du history rollback setup cert quota "
+                        "version").split()]),
     "tenure-sim": ("man/tenure-sim.1", [["explore"], ["run"], ["play"]]),
 }
 suite = tap.Suite()
@@ -56,6 +59,38 @@ usages = [re.sub(r"Usage: tenure| \[OPTION\.\.\.\]", "",
           for words in PROGRAMS["tenure"][1][1:]]
 cut = [usage for usage in usages if f"{usage} " not in listed]
 suite.check("tenure --help has the whole usage of each command", not cut, cut)
+
+
+def fault_of_example(command):
+    """The parser reads the environment after it has accepted all words. So a bad variable ends a
+    valid example before it runs."""
+    text = cluster.run([cluster.TENURE, command, "--help"])[1]
+    example = re.search(rf"^Example:\n  (?:.*\| )?tenure ({command}\b.*)", text, re.MULTILINE)
+    if not example:
+        return "it has no example"
+    with tempfile.TemporaryDirectory() as folder:
+        status, _, said = cluster.run([cluster.TENURE, *shlex.split(example[1])], cwd=folder,
+                                      env=cluster.environment(TENURE_JSON="perhaps"))
+    return None if status == 2 and "TENURE_JSON" in said else f"status {status}: {said}"
+
+
+overview = cluster.run([cluster.TENURE, "--help"])[1]
+groups = {heading: re.findall(r"^  ([a-z-]+)", rows, re.MULTILINE) for heading, rows in
+          re.findall(r"^(\w.*):\n((?:  .*\n)+)",
+                     overview[overview.index("\nCommands"):overview.index("\nOptions:")],
+                     re.MULTILINE)}
+grouped = [command for commands in groups.values() for command in commands]
+suite.check("tenure --help has each command in one group",
+            sorted([one] for one in grouped) == sorted(PROGRAMS["tenure"][1][1:])
+            and groups.get("Locks") == ["lock", "unlock", "who", "locks", "hand-over"], groups)
+if cluster.run([cluster.TENURE, "version"], env=cluster.environment(TENURE_JSON="perhaps"))[0] != 2:
+    sys.exit("a bad variable does not end a command, so the examples would run")
+faults = {command: fault for command in grouped if (fault := fault_of_example(command))}
+suite.check("each command has an example that the parser accepts", not faults, faults)
+own, _, common = cluster.run([cluster.TENURE, "lock", "--help"])[1].partition("\nCommon options:\n")
+suite.check("the own options of a command come first",
+            "\nOptions:\n  --wait " in own and "  --table " in own and "  --endpoints " in common,
+            own)
 
 for command in "leader members groups log lease alarm bench auth user role".split():
     usage = cluster.run([cluster.TENURE, command, "--help"])[1]

@@ -42,6 +42,10 @@ def helps_and_versions():
         name = pathlib.Path(program).name
         expect(f"{name}_help", [program, "--help"], 0, out=f"Usage: {name}")
         expect(f"{name}_version", [program, "--version"], 0, out=f"{name} 0.")
+    version = run([TENURE, "--version"])[1]
+    expect("version_is_a_command", [TENURE, "version"], 0, out=version)
+    expect("version_as_json", [TENURE, "version", "--json"], 0,
+           out=f'{{"version":"{version.split()[1]}"}}')
     short = expect("help_of_the_server_has_examples", [TENURED, "--help"], 0, out="\n  tenured\n")
     whole = expect("help_all", [TENURED, "--help-all"], 0, out="\n  --snapshot-count ")
     suite.check("only_help_all_has_the_ignored_options",

@@ -138,7 +138,7 @@ class Interface:
             if variable != "TENURE_ENDPOINTS":  # run() sets it
                 yield f"sets {name} {variable}"
         if len(command) == 1:
-            listed = re.search(r"(?ims)^commands.*?:\n(.*?)\n\n", text)
+            listed = re.search(r"(?ims)^commands.*?:\n(.*?)\n\n(?!.[^\n]*:\n  [a-z])", text)
             for one in re.findall(r"^  ([a-z][\w-]*)", listed[1] if listed else "", re.M):
                 yield f"command {name} {one}"
                 yield from self.guesses_of_help(*command, one)

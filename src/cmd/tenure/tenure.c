@@ -3,9 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <tenure/version.h>
+
 #include "base/assert.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/calls/tool_caller.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/tool.h"
 #include "cmd/tenure/tool_former.h"
 #include "os/standard_streams.h"
@@ -91,6 +94,16 @@ static bool needs_serving_member(const struct tn__tool *tool, size_t command)
     }
 }
 
+static int show_version(struct tn__tool *tool)
+{
+    if (tool->json) {
+        tn__tool_print(json_pack("{s:s}", "version", tn_version()));
+    } else {
+        tn__cmd_print(stdout, "tenure %s\n", tn_version());
+    }
+    return TN_CMD_DONE;
+}
+
 static int run(struct tn__tool *tool, const struct tn__former *former)
 {
     static int (*const commands[])(struct tn__tool *) = {
@@ -128,6 +141,7 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
         [TN_TOOL_AUTH] = tn__tool_auth,
         [TN_TOOL_USER] = tn__tool_user,
         [TN_TOOL_ROLE] = tn__tool_role,
+        [TN_TOOL_VERSION] = show_version,
     };
     size_t command = former->command != NULL
                          ? tn__former_successor(former)
@@ -209,7 +223,9 @@ int main(int argc, char **argv)
         break;
     case TN_FLAGS_GO_ON:
         tool->json = tn__flag_switch(&tool->options, "json");
+        tn__waiting_open();
         status = tn__tool_open(tool) ? run(tool, &former) : TN_CMD_USAGE;
+        tn__waiting_close();
         tn__tool_close(tool);
     }
     tn__flags_free(&tool->options);

@@ -53,6 +53,7 @@ enum tn__tool_command {
     TN_TOOL_STATUS,
     TN_TOOL_TOP,
     TN_TOOL_LOG,
+    TN_TOOL_VERSION,
     TN_TOOL_GET, /* the commands from here on always use the store */
     TN_TOOL_PUT,
     TN_TOOL_DEL,

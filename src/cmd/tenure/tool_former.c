@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/locks/tool_lock.h"
 #include "os/clock.h"
 
@@ -139,8 +140,11 @@ static int acquire_once(struct tn__tool *tool)
     tn_time wait = tn__flag_duration(&tool->options, "wait");
     tn_time end = tn__clock_now() + wait;
     for (;;) {
-        if (request_lock(tool, wait < WAIT_NS_MAX ? wait : WAIT_NS_MAX, &answer, &status) !=
-            TN_OK) {
+        tn__waiting_begin_lock((struct tn__awaited_lock){
+            .name = tool->name, .table = tn__flag_text(&tool->options, "table")});
+        int result = request_lock(tool, wait < WAIT_NS_MAX ? wait : WAIT_NS_MAX, &answer, &status);
+        tn__waiting_end();
+        if (result != TN_OK) {
             return status;
         }
         tn_time next = tn__clock_now() + ASK_AGAIN_NS;
@@ -374,6 +378,7 @@ static void make_table(struct tn__former *former, const struct tn__former_comman
     former->program.options_count = count;
     former->program.commands = &command->usage;
     former->program.commands_count = 1;
+    former->program.groups = NULL;
 }
 
 /* Find the legacy command that the command line names: the first word that is neither an option nor

@@ -16,7 +16,7 @@
      ON(TN_TOOL_HAND_OVER) | ON(TN_TOOL_TOP))
 #define ASKS_MEMBERS                                                                               \
     (~(ON(TN_TOOL_LOG) | ON(TN_TOOL_SETUP) | ON(TN_TOOL_INIT) | ON(TN_TOOL_RECOVER) |              \
-       ON(TN_TOOL_RESTORE)))
+       ON(TN_TOOL_RESTORE) | ON(TN_TOOL_VERSION)))
 #define HAS_ENDPOINTS (ASKS_MEMBERS & ~ON(TN_TOOL_MIGRATE))
 #define FOUNDS (ON(TN_TOOL_INIT) | ON(TN_TOOL_RESTORE))
 
@@ -32,10 +32,24 @@
 #define STORE_STATUSES(three)                                                                      \
     "Status: 0 done, 1 failed, 2 wrong usage, 3 " three ", 124 time limit\npassed.\n"
 
+enum { LOCKS, KEYS, SPACE, CLUSTER, ACCESS, BACKUPS, DIAGNOSIS, GROUPS_COUNT };
+
+static const char *const group_table[GROUPS_COUNT + 1] = {
+    [LOCKS] = "Locks",
+    [KEYS] = "Keys",
+    [SPACE] = "Space in the store",
+    [CLUSTER] = "Cluster",
+    [ACCESS] = "Users and certificates",
+    [BACKUPS] = "Backup, recovery and migration",
+    [DIAGNOSIS] = "Diagnosis",
+};
+
 static const struct tn__flags_command command_table[] = {
     [TN_TOOL_LOCK] = {.name = "lock",
                       .arguments = "NAME [-- COMMAND...]",
                       .help = "lock a name, run a command, unlock the name",
+                      .group = LOCKS,
+                      .example = "tenure lock --wait 30s deploy -- ./deploy.sh",
                       .arguments_min = 1,
                       .arguments_max = 1,
                       .rest = true,
@@ -47,25 +61,35 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_UNLOCK] = {.name = "unlock",
                         .arguments = "ID | --force NAME",
                         .help = "end a detached lock, or the lock of another program",
+                        .group = LOCKS,
+                        .example = "tenure unlock --force deploy",
                         .arguments_min = 1,
                         .arguments_max = 1},
     [TN_TOOL_WHO] = {.name = "who",
                      .arguments = "NAME",
                      .help = "show who has locked a name, and who waits for it",
+                     .group = LOCKS,
+                     .example = "tenure who deploy",
                      .arguments_min = 1,
                      .arguments_max = 1},
     [TN_TOOL_LOCKS] = {.name = "locks",
                        .arguments = "[NAME]",
                        .help = "list all locks, or with --watch print changes",
+                       .group = LOCKS,
+                       .example = "tenure locks --watch --prefix jobs/",
                        .arguments_max = 1},
     [TN_TOOL_HAND_OVER] = {.name = "hand-over",
                            .arguments = "--to MEMBER NAME",
                            .help = "move a lock to another member",
+                           .group = LOCKS,
+                           .example = "tenure hand-over --to b deploy",
                            .arguments_min = 1,
                            .arguments_max = 1},
     [TN_TOOL_LEADER] = {.name = "leader",
                         .arguments = "[GROUP] | move MEMBER [GROUP] | drop [GROUP]",
                         .help = "show, move or drop the leader of a replicated log",
+                        .group = CLUSTER,
+                        .example = "tenure leader move b",
                         .arguments_max = 3,
                         .epilogue =
                             "move lets the member lead, drop lets any other one lead. GROUP is the "
@@ -73,6 +97,8 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_MEMBERS] = {.name = "members",
                          .arguments = "[add NAME HOST:PORT | remove|cancel NAME | check [NAMES]]",
                          .help = "show the members, announce one, or have one leave",
+                         .group = CLUSTER,
+                         .example = "tenure members remove c",
                          .arguments_max = 3,
                          .epilogue = "MAY STOP is yes if the others go on without that member, "
                                      "also in each of\nits groups (tenure groups). cancel keeps a "
@@ -84,6 +110,8 @@ static const struct tn__flags_command command_table[] = {
          .arguments = "[GROUP] | found|add|remove GROUP MEMBERS | replace GROUP OLD NEW | "
                       "cancel|dissolve GROUP",
          .help = "show or change the members of replicated logs",
+         .group = CLUSTER,
+         .example = "tenure groups replace 7 c d",
          .arguments_max = 4,
          .epilogue =
              "GROUP is the number of a program's log. MEMBERS, OLD and NEW are names with\n"
@@ -94,6 +122,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "setup",
          .arguments = "",
          .help = "prepare this machine as a member, with mTLS",
+         .group = CLUSTER,
+         .example = "tenure setup --first --name a --listen-peer a.example:2380",
          .epilogue =
              "It writes /etc/default/tenured and the drop-ins of tenured.service, and can be\n"
              "repeated. A new member needs --name, --listen-peer and --join, and a copy of\n"
@@ -102,6 +132,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "cert",
          .arguments = "NAME | --list | --revoke ID",
          .help = "make a user and its certificate; list, revoke",
+         .group = ACCESS,
+         .example = "tenure cert billing --write /billing/",
          .arguments_max = 1,
          .epilogue =
              "Run it as root on a member. Rights are added to those that the user has, and\n"
@@ -110,12 +142,16 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_INIT] = {.name = "init",
                       .arguments = "--name NAME --data-dir DIR",
                       .help = "found a cluster: make its first member",
+                      .group = CLUSTER,
+                      .example = "tenure init --name a --data-dir a.tenure",
                       .epilogue = "DIR is empty or missing. Then start the member with the same "
                                   "--name and\n--data-dir.\n"},
     [TN_TOOL_RECOVER] =
         {.name = "recover",
          .arguments = "DIR",
          .help = "go on alone after a majority is lost for good",
+         .group = BACKUPS,
+         .example = "tenure recover a.tenure",
          .arguments_min = 1,
          .arguments_max = 1,
          .epilogue = "DIR is the data directory of the member that goes on. It must "
@@ -125,6 +161,8 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_BACKUP] = {.name = "backup",
                         .arguments = "FILE",
                         .help = "save the key-value store, or a group, to a file",
+                        .group = BACKUPS,
+                        .example = "tenure backup monday.backup",
                         .arguments_min = 1,
                         .arguments_max = 1,
                         .epilogue = "The file has all keys, revisions and leases as they were when "
@@ -137,6 +175,8 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_RESTORE] = {.name = "restore",
                          .arguments = "FILE --data-dir DIR",
                          .help = "found a new cluster with the data of a backup",
+                         .group = BACKUPS,
+                         .example = "tenure restore monday.backup --name a --data-dir a.tenure",
                          .arguments_min = 1,
                          .arguments_max = 1,
                          .epilogue =
@@ -150,6 +190,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "status",
          .arguments = "",
          .help = "show the members of the cluster, and their stores",
+         .group = DIAGNOSIS,
+         .example = "tenure status --groups",
          .epilogue =
              "Status: 0 all endpoints have answered, 1 one has not, or has no "
              "majority, 2 wrong\nusage, 3 the store has an alarm, 124 time limit passed.\n"},
@@ -157,6 +199,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "top",
          .arguments = "[NAME]",
          .help = "show the busiest clients and slow requests, live",
+         .group = DIAGNOSIS,
+         .example = "tenure top --once",
          .arguments_max = 1,
          .epilogue =
              "It shows the members, and with NAME the owner of that lock. Without NAME it\n"
@@ -166,16 +210,26 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_LOG] = {.name = "log",
                      .arguments = "list|dump|verify DIR",
                      .help = "read the replicated log in a data directory",
+                     .group = DIAGNOSIS,
+                     .example = "tenure log verify a.tenure",
                      .arguments_min = 2,
                      .arguments_max = 2,
                      .epilogue =
                          "list shows the groups, dump prints each record, verify checks every "
                          "byte.\nStatus: 0 whole, 1 damaged or not readable, 2 wrong "
                          "usage.\n"},
+    [TN_TOOL_VERSION] = {.name = "version",
+                         .arguments = "",
+                         .help = "show the version of this program",
+                         .group = DIAGNOSIS,
+                         .example = "tenure version",
+                         .epilogue = "tenure status shows the versions of the members.\n"},
     [TN_TOOL_GET] =
         {.name = "get",
          .arguments = "KEY",
          .help = "print the value of a key, or with --prefix of several",
+         .group = KEYS,
+         .example = "tenure get --prefix /app/",
          .arguments_min = 1,
          .arguments_max = 1,
          .epilogue = "--prefix prints a line for each key, with control characters as <U+000A>;\n"
@@ -184,6 +238,8 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_PUT] = {.name = "put",
                      .arguments = "KEY VALUE|-",
                      .help = "set the value of a key",
+                     .group = KEYS,
+                     .example = "tenure put /app/limit 100",
                      .arguments_min = 2,
                      .arguments_max = 2,
                      .epilogue = "With - the value is read from standard input.\n" STORE_STATUSES(
@@ -191,12 +247,16 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_DEL] = {.name = "del",
                      .arguments = "KEY",
                      .help = "delete keys, and print how many there were",
+                     .group = KEYS,
+                     .example = "tenure del --prefix /app/cache/",
                      .arguments_min = 1,
                      .arguments_max = 1,
                      .epilogue = STORE_STATUSES("no such key or lease")},
     [TN_TOOL_WATCH] = {.name = "watch",
                        .arguments = "KEY",
                        .help = "print each change of a key",
+                       .group = KEYS,
+                       .example = "tenure watch --prefix /app/",
                        .arguments_min = 1,
                        .arguments_max = 1,
                        .epilogue = "Changes of locks: tenure locks --watch\n" STORE_STATUSES(
@@ -205,6 +265,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "history",
          .arguments = "KEY",
          .help = "list the past changes of a key, with their revisions",
+         .group = KEYS,
+         .example = "tenure history /app/limit",
          .arguments_min = 1,
          .arguments_max = 1,
          .epilogue =
@@ -215,6 +277,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "rollback",
          .arguments = "KEY --rev REVISION",
          .help = "undo changes: give keys the values of a revision",
+         .group = KEYS,
+         .example = "tenure rollback --prefix /app/ --rev 41",
          .arguments_min = 1,
          .arguments_max = 1,
          .epilogue =
@@ -225,6 +289,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "txn",
          .arguments = "",
          .help = "change several keys at once, if conditions hold",
+         .group = KEYS,
+         .example = "printf 'if missing /owner\\nput /owner me\\n' | tenure txn",
          .epilogue = "The steps are read from standard input, one a line:\n"
                      "  if missing KEY\n"
                      "  if value|version|create|mod|lease KEY =|!=|<|> VALUE\n"
@@ -240,6 +306,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "lease",
          .arguments = "grant DURATION | revoke|keep-alive|ttl ID | list",
          .help = "leases of keys: keys end with their lease",
+         .group = KEYS,
+         .example = "tenure lease grant 60s",
          .arguments_min = 1,
          .arguments_max = 2,
          .epilogue = "keep-alive renews the lease until it is stopped. ID is decimal, or 0x and\n"
@@ -249,6 +317,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "du",
          .arguments = "[PREFIX]",
          .help = "show which keys fill the store",
+         .group = SPACE,
+         .example = "tenure du /app/",
          .arguments_max = 1,
          .epilogue =
              "CURRENT is the bytes of keys and values. HISTORY is what tenure compact would\n"
@@ -257,6 +327,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "quota",
          .arguments = "[list | set PREFIX SIZE | remove PREFIX]",
          .help = "limit the bytes below a prefix, or a user's leases",
+         .group = SPACE,
+         .example = "tenure quota set /app/ 100MiB",
          .arguments_max = 3,
          .epilogue =
              "SIZE is bytes, or has a unit such as MiB or GB. It limits TOTAL of tenure du,\n"
@@ -266,12 +338,16 @@ static const struct tn__flags_command command_table[] = {
         {.name = "compact",
          .arguments = "[REVISION]",
          .help = "delete the history of the keys, to make room",
+         .group = SPACE,
+         .example = "tenure compact",
          .arguments_max = 1,
          .epilogue = "The state at REVISION and all later changes stay. Without REVISION only "
                      "the\npresent state stays. A watcher that is behind it is cancelled.\n"},
     [TN_TOOL_ALARM] = {.name = "alarm",
                        .arguments = "[list|disarm]",
                        .help = "show the alarms of the store, or end all of them",
+                       .group = SPACE,
+                       .example = "tenure alarm disarm",
                        .arguments_max = 1,
                        .epilogue = "A full store raises NOSPACE. Delete keys and run tenure "
                                    "compact before you end it.\n"},
@@ -279,6 +355,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "bench",
          .arguments = "put|range|keep-alive|watch|lock|txn|kubernetes",
          .help = "measure how fast the store answers",
+         .group = DIAGNOSIS,
+         .example = "tenure bench put --clients 16 --duration 5s",
          .arguments_min = 1,
          .arguments_max = 1,
          .epilogue = "The requests go over gRPC. txn is a put that is guarded by the key's "
@@ -292,6 +370,8 @@ static const struct tn__flags_command command_table[] = {
         {.name = "migrate",
          .arguments = "--from HOST:PORT,...",
          .help = "copy the key-value store of a running etcd",
+         .group = BACKUPS,
+         .example = "tenure migrate --from etcd.example:2379 --to a.example:2379",
          .epilogue = "The target must be empty. If the command was interrupted, repeat it: it goes "
                      "on.\nRevisions and users stay, or a warning comes first.\nStatus: 0 both are "
                      "equal, 1 failed, 2 wrong "
@@ -301,6 +381,8 @@ static const struct tn__flags_command command_table[] = {
             .name = "auth",
             .arguments = "enable|disable|status|new-secret",
             .help = "let only users with permissions use the store",
+            .group = ACCESS,
+            .example = "tenure auth status",
             .arguments_min = 1,
             .arguments_max = 1,
             .epilogue = "new-secret ends all logins. Clients log in again, and keep their locks.\n"
@@ -310,6 +392,8 @@ static const struct tn__flags_command command_table[] = {
                       .arguments = "add|password NAME[:PASSWORD] | delete|roles NAME | "
                                    "grant|revoke NAME ROLE | list",
                       .help = "the users of the store, and their roles",
+                      .group = ACCESS,
+                      .example = "tenure user grant alice readers",
                       .arguments_min = 1,
                       .arguments_max = 3,
                       .epilogue = "A password that is left out is read from --password-file, else "
@@ -318,6 +402,8 @@ static const struct tn__flags_command command_table[] = {
                       .arguments = "add|delete|show ROLE | grant ROLE read|write|readwrite KEY | "
                                    "revoke ROLE KEY | list",
                       .help = "what the roles of users allow",
+                      .group = ACCESS,
+                      .example = "tenure role grant readers read --prefix /app/",
                       .arguments_min = 1,
                       .arguments_max = 4,
                       .epilogue = "With --prefix \"\" a permission is for all keys.\n"},
@@ -562,6 +648,7 @@ const struct tn__flags_program tn__tool_program = {
                 "  tenure put /limit 100; tenure get /limit; tenure watch /limit\n",
     .options = option_table,
     .options_count = sizeof(option_table) / sizeof(option_table[0]),
+    .groups = group_table,
     .commands = command_table,
     .commands_count = sizeof(command_table) / sizeof(command_table[0]),
     .epilogue = "Status: 0 done, 1 failed, 2 wrong usage, 3 locked by another client, 124 time "

@@ -10,6 +10,7 @@
 
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_store.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 
 #define NAME_BYTES_MAX 255
 #define PASSWORD_BYTES_MAX 511
@@ -40,7 +41,9 @@ static bool ask(const char *question, const char *name, char password[PASSWORD_B
     tn__cmd_visible(visible, sizeof(visible), name);
     fprintf(terminal, "%s%s: ", question, visible);
     fflush(terminal);
+    tn__waiting_mute(true);
     bool is_read = fgets(password, PASSWORD_BYTES_MAX + 1, terminal) != NULL;
+    tn__waiting_mute(false);
     tcsetattr(fileno(terminal), TCSAFLUSH, &shown);
     fprintf(terminal, "\n");
     fclose(terminal);

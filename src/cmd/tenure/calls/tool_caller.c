@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "os/clock.h"
 
 /* ---- Rounds ---------------------------------------------------------------------------------- */
@@ -39,6 +40,7 @@ enum tn__answer_verdict tn__tool_round(struct tn__tool *tool, const struct tn__t
 {
     tn_time end = round->end != 0 ? round->end : tn__clock_now() + tool->timeout;
     enum tn__answer_verdict verdict = TN_ANSWER_NOT_DONE;
+    tn__waiting_begin();
     for (uint32_t left = tool->nodes_count; left > 0; left--) {
         struct tn__http *node = &tool->nodes[tool->current];
         verdict = round->attempt(round->context, node, tn__http_share(end, left));
@@ -48,6 +50,7 @@ enum tn__answer_verdict tn__tool_round(struct tn__tool *tool, const struct tn__t
         tn__http_disconnect(node); /* next time, a load balancer may choose another member */
         (void)tn__tool_pass_over(tool);
     }
+    tn__waiting_end();
     return verdict;
 }
 

@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/base64.h"
 #include "base/feature_level.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_show.h"
 #include "os/clock.h"
 #include "os/journal.h"
@@ -330,6 +332,9 @@ bool tn__tool_input(const struct tn__tool *tool, struct tn__tool_bytes *input)
     if (input->at == NULL) {
         tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
         return false;
+    }
+    if (tn__waiting_is_reported() && isatty(STDIN_FILENO) == 1) { /* before the user types */
+        tn__cmd_print(stderr, "tenure: waiting for standard input. Ctrl-D ends it\n");
     }
     input->count = fread(input->at, 1, INPUT_BYTES_MAX + 1, stdin);
     if (ferror(stdin) != 0 || input->count > INPUT_BYTES_MAX) {

@@ -11,6 +11,7 @@
 #include "base/lasting.h"
 #include "cmd/cmd_table.h"
 #include "cmd/cmd_verdict.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "node/node_front.h"
 #include "os/clock.h"
@@ -235,7 +236,8 @@ static int request_change(struct tn__tool *tool, const char *path, json_t *body)
                         json_integer((json_int_t)(wait < TN_SECOND ? wait : TN_SECOND) /
                                      (json_int_t)TN_MILLISECOND));
     do {
-        if (answer.json != NULL && tn__clock_now() >= note_at) {
+        tn__waiting_explain("the change is not complete%s", tn__tool_obstacle(answer.json).text);
+        if (answer.json != NULL && tn__clock_now() >= note_at && !tn__waiting_is_reported()) {
             tn__cmd_print(stderr, "tenure: waiting%s\n", tn__tool_obstacle(answer.json).text);
             note_at = TN_TIME_NEVER;
         }
@@ -322,7 +324,9 @@ static int change_by_verb(struct tn__tool *tool, const struct verb *verb, uint32
     if (status == TN_CMD_DONE && verb->fields[1] != NULL) {
         status = check_replacement(tool, group, words[0], words[1]);
     }
+    tn__waiting_begin();
     status = status == TN_CMD_DONE ? request_change(tool, verb->path, body) : status;
+    tn__waiting_end();
     json_decref(body);
     return status;
 }

@@ -8,6 +8,7 @@
 #include <tenure/error.h>
 
 #include "base/numbers.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_members_check.h"
 #include "cmd/tenure/data/tool_restore.h"
@@ -176,7 +177,8 @@ static int await_removal(struct tn__tool *tool, struct removal *removal)
         if (tn__clock_now() >= end + (is_decided ? 0 : tool->timeout)) {
             return report_wait(tool, removal);
         }
-        if (is_decided && !tool->json && tn__clock_now() >= note_at) {
+        tn__waiting_explain_removal(removal->name, removal->id);
+        if (is_decided && !tool->json && tn__clock_now() >= note_at && !tn__waiting_is_reported()) {
             tn__cmd_print(stderr, "tenure: waiting, as %s is still needed%s\n", removal->name,
                           tn__tool_obstacle(removal->last).text);
             note_at = TN_TIME_NEVER;
@@ -239,7 +241,9 @@ static void warn_of_what_is_left(const struct removal *removal)
 static int leave(struct tn__tool *tool, const char *name)
 {
     struct removal removal = {.name = name, .version = -1};
+    tn__waiting_begin();
     int status = await_removal(tool, &removal);
+    tn__waiting_end();
     json_decref(removal.last);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(json_pack("{s:s, s:I, s:b, s:b}", "name", name, "node",

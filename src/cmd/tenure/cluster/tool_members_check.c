@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/text.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "os/clock.h"
 
@@ -88,11 +89,14 @@ int tn__tool_members_check(struct tn__tool *tool, const char *names)
     char bytes[TN_TOOL_MESSAGE_BYTES];
     struct tn__text faults;
     tn__text_init(&faults, bytes, sizeof(bytes));
+    tn__waiting_begin();
     size_t count = check_once(tool, names, &faults);
     while (faults.length > 0 && tn__clock_now() < end) {
+        tn__waiting_explain("%s", bytes);
         (void)nanosleep(&pause, NULL);
         count = check_once(tool, names, &faults);
     }
+    tn__waiting_end();
     if (faults.length > 0) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "failed", "%s", bytes);
     }

@@ -16,6 +16,7 @@
 
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/calls/tool_caller.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_report.h"
 #include "node/node_front.h"
 #include "os/clock.h"
@@ -349,6 +350,7 @@ int tn__tool_top(struct tn__tool *tool)
     }
     tn__signals_note(); /* the terminal must be put back */
     top->on_terminal = !tool->json && tn__screen_open();
+    tn__waiting_mute(true); /* top shows which members do not answer */
     rounds(top, who,
            tn__flag_given(options, "duration")
                ? top->started + tn__flag_duration(options, "duration")

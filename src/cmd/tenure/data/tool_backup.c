@@ -17,6 +17,7 @@
 #include "base/group_keys.h"
 #include "base/numbers.h"
 #include "cmd/cmd_progress.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/data/tool_backup_output.h"
 #include "cmd/tenure/data/tool_restore.h"
 #include "cmd/tenure/data/tool_salvage.h"
@@ -121,7 +122,9 @@ int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink)
     int status = begin(tool, &from);
     while (status == TN_CMD_DONE) {
         char *line = NULL;
+        tn__waiting_begin();
         int result = tn__http_long_line(from, &line, tn__clock_now() + tool->timeout);
+        tn__waiting_end();
         if (result == TN_ERROR_NOT_FOUND) {
             break;
         }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "os/clock.h"
 
 static void end_revision(struct tn__replay *replay)
@@ -122,7 +123,10 @@ int tn__replay_run(struct tn__replay *replay)
     replay->compacted = 0;
     while (status == TN_CMD_DONE && !replay->is_complete && replay->compacted == 0) {
         char *line = NULL;
+        tn__waiting_begin();
+        tn__waiting_explain("%s has not confirmed the end of the changes", node->endpoint);
         int result = tn__http_long_line(node, &line, tn__clock_now() + tool->timeout);
+        tn__waiting_end();
         bool is_within_revision = node->line_bytes > 0 || replay->is_within_revision;
         if (result == TN_ERROR_TIMEOUT && !is_within_revision) {
             break;

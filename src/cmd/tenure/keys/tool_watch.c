@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "cmd/tenure/calls/tool_store.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "os/clock.h"
 
 #define SILENCE_NS (10 * TN_SECOND)
@@ -98,6 +99,7 @@ static bool go_on(struct watch *watch, char why[TN_HTTP_WHY_BYTES])
     tn_time end = tn__clock_now() + watch->tool->timeout;
     tn__http_disconnect(watch->node);
     (void)tn__tool_pass_over(watch->tool);
+    tn__waiting_begin();
     for (bool had_time = true;; had_time = tn__clock_now() + watch->tool->timeout / 2 < end) {
         char latest[TN_HTTP_WHY_BYTES] = "";
         enum attempt attempt = begin(watch, end, latest);
@@ -106,6 +108,7 @@ static bool go_on(struct watch *watch, char why[TN_HTTP_WHY_BYTES])
             memcpy(why, latest, sizeof(latest));
         }
         if (attempt == ATTEMPT_BEGUN || attempt == ATTEMPT_DENIED || tn__clock_now() >= end) {
+            tn__waiting_end();
             return attempt == ATTEMPT_BEGUN;
         }
         nanosleep(&pause, NULL);

@@ -24,6 +24,7 @@
 #include "cmd/cmd_guard.h"
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/locks/tool_lock.h"
 #include "cmd/tenure/locks/tool_will.h"
 #include "os/clock.h"
@@ -189,7 +190,9 @@ static int run_command(struct run *run)
                            : tn__tool_fail(keeper->tool, 128 + number, "interrupted",
                                            "ended by a signal before the command was started");
     }
+    tn__waiting_mute(true);
     loop(run);
+    tn__waiting_mute(false);
     tn__signals_note();
     if (run->guard_died) {
         tn__guard_clean_up(&run->guard);
@@ -201,7 +204,10 @@ static int run_command(struct run *run)
         tn__keeper_release(keeper);
         return status;
     }
+    tn__waiting_begin();
+    tn__waiting_explain("the command has ended, and --at-least keeps the lock");
     keep_for(keeper, until);
+    tn__waiting_end();
     /* After a signal the lock runs out by itself, so that no other machine runs the job again. */
     if (tn__clock_now() >= until) {
         tn__keeper_release(keeper);

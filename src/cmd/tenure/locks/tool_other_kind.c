@@ -11,6 +11,7 @@
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
+#include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/locks/tool_keeper.h"
 #include "locks/other_kind.h"
 #include "os/clock.h"
@@ -243,10 +244,12 @@ static bool finds_other_kind(struct tn__keeper *keeper)
         .unasked_count = keeper->tool->nodes_count - 1,
         .rule = tn__kind_check_begin(keeper->is_durable, election_ns, tn__clock_now()),
     };
+    tn__waiting_begin();
     enum tn__kind_step step = take_step(&checker, TN_KIND_ASK);
     while ((step == TN_KIND_ASK || step == TN_KIND_QUEUE) && keep_lock(keeper)) {
         step = take_step(&checker, step);
     }
+    tn__waiting_end();
     if (step == TN_KIND_HOLD_UNCHECKED && keep_lock(keeper)) {
         tn__cmd_print(stderr,
                       "%stenure: \"%s\" is locked, but may also have a holder %s --durable: the "
@@ -280,9 +283,18 @@ static void end_wait(struct tn__keeper *keeper, bool once)
                             keeper->name, once ? ". To wait for it, leave out --wait 0" : "");
 }
 
+static bool take_and_report(struct tn__keeper *keeper, tn_time until)
+{
+    tn__waiting_begin_lock((struct tn__awaited_lock){
+        keeper->name, tn__flag_text(&keeper->tool->options, "table"), keeper->is_durable});
+    bool is_taken = tn__keeper_take(keeper, until);
+    tn__waiting_end();
+    return is_taken;
+}
+
 bool tn__keeper_wait(struct tn__keeper *keeper, tn_time until)
 {
-    for (uint32_t count = 0; tn__keeper_take(keeper, until); count++) {
+    for (uint32_t count = 0; take_and_report(keeper, until); count++) {
         if (!finds_other_kind(keeper)) {
             return true;
         }
