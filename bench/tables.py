@@ -13,7 +13,8 @@ from collections.abc import Callable, Mapping
 
 import rows
 
-PAGES = {"README.md": ("headlines", "pauses"), "docs/reference/performance.md": ("etcd", "sizing")}
+PAGES = {"README.md": ("ratios", "headlines", "pauses"),
+         "docs/reference/performance.md": ("etcd", "sizing")}
 
 
 class Refused(Exception):
@@ -134,6 +135,17 @@ def source(origin: Origin) -> str:
             "client port and the peer port.")
 
 
+def ratios(_origin: Origin, figures: rows.Figures) -> str:
+    """The median, the best and the worst of the column "advantage" for three members."""
+    ranked = sorted((float(advantage(figures, line).replace(",", "")), line.label)
+                    for line in rows.CLUSTER_LINES)
+    typical = statistics.median(ratio for ratio, _ in ranked)
+    best, worst = (f"{digits(ratio, 2)} ({label})" for ratio, label in (ranked[-1], ranked[0]))
+    return (f"The store is typically **{digits(typical, 2)} times** as fast as etcd: that is the "
+            f"median of {len(ranked)} measurements with three members. The best ratio is {best}, "
+            f"and the worst is {worst}.")
+
+
 def headlines(origin: Origin, figures: rows.Figures) -> str:
     sides = names_of_sides(origin)
     return "\n\n".join((
@@ -187,7 +199,7 @@ def sizing(origin: Origin, figures: rows.Figures) -> str:
 
 def texts(origin: Origin, figures: rows.Figures) -> dict[str, str]:
     """The text of each name. Refuses if a figure is missing."""
-    return {one.__name__: one(origin, figures) for one in (headlines, pauses, etcd, sizing)}
+    return {one.__name__: one(origin, figures) for one in (ratios, headlines, pauses, etcd, sizing)}
 
 
 BESIDE_ETCD = Report(PAGES, rows.Plan(), texts)

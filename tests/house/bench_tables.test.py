@@ -69,7 +69,8 @@ def differences(root, name, headlines, lines, report):
         return re.findall(r"(?m)^\| ([^|]+) \|(?: [^\d|][^|]*\|| +\|)?((?: \d[^|]*\|)+)$", text)
 
     wrong = [row for row in rows_of(shown) if row not in rows_of(expected)]
-    wrong += [line for line in shown.splitlines() if line[:1] not in "|" and line not in page]
+    wrong += [line for line in shown.splitlines()
+              if line[:1] not in "|" and line not in page + expected]
     if len(rows_of(shown)) != len(figures.keys() & set(headlines)):
         wrong.append("the README lacks a headline")
     return wrong
@@ -145,6 +146,8 @@ def check_writing(root, origin, figures):
     suite.check("written_pages_agree", not not_in_the_page(root), not_in_the_page(root))
     (root / "README.md").write_text(readme.replace("2.40 ms", "2.41 ms", 1), encoding="utf-8")
     suite.check("an_edited_headline_is_noticed", len(not_in_the_page(root)) == 1)
+    (root / "README.md").write_text(readme.replace("**2.0 times", "**2.1 times"), encoding="utf-8")
+    suite.check("an_edited_typical_ratio_is_noticed", len(not_in_the_page(root)) == 1, readme)
 
 
 def check_peers(root, origin):

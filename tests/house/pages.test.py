@@ -19,8 +19,9 @@ SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR", pathlib.Path(__file__).res
 FOLDERS = ("bench", "docs", "examples", "include", "man", "packaging", "playground", "python",
            "src", "tests", "tools")
 SUFFIXES = (".c", ".h", ".py", ".sh", ".md", ".patch", ".cmake", ".html")
-# Files that the build makes, and headers of the system.
-ELSEWHERE = {"tenure_core.c", "tenure_core.h", "stdio.h", "string.h", "unistd.h"}
+# Files that the build or the reader makes, and headers of the system.
+ELSEWHERE = {"tenure_core.c", "tenure_core.h", "err.h", "inttypes.h", "stdio.h", "string.h",
+             "unistd.h", "elect.c"}
 NAME = re.compile(r"(?<![\w./*$<>{}-])(?:<(?=[\w/]+\.h>))?([\w*][\w./*@-]*)")
 LINK = re.compile(r"\]\(([^)\s]*)\)")
 

@@ -119,8 +119,9 @@ library_of_the_packages_is_embedded() {
     block docs/guides/embedding.md '# Elect a leader in a C program' 1 \
         >"$folder/package/root/embed.c" &&
         inside package 'apt-get install -y -q gcc pkg-config /tmp/lib*.deb' &&
-        offline package 'cc embed.c $(pkg-config --cflags --libs tenure) && ./a.out && echo done' &&
-        printed '^done'
+        offline package 'cc embed.c $(pkg-config --cflags --libs tenure) &&
+            timeout 60 ./a.out 2>&1 | grep -m 1 " leads, "' &&
+        printed 'leads, token [1-9]'
 }
 
 packages_are_removed() {

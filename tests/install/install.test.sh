@@ -145,19 +145,24 @@ first_example() {
     cc "$TMPDIR/embed.c" -o "$TMPDIR/embed" "$@" $(pkg-config --static --cflags --libs "$package")
 }
 
+# leads PROGRAM: without peers that program leads by itself. SIGPIPE ends it after that line.
+leads() {
+    timeout 60 "$1" --data-dir "$(mktemp -d)" 2>&1 | grep -m 1 ' leads, token [1-9]'
+}
+
 pkg_config_with_private_libraries() {
-    first_example tenure && LD_LIBRARY_PATH=$prefix/$libdir "$TMPDIR/embed"
+    first_example tenure && LD_LIBRARY_PATH=$prefix/$libdir leads "$TMPDIR/embed"
 }
 
 pkg_config_without_shared_libraries() {
     first_example tenure-static -static && ! readelf -d "$TMPDIR/embed" | grep NEEDED &&
-        "$TMPDIR/embed"
+        leads "$TMPDIR/embed"
 }
 
 archive_fits_into_a_shared_object() {
     first_example tenure -shared -fPIC -Wl,-z,defs,--as-needed "$prefix/$libdir/libtenure.a" &&
         ! readelf -d "$TMPDIR/embed" | grep libtenure &&
-        cc "$TMPDIR/embed" -o "$TMPDIR/host" && "$TMPDIR/host"
+        cc "$TMPDIR/embed" -o "$TMPDIR/host" && leads "$TMPDIR/host"
 }
 
 pkg_config_version_is_the_header_s() {

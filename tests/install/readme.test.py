@@ -7,6 +7,7 @@ Each line of each block of code needs a row in STEPS, so a new command fails unt
                      process ids of its own, and an empty folder with a link to the built programs
     the crontab line of cron_job.md, to which the page links: typed without its five times, with
                      the built tenure and a job that prints
+    the C program    compiled and run by election.test.py
     make TARGET      not run, as it would build, run this test again or install into the machine.
                      The Makefile must have each target that the page names, also outside the
                      blocks. programs.test.py runs the script of `make run`, install.test.sh the
@@ -88,7 +89,7 @@ def check_blocks(page, folder):
     (folder / "build/bin").mkdir(parents=True)
     (folder / "build/bin/tenure").symlink_to(cluster.TENURE)
     (folder / "build/bin/tenured").symlink_to(os.path.abspath([cluster.TENURED, *sys.argv[1:]][-1]))
-    examples = terminal.EXAMPLE.findall(page)
+    examples = terminal.EXAMPLE.findall(re.sub(r"(?s)## Elect a leader in C.*?\n## ", "", page))
     lines = [line for commands, _ in examples for line in commands.splitlines()
              if not line.startswith("make ")]
     guide = (cluster.SOURCE / "docs/guides/cron_job.md").read_text()

@@ -25,7 +25,8 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "state_in_files", "sqlite", "group_backup", "shards",  # the library's tests
 )}
 BLOCKS_WITHOUT_RECIPE = {
-    "../README.md": ["make && ", "tenured --lease 1s"],  # one machine: readme.test.py
+    "../README.md": ["make && ", "tenured --lease 1s",  # one machine: readme.test.py
+                     "int main(", "cc elect.c"],  # tests/install/election.test.py
     "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
@@ -33,9 +34,9 @@ BLOCKS_WITHOUT_RECIPE = {
 }
 TITLES_WITHOUT_RECIPE = {
     "../README.md": [
-        "Try it", "Install it",  # readme.test.py, tests/install
+        "Try it", "Elect a leader in C", "Install it",  # readme.test.py, tests/install
         "Play with Paxos",  # make playground
-        "What it consists of", "Speed", "Failover", "Limits",  # no procedure
+        "Why choose it over etcd", "Speed", "Failover", "Limits",  # no procedure
         "Documentation", "Licence",
     ],
     "concepts/lease_times.md": [
