@@ -102,11 +102,19 @@ struct tn_state_machine {
      * requests need them, store them in the machine. Such a machine also needs pin_files() and
      * load_files(), or save() and load(). Without either the log grows.
      *
-     * The slot must be one of this group's log. If the log lacks a slot up to it, a single node
-     * does not open the group. A member of a cluster reports an error when it learns where the log
-     * ends, and executes nothing more, also after a restart. Then empty the machine's state, and
-     * open the group again. If this log has passed that slot before, a state of another log is
-     * noticed only in a machine with files, at a member that is new in the group.
+     * The group executes a value only when this member's log has stored it. So calls at this member
+     * wait for its own disk, even if a majority of the others is faster.
+     *
+     * The slot must be one of this group's log. If the log ends before it, a single node does not
+     * open the group. A member of a cluster reports an error when it learns where the log ends, and
+     * executes nothing more, also after a restart. Then move the machine's state aside, and open
+     * the group again. If this log has passed that slot before, only a member that is new in the
+     * group notices a state of another log: any in a machine with files, and one from before a
+     * recovery or restore in a machine with save().
+     *
+     * After `tenure recover`, the survivor's state counts. Its first tn_group_open() executes the
+     * rest of the log and makes a checkpoint. It calls the machines on its own thread, and their
+     * proposals and reads end with TN_ERROR_CLOSED. See docs/guides/state_in_files.md.
      *
      * Limit at feature level 1, while a member of release afc5a8d9 may run: the last results of all
      * once-only ids (group.h) must together stay within 16 MiB. Beyond that the group removes ids,

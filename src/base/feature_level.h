@@ -174,4 +174,7 @@
 /* From this feature level on, members compare the digests of their states. */
 #define TN_FEATURE_DIGESTS 6U
 
+/* Each member gives a machine with covered() only values that its log has stored. */
+#define TN_FEATURE_LOG_FIRST 6U
+
 #endif

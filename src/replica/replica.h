@@ -592,6 +592,12 @@ void tn__replica_cancel(struct tn__replica *replica, uint32_t group, struct tn__
 void tn__replica_read(struct tn__replica *replica, uint32_t group, struct tn__read *read,
                       tn_time now, uint64_t random);
 
+/* Call this after tn__replica_add(). If a machine is ahead of this member's commit index, it begins
+ * a read, which shows whether the machine is ahead of the cluster's, too (foreign_state.h). Errors:
+ * TN_ERROR_NO_MEMORY. */
+int tn__replica_find_log_end(struct tn__replica *replica, uint32_t group, tn_time now,
+                             uint64_t random);
+
 /* tn__executor_tells() has returned true. */
 void tn__replica_executed(struct tn__replica *replica, uint32_t group, tn_time now,
                           uint64_t random);

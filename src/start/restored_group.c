@@ -2,7 +2,7 @@
 #include "start/restored_group.h"
 
 #include "base/assert.h"
-#include "log/log_configuration.h"
+#include "replica/durable/survivor.h"
 #include "replica/members/membership.h"
 
 /* The default options of a log with one member. */
@@ -62,13 +62,7 @@ static int convert_system_state(struct tn_checkpoint *from, struct tn_checkpoint
     init_empty_state(&state, tn__checkpoint_memory(from));
     int error = tn__checkpoints_load_system(from, &state);
     if (error == TN_OK) {
-        const struct tn_log_options log = options_of_single_log(alone);
-        const struct tn_log_configuration former = state.configurations.list[0];
-        tn__log_configurations_begin(&state.configurations, &log);
-        /* G7: the record makes all members use the same window and mode, whatever their options. */
-        tn__log_configurations_set(&state.configurations, former.window_slots, former.mode);
-        state.configurations.recorded = state.level >= TN_FEATURE_GROUP_SETTINGS;
-        state.leader = (struct tn__leader_record){0};
+        tn__survivor_reset_members(&state, alone);
         error = save_first_state(&state, to);
     }
     tn__system_state_free(&state);

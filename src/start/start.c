@@ -73,11 +73,11 @@ static int follow_fence(struct tn__start *start, bool is_restored, struct tn__te
         error = refuse_takeover(start, "its takeover has no member ", why);
         tn__text_add(why, "%s: use the same --name as before", start->options.name);
     } else if (start->fence.count == 0 && !is_restored) {
-        error = refuse_takeover(start,
-                                "the files that tenured has made of etcd's are missing. To begin "
-                                "again with etcd's old data, delete all in the directory but "
-                                "\"member\"",
-                                why);
+        error = refuse_takeover(
+            start,
+            "the files that tenured has made of etcd's are missing. To begin "
+            "again with etcd's old data, move all but \"member\" out of the directory",
+            why);
     }
     start->follows_fence = true;
     start->lists_fence = is_restored;

@@ -644,7 +644,7 @@ static void add_lost_quorum(const struct tn__start *start, struct tn__text *why)
     }
     tn__text_add(why, ". Start the missing members. If they are lost for good, run tenure recover "
                       "DIR on the survivor with the newest data (docs/guides/lost_quorum.md). If "
-                      "only witnesses survive, empty them and restore a backup");
+                      "only witnesses survive, move their data aside and restore a backup");
 }
 
 static void explain_empty(const struct tn__start *start, struct tn__text *why)

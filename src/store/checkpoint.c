@@ -43,12 +43,14 @@ enum file_state {
     READING_PART,
 };
 
+enum part_comparison { PART_NOT_COMPARED = 0, PART_EQUAL_SO_FAR, PART_DIFFERS };
+
 struct tn_checkpoint {
     struct tn__checkpoint_place place;
     struct tn__checkpoint_head head;
     char name[TN_CHECKPOINT_NAME_BYTES];
     enum file_state state;
-    int error; /* the first one of a writer */
+    int error; /* the first one of a writer, or of a comparison */
     tn__file file;
     bool is_named; /* writer: the file is the group's checkpoint */
     bool is_export;
@@ -60,6 +62,7 @@ struct tn_checkpoint {
     uint32_t piece_left; /* reader: bytes of the current piece from there on */
     bool piece_is_last;  /* reader: of its part */
     bool block_is_last;  /* reader: of the file */
+    enum part_comparison comparison;
     uint32_t part;
     uint8_t block[]; /* head.block_bytes */
 };
@@ -359,8 +362,40 @@ int tn__checkpoint_begin_part(struct tn_checkpoint *to, uint32_t part)
     return to->error == 0 ? begin_piece(to) : to->error;
 }
 
+void tn__checkpoint_begin_comparing(struct tn_checkpoint *from)
+{
+    tn_assert(from->state == READING_PART);
+    from->comparison = PART_EQUAL_SO_FAR;
+}
+
+static int compare_with_part(struct tn_checkpoint *from, const uint8_t *bytes, size_t count)
+{
+    while (count > 0 && from->error == 0 && from->comparison == PART_EQUAL_SO_FAR) {
+        uint8_t stored[4096];
+        size_t length = 0;
+        from->error = tn_checkpoint_read(from, stored,
+                                         count < sizeof(stored) ? count : sizeof(stored), &length);
+        if (length == 0 || memcmp(stored, bytes, length) != 0) {
+            from->comparison = PART_DIFFERS;
+        }
+        bytes += length;
+        count -= length;
+    }
+    return from->error;
+}
+
+int tn__checkpoint_end_comparing(struct tn_checkpoint *from, bool *is_same)
+{
+    *is_same = from->comparison == PART_EQUAL_SO_FAR && tn__checkpoint_part_is_read(from);
+    from->comparison = PART_NOT_COMPARED;
+    return from->error;
+}
+
 int tn_checkpoint_write(struct tn_checkpoint *to, const void *bytes, size_t count)
 {
+    if (to->comparison != PART_NOT_COMPARED) {
+        return compare_with_part(to, bytes, count);
+    }
     if (to->state != WRITING_PART) {
         return TN_ERROR_INVALID;
     }
@@ -438,6 +473,19 @@ static int copy_file(const struct tn__checkpoint_place *place, tn__file from, tn
     return error == 0 ? files->operations->sync(files->context, to) : error;
 }
 
+int tn__checkpoint_copy(const struct tn__checkpoint_place *place, tn__file from, const char *name)
+{
+    const struct tn__files *files = &place->files;
+    tn__file to = TN_FILE_NONE;
+    int error = files->operations->open(files->context, place->directory, name,
+                                        TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, &to);
+    if (error == 0) {
+        error = copy_file(place, from, to);
+        files->operations->close(files->context, to);
+    }
+    return error;
+}
+
 void tn__checkpoint_reserve(const struct tn__checkpoint_place *place, uint32_t group,
                             uint64_t bytes)
 {
@@ -462,7 +510,6 @@ int tn__checkpoint_renew(const struct tn__checkpoint_place *place, uint32_t grou
     char whole[TN_CHECKPOINT_NAME_BYTES];
     char fresh[TN_CHECKPOINT_NAME_BYTES];
     tn__file from = TN_FILE_NONE;
-    tn__file to = TN_FILE_NONE;
     tn__checkpoint_name(whole, group, "");
     tn_mark("checkpoint: an opening writes it again");
     tn__checkpoint_name(fresh, group, ".new");
@@ -473,12 +520,7 @@ int tn__checkpoint_renew(const struct tn__checkpoint_place *place, uint32_t grou
     if (error != 0) {
         return error;
     }
-    error = operations->open(context, place->directory, fresh,
-                             TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, &to);
-    if (error == 0) {
-        error = copy_file(place, from, to);
-        operations->close(context, to);
-    }
+    error = tn__checkpoint_copy(place, from, fresh);
     operations->close(context, from);
     error = error == 0
                 ? tn__checkpoint_switch(place, group, fresh, TN_CHECKPOINT_BLOCK_BYTES_DEFAULT)

@@ -134,6 +134,9 @@ int tn__checkpoint_finish(struct tn_checkpoint *to);
  * copy. Errors: TN_ERROR_NO_MEMORY, those of the files. */
 int tn__checkpoint_renew(const struct tn__checkpoint_place *place, uint32_t group);
 
+/* Copy an open file to the new file `name`, and sync that. Errors: as tn__checkpoint_renew(). */
+int tn__checkpoint_copy(const struct tn__checkpoint_place *place, tn__file from, const char *name);
+
 /* Reserve `bytes` for the group's next checkpoint, as a file with the writer's name. The writer
  * removes that file first, so it finds this much space on a disk that has become full. 0 bytes:
  * only remove the file. No writer may be open. After an error there is just no reserve. */
@@ -163,6 +166,11 @@ int tn__checkpoint_next_part(struct tn_checkpoint *from, uint32_t *part);
 
 /* Nothing is left of this part. */
 bool tn__checkpoint_part_is_read(const struct tn_checkpoint *from);
+
+/* Between the two, tn_checkpoint_write() compares its bytes with the rest of this part. Errors: as
+ * tn_checkpoint_read(). */
+void tn__checkpoint_begin_comparing(struct tn_checkpoint *from);
+int tn__checkpoint_end_comparing(struct tn_checkpoint *from, bool *is_same);
 
 /* ---- Both ------------------------------------------------------------------------------------ */
 

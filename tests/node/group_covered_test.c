@@ -14,11 +14,6 @@
 
 #include <tenure/group.h>
 
-#include "os/file_posix.h"
-#include "os/memory.h"
-#include "store/node_file.h"
-#include "store/wal.h"
-#include "store/wal_codec.h"
 #include "support/node_cluster.h"
 #include "support/show.h"
 
@@ -67,22 +62,16 @@ static uint64_t covered(void *data, uint32_t group)
     return ((struct database *)data)->slot;
 }
 
-static int try_open_with(uint32_t member, uint32_t accept_loss)
+static int try_open(uint32_t member)
 {
     struct tn_state_machine machine = {.id = 1, .data = &databases[member], .execute = execute};
     machine.covered = databases[member].is_volatile ? NULL : covered;
     const struct tn_group_options options = {.machines = &machine,
                                              .machines_count = 1,
                                              .window_slots = KEEP_SLOTS,
-                                             .log_keep_slots = KEEP_SLOTS,
-                                             .accept_loss = accept_loss};
+                                             .log_keep_slots = KEEP_SLOTS};
     return tn_group_open(cluster.nodes[member].node, &options, &databases[member].group, why,
                          sizeof(why));
-}
-
-static int try_open(uint32_t member)
-{
-    return try_open_with(member, 0);
 }
 
 static void start(uint32_t member)
@@ -150,72 +139,11 @@ static void a_single_node_refuses_a_machine_that_is_ahead_of_its_log(void **stat
     databases[0].slot += 100;
     assert_int_equal(try_open(0), TN_ERROR_DAMAGED);
     assert_non_null(strstr(why, "state machine 1 has covered slot"));
-    assert_non_null(strstr(why, "begin at 0"));
+    assert_non_null(strstr(why, "run tenure recover"));
     databases[0].slot -= 100;
     assert_int_equal(try_open(0), TN_OK);
     assert_int_equal(add(0), TN_OK);
     assert_int_equal(databases[0].executed, 2);
-    cluster_end(&cluster);
-}
-
-/* The stopped node's log gets an accepted no-op in this slot. */
-static void accept_offline(uint64_t slot)
-{
-    const struct tn__files files = tn__file_posix();
-    struct tn__node_file file;
-    assert_int_equal(tn__node_file_look(&file, &files, cluster.nodes[0].data_dir, why, sizeof(why)),
-                     TN_OK);
-    struct tn__wal_options options = {.files = files,
-                                      .directory = file.directory,
-                                      .segment_bytes = 1 << 20,
-                                      .block_bytes = TN_WAL_BLOCK_BYTES_MAX,
-                                      .allocate = tn__memory_resize};
-    memcpy(options.cluster_id, file.record.cluster_id, sizeof(options.cluster_id));
-    memcpy(options.disk_id, file.record.disk_id, sizeof(options.disk_id));
-    const struct tn__wal_visitor visitor = {0};
-    struct tn__wal_report report;
-    struct tn__wal *wal;
-    struct tn__wal_batch *batch;
-    struct tn_log_recovered found;
-    assert_int_equal(tn__wal_open(&wal, &options, &visitor, &report, why, sizeof(why)), TN_OK);
-    assert_true(tn__wal_found(wal, 0, &found));
-    const struct tn_log_entry entry = {
-        .slot = slot, .ballot = found.promise, .value = {.kind = TN_LOG_VALUE_NOOP}};
-    const struct tn_log_record record = {
-        .kind = TN_LOG_RECORD_ACCEPT, .ballot = found.promise, .entries_count = 1};
-    assert_int_equal(tn__wal_batch_new(wal, &batch), TN_OK);
-    assert_int_equal(tn__wal_batch_add(batch, &record, &entry, NULL, NULL), TN_OK);
-    assert_int_equal(tn__wal_write(wal, batch), TN_OK);
-    tn__wal_batch_free(batch);
-    tn__wal_close(wal);
-    tn__node_file_close(&file);
-}
-
-/* As at the survivor of `tenure recover`: it has fetched and executed a value, and crashed before
- * that was in its log. Alone, it would fill the slot with a no-op, and new members would differ. */
-static void G4_a_single_node_refuses_a_machine_that_covers_a_gap_in_its_log(void **state)
-{
-    (void)state;
-    make(1);
-    start_all();
-    assert_int_equal(add(0), TN_OK);
-    cluster_stop(&cluster, 0);
-    uint64_t executed = databases[0].slot;
-    accept_offline(executed + KEEP_SLOTS);
-    cluster_start(&cluster, 0);
-    databases[0].slot = executed + KEEP_SLOTS - 1;
-    assert_int_equal(try_open(0), TN_ERROR_DAMAGED);
-    assert_non_null(strstr(why, "but the log lacks slot"));
-    assert_non_null(strstr(why, "set accept_loss"));
-    assert_int_equal(try_open_with(0, 1), TN_OK);
-    assert_int_equal(add(0), TN_OK);
-    assert_int_equal(databases[0].executed, 2);
-    cluster_stop(&cluster, 0);
-    accept_offline(databases[0].slot + KEEP_SLOTS); /* a gap that the machine does not cover */
-    cluster_start(&cluster, 0);
-    assert_int_equal(try_open(0), TN_OK);
-    assert_int_equal(add(0), TN_OK);
-    assert_int_equal(databases[0].executed, 3);
     cluster_end(&cluster);
 }
 
@@ -263,7 +191,7 @@ static void a_state_that_was_ahead_stays_refused_when_the_log_has_passed_it(void
     }
     cluster_start(&cluster, 0);
     assert_int_equal(try_open(0), TN_ERROR_DAMAGED);
-    assert_non_null(strstr(why, "Empty the machine's state"));
+    assert_non_null(strstr(why, "Move that state aside"));
     databases[0].slot = 0;
     assert_int_equal(try_open(0), TN_OK);
     assert_int_equal(tn_group_close(databases[0].group), TN_OK);
@@ -470,7 +398,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_member_with_an_empty_log_goes_on_where_the_cluster_has_its_slots),
         cmocka_unit_test(a_single_node_refuses_a_machine_that_is_ahead_of_its_log),
-        cmocka_unit_test(G4_a_single_node_refuses_a_machine_that_covers_a_gap_in_its_log),
         cmocka_unit_test(no_value_is_acknowledged_where_all_machines_are_ahead),
         cmocka_unit_test(a_member_that_is_ahead_stops_though_it_proposes_nothing),
         cmocka_unit_test(a_state_that_was_ahead_stays_refused_when_the_log_has_passed_it),

@@ -151,7 +151,7 @@ static void W3_a_node_that_is_alone_goes_on_if_the_program_accepts_the_loss(void
             assert_int_equal(tn_group_open(cluster.cluster.nodes[0].node, &options,
                                            &cluster.groups[0], cluster.why, sizeof(cluster.why)),
                              TN_ERROR_DAMAGED);
-            assert_non_null(strstr(cluster.why, "delete the group"));
+            assert_non_null(strstr(cluster.why, "keep this directory"));
             assert_int_equal(tn_group_delete(cluster.cluster.nodes[0].node, cluster.options.id,
                                              cluster.why, sizeof(cluster.why)),
                              0);

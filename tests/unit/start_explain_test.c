@@ -28,7 +28,8 @@ static void without_a_quorum_all_survivors_are_named_and_none_is_preferred(void 
     assert_non_null(strstr(said, "If you are restoring a backup, stop the members that have"));
     assert_non_null(strstr(said, "Otherwise do not wipe them: b:1, d:1. "));
     assert_non_null(strstr(said, "tenure recover DIR on the survivor with the newest data"));
-    assert_non_null(strstr(said, "If only witnesses survive, empty them and restore a backup"));
+    assert_non_null(
+        strstr(said, "If only witnesses survive, move their data aside and restore a backup"));
 }
 
 static void recovery_is_not_advised_where_a_disk_is_full(void **state)

@@ -13,6 +13,7 @@
 #include "os/file_probe.h"
 #include "os/memory.h"
 #include "replica/durable/prefix_cut.h"
+#include "replica/durable/survivor.h"
 
 /* What is written at least where the page cache stands between: a page. */
 #define BLOCK_BYTES_BUFFERED 4096U
@@ -73,14 +74,18 @@ static bool is_sole_founder(struct tn_node *node)
     return roster.founded > 1 && roster.voters == 1U << node->config.self;
 }
 
-static int cut_recovered_log(struct tn__store *store, const struct tn__node_file *node_file,
-                             char *why, size_t why_size)
+static int prepare_recovered_groups(struct tn__store *store, const struct tn__node_file *node_file,
+                                    char *why, size_t why_size)
 {
     const struct tn__checkpoint_place place = {
         .files = node_file->files, .directory = node_file->directory, .memory = tn__node_memory};
     struct tn__roster roster;
     tn__node_members_copy(store->groups->node, &roster);
-    return tn__prefix_cut(&store->recovery, store->wal, &roster, &place, why, why_size);
+    int error = tn__prefix_cut(&store->recovery, store->wal, &roster, &place, why, why_size);
+    if (error == 0 && is_sole_founder(store->groups->node)) {
+        error = tn__recovery_find_restored(&store->recovery, &place.files, place.directory);
+    }
+    return error == 0 ? tn__survivor_mark_groups(&store->recovery, &roster, &place) : error;
 }
 
 static int open_wal(struct tn__store *store, char *why, size_t why_size)
@@ -112,11 +117,7 @@ static int open_wal(struct tn__store *store, char *why, size_t why_size)
     }
     tn__recovery_finish(&store->recovery, store->wal);
     tn__store_remove_checkpoints(store);
-    error = cut_recovered_log(store, node_file, why, why_size);
-    if (error == 0 && is_sole_founder(node)) {
-        error =
-            tn__recovery_find_restored(&store->recovery, &node_file->files, node_file->directory);
-    }
+    error = prepare_recovered_groups(store, node_file, why, why_size);
     if (error != 0) {
         return error;
     }

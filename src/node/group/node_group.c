@@ -18,9 +18,9 @@
 #include "base/assert.h"
 #include "base/random.h"
 #include "base/sizes.h"
-#include "node/group/node_group_covered.h"
 #include "node/group/node_group_delete.h"
 #include "node/group/node_group_export.h"
+#include "node/group/node_groups.h"
 #include "os/clock.h"
 #include "os/thread.h"
 #include "replica/members/replica_placements.h"
@@ -83,11 +83,6 @@ static int check_options(struct tn_node *node, const struct tn_group_options *op
         (options->members[0] == '\0' ||
          tn__roster_find_names(&no_members, options->members, &places) == TN_ERROR_INVALID)) {
         return refuse(why, why_size, "members: give names with commas between them, as in a,b,c");
-    }
-    if (options->accept_loss == 1 && !tn__node_is_alone(node)) {
-        return refuse(why, why_size,
-                      "accept_loss: this is for single nodes only. This node gets lost values from "
-                      "the other members: leave accept_loss out");
     }
     return check_machines(options, why, why_size);
 }
@@ -204,7 +199,9 @@ static int open_on_loop(struct tn_node *node, void *argument)
         tn__node_members_want_log(node);
     }
     tn__node_group_placed(node, group->key);
-    error = tn__group_ask_for_end(group);
+    error = tn__replica_find_log_end(node->replica, group->key, tn__node_enter(node),
+                                     tn__random_next(&node->random));
+    tn__node_leave(node);
     return error == 0 && group->mode == TN_LOG_MODE_LEASED ? acquire_lease(node) : error;
 }
 
@@ -282,13 +279,10 @@ static int open_group(struct tn_node *node, const struct tn_group_options *optio
     made->is_brief = is_brief;
     error = find_table(made, options, why, why_size);
     if (error == 0) {
+        *group = made; /* before the first callback can run */
         error = tn__group_recover(made, options, why, why_size);
     }
     if (error == 0) {
-        error = tn__group_check_covered(made, options->accept_loss != 0, why, why_size);
-    }
-    if (error == 0) {
-        *group = made; /* before the first callback can run */
         error = tn__node_call(node, open_on_loop, made, true);
     }
     if (error != 0) {

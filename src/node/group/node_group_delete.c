@@ -224,8 +224,8 @@ void tn__group_hear_other_key(struct tn__groups *groups, uint32_t member, uint32
     tn__node_log(
         groups->node, TN_LEVEL_WARNING,
         "group %u was deleted %u times at this member and %u times at member %s. These are "
-        "different groups, which do not vote together. Delete the group where it was "
-        "deleted less often, and open it again",
+        "different groups, which do not vote together. If no program needs its data, delete the "
+        "group where it was deleted less often, and open it again",
         group->id, group->key / TN_GROUP_KEY_STEP, key / TN_GROUP_KEY_STEP,
         groups->node->config.members[member].name);
 }

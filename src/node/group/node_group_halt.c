@@ -63,6 +63,7 @@ const char *tn__node_halt_fault(const struct tn_node *node)
         return "a log waits for a state machine that this member has not registered";
     }
     return halt_of(group) == TN_HALT_AHEAD
-               ? "a state machine is ahead of its log: see the messages of this member"
+               ? "a state machine is ahead of its log, or has the state of a former cluster: see "
+                 "the messages of this member"
                : "this member has halted at data that was written by a later version. " WHAT_TO_DO;
 }

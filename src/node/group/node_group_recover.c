@@ -4,10 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <time.h>
 
 #include "base/text.h"
-#include "convert/former_groups.h"
 #include "node/group/group_name.h"
+#include "node/group/node_group_covered.h"
 #include "node/group/node_group_settings.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
@@ -37,19 +38,20 @@ void tn__group_why_not_loaded(const struct tn_group *group, uint32_t machine, in
         tn__text_add(&text, "it is not registered here. Open a restored group with the machine ids "
                             "of its backup");
     } else if (error == TN_ERROR_NOT_EMPTY) {
-        tn__text_add(&text, "it has data from before the restore, and the backup has none to "
-                            "replace it. Move the data of this machine aside, and open the group "
-                            "again");
+        tn__text_add(&text, "it has data from before the restore or recovery, and nothing replaces "
+                            "it. Move the data of this machine aside, and open the group again");
     } else if (error == TN_ERROR_OUT_OF_DATE && has_files) {
         tn__text_add(&text, "its files are older than the log. Check their path. If they are lost, "
-                            "start this member with an empty machine and data directory");
+                            "move the rest and the data directory aside, and start this member");
     } else if (error == TN_ERROR_CONFLICT && has_files) {
         tn__text_add(&text, "after load_files(), covered() does not return the slot that the files "
                             "had at pin_files() or tn_backup_from_files(). Check their names and "
                             "slot. Test the machine with tenure/sim.h");
     } else if (error == TN_ERROR_OUT_OF_DATE) {
-        tn__text_add(&text, "the log was truncated above the slot that the machine covers. Give it "
-                            "a copy of another member's state, and open the group again");
+        tn__text_add(
+            &text,
+            "the log was truncated above the slot that the machine covers. Move its "
+            "state aside, give it a copy of another member's state, and open the group again");
     } else if (error != TN_ERROR_INVALID || (reason != NULL && data_bytes == 0)) {
         tn__text_add(&text, "%s", reason != NULL ? reason : tn_strerror(error));
     } else if (data_bytes > 0) {
@@ -75,64 +77,134 @@ static int read_entry(void *context, uint32_t key, uint64_t slot, const struct t
                            bytes);
 }
 
-/* Slots up to here are in every machine's own durable state. */
-static uint64_t covered_by_all(const struct tn_group *group)
+static void pause_opening(tn_time ns)
 {
-    uint64_t least = UINT64_MAX;
-    for (uint32_t i = 0; i < group->machines_count; i++) {
-        const struct tn_state_machine *machine = &group->machines[i];
-        uint64_t covered =
-            machine->covered != NULL ? machine->covered(machine->data, group->id) : 0;
-        least = covered < least ? covered : least;
-    }
-    return least;
+    const struct timespec time = {.tv_sec = (time_t)(ns / TN_SECOND),
+                                  .tv_nsec = (long)(ns % TN_SECOND)};
+    (void)nanosleep(&time, NULL); /* a signal only makes the retry earlier */
 }
 
-/* Release c710730 has truncated logs without a checkpoint. If the machines cover what is gone, the
- * state of an empty log becomes that before the first slot that is left. */
-static int begin_truncated(const struct tn_group *group, struct tn__opening *opening)
+/* Why has the first opening after a recovery failed? */
+static void explain_failed_survival(struct tn__executor *executor, enum tn__opening_refusal refusal,
+                                    int error, struct tn__text *text)
 {
-    const struct tn__recovery_group *found = opening->found;
-    struct tn__system_state *state = &opening->state;
-    uint64_t first = found->recovered.retained;
-    uint64_t checksum = 0;
-    if (opening->from != NULL || first <= 1 || covered_by_all(group) < first - 1) {
-        return 0;
+    char stall[TN_WHY_BYTES_MAX + 1];
+    const char *reason = tn_strerror(error);
+    if (tn__executor_halted(executor) != TN_HALT_NONE) {
+        reason = "it needs another state machine, or a later version";
+    } else if (tn__executor_describe_stall(executor, stall, sizeof(stall))) {
+        reason = stall;
+    } else if (executor->files.failure[0] != '\0') {
+        reason = executor->files.failure;
     }
-    int error =
-        tn__former_group_find_chain(read_entry, opening, found->key, &found->recovered, &checksum);
-    if (error == 0) {
-        state->slot = first - 1;
-        state->checksum = checksum;
-        state->once.lacks_beginning = true;
-    }
-    return error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED ? 0 : error;
+    tn__text_add(text, "after the recovery, %s: %s. Repair that, and open the group again",
+                 refusal == TN_OPENING_NOT_EXECUTED ? "the log can't be executed"
+                                                    : "no checkpoint can be written",
+                 reason);
 }
 
-static int make_log(struct tn_group *group, struct tn__opening *opening, char *why, size_t why_size)
+static void explain_refusal(const struct tn_group *group, const struct tn__opening *opening,
+                            int error, char *why, size_t why_size)
+{
+    unsigned long long slot = opening->machine_slot;
+    unsigned long long end = opening->log_end;
+    struct tn__text text;
+    tn__text_init(&text, why, why_size);
+    switch (opening->refusal) {
+    case TN_OPENING_NOT_REFUSED:
+        break;
+    case TN_OPENING_NOT_ALONE:
+        tn__text_add(&text, "accept_loss: this is for single nodes only. This node gets lost "
+                            "values from the other members: leave accept_loss out");
+        break;
+    case TN_OPENING_LOST_SLOTS:
+        tn__text_add(&text, "the log has lost committed values that neither a checkpoint nor a "
+                            "machine's own state covers: restore the data of the machines, or keep "
+                            "this directory and restore a backup into a new one");
+        break;
+    case TN_OPENING_NOT_LOADED:
+        tn__group_why_not_loaded(group, opening->machine, error, "the checkpoint", why, why_size);
+        break;
+    case TN_OPENING_STRAY_FILES:
+        tn__text_add(
+            &text,
+            "state machine %u has files with the slot %llu, but this member is new in the group. "
+            "Move them aside, as they may have the only copy of some writes, and open it again. A "
+            "new cluster can begin with them through tn_backup_from_files()",
+            opening->machine, slot);
+        break;
+    case TN_OPENING_FOREIGN_STATE:
+        tn__text_add(&text,
+                     "state machine %u has covered slot %llu. Its state is of another log, such as "
+                     "a former cluster's. " TN_MOVE_STATE_ASIDE,
+                     opening->machine, slot);
+        break;
+    case TN_OPENING_AHEAD_ALONE:
+        tn__text_add(&text,
+                     "state machine %u has covered slot %llu, but the log ends at slot %llu. Use "
+                     "the latest data directory. If that is lost, keep the machine's state, and %s",
+                     opening->machine, slot, end,
+                     end > 0 ? "run tenure recover on this directory to continue with it"
+                             : "begin with it through tn_backup_from_files()");
+        break;
+    case TN_OPENING_NOT_COPIED:
+        tn__text_add(
+            &text,
+            "state machine %u has covered slot %llu, but the recovered log ends at slot %llu, so "
+            "new members need a copy of the state. Keep it. Recover another member, or %s",
+            opening->machine, slot, end,
+            end > 0 ? "register all machines with save() and load()"
+                    : "begin with it through tn_backup_from_files()");
+        break;
+    case TN_OPENING_NOT_EXECUTED:
+    case TN_OPENING_NOT_SAVED:
+        explain_failed_survival(group->executor, opening->refusal, error, &text);
+        break;
+    }
+}
+
+static bool is_node_stopping(void *context)
+{
+    const struct tn_group *group = context;
+    return atomic_load(&group->node->stop_wanted);
+}
+
+/* A machine may execute values here, and use the group from execute(). The loop does not have the
+ * group yet, so it counts as closed. That must not cancel the checkpoint. */
+static int resume(struct tn_group *group, struct tn__opening *opening, char *why, size_t why_size)
+{
+    const struct tn__survival *survival = &opening->survival;
+    opening->executor.checkpoints.place.is_cancelled = is_node_stopping;
+    atomic_store(&group->closed, true);
+    int error = tn__opening_resume(opening, &group->executor, why, why_size);
+    atomic_store(&group->closed, false);
+    opening->executor.checkpoints.place = tn__group_place(group);
+    if (error == 0 && survival->slot != 0) {
+        tn__node_log(group->node, TN_LEVEL_INFO,
+                     "%s is recovered with this member's state, which new members must copy. Its "
+                     "log had %llu slots, and continues after slot %llu%s",
+                     tn__group_name(group->id).text, (unsigned long long)survival->kept,
+                     (unsigned long long)survival->slot,
+                     survival->has_ended_ids ? ". Its clients need new once-only ids" : "");
+    }
+    return error;
+}
+
+static int make_log(struct tn_group *group, struct tn__opening *opening,
+                    const struct tn__settings *wanted)
 {
     const struct tn_log_options *log = &opening->log;
-    const struct tn__settings wanted = {.window_slots = log->window_slots,
-                                        .mode = (uint8_t)log->mode};
     group->log_bytes = tn__opening_log_bytes(opening);
     const struct tn__settings kept = {.window_slots = log->window_slots,
                                       .mode = (uint8_t)log->mode};
-    tn__group_use_settings(group, &wanted, &kept);
+    tn__group_use_settings(group, wanted, &kept);
     void *memory =
         mmap(NULL, group->log_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) {
         return TN_ERROR_NO_MEMORY;
     }
     group->log = group->log_memory = memory;
-    int error = begin_truncated(group, opening);
-    error = error == 0 ? tn__opening_recover(opening, memory, tn__clock_now()) : error;
-    if (error == TN_ERROR_DAMAGED) {
-        tn__node_why(why, why_size,
-                     "the log has lost committed values that neither a checkpoint nor a machine's "
-                     "own state covers: restore the data of the machines, or delete the group and "
-                     "begin it anew");
-    }
-    return error;
+    return tn__opening_recover(opening, memory, tn__clock_now());
 }
 
 static int recover(struct tn_group *group, struct tn__opening *opening, char *why, size_t why_size)
@@ -149,29 +221,22 @@ static int recover(struct tn_group *group, struct tn__opening *opening, char *wh
     }
     tn__node_why(why, why_size, "");
     group->key = opening->found->key;
-    error = make_log(group, opening, why, why_size);
-    if (error != 0) {
-        return error;
+    const struct tn__settings wanted = {.window_slots = opening->log.window_slots,
+                                        .mode = (uint8_t)opening->log.mode};
+    error = resume(group, opening, why, why_size);
+    if (error == 0) {
+        tn__node_why(why, why_size, "");
+        error = make_log(group, opening, &wanted);
     }
-    uint32_t machine = 0;
     uint64_t *keep_slots = &opening->executor.checkpoints.keep_slots;
     *keep_slots = *keep_slots != 0 ? *keep_slots : opening->log.retain_slots;
-    error = tn__opening_start(opening, &group->executor, &machine);
-    if (opening->stray_slot != 0) {
-        struct tn__text text;
-        tn__text_init(&text, why, why_size);
-        tn__text_add(&text,
-                     "state machine %u has files with the slot %llu, but this member is new in the "
-                     "group. Move them aside, and open it again. A new cluster can begin with "
-                     "them through tn_backup_from_files()",
-                     machine, (unsigned long long)opening->stray_slot);
-    } else if (machine != 0) {
-        tn__group_why_not_loaded(group, machine, error, "the checkpoint", why, why_size);
-        error = error == TN_ERROR_NOT_EMPTY ? TN_ERROR_DAMAGED : error; /* as for stray files */
+    error = error == 0 ? tn__opening_start(opening, &group->executor) : error;
+    if (opening->refusal != TN_OPENING_NOT_REFUSED) {
+        explain_refusal(group, opening, error, why, why_size);
     } else if (error == TN_ERROR_VERSION) {
         tn__node_why(why, why_size, "the checkpoint " TN_WRITTEN_LATER);
     }
-    return error;
+    return error == TN_ERROR_NOT_EMPTY ? TN_ERROR_DAMAGED : error; /* as for stray files */
 }
 
 int tn__group_recover(struct tn_group *group, const struct tn_group_options *options, char *why,
@@ -186,6 +251,7 @@ int tn__group_recover(struct tn_group *group, const struct tn_group_options *opt
         .recovery = &group->groups->store.recovery,
         .roster = &roster,
         .decides_members = group->id == TN_CLUSTER_GROUP,
+        .level = tn_node_feature_level(group->node),
         .once_clients_max = TN_ONCE_CLIENTS_MAX,
         .log = {.self = (uint16_t)config->self,
                 .group = group->id,
@@ -208,16 +274,15 @@ int tn__group_recover(struct tn_group *group, const struct tn_group_options *opt
                      .leader_changes = tn__group_leader_changes,
                      .leader_context = group},
         .payloads = &tn__node_memory,
-        .source = {.read = read_entry,
-                   .accepts_loss = options->accept_loss != 0,
-                   .covered = options->accept_loss != 0 ? covered_by_all(group) : 0},
+        .source = {.read = read_entry, .accepts_loss = options->accept_loss != 0},
+        .pause = pause_opening,
     };
+    group->applier = &group->groups->appliers[group->id % group->groups->appliers_count];
     memcpy(opening.executor.checkpoints.cluster_id, config->cluster_id, sizeof(config->cluster_id));
     int error =
         reading.cursor != NULL ? recover(group, &opening, why, why_size) : TN_ERROR_NO_MEMORY;
     tn__opening_end(&opening);
     tn__wal_slots_end(reading.cursor);
     free(reading.cursor);
-    group->applier = &group->groups->appliers[group->id % group->groups->appliers_count];
     return error;
 }

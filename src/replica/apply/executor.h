@@ -106,6 +106,7 @@ struct tn__executor_options {
     tn_node_id node;
     bool waits_for_machines; /* halt at what is for a machine that is not here */
     bool is_witness;         /* it has no machines, and gets no entries */
+    bool is_new;             /* this member had stored nothing of the group at the opening */
     uint64_t restart_word;
     /* The executor begins behind its slot, and takes its contents over if tn__executor_new()
      * succeeds. Above slot 0 it is that of a checkpoint: call tn__executor_load() next. */
@@ -200,10 +201,11 @@ struct tn__executor_reads {
 /* K2: the machines are loaded from a checkpoint that was copied from another member. Meanwhile no
  * entry is queued and nothing is executed or read, as some machines may be at another slot. */
 struct tn__executor_loading {
-    _Atomic uint32_t job; /* enum tn__transfer_job */
-    uint32_t count;       /* the loop's: how often it has begun */
-    bool is_under_way;    /* the loop's */
-    bool is_switched;     /* the executor's: the file has taken the place of the former one */
+    _Atomic uint32_t job;     /* enum tn__transfer_job */
+    uint32_t count;           /* the loop's: how often it has begun */
+    bool is_under_way;        /* the loop's */
+    bool is_switched;         /* the executor's: the file has taken the place of the former one */
+    uint32_t foreign_machine; /* the id of one whose state was refused (foreign_state.h); 0: none */
     /* Why the last try has failed: the id of the machine * 2^32, and the error, negated. 0: no */
     _Atomic uint64_t failure;
     uint64_t bytes;                /* DONE: of the checkpoint */

@@ -9,13 +9,15 @@
  *
  * From the rename on a restart begins with the new checkpoint. So a machine that can't load its
  * state keeps the group from executing anything, now and after a restart, and the status says that
- * it is stalled. A checkpoint of a later version halts the executor. */
+ * it is stalled. A checkpoint of a later version halts the executor, and so does a foreign state at
+ * a new member (foreign_state.h). */
 #include "replica/apply/executor.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "replica/durable/foreign_state.h"
 
 static uint32_t loading_job(const struct tn__executor *executor)
 {
@@ -167,6 +169,10 @@ tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
     if (now < executor->retry_at) {
         return executor->retry_at;
     }
+    int error = loading->is_switched ? TN_OK : tn__foreign_state_check(executor);
+    if (tn__executor_halted(executor) == TN_HALT_AHEAD) {
+        return TN_TIME_NEVER;
+    }
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
     const struct tn__once *once = &executor->state.once;
     struct tn__system_state state = {0};
@@ -174,8 +180,10 @@ tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
     char why[TN_WHY_BYTES_MAX + 1];
     tn__once_init(&state.once, &once->memory, once->clients_max, once->bytes_max);
     state.configurations = executor->state.configurations;
-    int error = (loading->is_switched ? tn__checkpoints_open : tn__checkpoints_receive)(
-        &from, &options->place, options->cluster_id, options->key, &state, why, sizeof(why));
+    if (error == TN_OK) {
+        error = (loading->is_switched ? tn__checkpoints_open : tn__checkpoints_receive)(
+            &from, &options->place, options->cluster_id, options->key, &state, why, sizeof(why));
+    }
     loading->is_switched = loading->is_switched || error == TN_OK;
     if (error == TN_OK) {
         error = load(executor, from, &state);

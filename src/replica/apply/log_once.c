@@ -302,6 +302,19 @@ const struct tn__once_result *tn__once_keep(struct tn__once *once, uint64_t clie
 
 /* ---- Looking --------------------------------------------------------------------------------- */
 
+void tn__once_end_ids(struct tn__once *once, uint64_t slot)
+{
+    while (once->count > once->chosen_count) {
+        evict(once, &once->registered);
+    }
+    /* A chosen id stays in the table, because its request 1 would look new again. */
+    for (uint32_t place = once->used.first; place != 0;
+         place = once->clients[place - 1].link.next) {
+        once->clients[place - 1].sequence = UINT64_MAX;
+    }
+    once->reserved_upto = once->reserved_upto > slot ? once->reserved_upto : slot;
+}
+
 const struct tn__once_client *tn__once_next(const struct tn__once *once,
                                             const struct tn__once_client *client)
 {

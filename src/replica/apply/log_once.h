@@ -129,6 +129,10 @@ const struct tn__once_result *tn__once_keep(struct tn__once *once, uint64_t clie
                                             uint64_t sequence, uint64_t slot, uint32_t level,
                                             struct tn__once_result *result);
 
+/* G4: the slots up to `slot` may have requests that the table does not know. Refuse all further
+ * requests of each known id, and of each id that may have registered there. */
+void tn__once_end_ids(struct tn__once *once, uint64_t slot);
+
 /* The client behind this one in `used`; `client` NULL: the first. NULL: there is none. */
 const struct tn__once_client *tn__once_next(const struct tn__once *once,
                                             const struct tn__once_client *client);

@@ -486,6 +486,31 @@ void tn__replica_read(struct tn__replica *replica, uint32_t group, struct tn__re
     tn__replica_follow(replica, here);
 }
 
+/* The executor compares the slot of each read with covered(), so the result is not needed. */
+static void ignore_read_result(struct tn__read *read, const struct tn_read_result *result)
+{
+    (void)read;
+    (void)result;
+}
+
+int tn__replica_find_log_end(struct tn__replica *replica, uint32_t group, tn_time now,
+                             uint64_t random)
+{
+    const struct tn__replica_group *here = group_that_executes(replica, group);
+    const struct tn__memory *memory = replica->frames.options.memory;
+    if (here == NULL || here->executor->covered_most <= here->executor->options.committed) {
+        return TN_OK;
+    }
+    struct tn__read *read = memory->allocate(memory->context, NULL, sizeof(*read));
+    if (read == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    *read = (struct tn__read){
+        .ended = ignore_read_result, .deadline = TN_TIME_NEVER, .kind = TN_READ_LATEST};
+    tn__replica_read(replica, group, read, now, random);
+    return TN_OK;
+}
+
 void tn__replica_executed(struct tn__replica *replica, uint32_t group, tn_time now, uint64_t random)
 {
     struct tn__replica_group *here = group_that_executes(replica, group);

@@ -492,6 +492,20 @@ int tn__checkpoints_export(const struct tn__checkpoints_options *options, uint64
     return error;
 }
 
+int tn__checkpoints_write(const struct tn__checkpoints_options *options, uint64_t random,
+                          const struct tn__system_state *state,
+                          const struct tn_state_machine *machines, uint32_t machines_count,
+                          const uint64_t *given, char failure[TN_WHY_BYTES_MAX + 1])
+{
+    struct tn__checkpoints job = {.options = *options};
+    choose_id(&job, random);
+    int error = save_pinned(&job, begin_job(&job, state, machines, machines_count, given, NULL));
+    error = error == TN_OK ? tn__checkpoint_finish(job.to) : error;
+    tn__checkpoint_close(job.to);
+    memcpy(failure, job.failure, sizeof(job.failure));
+    return error;
+}
+
 int tn__checkpoints_write_position(const struct tn__checkpoints_options *options, uint64_t random,
                                    const struct tn__system_state *state, tn_member_set holders,
                                    uint64_t *bytes)

@@ -70,7 +70,8 @@
 #include "replica/durable/log_tail.h"
 #include "store/machine_files.h"
 
-/* A restored group skips so many slots, which its old cluster may have used since the backup. */
+/* A restored group skips so many slots, which its old cluster may have used since the backup. A
+ * recovered one skips a multiple of it (survivor.h). */
 #define TN_RESTORE_SKIPPED_SLOTS (1ULL << 36)
 
 enum tn__checkpoints_state {
@@ -237,6 +238,12 @@ int tn__checkpoints_export(const struct tn__checkpoints_options *options, uint64
                            const struct tn_state_machine *machines, uint32_t machines_count,
                            const uint64_t *given, const struct tn_files *files, tn__file *file,
                            char failure[TN_WHY_BYTES_MAX + 1]);
+
+/* G4: the same without files, made durable as the group's checkpoint. Blocks. */
+int tn__checkpoints_write(const struct tn__checkpoints_options *options, uint64_t random,
+                          const struct tn__system_state *state,
+                          const struct tn_state_machine *machines, uint32_t machines_count,
+                          const uint64_t *given, char failure[TN_WHY_BYTES_MAX + 1]);
 
 /* Return the machine's stall_reason(); NULL: it gives none. Never call it concurrently with
  * execute(). */

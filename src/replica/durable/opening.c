@@ -1,9 +1,32 @@
 /* See opening.h. */
 #include "replica/durable/opening.h"
 
+#include <string.h>
+
 #include <tenure/error.h>
 
+#include "base/mark.h"
+#include "base/numbers.h"
 #include "convert/former_groups.h"
+#include "replica/durable/foreign_state.h"
+#include "replica/durable/group_marks.h"
+
+/* ---- The checkpoint -------------------------------------------------------------------------- */
+
+static int open_group_checkpoint(struct tn__opening *opening, char *why, size_t why_size)
+{
+    const struct tn__checkpoints_options *checkpoints = &opening->executor.checkpoints;
+    tn__system_state_init(&opening->state, &opening->executor.memory, &opening->log,
+                          opening->once_clients_max);
+    opening->has_state = true;
+    if (opening->once_bytes_max != 0) {
+        opening->state.once.bytes_max = opening->once_bytes_max;
+    }
+    int error = tn__checkpoints_open(&opening->from, &checkpoints->place, checkpoints->cluster_id,
+                                     checkpoints->key, &opening->state, why, why_size);
+    opening->is_checkpoint_damaged = error == TN_ERROR_DAMAGED;
+    return error == TN_ERROR_DAMAGED || error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
 
 int tn__opening_begin(struct tn__opening *opening, char *why, size_t why_size)
 {
@@ -25,20 +48,10 @@ int tn__opening_begin(struct tn__opening *opening, char *why, size_t why_size)
             &opening->log);
     }
     int error = tn_log_options_complete(&opening->log, why, why_size);
-    if (error != TN_OK) {
-        return error;
-    }
-    tn__system_state_init(&opening->state, &opening->executor.memory, &opening->log,
-                          opening->once_clients_max);
-    opening->has_state = true;
-    if (opening->once_bytes_max != 0) {
-        opening->state.once.bytes_max = opening->once_bytes_max;
-    }
-    error = tn__checkpoints_open(&opening->from, &checkpoints->place, checkpoints->cluster_id,
-                                 found->key, &opening->state, why, why_size);
-    opening->is_checkpoint_damaged = error == TN_ERROR_DAMAGED;
-    return error == TN_ERROR_DAMAGED || error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+    return error == TN_OK ? open_group_checkpoint(opening, why, why_size) : error;
 }
+
+/* ---- The log --------------------------------------------------------------------------------- */
 
 size_t tn__opening_log_bytes(struct tn__opening *opening)
 {
@@ -58,7 +71,41 @@ static void take_recovered(void *context, uint64_t handle)
     tn__payload_let_go(handle);
 }
 
-int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
+/* Slots up to here are in every machine's own durable state. */
+static uint64_t covered_by_all(const struct tn__executor_options *options)
+{
+    uint64_t least = UINT64_MAX;
+    for (uint32_t i = 0; i < options->machines_count; i++) {
+        const struct tn_state_machine *machine = &options->machines[i];
+        least = tn__smaller(
+            least, machine->covered != NULL ? machine->covered(machine->data, options->group) : 0);
+    }
+    return least;
+}
+
+/* Release c710730 has truncated logs without a checkpoint. If the machines cover what is gone, the
+ * state of an empty log becomes that before the first slot that is left. */
+static int begin_truncated(struct tn__opening *opening)
+{
+    const struct tn__recovery_group *found = opening->found;
+    struct tn__system_state *state = &opening->state;
+    uint64_t first = found->recovered.retained;
+    uint64_t checksum = 0;
+    if (opening->from != NULL || first <= 1 || covered_by_all(&opening->executor) < first - 1) {
+        return TN_OK;
+    }
+    int error = tn__former_group_find_chain(opening->source.read, opening, found->key,
+                                            &found->recovered, &checksum);
+    if (error == TN_OK) {
+        state->slot = first - 1;
+        state->checksum = checksum;
+        state->once.lacks_beginning = true;
+    }
+    return error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED ? TN_OK : error;
+}
+
+/* Fill in `recovered`. */
+static int find_log_start(struct tn__opening *opening)
 {
     struct tn__recovery_source *source = &opening->source;
     source->context = opening;
@@ -67,7 +114,19 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
     source->state = &opening->state;
     source->place = &opening->executor.checkpoints.place;
     source->self = opening->log.self;
-    int error = tn__recovery_begin(opening->recovery, opening->found, source, &opening->recovered);
+    source->covered = source->accepts_loss ? covered_by_all(&opening->executor) : 0;
+    int error = begin_truncated(opening);
+    if (error == TN_OK) {
+        error = tn__recovery_begin(opening->recovery, opening->found, source, &opening->recovered);
+    }
+    opening->refusal = error == TN_ERROR_DAMAGED ? TN_OPENING_LOST_SLOTS : TN_OPENING_NOT_REFUSED;
+    return error;
+}
+
+int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
+{
+    const struct tn__recovery_source *source = &opening->source;
+    int error = find_log_start(opening);
     if (error != TN_OK) {
         return error;
     }
@@ -75,6 +134,33 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
     error = opening->watch != NULL ? opening->watch(opening) : TN_OK;
     return error == TN_OK ? tn__recovery_fill(opening->found, source, &opening->recovered, log)
                           : error;
+}
+
+/* ---- The machines ---------------------------------------------------------------------------- */
+
+static bool is_only_member(const struct tn__opening *opening)
+{
+    return opening->roster != NULL ? __builtin_popcount(tn__roster_members(opening->roster)) == 1
+                                   : opening->log.nodes_count == 1;
+}
+
+static bool has_own_state(const struct tn__executor_options *options)
+{
+    for (uint32_t i = 0; i < options->machines_count; i++) {
+        if (options->machines[i].covered != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int refuse_machine(struct tn__opening *opening, enum tn__opening_refusal refusal,
+                          const struct tn__executor *executor, uint32_t place)
+{
+    opening->refusal = refusal;
+    opening->machine = executor->machines[place].id;
+    opening->machine_slot = executor->covered[place];
+    return TN_ERROR_DAMAGED;
 }
 
 /* Is this the first opening after tn_backup_restore()? */
@@ -112,8 +198,42 @@ static bool has_stray_files(const struct tn__opening *opening, const struct tn__
                                     tn__checkpoint_head(opening->from), machine->id);
 }
 
-int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor,
-                      uint32_t *failed_machine)
+/* Refuse a state that is not of this log, before a load overwrites it. */
+static int check_own_states(struct tn__opening *opening, const struct tn__executor *executor)
+{
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        if (has_stray_files(opening, executor, i)) {
+            tn_mark("opening: a new member has files");
+            return refuse_machine(opening, TN_OPENING_STRAY_FILES, executor, i);
+        }
+    }
+    bool is_foreign = false;
+    int error =
+        has_own_state(&executor->options) ? tn__foreign_state_recall(executor, &is_foreign) : TN_OK;
+    return is_foreign ? refuse_machine(opening, TN_OPENING_FOREIGN_STATE, executor,
+                                       tn__foreign_state_machine(executor))
+                      : error;
+}
+
+static int load_opened_machines(struct tn__opening *opening, struct tn__executor *executor)
+{
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        executor->given[i] = tn__larger(executor->given[i], opening->given[i]);
+    }
+    int error = opening->from != NULL
+                    ? tn__executor_load(executor, opening->from, &opening->machine)
+                    : TN_OK;
+    opening->refusal = opening->machine != 0 ? TN_OPENING_NOT_LOADED : TN_OPENING_NOT_REFUSED;
+    executor->ahead_upto = tn__larger(executor->ahead_upto, opening->survival.kept);
+    return error == TN_OK && has_restore_mark(opening)
+               ? tn__files_unmark_restore(&opening->executor.checkpoints.place,
+                                          tn__checkpoint_head(opening->from))
+               : error;
+}
+
+/* The executor will execute the slots up to `committed` from the log. */
+static int start_executor(struct tn__opening *opening, uint64_t committed,
+                          struct tn__executor **executor)
 {
     struct tn__system_state *state = &opening->state;
     struct tn__executor_options *options = &opening->executor;
@@ -127,24 +247,159 @@ int tn__opening_start(struct tn__opening *opening, struct tn__executor **executo
         state->configurations = opening->recovered.configurations;
     }
     options->state = state;
-    options->committed = opening->recovered.committed;
+    options->committed = committed;
+    options->is_new =
+        committed == 0 && opening->recovered.damaged == 0 && !opening->is_checkpoint_damaged;
     options->checkpoints.slot = from != NULL ? tn__checkpoint_head(from)->slot : 0;
     options->checkpoints.bytes = from != NULL ? tn__checkpoint_bytes(from) : 0;
     int error = tn__replica_executor(executor, options);
     opening->has_state = error != TN_OK;
-    for (uint32_t i = 0; error == TN_OK && i < options->machines_count; i++) {
-        if (has_stray_files(opening, *executor, i)) {
-            opening->stray_slot = (*executor)->covered[i];
-            *failed_machine = (*executor)->machines[i].id;
-            error = TN_ERROR_DAMAGED;
-        }
+    error = error == TN_OK ? check_own_states(opening, *executor) : error;
+    return error == TN_OK ? load_opened_machines(opening, *executor) : error;
+}
+
+/* In a cluster, other members may have the slots that a machine is ahead by. */
+int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor)
+{
+    int error = start_executor(opening, opening->recovered.committed, executor);
+    opening->log_end = tn__larger(opening->found->highest, opening->recovered.committed);
+    if (error == TN_OK && (*executor)->covered_most > opening->log_end && is_only_member(opening)) {
+        return refuse_machine(opening, TN_OPENING_AHEAD_ALONE, *executor,
+                              tn__foreign_state_machine(*executor));
     }
-    if (error == TN_OK && from != NULL) {
-        error = tn__executor_load(*executor, from, failed_machine);
-    }
-    return error == TN_OK && has_restore_mark(opening)
-               ? tn__files_unmark_restore(&options->checkpoints.place, tn__checkpoint_head(from))
+    /* G4: a damaged group commits nothing. It keeps its mark until the program accepts the loss. */
+    return error == TN_OK && opening->is_marked && opening->recovered.damaged == 0
+               ? tn__group_mark_remove(&opening->executor.checkpoints.place,
+                                       TN_GROUP_MARK_RECOVERED, opening->found->key)
                : error;
+}
+
+/* ---- After a recovery (survivor.h) ----------------------------------------------------------- */
+
+/* The lowest feature level of the new checkpoint. With it, files can be copied at once. */
+static uint32_t level_of_new_epoch(const struct tn__opening *opening)
+{
+    return (uint32_t)tn__smaller(opening->level, TN_FEATURE_MACHINE_FILES);
+}
+
+static bool has_begun_before(const struct tn__opening *opening)
+{
+    return opening->from != NULL || tn__recovery_has_begun(opening->found);
+}
+
+/* Can new members replay the log up to `kept`, while a checkpoint would not give them the state? */
+static bool should_keep_log(const struct tn__opening *opening, uint64_t kept)
+{
+    const struct tn__executor_options *options = &opening->executor;
+    bool can_copy = has_begun_before(opening);
+    for (uint32_t i = 0; i < options->machines_count; i++) {
+        const struct tn_state_machine *machine = &options->machines[i];
+        if (machine->covered != NULL && machine->covered(machine->data, options->group) > kept) {
+            return false;
+        }
+        can_copy = can_copy &&
+                   (tn__machine_saves(machine) || tn__machine_uses_files(machine, opening->level));
+    }
+    return !can_copy && opening->recovered.retained <= 1;
+}
+
+/* The executor has executed the kept prefix. Below feature level 6, a machine may have got chosen
+ * values that the log had not stored. Its unconfirmed slots may then have other requests. */
+static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor *executor)
+{
+    struct tn__survival *survival = &opening->survival;
+    struct tn__system_state *state = &executor->state;
+    uint64_t trusted =
+        state->level >= TN_FEATURE_LOG_FIRST ? survival->kept : opening->recovered.committed;
+    state->level = (uint32_t)tn__larger(state->level, level_of_new_epoch(opening));
+    if (!has_begun_before(opening) || !tn__survivor_can_drop_log(executor)) {
+        opening->log_end = survival->kept;
+        return executor->covered_most > survival->kept
+                   ? refuse_machine(opening, TN_OPENING_NOT_COPIED, executor,
+                                    tn__foreign_state_machine(executor))
+                   : TN_OK;
+    }
+    survival->has_ended_ids = executor->covered_most > trusted;
+    if (survival->has_ended_ids) {
+        tn_mark("survivor: a machine may be ahead of the log");
+        tn__once_end_ids(&state->once, executor->covered_most);
+    }
+    tn_mark("survivor: its checkpoint is due");
+    int error = tn__survivor_begin_epoch(executor, opening->roster);
+    opening->refusal = error != TN_OK ? TN_OPENING_NOT_SAVED : TN_OPENING_NOT_REFUSED;
+    survival->slot = error == TN_OK ? state->slot : 0;
+    return error;
+}
+
+/* Afterwards the opening is as after tn__opening_begin(), but for what the machines have got. */
+static int restore_in_place(struct tn__opening *opening, struct tn__executor **executor, char *why,
+                            size_t why_size)
+{
+    int error = start_executor(opening, opening->survival.kept, executor);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = tn__survivor_execute(*executor, &opening->source, opening->pause);
+    opening->refusal = error != TN_OK ? TN_OPENING_NOT_EXECUTED : TN_OPENING_NOT_REFUSED;
+    error = error == TN_OK ? checkpoint_survivor(opening, *executor) : error;
+    if (error != TN_OK) {
+        return error;
+    }
+    tn_mark("survivor: it opens the group again");
+    memcpy(opening->given, (*executor)->given, sizeof(opening->given));
+    tn__executor_close(*executor);
+    tn__executor_free(*executor);
+    *executor = NULL;
+    tn__checkpoint_close(opening->from);
+    opening->from = NULL;
+    error = open_group_checkpoint(opening, why, why_size);
+    return error == TN_OK && opening->state.slot < opening->survival.slot ? TN_ERROR_DAMAGED
+                                                                          : error;
+}
+
+static int resume_survivor(struct tn__opening *opening, struct tn__executor **executor, char *why,
+                           size_t why_size)
+{
+    struct tn__prefix prefix;
+    tn__settings_recover(opening->found, opening->from != NULL, &opening->state, &opening->log);
+    int error = find_log_start(opening);
+    if (error != TN_OK || opening->recovered.damaged != 0) {
+        return error;
+    }
+    error = tn__recovery_prefix(opening->found, &opening->source, opening->recovered.committed,
+                                &prefix);
+    if (error != TN_OK || should_keep_log(opening, prefix.kept)) {
+        return error;
+    }
+    opening->survival.kept = prefix.kept;
+    return restore_in_place(opening, executor, why, why_size);
+}
+
+int tn__opening_resume(struct tn__opening *opening, struct tn__executor **executor, char *why,
+                       size_t why_size)
+{
+    const struct tn__checkpoint_place *place = &opening->executor.checkpoints.place;
+    uint32_t key = opening->found->key;
+    uint64_t unused;
+    bool is_due = false;
+    int error = opening->roster != NULL && opening->roster->founded > 1
+                    ? tn__group_mark_read(place, TN_GROUP_MARK_RECOVERED, key, &unused)
+                    : TN_ERROR_NOT_FOUND;
+    opening->is_marked = error == TN_OK;
+    error = opening->is_marked
+                ? tn__survivor_is_older(opening->found, opening->roster, place, &is_due)
+                : error;
+    if (error != TN_OK && error != TN_ERROR_NOT_FOUND) {
+        return error;
+    }
+    /* Members that have joined a survivor have nothing of its group yet. */
+    if (opening->source.accepts_loss && !is_due && !is_only_member(opening)) {
+        opening->refusal = TN_OPENING_NOT_ALONE;
+        return TN_ERROR_INVALID;
+    }
+    return is_due && has_own_state(&opening->executor)
+               ? resume_survivor(opening, executor, why, why_size)
+               : TN_OK;
 }
 
 void tn__opening_end(struct tn__opening *opening)

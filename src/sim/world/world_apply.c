@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "replica/durable/foreign_state.h"
 #include "sim/world/world_internal.h"
 
 #define PADDING_MAX 1900U
@@ -194,6 +195,12 @@ static bool work_on_disk(struct tn__world_group *group)
             return false;
         }
     }
+    if (tn__executor_halted(group->executor) == TN_HALT_AHEAD) {
+        tn_maybe(tn__foreign_state_mark(group->executor) == TN_OK);
+        if (!tn__sim_survives(process)) {
+            return false;
+        }
+    }
     if (tn__checkpoints_are_wanted(&group->executor->checkpoints)) {
         (void)tn__sim_when(process, TN_JOB_SAVE, process->world->now, &faults);
         tn__sim_disk_arm(process->data.disk, &faults);
@@ -337,7 +344,7 @@ static void make_machine(struct tn__world_group *group, struct tn__checkpoint_pl
     }
 }
 
-int tn__sim_apply_open(struct tn__world_group *group, struct tn__opening *opening)
+void tn__sim_apply_prepare(struct tn__world_group *group, struct tn__opening *opening)
 {
     const struct tn__world *world = group->process->world;
     uint64_t bytes = world->options.checkpoint_bytes;
@@ -355,10 +362,6 @@ int tn__sim_apply_open(struct tn__world_group *group, struct tn__opening *openin
     executor->machines = &group->machine;
     executor->leader_changes = group->service != NULL ? tn__sim_service_on_leader : NULL;
     executor->leader_context = group->service;
-    uint32_t failed = 0;
-    int error = tn__opening_start(opening, &group->executor, &failed);
-    tn_assert(group->executor != NULL);
-    return error;
 }
 
 void tn__sim_apply_close(struct tn__world_group *group)
@@ -369,7 +372,7 @@ void tn__sim_apply_close(struct tn__world_group *group)
     }
     tn__executor_free(group->executor);
     tn_assert(!group->is_pinned);
-    if (group->executor != NULL && has_program(group)) {
+    if (group->machine.execute != NULL && has_program(group)) {
         process->world->program.close(process->world->program.context, process->index);
     }
     if (group->service != NULL) {

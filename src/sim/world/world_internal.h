@@ -166,8 +166,8 @@ void tn__sim_service_on_leader(void *context, const struct tn__leader_record *fo
 /* ---- world_apply.c --------------------------------------------------------------------------- */
 
 struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *process);
-/* The machine and the executor of a group whose log is recovered. Errors: those of the disk. */
-int tn__sim_apply_open(struct tn__world_group *group, struct tn__opening *opening);
+/* Make the machine of a group that is being opened, and set the options of its executor. */
+void tn__sim_apply_prepare(struct tn__world_group *group, struct tn__opening *opening);
 void tn__sim_apply_close(struct tn__world_group *group);
 /* The replica's world: the executor has work. */
 void tn__sim_apply_wake(void *context, uint32_t key, bool is_awaited);

@@ -360,6 +360,8 @@ void tn__sim_add_group(struct tn__world_group *group)
         tn_time now = tn__sim_now(process);
         bool is_awaited = wanted->awaits != 0 && (process->restart_word >> group->index & 1U) != 0;
         tn_assert(tn__replica_add(process->replica, &added, now, process->restart_word) == TN_OK);
+        tn_assert(tn__replica_find_log_end(process->replica, group->key, now,
+                                           process->restart_word) == TN_OK);
         if (is_awaited) {
             tn__replica_await(process->replica, group->key, true, now, process->restart_word);
         }

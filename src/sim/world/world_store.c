@@ -166,6 +166,7 @@ int tn__sim_store_open_group(struct tn__world_group *group)
         .recovery = &process->recovery,
         .roster = world->options.changes != 0 ? &process->node_file.record.members : NULL,
         .decides_members = tn__world_decides_members(&world->options, group->index),
+        .level = process->node_file.record.level,
         .once_clients_max = world->options.once_max,
         .once_bytes_max = world->options.once_bytes_max,
         .log = world->options.log,
@@ -192,11 +193,15 @@ int tn__sim_store_open_group(struct tn__world_group *group)
             tn__leftovers_remove(&process->recovery, place->files, place->directory);
         }
         tn__sim_choose_options(group, &opening);
+        tn__sim_apply_prepare(group, &opening);
+        error = tn__opening_resume(&opening, &group->executor, why, sizeof(why));
+    }
+    if (error == TN_OK) {
         group->log = tn__world_zeroed(tn__opening_log_bytes(&opening));
         group->mode = opening.log.mode;
         error = tn__opening_recover(&opening, group->log, tn__sim_now(process));
     }
-    error = error == TN_OK ? tn__sim_apply_open(group, &opening) : error;
+    error = error == TN_OK ? tn__opening_start(&opening, &group->executor) : error;
     tn__opening_end(&opening);
     return error;
 }

@@ -1,0 +1,106 @@
+/* See foreign_state.h. */
+#include "replica/durable/foreign_state.h"
+
+#include "base/mark.h"
+#include "replica/durable/group_marks.h"
+
+/* Does the machine save exactly the bytes of the current part? */
+static int saves_same_bytes(const struct tn_state_machine *machine, uint32_t group,
+                            struct tn_checkpoint *from, bool *is_same)
+{
+    void *pinned = machine->pin != NULL ? machine->pin(machine->data, group) : NULL;
+    if (machine->pin != NULL && pinned == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    tn__checkpoint_begin_comparing(from);
+    int failure = machine->save != NULL
+                      ? machine->save(machine->data, pinned, from)
+                      : tn_checkpoint_write(from, machine->data, machine->data_bytes);
+    int error = tn__checkpoint_end_comparing(from, is_same);
+    if (machine->unpin != NULL) {
+        machine->unpin(machine->data, pinned);
+    }
+    *is_same = *is_same && failure == TN_OK;
+    return error;
+}
+
+/* A machine keeps its slot of the former epoch until it executes a value. So the survivor's own
+ * state, or a copy of it, may have such a slot. An equal slot proves nothing, because the former
+ * cluster may have chosen another value there. Equal bytes do. */
+static int check_saved_state(struct tn__executor *executor, struct tn_checkpoint *from,
+                             uint32_t place)
+{
+    const struct tn_state_machine *machine = &executor->machines[place];
+    uint64_t covered = executor->covered[place];
+    uint64_t epoch = tn__checkpoint_head(from)->slot / TN_RESTORE_SKIPPED_SLOTS;
+    if (covered == 0 || covered / TN_RESTORE_SKIPPED_SLOTS == epoch) {
+        return TN_OK;
+    }
+    bool is_same = false;
+    int error = tn__machine_saves(machine)
+                    ? saves_same_bytes(machine, executor->options.group, from, &is_same)
+                    : TN_OK;
+    if (error == TN_OK && !is_same) {
+        tn_mark("newcomer: its state is of the former cluster");
+        executor->loading.foreign_machine = machine->id;
+        tn__executor_halt(executor, TN_HALT_AHEAD);
+    }
+    return error;
+}
+
+int tn__foreign_state_check(struct tn__executor *executor)
+{
+    const struct tn__checkpoints_options *options = &executor->checkpoints.options;
+    if (!executor->options.is_new || executor->state.slot != 0 || executor->covered_most == 0) {
+        return TN_OK;
+    }
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    char why[TN_WHY_BYTES_MAX + 1];
+    struct tn_checkpoint *from = NULL;
+    uint32_t part = 0;
+    tn__checkpoint_name(name, options->key, TN_CHECKPOINT_RECEIVED);
+    int error = tn__checkpoint_begin_reading(&from, &options->place, name, options->cluster_id,
+                                             options->key, why, sizeof(why));
+    if (error != TN_OK) {
+        return error;
+    }
+    while (error == TN_OK && (error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
+        uint32_t place = tn__executor_find_machine(executor, part);
+        if (place < executor->options.machines_count) {
+            error = check_saved_state(executor, from, place);
+        }
+    }
+    tn__checkpoint_close(from);
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
+uint32_t tn__foreign_state_machine(const struct tn__executor *executor)
+{
+    if (executor->loading.foreign_machine != 0) {
+        return tn__executor_find_machine(executor, executor->loading.foreign_machine);
+    }
+    uint32_t place = 0;
+    while (executor->covered[place] != executor->covered_most) {
+        place++;
+    }
+    return place;
+}
+
+int tn__foreign_state_mark(const struct tn__executor *executor)
+{
+    const struct tn__checkpoints_options *options = &executor->checkpoints.options;
+    return tn__group_mark_write(&options->place, TN_GROUP_MARK_FOREIGN, options->key,
+                                executor->covered_most);
+}
+
+int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_foreign)
+{
+    const struct tn__checkpoints_options *options = &executor->checkpoints.options;
+    uint64_t slot = 0;
+    int error = tn__group_mark_read(&options->place, TN_GROUP_MARK_FOREIGN, options->key, &slot);
+    *is_foreign = slot != 0 && slot == executor->covered_most;
+    if (error == TN_OK && !*is_foreign) {
+        return tn__group_mark_remove(&options->place, TN_GROUP_MARK_FOREIGN, options->key);
+    }
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}

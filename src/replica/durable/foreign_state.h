@@ -1,0 +1,32 @@
+/* A machine with covered() may have a *foreign state*: one that this group's log has not produced,
+ * such as that of the cluster before a recovery. It is never used, and never overwritten, because
+ * it may be the only copy of some writes. The operator must move it aside.
+ *
+ * Three checks find it:
+ *   - The opening refuses files at a member that is new in the group (opening.c).
+ *   - A read shows that the machine is ahead of the cluster's log (tn__executor_log_ends()).
+ *   - A new member compares its machines with its first checkpoint. Each recovery and restore
+ *     begins a new *epoch* of TN_RESTORE_SKIPPED_SLOTS slots, so a slot shows its cluster.
+ *
+ * The last two halt the executor. Later the log may pass the machine's slot. So a mark records
+ * that slot, and the opening refuses the machine while it has it. */
+#ifndef TN_REPLICA_FOREIGN_STATE_H
+#define TN_REPLICA_FOREIGN_STATE_H
+
+#include "replica/apply/executor.h"
+
+/* Halt the executor of a new member if the checkpoint that it has copied shows a foreign state.
+ * Call it before that becomes the group's. Errors: as tn__checkpoint_open(). */
+int tn__foreign_state_check(struct tn__executor *executor);
+
+/* The place of the machine to name in a message. */
+uint32_t tn__foreign_state_machine(const struct tn__executor *executor);
+
+/* Write the mark, after a halt with TN_HALT_AHEAD [executor]. Errors: those of the files. */
+int tn__foreign_state_mark(const struct tn__executor *executor);
+
+/* Do the machines still have the slot of the mark? If not, remove it. Errors: those of the
+ * files. */
+int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_foreign);
+
+#endif

@@ -1,0 +1,418 @@
+/* G4: after a recovery, the state of the survivor's machines with covered() is the truth. */
+#define _GNU_SOURCE
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <tenure/group.h>
+#include <tenure/version.h>
+
+#include "backup/restore.h"
+#include "os/file_posix.h"
+#include "replica/durable/checkpoints.h"
+#include "support/node_cluster.h"
+
+#define AWAIT(condition)                                                                           \
+    for (tn_time since = 0; !(condition);) {                                                       \
+        assert_true(cluster_patience(&since));                                                     \
+    }
+
+enum kind { SAVES, HAS_FILES, COPIED_BY_HAND };
+
+/* Each value is one letter. */
+struct database {
+    uint64_t slot;
+    char letters[24];
+};
+
+struct member {
+    struct database live;
+    struct database durable; /* it outlives the data directory */
+    bool is_lazy;            /* an execution does not change `durable` */
+    uint32_t retries;        /* that execute() still asks for */
+    int save_error;
+    struct tn_group *group;
+};
+
+static struct cluster cluster;
+static struct member members[3];
+static enum kind kind;
+static bool has_plain_machine; /* one more machine, which needs the whole log */
+static char why[TN_WHY_BYTES_MAX + 1];
+
+static int execute(void *data, const struct tn_execution *execution)
+{
+    struct member *member = data;
+    if (member->retries > 0) {
+        member->retries--;
+        return TN_EXECUTE_RETRY;
+    }
+    member->live.letters[strlen(member->live.letters)] = *(const char *)execution->bytes;
+    member->live.slot = execution->slot;
+    member->durable = member->is_lazy ? member->durable : member->live;
+    return TN_EXECUTED;
+}
+
+static uint64_t covered(void *data, uint32_t group)
+{
+    (void)group;
+    return ((struct member *)data)->durable.slot;
+}
+
+static int save(void *data, void *pinned, struct tn_checkpoint *to)
+{
+    const struct member *member = data;
+    (void)pinned;
+    return member->save_error != TN_OK
+               ? member->save_error
+               : tn_checkpoint_write(to, &member->live, sizeof(member->live));
+}
+
+static int load(void *data, uint32_t group, struct tn_checkpoint *from)
+{
+    struct member *member = data;
+    size_t count;
+    (void)group;
+    int error = tn_checkpoint_read(from, &member->live, sizeof(member->live), &count);
+    member->durable = member->live;
+    return error;
+}
+
+static int pin_files(void *data, uint32_t group, struct tn_files *files)
+{
+    const struct member *member = data;
+    char path[256];
+    (void)group;
+    snprintf(path, sizeof(path), "%s/pinned", cluster.nodes[member - members].data_dir);
+    FILE *file = fopen(path, "w");
+    assert_int_equal(fwrite(&member->live, sizeof(member->live), 1, file), 1);
+    assert_int_equal(fclose(file), 0);
+    return tn_files_add(files, "database", path);
+}
+
+static int load_files(void *data, uint32_t group, const char *directory)
+{
+    struct member *member = data;
+    char path[512];
+    (void)group;
+    snprintf(path, sizeof(path), "%s/database", directory);
+    FILE *file = fopen(path, "r");
+    assert_int_equal(fread(&member->live, sizeof(member->live), 1, file), 1);
+    assert_int_equal(fclose(file), 0);
+    member->durable = member->live;
+    return TN_OK;
+}
+
+static int try_open(uint32_t index)
+{
+    struct member *member = &members[index];
+    const struct tn_state_machine machines[] = {
+        {.id = 1,
+         .data = member,
+         .execute = execute,
+         .covered = covered,
+         .save = kind == SAVES ? save : NULL,
+         .load = kind == SAVES ? load : NULL,
+         .pin_files = kind == HAS_FILES ? pin_files : NULL,
+         .load_files = kind == HAS_FILES ? load_files : NULL},
+        {.id = 2, .data = member, .execute = execute},
+    };
+    const struct tn_group_options options = {
+        .machines = machines, .machines_count = has_plain_machine ? 2 : 1, .window_slots = 8};
+    member->live = member->durable;
+    return tn_group_open(cluster.nodes[index].node, &options, &member->group, why, sizeof(why));
+}
+
+static void start_node(uint32_t index)
+{
+    cluster.nodes[index].options.log_segment_bytes = 1 << 20;
+    cluster_start(&cluster, index);
+}
+
+static void start(uint32_t index)
+{
+    start_node(index);
+    if (try_open(index) != TN_OK) {
+        fail_msg("%s", why);
+    }
+}
+
+static int propose(char letter, struct tn_propose_options options,
+                   struct tn_proposal_result *result)
+{
+    options.timeout_ns = CLUSTER_PATIENCE_NS;
+    return tn_group_propose_wait(members[0].group, &letter, letter != 0, &options, NULL, 0, result);
+}
+
+static void add(const char *letters)
+{
+    for (; *letters != '\0'; letters++) {
+        assert_int_equal(propose(*letters, (struct tn_propose_options){.machine = 1}, NULL), TN_OK);
+    }
+}
+
+static const char *read_at(uint32_t index)
+{
+    assert_int_equal(
+        tn_group_read_wait(members[index].group, TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL), TN_OK);
+    return members[index].live.letters;
+}
+
+static uint64_t executed(void)
+{
+    struct tn_group_status status;
+    assert_int_equal(tn_group_status(members[0].group, &status), TN_OK);
+    return status.executed;
+}
+
+/* Member 0 has "ab". */
+static void make(enum kind wanted)
+{
+    memset(members, 0, sizeof(members));
+    kind = wanted;
+    has_plain_machine = false;
+    cluster_make_founded(&cluster);
+    start(0);
+    add("ab");
+}
+
+static void recover(void)
+{
+    const struct tn__files files = tn__file_posix();
+    struct tn__node_file file;
+    cluster_stop(&cluster, 0);
+    assert_int_equal(tn__node_file_look(&file, &files, cluster.nodes[0].data_dir, why, sizeof(why)),
+                     TN_OK);
+    const struct tn__restored from = {.ceiling = file.record.ceiling + TN_RECOVERY_CEILING};
+    assert_int_equal(tn__restore_alone(&file, &from), TN_OK);
+    tn__node_file_close(&file);
+}
+
+/* Release 0.5.0 could execute a value that its log never stored. */
+static void recover_ahead(void)
+{
+    uint64_t slot = executed() + 5;
+    recover();
+    members[0].durable.slot = slot;
+    members[0].durable.letters[strlen(members[0].durable.letters)] = 'X';
+}
+
+static int end(void **state)
+{
+    (void)state;
+    cluster_end(&cluster);
+    return 0;
+}
+
+/* ---- The survivor ---------------------------------------------------------------------------- */
+
+static void G4_a_member_that_joins_first_gets_the_state_that_is_ahead(void **state)
+{
+    (void)state;
+    make(HAS_FILES);
+    recover_ahead();
+    start_node(0);
+    start(1);
+    cluster_stop(&cluster, 0);
+    start(0);
+    add("c");
+    assert_string_equal(read_at(0), "abXc");
+    assert_string_equal(read_at(1), "abXc");
+}
+
+static void G4_each_recovery_begins_one_epoch(void **state)
+{
+    (void)state;
+    make(SAVES);
+    for (uint64_t round = 1; round <= 2; round++) {
+        recover_ahead();
+        start(0);
+        cluster_stop(&cluster, 0);
+        start(0);
+        assert_int_equal(executed() / TN_RESTORE_SKIPPED_SLOTS, 2 * round);
+        add("c");
+    }
+    start(1);
+    assert_string_equal(read_at(1), "abXcXc");
+}
+
+static void G4_files_that_are_not_durable_lose_nothing(void **state)
+{
+    (void)state;
+    make(HAS_FILES);
+    members[0].is_lazy = true;
+    add("cd");
+    recover();
+    members[0].retries = 3;
+    start(0);
+    assert_true(executed() > TN_RESTORE_SKIPPED_SLOTS);
+    cluster_stop(&cluster, 0);
+    start(0);
+    assert_string_equal(read_at(0), "abcd");
+}
+
+static void G4_a_failed_checkpoint_is_made_at_the_next_opening(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover_ahead();
+    start_node(0);
+    members[0].save_error = TN_ERROR_DISK_FULL;
+    assert_int_equal(try_open(0), TN_ERROR_DISK_FULL);
+    assert_non_null(strstr(why, "no checkpoint can be written: state machine 1 could not save"));
+    members[0].save_error = TN_OK;
+    assert_int_equal(try_open(0), TN_OK);
+    assert_string_equal(read_at(0), "abX");
+}
+
+static void G4_once_only_ids_end_only_if_a_machine_is_ahead(void **state)
+{
+    (void)state;
+    struct tn_proposal_result result;
+    make(SAVES);
+    AWAIT(tn_node_feature_level(cluster.nodes[0].node) == TN_FEATURE_LEVEL);
+    const struct tn_propose_options chosen = {.machine = 1, .client = 4711, .sequence = 1};
+    assert_int_equal(propose('c', chosen, NULL), TN_OK);
+    assert_int_equal(propose(0, (struct tn_propose_options){.register_client = 1}, &result), TN_OK);
+    struct tn_propose_options registered = {.machine = 1, .client = result.slot, .sequence = 1};
+    recover();
+    start(0);
+    assert_int_equal(propose('c', chosen, NULL), TN_OK);
+    assert_int_equal(propose('d', registered, NULL), TN_OK);
+    recover_ahead();
+    start(0);
+    registered.sequence = 2;
+    assert_int_equal(propose('X', registered, NULL), TN_ERROR_EVICTED);
+    assert_int_equal(propose('c', chosen, NULL), TN_ERROR_EVICTED);
+    assert_string_equal(read_at(0), "abcdX");
+}
+
+static void G4_the_log_stays_for_a_machine_that_is_not_registered(void **state)
+{
+    (void)state;
+    make(SAVES);
+    cluster_stop(&cluster, 0);
+    has_plain_machine = true;
+    start(0);
+    has_plain_machine = false;
+    members[0].is_lazy = true;
+    add("c");
+    assert_int_equal(propose('z', (struct tn_propose_options){.machine = 2}, NULL), TN_OK);
+    recover();
+    start(0);
+    assert_string_equal(read_at(0), "abc");
+    assert_true(executed() < TN_RESTORE_SKIPPED_SLOTS);
+}
+
+/* ---- New members ----------------------------------------------------------------------------- */
+
+static void expect_refusal(struct database former)
+{
+    members[1].durable = former;
+    start(1);
+    cluster_await_log(&cluster, 1, "Move that state aside");
+    assert_int_equal(tn_group_read_wait(members[1].group, TN_READ_LATEST, 0, NULL),
+                     TN_ERROR_DAMAGED);
+    cluster_stop(&cluster, 1);
+    start_node(1);
+    assert_int_equal(try_open(1), TN_ERROR_DAMAGED);
+    assert_non_null(strstr(why, "Move that state aside"));
+    assert_memory_equal(&members[1].durable, &former, sizeof(former));
+    members[1].durable = (struct database){0};
+    assert_int_equal(try_open(1), TN_OK);
+    assert_string_equal(read_at(1), read_at(0));
+}
+
+static void G4_a_later_state_of_the_former_cluster_is_refused_and_kept(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    const struct database former = {members[0].durable.slot + 2, "abYZ"};
+    start(0);
+    add("cdef");
+    expect_refusal(former);
+}
+
+static void G4_another_value_in_the_same_slot_is_refused(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    start(0);
+    expect_refusal((struct database){members[0].durable.slot, "aY"});
+}
+
+static void G4_copies_of_the_survivors_state_are_accepted(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    start(0);
+    members[1].durable = members[0].durable; /* with a slot of the former cluster */
+    start(1);
+    add("c");
+    assert_string_equal(read_at(1), "abc");
+    members[2].durable = members[0].durable;
+    start(2);
+    assert_string_equal(read_at(2), "abc");
+}
+
+/* ---- Machines with neither save() nor files -------------------------------------------------- */
+
+static void G4_a_whole_log_is_replayed(void **state)
+{
+    (void)state;
+    make(COPIED_BY_HAND);
+    recover();
+    start(0);
+    add("c");
+    start(1);
+    assert_string_equal(read_at(1), "abc");
+}
+
+static void G4_a_state_that_is_ahead_is_copied_by_hand(void **state)
+{
+    (void)state;
+    make(COPIED_BY_HAND);
+    recover_ahead();
+    start_node(0);
+    has_plain_machine = true;
+    assert_int_equal(try_open(0), TN_ERROR_DAMAGED);
+    assert_non_null(strstr(why, "register all machines with save() and load()"));
+    has_plain_machine = false;
+    assert_int_equal(try_open(0), TN_OK);
+    members[1].durable = (struct database){members[0].durable.slot + 1, "abXY"};
+    start(1);
+    cluster_await_log(&cluster, 1, "Move the data of this machine aside");
+    cluster_stop(&cluster, 1);
+    members[1].durable = members[0].durable;
+    start(1);
+    add("c");
+    assert_string_equal(read_at(1), "abXc");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(G4_a_member_that_joins_first_gets_the_state_that_is_ahead, end),
+        cmocka_unit_test_teardown(G4_each_recovery_begins_one_epoch, end),
+        cmocka_unit_test_teardown(G4_files_that_are_not_durable_lose_nothing, end),
+        cmocka_unit_test_teardown(G4_a_failed_checkpoint_is_made_at_the_next_opening, end),
+        cmocka_unit_test_teardown(G4_once_only_ids_end_only_if_a_machine_is_ahead, end),
+        cmocka_unit_test_teardown(G4_the_log_stays_for_a_machine_that_is_not_registered, end),
+        cmocka_unit_test_teardown(G4_a_later_state_of_the_former_cluster_is_refused_and_kept, end),
+        cmocka_unit_test_teardown(G4_another_value_in_the_same_slot_is_refused, end),
+        cmocka_unit_test_teardown(G4_copies_of_the_survivors_state_are_accepted, end),
+        cmocka_unit_test_teardown(G4_a_whole_log_is_replayed, end),
+        cmocka_unit_test_teardown(G4_a_state_that_is_ahead_is_copied_by_hand, end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
