@@ -73,7 +73,7 @@ OUTSIDE = {
     "service": VALUE_HEADERS | {"xxhash.h"},
     "locks": VALUE_HEADERS | {"xxhash.h"},
     "start": VALUE_HEADERS | {"xxhash.h"},
-    "os": SYSTEM_HEADERS | {"liburing.h"},
+    "os": SYSTEM_HEADERS | {"liburing.h", "linux/close_range.h", "linux/stat.h"},
     "net": SYSTEM_HEADERS | {"uv.h", "openssl/"},
     "check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
                               "inttypes.h", "stdlib.h", "sys/mman.h", "time.h", "unistd.h",

@@ -32,9 +32,14 @@ X509 *tn__certificate_new(EVP_PKEY *key)
 
 bool tn__certificate_add_subject(X509 *certificate, const char *field, const char *value)
 {
+    X509_NAME *name = X509_NAME_dup(X509_get_subject_name(certificate));
     /* The string type is fixed, because Go compares names by their bytes. */
-    return X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), field, V_ASN1_UTF8STRING,
-                                      (const uint8_t *)value, -1, -1, 0) == 1;
+    bool is_added = name != NULL &&
+                    X509_NAME_add_entry_by_txt(name, field, V_ASN1_UTF8STRING,
+                                               (const uint8_t *)value, -1, -1, 0) == 1 &&
+                    X509_set_subject_name(certificate, name) == 1;
+    X509_NAME_free(name);
+    return is_added;
 }
 
 bool tn__certificate_extend(X509 *certificate, X509 *issuer, int nid, const char *value)

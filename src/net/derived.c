@@ -2,6 +2,7 @@
  *
  * The labels, the derivation and the CAs' subjects must never change: clients keep their
  * certificates for good, and members of different releases must derive the same CAs. */
+#define OPENSSL_API_COMPAT 30000 /* OpenSSL 4 deprecates functions that this file uses */
 #include "net/derived.h"
 
 #include <string.h>

@@ -21,10 +21,9 @@
 void tn__tls_cause(char *text, size_t text_size)
 {
     unsigned long code = ERR_get_error();
-    char system_reason[80] = "";
     const char *reason = code == 0 ? NULL : ERR_reason_error_string(code);
     if (ERR_SYSTEM_ERROR(code)) {
-        reason = strerror_r(ERR_GET_REASON(code), system_reason, sizeof(system_reason));
+        reason = strerror(ERR_GET_REASON(code));
     }
     snprintf(text, text_size, "%s", reason != NULL ? reason : "no reason was given");
     ERR_clear_error();

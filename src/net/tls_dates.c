@@ -1,5 +1,6 @@
 /* Certificates that are out of date: see tls_dates.h. */
 #define _GNU_SOURCE
+#define OPENSSL_API_COMPAT 30000 /* OpenSSL 4 deprecates functions that this file uses */
 #include "net/tls_dates.h"
 
 #include <time.h>

@@ -11,6 +11,7 @@
  * wrong clock or a changed address never splits the cluster.
  */
 #define _GNU_SOURCE
+#define OPENSSL_API_COMPAT 30000 /* OpenSSL 4 deprecates functions that this file uses */
 #include "net/tls_internal.h"
 
 #include <string.h>

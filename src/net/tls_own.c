@@ -51,9 +51,7 @@ static int write_file(const char *path, const EVP_PKEY *key, const X509 *certifi
         (key != NULL ? PEM_write_bio_PrivateKey(output, key, NULL, NULL, 0, NULL, NULL)
                      : PEM_write_bio_X509(output, certificate)) == 1;
     if (!is_written && why != NULL && why_size > 0) {
-        char reason[80];
-        snprintf(why, why_size, "TLS: %.160s cannot be written: %s", path,
-                 strerror_r(errno, reason, sizeof(reason)));
+        snprintf(why, why_size, "TLS: %.160s cannot be written: %s", path, strerror(errno));
     }
     BIO_free(output);
     if (file >= 0) {

@@ -1,5 +1,6 @@
 /* Which certificates are accepted: see tls_trust.h. */
 #define _GNU_SOURCE
+#define OPENSSL_API_COMPAT 30000 /* OpenSSL 4 deprecates functions that this file uses */
 #include "net/tls_trust.h"
 
 #include <arpa/inet.h>
@@ -89,7 +90,14 @@ bool tn__tls_expect_host(SSL *session, const char *host)
 /* The maximum length of a certificate chain that complete_chain() builds. */
 #define CHAIN_LENGTH_MAX 10
 
-static bool is_signed_by(X509 *certificate, const X509 *issuer)
+/* A certificate as OpenSSL passes it to a callback. */
+#if OPENSSL_VERSION_MAJOR >= 4
+typedef const X509 passed_x509;
+#else
+typedef X509 passed_x509;
+#endif
+
+static bool is_signed_by(passed_x509 *certificate, const X509 *issuer)
 {
     ERR_set_mark();
     bool is_signed = X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
@@ -100,7 +108,7 @@ static bool is_signed_by(X509 *certificate, const X509 *issuer)
 /* Has `issuer` issued `certificate`? The name and the signature decide (rule 4). An issuer whose
  * key usage forbids signing certificates still counts here, because OpenSSL reports that error
  * later, when it verifies the finished chain. */
-static int is_issuer(X509_STORE_CTX *chain, X509 *certificate, X509 *issuer)
+static int is_issuer(X509_STORE_CTX *chain, passed_x509 *certificate, passed_x509 *issuer)
 {
     (void)chain;
     switch (X509_check_issued(issuer, certificate)) {
@@ -121,7 +129,7 @@ static bool is_current(const X509 *certificate)
 }
 
 /* The candidate that has signed `certificate`, if possible one that is valid today. NULL: none. */
-static X509 *find_signer(X509 *certificate, const STACK_OF(X509) * candidates)
+static X509 *find_signer(passed_x509 *certificate, const STACK_OF(X509) * candidates)
 {
     X509 *found = NULL;
     for (int i = 0; i < sk_X509_num(candidates) && (found == NULL || !is_current(found)); i++) {
@@ -134,7 +142,7 @@ static X509 *find_signer(X509 *certificate, const STACK_OF(X509) * candidates)
 }
 
 /* Has the other side sent a valid intermediate CA in the place of this trusted, outdated one? */
-static bool is_superseded(X509_STORE_CTX *chain, X509 *certificate, const X509 *trusted)
+static bool is_superseded(X509_STORE_CTX *chain, passed_x509 *certificate, const X509 *trusted)
 {
     if (is_current(trusted)) {
         return false;
@@ -145,7 +153,7 @@ static bool is_superseded(X509_STORE_CTX *chain, X509 *certificate, const X509 *
 
 /* OpenSSL's search among the trusted CAs. It prefers a valid one, but would take an outdated one
  * before it looks at those that the other side has sent. */
-static int get_trusted_issuer(X509 **issuer, X509_STORE_CTX *chain, X509 *certificate)
+static int get_trusted_issuer(X509 **issuer, X509_STORE_CTX *chain, passed_x509 *certificate)
 {
     int found = X509_STORE_CTX_get1_issuer(issuer, chain, certificate);
     if (found == 1 && is_superseded(chain, certificate, *issuer)) {

@@ -3,10 +3,12 @@
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -19,6 +21,26 @@
 
 /* Descriptors that are given to the process stand above those that it finds them at. */
 #define FILES_ABOVE 10
+
+/* The new process closes all descriptors from `first` on. Returns 0 or an error number. */
+static int add_close_from(posix_spawn_file_actions_t *files, int first)
+{
+#ifdef __GLIBC__
+    return posix_spawn_file_actions_addclosefrom_np(files, first);
+#else
+    DIR *folder = opendir("/proc/self/fd");
+    if (folder == NULL) {
+        return errno;
+    }
+    int error = 0;
+    for (const struct dirent *entry; error == 0 && (entry = readdir(folder)) != NULL;) {
+        int file = (int)strtol(entry->d_name, NULL, 10);
+        error = file >= first ? posix_spawn_file_actions_addclose(files, file) : 0;
+    }
+    closedir(folder);
+    return error;
+#endif
+}
 
 /* Leave out what only the memory of the other process would show. */
 static int start(const char *program, int memory, int process, pid_t *pid)
@@ -43,13 +65,15 @@ static int start(const char *program, int memory, int process, pid_t *pid)
     }
     posix_spawn_file_actions_adddup2(&files, memory, TN_REPORTER_MEMORY_FILE);
     posix_spawn_file_actions_adddup2(&files, process, TN_REPORTER_PROCESS_FILE);
-    posix_spawn_file_actions_addclosefrom_np(&files, TN_REPORTER_PROCESS_FILE + 1);
+    error = add_close_from(&files, TN_REPORTER_PROCESS_FILE + 1);
     posix_spawn_file_actions_addchdir_np(&files, "/");
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
                                               POSIX_SPAWN_SETSIGDEF);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setsigdefault(&attributes, &all);
-    error = posix_spawn(pid, program, &files, &attributes, arguments, environment);
+    if (error == 0) {
+        error = posix_spawn(pid, program, &files, &attributes, arguments, environment);
+    }
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
     return error;

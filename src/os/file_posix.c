@@ -140,6 +140,12 @@ static int check_regular(int fd, int flags)
     return fcntl(fd, F_SETFL, flags & ~O_NONBLOCK) == 0 ? TN_OK : tn__file_posix_error(errno);
 }
 
+#ifdef __GLIBC__
+typedef unsigned long ioctl_request;
+#else
+typedef int ioctl_request;
+#endif
+
 /* The attribute C of chattr(1). It can be set only while the file is empty. It also turns off the
  * checksums of btrfs, but these files have their own. Without it the file still works, as long as
  * the disk has space. */
@@ -148,7 +154,7 @@ static void overwrite_in_place(int fd)
     struct statfs system;
     int attributes = 0;
     if (fstatfs(fd, &system) == 0 && (uint32_t)system.f_type == BTRFS_SUPER_MAGIC &&
-        ioctl(fd, FS_IOC_GETFLAGS, &attributes) == 0) {
+        ioctl(fd, (ioctl_request)FS_IOC_GETFLAGS, &attributes) == 0) {
         /* btrfs refuses the attribute for a file that has inherited one about compression. */
         int plain = attributes & ~(FS_COMPR_FL | FS_NOCOMP_FL);
         int in_place = plain | FS_NOCOW_FL;
@@ -238,7 +244,7 @@ static int posix_remove_directory(void *context, tn__file parent, const char *na
     return unlinkat((int)parent, name, AT_REMOVEDIR) == 0 ? TN_OK : tn__file_posix_error(errno);
 }
 
-static void posix_close(void *context, tn__file file)
+static void posix_close_file(void *context, tn__file file)
 {
     (void)context;
     tn_assert(file >= 0);
@@ -399,7 +405,7 @@ static const struct tn__file_operations posix_operations = {
     .open_directory = posix_open_directory,
     .list = posix_list,
     .open = posix_open,
-    .close = posix_close,
+    .close = posix_close_file,
     .size = posix_size,
     .read = posix_read,
     .write = posix_write,

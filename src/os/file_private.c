@@ -15,6 +15,14 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+/* musl lacks these. */
+#ifndef CLOSE_RANGE_UNSHARE
+#include <linux/close_range.h>
+#endif
+#ifndef STATX_SIZE
+#include <linux/stat.h>
+#endif
+
 #include <tenure/error.h>
 
 #include "os/file_posix.h"

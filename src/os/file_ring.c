@@ -15,7 +15,6 @@
 #include "os/file_ring.h"
 
 #include <errno.h>
-#include <liburing.h>
 #include <poll.h>
 #include <stdlib.h>
 
@@ -23,6 +22,9 @@
 
 #include "base/assert.h"
 #include "os/file_posix.h"
+
+#ifndef TN_NO_LIBURING
+#include <liburing.h>
 
 /* One write, and room for the kernel's own needs. */
 #define RING_ENTRIES 4U
@@ -181,3 +183,37 @@ bool tn__file_ring_end(struct tn__file_ring *ring, bool wait, int *error)
     }
     return false;
 }
+
+#else /* Without liburing no ring opens, so no caller has one for the other functions. */
+
+int tn__file_ring_open(struct tn__file_ring **ring)
+{
+    (void)ring;
+    return TN_ERROR_INVALID;
+}
+
+void tn__file_ring_close(struct tn__file_ring *ring)
+{
+    tn_assert(ring == NULL);
+}
+
+int tn__file_ring_descriptor(const struct tn__file_ring *ring)
+{
+    (void)ring;
+    abort();
+}
+
+bool tn__file_ring_begin(struct tn__file_ring *ring, tn__file file, uint64_t offset,
+                         const void *bytes, size_t length)
+{
+    (void)ring, (void)file, (void)offset, (void)bytes, (void)length;
+    abort();
+}
+
+bool tn__file_ring_end(struct tn__file_ring *ring, bool wait, int *error)
+{
+    (void)ring, (void)wait, (void)error;
+    abort();
+}
+
+#endif

@@ -173,7 +173,7 @@ void tn__memory_give_back(void)
         return;
     }
     /* A sanitizer replaces malloc(), so two threads could set up glibc's own at the same time. */
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+#if defined(__GLIBC__) && !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
     (void)malloc_trim(0); /* the result only tells whether there was any */
 #endif
 }

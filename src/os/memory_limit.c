@@ -197,7 +197,7 @@ uint64_t tn__memory_cgroup_limit(const char *root)
 
 /* ---- The process ----------------------------------------------------------------------------- */
 
-static uint64_t limit_of_resource(unsigned resource)
+static uint64_t limit_of_resource(uint8_t resource)
 {
     struct rlimit limit;
     return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY

@@ -64,8 +64,8 @@ enum {
     ENTRY_CONFIGURATION_BYTES = 16,
 };
 
-static const uint8_t head_magic[8] = "tnlogwal";
-static const uint8_t batch_magic[4] = "tnB1";
+static const uint8_t head_magic[8] = {'t', 'n', 'l', 'o', 'g', 'w', 'a', 'l'};
+static const uint8_t batch_magic[4] = {'t', 'n', 'B', '1'};
 
 bool tn__wal_zeros(const uint8_t *bytes, uint64_t length)
 {

@@ -70,11 +70,13 @@ static void make_odd_certificate(void)
     ASN1_INTEGER_set(X509_get_serialNumber(made), 7);
     X509_gmtime_adj(X509_getm_notBefore(made), -3600);
     X509_gmtime_adj(X509_getm_notAfter(made), 86400);
-    X509_NAME *name = X509_get_subject_name(made);
+    X509_NAME *name = X509_NAME_new();
     assert_int_equal(X509_NAME_add_entry_by_NID(name, NID_commonName, V_ASN1_UTF8STRING,
                                                 (const unsigned char *)"ops\0x", 5, -1, 0),
                      1);
+    X509_set_subject_name(made, name);
     X509_set_issuer_name(made, name);
+    X509_NAME_free(name);
     X509_set_pubkey(made, key);
     assert_true(X509_sign(made, key, EVP_sha256()) > 0);
     snprintf(path, sizeof(path), "%s/odd.pem", folder);

@@ -99,10 +99,9 @@ report(struct tn__audit_file *file, enum tn_level level, const char *format, ...
 
 static void report_error(struct tn__audit_file *file, int error)
 {
-    char text[128];
     pthread_mutex_lock(&file->node_mutex);
     if (file->node != NULL) {
-        report_loss(file, strerror_r(error, text, sizeof(text)));
+        report_loss(file, strerror(error));
     }
     pthread_mutex_unlock(&file->node_mutex);
 }
@@ -181,7 +180,6 @@ static int replace_deleted(struct tn__audit_file *file)
 
 static void reopen_path(struct tn__audit_file *file)
 {
-    char text[128];
     sync_written(file);
     int error = tn__audit_output_open(&file->output);
     if (error == 0) {
@@ -189,7 +187,7 @@ static void reopen_path(struct tn__audit_file *file)
     } else {
         report(file, TN_LEVEL_ERROR,
                "can't be opened again: %s. Lines go to the former file until the next reload",
-               strerror_r(error, text, sizeof(text)));
+               strerror(error));
     }
 }
 
@@ -295,12 +293,11 @@ int tn__audit_file_open(struct tn__audit_file **file, const struct tn_node *node
                     ? tn__audit_output_open(&made->output)
                     : ENOMEM;
     if (error != 0) {
-        char text[128];
         snprintf(why, why_size,
                  "audit_log_file (--audit-log): %.200s can't be opened: %s. Name a file in a "
                  "directory where this user may write; under systemd that is /var/log/tenure. "
                  "For the journal, name " TN_AUDIT_JOURNAL_SOCKET,
-                 path, strerror_r(error, text, sizeof(text)));
+                 path, strerror(error));
         error = tn__file_posix_error(error);
     } else {
         error = tn__worker_start(&made->worker, run_writer, made);

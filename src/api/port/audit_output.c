@@ -126,7 +126,12 @@ static int send_entry(int fd, char *line, size_t length)
     char fields[] = "SYSLOG_IDENTIFIER=tenure-audit\nPRIORITY=6\nMESSAGE=";
     struct iovec parts[] = {{fields, sizeof(fields) - 1}, {line, length}};
     const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
-    return TEMP_FAILURE_RETRY(sendmsg(fd, &message, MSG_NOSIGNAL)) >= 0 ? 0 : errno;
+    while (sendmsg(fd, &message, MSG_NOSIGNAL) < 0) {
+        if (errno != EINTR) {
+            return errno;
+        }
+    }
+    return 0;
 }
 
 static int write_journal(const struct tn__audit_output *output, const struct tn__audit_lines *lines,
@@ -185,7 +190,12 @@ int tn__audit_output_write(struct tn__audit_output *output, const struct tn__aud
 
 int tn__audit_output_sync(const struct tn__audit_output *output)
 {
-    return TEMP_FAILURE_RETRY(fdatasync(output->fd)) == 0 || errno == EINVAL ? 0 : errno;
+    while (fdatasync(output->fd) != 0) {
+        if (errno != EINTR) {
+            return errno == EINVAL ? 0 : errno;
+        }
+    }
+    return 0;
 }
 
 /* NFS reports a file that another machine has deleted by ESTALE. */

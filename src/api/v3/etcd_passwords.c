@@ -2,23 +2,45 @@
 #include "api/v3/etcd_passwords.h"
 
 #include <crypt.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <openssl/crypto.h>
 
 #include "base/assert.h"
+#include "os/entropy.h"
+
+#define SALT_DIGITS 22
+#define SETTINGS_BYTES (sizeof("$2b$10$") + SALT_DIGITS)
 
 /* ---- The thread ------------------------------------------------------------------------------ */
+
+/* bcrypt's settings with a random salt. musl has no crypt_gensalt(). NULL: no randomness. */
+static const char *make_settings(char settings[SETTINGS_BYTES], uint32_t cost)
+{
+    static const char digits[] = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    char salt[SALT_DIGITS + 1] = {0};
+    if (tn__entropy_draw(salt, SALT_DIGITS) != 0) {
+        return NULL;
+    }
+    salt[SALT_DIGITS - 1] &= 0x30; /* the last two of 128 bits */
+    for (size_t i = 0; i < SALT_DIGITS; i++) {
+        salt[i] = digits[salt[i] & 0x3f];
+    }
+    tn_assert(cost < 100);
+    snprintf(settings, SETTINGS_BYTES, "$2b$%02u$%s", cost, salt);
+    return settings;
+}
 
 /* A hash begins with its settings, so the same function makes and compares. */
 static void work(const struct tn__passwords *passwords, struct tn__password_job *job)
 {
     struct crypt_data data = {0};
-    char settings[CRYPT_GENSALT_OUTPUT_SIZE];
+    char settings[SETTINGS_BYTES];
     bool makes = job->hash[0] == '\0';
     const char *from = job->hash;
     if (makes) {
-        from = crypt_gensalt_rn("$2b$", passwords->cost, NULL, 0, settings, sizeof(settings));
+        from = make_settings(settings, passwords->cost);
     }
     const char *hash = from != NULL ? crypt_r(job->password, from, &data) : NULL;
     size_t length = hash != NULL && hash[0] == '$' ? strlen(hash) : 0;

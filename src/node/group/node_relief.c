@@ -14,6 +14,7 @@
  * a slow state machine delays the other groups for at most two intervals. */
 #define LOOK_NS (5 * TN_MILLISECOND)
 
+#ifdef __GLIBC__
 void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
 {
     tn_time end = tn__clock_awake() + wait_ns;
@@ -23,6 +24,19 @@ void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
     };
     (void)sem_clockwait(semaphore, CLOCK_MONOTONIC, &when);
 }
+#else
+/* musl has no sem_clockwait(). It turns this deadline into a duration before it sleeps, so a step
+ * of the wall clock during the sleep has no effect. */
+void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
+{
+    struct timespec when;
+    clock_gettime(CLOCK_REALTIME, &when);
+    tn_time end = (tn_time)when.tv_nsec + wait_ns;
+    when.tv_sec += (time_t)(end / TN_SECOND);
+    when.tv_nsec = (long)(end % TN_SECOND);
+    (void)sem_timedwait(semaphore, &when);
+}
+#endif
 
 /* ---- The executing thread -------------------------------------------------------------------- */
 

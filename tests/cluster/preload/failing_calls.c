@@ -22,7 +22,6 @@
 #include <errno.h>
 #include <execinfo.h>
 #include <fcntl.h>
-#include <liburing.h>
 #include <link.h>
 #include <netdb.h>
 #include <pthread.h>
@@ -275,6 +274,9 @@ int openat(int directory, const char *path, int flags, ...)
 
 /* ---- The ring -------------------------------------------------------------------------------- */
 
+#ifndef TN_NO_LIBURING
+#include <liburing.h>
+
 int io_uring_queue_init(unsigned entries, struct io_uring *ring, unsigned flags)
 {
     NEXT(io_uring_queue_init);
@@ -305,6 +307,7 @@ int io_uring_submit(struct io_uring *ring)
 WRAP(int, __io_uring_get_cqe, OTHER, -errno,
      (struct io_uring * a, struct io_uring_cqe **b, unsigned c, unsigned d, sigset_t *e), a, b, c,
      d, e)
+#endif
 
 /* ---- Sockets and the loop -------------------------------------------------------------------- */
 

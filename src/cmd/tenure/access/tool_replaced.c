@@ -1,5 +1,6 @@
 /* See tool_replaced.h. */
 #define _GNU_SOURCE
+#define OPENSSL_API_COMPAT 30000 /* OpenSSL 4 deprecates functions that this file uses */
 #include "cmd/tenure/access/tool_replaced.h"
 
 #include <fcntl.h>

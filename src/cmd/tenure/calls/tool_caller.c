@@ -137,8 +137,10 @@ struct sending {
 static void note_failure(struct tn__tool_failure *failure, const struct tn__http *node, int result)
 {
     size_t length = strlen(failure->why);
-    (void)snprintf(failure->why + length, sizeof(failure->why) - length, "%s%s",
-                   length == 0 ? "" : "; ", node->why);
+    if (snprintf(failure->why + length, sizeof(failure->why) - length, "%s%s",
+                 length == 0 ? "" : "; ", node->why) < 0) { /* a long list is cut off */
+        failure->why[length] = '\0';
+    }
     failure->is_late = failure->is_late || result == TN_ERROR_TIMEOUT;
 }
 
