@@ -22,7 +22,7 @@ else()
     set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 
-option(TN_TESTS "Build the tests, the benchmarks and the examples" ${PROJECT_IS_TOP_LEVEL})
+option(TN_TESTS "Offer the targets examples, tests and benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(TN_FUZZ "Build the fuzz targets (clang only)" OFF)
 option(TN_COVERAGE "Count the lines that run, for tools/coverage.py (gcc only)" OFF)
 option(TN_WERROR "Warnings are errors" OFF)
@@ -72,35 +72,22 @@ if(TN_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 
-find_package(PkgConfig REQUIRED)
-find_package(Threads REQUIRED)
-# Behind each version stands the newest thing of that library that the code uses.
-pkg_check_modules(TN_LIBUV REQUIRED IMPORTED_TARGET libuv>=1.19) # uv_stream_get_write_queue_size()
-pkg_check_modules(TN_OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0) # SSL_get1_peer_certificate()
-pkg_check_modules(TN_JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13) # json_object_update_new()
-pkg_check_modules(TN_NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2>=1.48) # NO_RFC7540_PRIORITIES
-pkg_check_modules(TN_ZLIB REQUIRED IMPORTED_TARGET zlib)
-pkg_check_modules(TN_YAML REQUIRED IMPORTED_TARGET yaml-0.1)
-pkg_check_modules(TN_LIBURING REQUIRED IMPORTED_TARGET liburing>=2.2) # COOP_TASKRUN
-pkg_check_modules(TN_XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8) # XXH3 is stable
-# A distribution may have this function in an earlier version, as Debian 12 has.
-find_file(TN_NGHTTP2_HEADER nghttp2/nghttp2.h HINTS ${TN_NGHTTP2_INCLUDEDIR} REQUIRED)
-file(STRINGS ${TN_NGHTTP2_HEADER} tn_reset_limit REGEX nghttp2_option_set_stream_reset_rate_limit)
-if(NOT tn_reset_limit)
-    message(FATAL_ERROR "tenure needs nghttp2 1.57, or one with the fix of CVE-2023-44487")
+include(packaging/libraries.cmake)
+# musl gives a thread 128 KiB of stack, unless the program asks for more.
+check_symbol_exists(__GLIBC__ features.h TN_USES_GLIBC)
+if(NOT TN_USES_GLIBC)
+    add_link_options(LINKER:-z,stack-size=8388608)
 endif()
-find_library(TN_HTTP_PARSER http_parser REQUIRED)
-find_library(TN_CRYPT crypt REQUIRED)
 
 include_directories(BEFORE src)
 include_directories(BEFORE include)
 
-# tn_folder(NAME libraries...): the object library of src/NAME.
+# tn_folder(NAME): the object library of src/NAME.
 function(tn_folder name)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${name}/*.c)
     if(sources)
         add_library(tn_${name} OBJECT ${sources})
-        target_link_libraries(tn_${name} PUBLIC ${ARGN})
+        target_link_libraries(tn_${name} PUBLIC ${tn_world})
     else()
         add_library(tn_${name} INTERFACE)
     endif()
@@ -109,26 +96,13 @@ endfunction()
 # What the library is made of: the pure folders, then those that touch the world.
 set(TN_LIBRARY_FOLDERS base wire store http etcd lease log kv convert replica service locks
     start os net flags node backup api)
-tn_folder(base)
-tn_folder(wire)
-tn_folder(store)
-tn_folder(http)
-tn_folder(etcd)
-tn_folder(lease)
-tn_folder(log)
-tn_folder(kv)
-tn_folder(convert)
-tn_folder(replica)
-tn_folder(service)
-tn_folder(locks)
-tn_folder(start)
-tn_folder(os PkgConfig::TN_LIBURING)
-tn_folder(net PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
-tn_folder(flags PkgConfig::TN_YAML)
-tn_folder(node PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
-tn_folder(backup PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
-tn_folder(api PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL PkgConfig::TN_JANSSON
-    PkgConfig::TN_NGHTTP2 PkgConfig::TN_ZLIB)
+foreach(folder IN LISTS TN_LIBRARY_FOLDERS)
+    tn_folder(${folder})
+endforeach()
+# The only sources that depend on what the libraries offer.
+set_property(SOURCE src/os/file_ring.c PROPERTY COMPILE_DEFINITIONS
+    $<$<NOT:$<TARGET_EXISTS:tn::liburing>>:TN_NO_LIBURING>)
+set_property(SOURCE src/api/v3/etcd_http2.c PROPERTY COMPILE_DEFINITIONS ${tn_nghttp2_features})
 # The status page as C, with the hashes by which browsers know its script and its style.
 set(page ${PROJECT_SOURCE_DIR}/src/api/monitor/page)
 set(page_script "'use strict';\n")
@@ -157,9 +131,6 @@ foreach(folder IN LISTS TN_LIBRARY_FOLDERS)
         list(APPEND tn_objects $<TARGET_OBJECTS:tn_${folder}>)
     endif()
 endforeach()
-set(tn_world PkgConfig::TN_LIBUV PkgConfig::TN_LIBURING PkgConfig::TN_OPENSSL
-    PkgConfig::TN_JANSSON PkgConfig::TN_NGHTTP2 PkgConfig::TN_YAML PkgConfig::TN_ZLIB http_parser
-    crypt Threads::Threads m)
 
 # The shared library and the benchmarks of the log are optimised across files: that saves a tenth of
 # the instructions of a proposal. Their sources are compiled once more for it (tn_across_files()).
@@ -208,7 +179,7 @@ set_target_properties(tenure_shared PROPERTIES OUTPUT_NAME tenure VERSION ${tn_v
     SOVERSION 0 LINKER_LANGUAGE C)
 set_target_properties(tenure_static PROPERTIES OUTPUT_NAME tenure LINKER_LANGUAGE C)
 target_link_libraries(tenure_shared PRIVATE ${tn_world})
-target_link_libraries(tenure_static PUBLIC ${tn_world})
+target_link_libraries(tenure_static PUBLIC "$<BUILD_INTERFACE:${tn_world}>")
 set(tn_symbols ${PROJECT_SOURCE_DIR}/packaging/libtenure.map)
 # The library calls its own functions, also in a process that has another copy, such as the wheel's.
 target_link_options(tenure_shared PRIVATE LINKER:--version-script=${tn_symbols}
@@ -291,12 +262,8 @@ function(tn_program name stem folder)
 endfunction()
 tn_program(tenured tenured tenured)
 # Thousands of requests are under way at once, and glibc keeps few free blocks of a size at hand.
-# mimalloc 3.0.0 and 3.0.1 overwrite memory (src/os/memory.h), and Debian 13 has one of them.
-find_file(TN_MIMALLOC_HEADER mimalloc.h REQUIRED)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${TN_MIMALLOC_HEADER})
-file(STRINGS ${TN_MIMALLOC_HEADER} tn_faulty_mimalloc REGEX "define MI_MALLOC_VERSION 30[01]( |$)")
-if(NOT TN_SANITIZE AND NOT tn_faulty_mimalloc)
-    target_link_libraries(program_tenured PRIVATE mimalloc)
+if(TARGET tn::mimalloc AND NOT TN_SANITIZE)
+    target_link_libraries(program_tenured PRIVATE tn::mimalloc)
 endif()
 tn_program(tenure tenure tenure)
 tn_program(tenure-sim tenure_sim sim)
@@ -305,13 +272,13 @@ target_link_libraries(program_tenure_sim PRIVATE tenure_judges)
 # The server and the command line, each in one file that needs nothing else on its machine:
 # `make static`. The linker warns of functions in the libraries that tenure does not call.
 # Leave these warnings on: with --no-warnings, GNU ld 2.44 also ignores a missing library.
-pkg_check_modules(TN_STANDALONE QUIET libuv-static libcares liburing libnghttp2 libssl libcrypto
-    jansson yaml-0.1 zlib)
 foreach(name tenured tenure)
     add_executable(standalone_${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:program_${name}>
         src/cmd/static_resolver.c)
-    set_target_properties(standalone_${name} PROPERTIES OUTPUT_NAME ${name}
+    set_target_properties(standalone_${name} PROPERTIES OUTPUT_NAME ${name} SKIP_BUILD_RPATH ON
         RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/static)
+    target_include_directories(standalone_${name} SYSTEM PRIVATE ${TN_STANDALONE_INCLUDE_DIRS})
+    target_link_directories(standalone_${name} PRIVATE ${tn_library_folders})
     target_link_options(standalone_${name} PRIVATE -static-pie)
     target_link_libraries(standalone_${name} PRIVATE $<TARGET_FILE:tenure_cmd_archive>
         $<TARGET_FILE:tenure_static> ${TN_STANDALONE_STATIC_LDFLAGS} http_parser crypt m)
@@ -326,15 +293,41 @@ if(tn_across_works)
     check_c_compiler_flag(-mtune=haswell TN_TUNES_HASWELL)
     tn_sources(played base wire store lease log convert replica locks etcd kv service start sim)
     add_library(tn_played OBJECT ${played})
+    target_link_libraries(tn_played PRIVATE tn::xxhash)
     target_sources(program_tenure_sim PRIVATE $<TARGET_OBJECTS:tn_played>)
     target_compile_options(tn_played PRIVATE -O3 $<$<BOOL:${TN_TUNES_HASWELL}>:-mtune=haswell>)
     set_target_properties(tn_played program_tenure_sim PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON)
 endif()
 
+# tn_leave_out("what is missing" targets...). tools/test.py reads left_out.txt, and skips the tests
+# that need these targets. While that file has a line, the Makefile lets CMake search again.
+file(WRITE ${PROJECT_BINARY_DIR}/left_out.txt "")
+function(tn_leave_out missing)
+    list(JOIN ARGN " " targets)
+    set(line "${targets}: left out, because ${missing} was not found")
+    message(STATUS ${line})
+    file(APPEND ${PROJECT_BINARY_DIR}/left_out.txt "${line}\n")
+endfunction()
+if(NOT TN_STANDALONE_FOUND)
+    tn_leave_out("c-ares or the archive of libuv" standalone_tenured standalone_tenure)
+endif()
+
+# tn_on_request(TARGET folder): the default build leaves the folder out, and TARGET builds it.
+function(tn_on_request target folder)
+    add_custom_target(${target})
+    add_subdirectory(${folder} EXCLUDE_FROM_ALL)
+    get_directory_property(parts DIRECTORY ${folder} BUILDSYSTEM_TARGETS)
+    foreach(part IN LISTS parts)
+        get_target_property(is_excluded ${part} EXCLUDE_FROM_ALL)
+        if(NOT is_excluded)
+            add_dependencies(${target} ${part})
+        endif()
+    endforeach()
+endfunction()
 if(TN_TESTS)
-    add_subdirectory(examples)
-    add_subdirectory(tests)
-    add_subdirectory(bench)
+    tn_on_request(examples examples)
+    tn_on_request(tests tests)
+    tn_on_request(benchmarks bench)
 endif()
 include(src/sim/marks.cmake)
 include(packaging/install.cmake OPTIONAL)

@@ -16,6 +16,8 @@ JOBS ?= $(shell nproc)
 
 CROSS := $(if $(filter aarch64,$(shell uname -m)),,static-arm64)
 
+# The targets share apt-get and the build folder. Ninja uses all processors.
+.NOTPARALLEL:
 MAKEFLAGS += --no-print-directory
 # Where CI is set, a warning ends the build.
 # Not for sanitizers: with them gcc warns of code that is right.
@@ -24,6 +26,8 @@ CONFIGURE := --log-level=WARNING $(if $(CI),-DTN_WERROR=ON)
 # tests go without it. A switch keeps all object files, and only links again.
 configure = grep -qsx 'TN_ACROSS_FILES:BOOL=$1' build/CMakeCache.txt && test -f build/build.ninja \
     || cmake --preset release -DTN_ACROSS_FILES=$1 $(CONFIGURE)
+# If a target was left out for lack of a library, CMake searches again: it may be there now.
+SEARCH_AGAIN := test ! -s build/left_out.txt || cmake -S . -B build >/dev/null
 FOR_TESTS := $(call configure,OFF)
 FOR_RELEASE := $(call configure,ON)
 TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
@@ -31,43 +35,55 @@ TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
     ^cluster/sick_ ^cluster/replacements ^cluster/derived_moves ^cluster/system_calls
-# What packaging/install.cmake installs, without tests, benchmarks and examples.
-INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared tenure_static \
-    tenure_sim_shared
 
 .DEFAULT_GOAL := build
-.PHONY: site languages
+.PHONY: site languages examples tests test-setup
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
 	long sim-coverage subproject upgrade swap trial arm64 console playground install clean \
 	release simulator docs asan-clusters times hosts static-arm64 wheel
 
 # The groups of `make help`. A target that none of them names is listed in the last group.
-HELP_GROUPS := Try and install: run playground build install setup clean help; \
+HELP_GROUPS := Try and install: run playground build examples install setup clean help; \
     Package: deb static wheel release amalgamation; \
     Read: site docs; \
-    Before a commit: test format lint tidy; \
+    Before a commit: test tests format lint tidy; \
     Measure and simulate: bench sim simulator explore times
 
 help: ## this list
 	@awk -v groups='$(HELP_GROUPS)' -f tools/help.awk Makefile
 
-setup: ## install the Debian packages that are missing (root or sudo)
+setup: ## install the Debian packages that the product needs (root or sudo)
 	@tools/setup.sh
 
-build: setup ## build everything into build/, the programs into build/bin/
+build: setup ## build the programs into build/bin/, and the libraries into build/lib/
 	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS)
 
-run: setup ## three nodes on loopback, live, until Ctrl-C or for DURATION=n seconds
+examples: build ## build the examples into build/bin/examples/
+	@tools/setup.sh examples 2>/dev/null || true
+	@$(SEARCH_AGAIN)
+	@cmake --build build -j $(JOBS) --target examples
+	@sed -n 's|^example_sqlite .*:|examples/sqlite is|p' build/left_out.txt
+
+run: ## three nodes on loopback, live, until Ctrl-C or for DURATION=n seconds
+	@tools/setup.sh python
 	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS) --target program_tenured program_tenure
 	@DURATION='$(DURATION)' exec tools/run.sh
 
 # A test that needs a package of the set "test" is skipped where that can't be installed.
-test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern: some of any set
+test-setup: setup
+	@tools/setup.sh test || true
+	@$(SEARCH_AGAIN)
+
+tests: test-setup ## build the product, the examples, the tests and the benchmarks; run nothing
 	@$(FOR_TESTS)
-	@tools/setup.sh test $(if $(filter-out test,$(SETS)),ci) || true
+	@cmake --build build -j $(JOBS) --target all examples tests benchmarks
+
+test: $(if $(ONLY),test-setup,tests) ## the quick set of tests; ONLY=pattern: some of any set
+	@$(FOR_TESTS)
+	@$(if $(filter-out test,$(SETS)),tools/setup.sh ci || true)
 	@tools/unpack.sh etcd || true
 	@tools/unpack.sh nginx || true
 	@$(TEST) --build build $(SETS:%=--set %)
@@ -81,7 +97,7 @@ long: setup ## all that make test and .ci/run leave out; goes on where it was st
 	@for name in etcd nginx prometheus checkers; do tools/unpack.sh $$name || true; done
 	@python3 tools/long.py $(ONLY)
 
-bench: setup ## measure locks, logs and the store; ONLY=locks, sites, tables: write performance.md
+bench: test-setup ## measure locks, logs, store; ONLY=locks, sites, tables: write performance.md
 ifeq ($(ONLY),locks)
 	@tools/setup.sh bench
 	@$(if $(BUILD),true,$(FOR_RELEASE))
@@ -97,7 +113,7 @@ else
 ifeq ($(ONLY),tables)
 	@python3 bench/etcd.py --write
 else
-	@cmake --build build -j $(JOBS) --target all log_bench log_core_bench founding_bench
+	@cmake --build build -j $(JOBS) --target all benchmarks log_bench log_core_bench
 	@tools/unpack.sh etcd
 	@tools/setup.sh bench
 	@python3 bench/peers.py
@@ -119,7 +135,7 @@ simulator: setup ## build/bin/tenure-sim, optimised for long runs
 sim: build ## simulate a cluster under faults: SEED=n, SECONDS=n simulated seconds
 	@build/bin/tenure-sim run --seed $(SEED) --seconds $(SECONDS)
 
-sim-coverage: setup ## the simulator alone must run 85 % of the lines of etcd's server
+sim-coverage: test-setup ## the simulator alone must run 85 % of the lines of etcd's server
 	@cmake -S . -B build-coverage -G Ninja -DCMAKE_BUILD_TYPE=Debug -DTN_COVERAGE=ON \
 		--log-level=WARNING
 	@cmake --build build-coverage -j $(JOBS) --target program_tenure_sim
@@ -140,11 +156,11 @@ mutants: build ## put faults into the code, one at a time, and show that each is
 	@python3 tools/faults.py
 
 patroni: build ## PostgreSQL with Patroni on three; also with SERVER=etcd, WITNESS=1, DERIVED=1
-	@tools/setup.sh patroni
+	@tools/setup.sh test patroni
 	@tools/unpack.sh prometheus || true
 	@tests/cluster/patroni.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
 
-kubernetes: build ## a Kubernetes API server on three; also with SERVER=etcd, WITNESS=1, DERIVED=1
+kubernetes: test-setup build ## its API server on three; also SERVER=etcd, WITNESS=1, DERIVED=1
 	@tools/unpack.sh kubernetes || true
 	@tools/unpack.sh prometheus || true
 	@tests/cluster/kubernetes.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
@@ -155,7 +171,7 @@ console: build ## the status page with a million keys; makes its picture for the
 	@tests/cluster/console_picture.py
 
 clients: build ## python3-etcd3 and tooz run their tests; SERVER=etcd tries etcd instead
-	@tools/setup.sh clients
+	@tools/setup.sh test clients
 	@tools/unpack.sh etcd3-tests
 	@tests/cluster/clients.py $(SERVER)
 
@@ -191,15 +207,14 @@ asan-clusters: setup ## the set ci-asan under ASan and UBSan, without coverage, 
 	@cmake --preset asan-clusters --log-level=WARNING
 	@$(TEST) --build build-asan-clusters --set ci-asan
 
-recipes: build ## each procedure of the manual on three hosts; SERVER=etcd tries etcd instead
+recipes: build ## each procedure of the manual on three hosts; SERVER=etcd tries etcd
 	@tools/setup.sh test ci hosts deb
 	@tools/unpack.sh etcd
 	@tests/recipes/all.py $(notdir $(SERVER)) $(ONLY)
 
-hosts: setup ## as root: the recipes under a real systemd, Podman, Docker and kubelet; ONLY=name
+hosts: test-setup build ## as root: the recipes under systemd, Podman, Docker and kubelet; ONLY=name
 	@tools/setup.sh test hosts
 	@for name in kubernetes hosts dockerd emulators; do tools/unpack.sh $$name || true; done
-	@$(FOR_TESTS)
 	@python3 tools/test.py --compile --build build --set long --only 'hosts/$(ONLY)*'
 
 upgrade: setup ## upgrade three hosts under load, from the last release or from OLD=commit or build
@@ -218,7 +233,7 @@ trial: build ## upgrade to a patched build with one more feature level, and to t
 	@tools/setup.sh test ci
 	@tests/releases/trial.py
 
-arm64: static-arm64 ## under qemu-user: a member beside two native ones, and the pure unit tests
+arm64: test-setup static-arm64 ## under qemu-user: a member with two native ones, and unit tests
 	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS) --target program_tenured program_tenure
 	@tests/install/arm64_member.py
@@ -226,17 +241,19 @@ arm64: static-arm64 ## under qemu-user: a member beside two native ones, and the
 
 calls: build ## fail each system call of a member once, at each place
 	@tools/setup.sh test ci
+	@$(SEARCH_AGAIN)
+	@cmake --build build -j $(JOBS) --target test_preloads
 	@tests/cluster/system_calls.test.py --all
 
-tsan: setup ## the tests under ThreadSanitizer
+tsan: test-setup ## the tests under ThreadSanitizer
 	@test -f build-tsan/build.ninja || cmake --preset tsan $(CONFIGURE)
-	@cmake --build build-tsan -j $(JOBS)
+	@cmake --build build-tsan -j $(JOBS) --target all examples tests benchmarks
 	@$(TEST) --build build-tsan
 
-clang: ## build and test with clang
+clang: test-setup ## build and test with clang
 	@tools/setup.sh fuzz
 	@test -f build-clang/build.ninja || cmake --preset clang $(CONFIGURE)
-	@cmake --build build-clang -j $(JOBS)
+	@cmake --build build-clang -j $(JOBS) --target all examples tests benchmarks
 	@$(TEST) --build build-clang
 
 format: ## format every C file with clang-format
@@ -257,21 +274,25 @@ site: ## build/site/index.html: the manual with search, man pages, headers and p
 	@tools/site/build.py build
 
 tidy: build ## check the rules of the house
+	@tools/setup.sh python
 	@python3 tools/tidy.py --build build
 
 amalgamation: setup ## build/tenure_core.c and .h: the core as one source, for your own event loop
+	@tools/setup.sh python
 	@tools/amalgamate.py build
 
 deb: setup ## build/deb/*.deb: the Debian packages, checked by lintian and by an installation
 	@tools/setup.sh deb
 	@command -v systemd-sysusers >/dev/null || tools/setup.sh sysusers
 	@$(FOR_RELEASE)
-	@cmake --build build -j $(JOBS) --target $(INSTALLED)
+	@cmake --build build -j $(JOBS)
 	@tools/deb.sh build
 	@lintian --fail-on error --suppress-tags initial-upload-closes-no-bugs build/deb/*.deb
 	@tests/install/packages.sh build/deb
 
 static: setup ## build/static/tenured and tenure, which need nothing else on their machine
+	@tools/setup.sh static
+	@$(SEARCH_AGAIN)
 	@$(FOR_RELEASE)
 	@cmake --build build -j $(JOBS) --target standalone_tenured standalone_tenure
 
@@ -305,7 +326,7 @@ subproject: setup ## build the library inside another CMake project, by FetchCon
 
 install: setup ## install below PREFIX (/usr/local), staged below DESTDIR
 	@$(FOR_RELEASE)
-	@cmake --build build -j $(JOBS) --target $(INSTALLED)
+	@cmake --build build -j $(JOBS)
 	@DESTDIR='$(DESTDIR)' cmake --install build --prefix '$(PREFIX)'
 
 clean: ## remove every build directory

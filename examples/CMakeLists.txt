@@ -17,11 +17,14 @@ foreach(stem IN ITEMS counter_v1 counter_v2)
 endforeach()
 
 # examples/sqlite: build/bin/examples/sqlite, and its test in the simulator.
-pkg_check_modules(TN_SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.37) # PRAGMA table_list
+if(NOT TARGET tn::sqlite)
+    tn_leave_out("SQLite 3.37 or later" example_sqlite example_sqlite_test sqlite_bench)
+    return()
+endif()
 add_library(example_database STATIC sqlite/database.c sqlite/functions.c sqlite/lexer.c
     sqlite/query.c sqlite/request.c sqlite/sandbox.c sqlite/slot.c sqlite/vfs.c)
 target_compile_options(example_database PUBLIC -Wno-unused-parameter)
-target_link_libraries(example_database PUBLIC tenure_static PkgConfig::TN_SQLITE)
+target_link_libraries(example_database PUBLIC tenure_static tn::sqlite)
 add_executable(example_sqlite sqlite/client.c sqlite/import.c sqlite/import_check.c sqlite/main.c
     sqlite/refusals.c sqlite/shell.c)
 add_executable(example_sqlite_test sqlite/test.c)

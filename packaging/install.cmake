@@ -6,6 +6,22 @@ include(CMakePackageConfigHelpers)
 set(packaging ${CMAKE_CURRENT_LIST_DIR})
 set(configured ${CMAKE_BINARY_DIR}/packaging)
 
+# The run path names the folders of the libraries that are not the system's, so nothing needs
+# LD_LIBRARY_PATH. The folders of a cross build do not exist where its programs run.
+if(CMAKE_CROSSCOMPILING)
+    set(tn_library_folders "")
+endif()
+set_property(TARGET tenure_sim_shared APPEND PROPERTY INSTALL_RPATH $ORIGIN) # for libtenure.so
+set_property(TARGET tenure_shared tenure_sim_shared program_tenured program_tenure
+    program_tenure_sim APPEND PROPERTY INSTALL_RPATH ${tn_library_folders})
+
+# What a user of the static library links, for the files of CMake and of pkg-config.
+list(JOIN tn_modules " " TN_MODULES)
+list(TRANSFORM tn_library_folders PREPEND -L OUTPUT_VARIABLE TN_OTHER_LIBS)
+list(APPEND TN_OTHER_LIBS -lhttp_parser -lcrypt -lpthread -lm)
+list(JOIN TN_OTHER_LIBS " " TN_OTHER_LIBS)
+target_link_libraries(tenure_static INTERFACE $<INSTALL_INTERFACE:tenure::dependencies>)
+
 # The library, for those who link it dynamically (tenure::tenure) and statically
 # (tenure::tenure_static). Two export sets: only the static one needs the libraries below it.
 foreach(kind shared static)

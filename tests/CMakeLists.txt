@@ -1,6 +1,11 @@
 # Every tests/<folder>/<stem>_test.c is started as build/tests/<stem>_test, and linked with the
 # static objects (so hidden symbols need no test-only exports). tools/test.py runs them all.
-pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
+if(NOT TARGET tn::cmocka)
+    tn_leave_out(cmocka tests)
+    add_custom_target(needs_cmocka ALL COMMAND echo "The tests need cmocka: see docs/start/build.md"
+        COMMAND false VERBATIM)
+    return()
+endif()
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Only the lines of src/ are counted. The objects of src/ still need --coverage at the link.
@@ -23,7 +28,7 @@ list(FILTER test_support EXCLUDE REGEX "_test\\.c$")
 if(test_support)
     add_library(test_support STATIC ${test_support})
     target_include_directories(test_support PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-    target_link_libraries(test_support PUBLIC tenure_judges PkgConfig::CMOCKA)
+    target_link_libraries(test_support PUBLIC tenure_judges tn::cmocka)
 endif()
 
 # Linking costs as much as compiling, so tests share programs: one for each folder, and in unit/ one
@@ -35,6 +40,10 @@ set(tests_alone api_probes backup backup_read dial_names first_symbols group_thr
     listener_memory log_check planner_check "renewals.*" replica_logs "service.*" system_state)
 list(JOIN tests_alone | tests_alone)
 file(GLOB test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*_test.c)
+if(NOT TARGET tn::leveldb)
+    tn_leave_out(LevelDB tests/leveldb_test)
+    list(REMOVE_ITEM test_sources engines/leveldb_test.c)
+endif()
 foreach(source IN LISTS test_sources)
     string(REGEX MATCH "^([^/]+)/(([^_]+).*)\\.c$" _ ${source})
     set(stem ${CMAKE_MATCH_2})
@@ -68,13 +77,18 @@ foreach(program IN LISTS test_programs)
     configure_file(support/test_main.c.in ${program}.c @ONLY)
     target_include_directories(${program} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
     # The test's own lines run once, so they are compiled quickly. The preset "debug" has all of -g.
-    target_compile_options(${program} PRIVATE "$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
+    target_compile_options(${program} PRIVATE "$<$<CONFIG:RelWithDebInfo>:-O1;-g1>"
+        $<$<CONFIG:Release>:-O0>)
     target_compile_definitions(${program} PRIVATE TN_SOURCE_DIR="${CMAKE_SOURCE_DIR}"
         TN_BINARY_DIR="${CMAKE_BINARY_DIR}")
     target_link_libraries(${program} PRIVATE test_support tenure_cmd tenure_judges)
 endforeach()
-target_sources(engines_tests PRIVATE engines/leveldb_machine.c)
-target_link_libraries(engines_tests PRIVATE leveldb)
+set_property(SOURCE node/etcd_floods_test.c APPEND PROPERTY COMPILE_DEFINITIONS
+    ${tn_nghttp2_features})
+if(TARGET tn::leveldb)
+    target_sources(engines_tests PRIVATE engines/leveldb_machine.c)
+    target_link_libraries(engines_tests PRIVATE tn::leveldb)
+endif()
 
 # What tests/cluster/*.test.py starts: build/tests/<stem>.
 file(GLOB cluster_sources CONFIGURE_DEPENDS cluster/*.c)
@@ -86,10 +100,14 @@ endforeach()
 
 # What they load by LD_PRELOAD: build/tests/<stem>.so, without the sanitizers of the build.
 file(GLOB preload_sources CONFIGURE_DEPENDS cluster/preload/*.c)
+list(TRANSFORM TN_LIBURING_INCLUDE_DIRS PREPEND -I OUTPUT_VARIABLE ring_flags)
+if(NOT TARGET tn::liburing)
+    set(ring_flags -DTN_NO_LIBURING)
+endif()
 foreach(source IN LISTS preload_sources)
     get_filename_component(stem ${source} NAME_WE)
     add_custom_command(OUTPUT ${stem}.so DEPENDS ${source}
-        COMMAND ${CMAKE_C_COMPILER} -shared -fPIC -O1 -o ${stem}.so ${source})
+        COMMAND ${CMAKE_C_COMPILER} -shared -fPIC -O1 ${ring_flags} -o ${stem}.so ${source})
     list(APPEND preloads ${stem}.so)
 endforeach()
 add_custom_target(test_preloads ALL DEPENDS ${preloads})
@@ -115,3 +133,4 @@ foreach(source IN LISTS fuzz_sources)
 endforeach()
 
 add_subdirectory(cxx)
+add_dependencies(tests cxx_programs)

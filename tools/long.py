@@ -32,12 +32,13 @@ SEEDS = f"make simulator && build/bin/tenure-sim run --quiet --threads $(nproc) 
 
 # Name and shell command. The cheap steps come first, so that a failure shows early.
 STEPS = {
-    "tests": "make test SETS='ci-asan long' ONLY='* ^hosts/ ^languages'",
+    "tests": "tools/setup.sh musl; make test SETS='ci-asan long' ONLY='* ^hosts/ ^languages'",
     "lint": "tools/setup.sh lint && tools/lint.py --analyze-all",
     "release": "make release && tests/install/release.sh",
     **{f"wheel-{suite}": "make wheel && tools/setup.sh fresh && "
        f"tests/install/wheel_fresh.py build/wheel/*.whl {suite}"
        for suite in ("bookworm", "trixie")},
+    "second-system": "tests/install/second_system.sh",
     "subproject": "make subproject",
     "upgrade": "make upgrade",
     "upgrade-from-afc5a8d9": "make upgrade OLD=afc5a8d9",
@@ -55,7 +56,7 @@ STEPS = {
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
     "seeds-slow": f"{SEEDS} --seeds 2000 --slow",
     "seeds-slow-members": f"{SEEDS} --seeds 1000 --slow --workload members",
-    "seeds-start": f"make build && TN_FIRST_SEED={SEED} TN_START_SEEDS=20000 "
+    "seeds-start": f"make tests && TN_FIRST_SEED={SEED} TN_START_SEEDS=20000 "
     "build/tests/start_test",
     "sim-coverage": "make sim-coverage",
     "fuzz": "make fuzz SECONDS=20",

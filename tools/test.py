@@ -13,7 +13,7 @@ Marks, each on a comment line of its own among the first 80 lines of a script or
     timeout: N      seconds allowed (300 without a mark; more with a sanitizer)
     build: plain    skipped when the build directory is a sanitized one
     needs: TARGET...    what --compile must build for it. A C test needs itself without this mark,
-                    and a script needs tenured and tenure
+                    and a script needs tenured and tenure. Skipped if CMake has left a target out
 
 A program gets TN_SOURCE_DIR, TN_BUILD_DIR (both absolute), a TMPDIR of its own that is removed
 afterwards, no stdin, and a process group of its own. Where namespaces are allowed it also gets a
@@ -420,6 +420,13 @@ def selected(name, pattern):
         not any(word.startswith("^") and matches(word[1:]) for word in words)
 
 
+def left_out_of(build: pathlib.Path) -> dict[str, str]:
+    """The targets for which CMake has not found a library, each with the reason."""
+    path = build / "left_out.txt"
+    rows = [line.split(": ", 1) for line in path.read_text().splitlines()] if path.exists() else []
+    return {target: reason for targets, reason in rows for target in targets.split()}
+
+
 def compile_for(programs: list[Program], build: pathlib.Path) -> bool:
     """Builds what these programs need, and nothing else."""
     targets = sorted({target for program in programs for target in program.targets})
@@ -515,6 +522,11 @@ def main():
             if program.plain:
                 runner.skip(program, "only for a build without sanitizers")
         programs = [p for p in programs if not p.plain]
+    for target, reason in left_out_of(runner.build).items():
+        for program in programs:
+            if target in program.targets:
+                runner.skip(program, reason)
+        programs = [p for p in programs if target not in p.targets]
     if arguments.compile and not compile_for(programs, runner.build):
         print("the build has failed\n0 passed, 1 failed, 0 skipped")
         return 1

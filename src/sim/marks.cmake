@@ -11,6 +11,7 @@ foreach(source IN LISTS tn_candidates)
 endforeach()
 add_library(tn_marked OBJECT EXCLUDE_FROM_ALL ${tn_marked_sources})
 target_compile_definitions(tn_marked PRIVATE TN_MARKS)
+target_link_libraries(tn_marked PRIVATE ${tn_world})
 
 if(TARGET tn_played) # tenure-sim has its own copy of all pure sources already
     target_compile_definitions(tn_played PRIVATE TN_MARKS)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """--derived-tls: the certificates, who is refused and with which advice, clocks, and options."""
+# needs: tests/wall_clock.so
 import os
 import pathlib
 import re

@@ -68,6 +68,10 @@ CASES = [
      {"a.test.sh": "# needs: more\ncd {root}/build; test -e more -a ! -e other && " + GOOD,
       "b.test.sh": "# needs: other", "ninja:": NINJA},
      ["--compile", "--only", "a.test"], "2 passed, 0 failed, 0 skipped", 0, ""),
+    ("skips_a_program_whose_target_is_left_out",
+     {"a.test.sh": "# needs: missing\nexit 1", "b.test.sh": GOOD, "ninja:": NINJA,
+      "left_out:": "other missing: no LevelDB"},
+     ["--compile"], "2 passed, 0 failed, 1 skipped", 0, "no LevelDB"),
     ("fails_when_the_build_fails", {"a.test.sh": "# needs: missing\n" + GOOD, "ninja:": NINJA},
      ["--compile"], "0 passed, 1 failed, 0 skipped", 1, "the build has failed"),
     ("runs_the_programs_of_a_set",
@@ -140,8 +144,8 @@ def plant(root, files):
     for name, body in files.items():
         body = body.replace("{root}", str(root))
         kind, _, name = name.rpartition(":")
-        if kind in ("cache", "ninja"):
-            file = "CMakeCache.txt" if kind == "cache" else "build.ninja"
+        file = dict(cache="CMakeCache.txt", ninja="build.ninja", left_out="left_out.txt").get(kind)
+        if file:
             (root / "build" / file).write_text(body + "\n")
             continue
         if kind == "tests":

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Each example is built, runs, and does what its first comment says. TAP.
-# needs: examples/all
+# needs: examples
 set -u
 # stdbuf loads a library before that of the sanitizer.
 export ASAN_OPTIONS="${ASAN_OPTIONS:-}:verify_asan_link_order=0"

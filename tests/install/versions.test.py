@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""CMake refuses a dependency that is too old, and names it. It accepts the minimum version.
+"""CMake refuses a library that lacks a function, whatever its version, and does without the
+optional ones. It uses the headers of the prefix that it was given.
 
-The test uses this machine's libraries, with copies of their pkg-config files that state other
-versions.
+The test uses this machine's libraries, with changed copies of their headers and pkg-config files.
 """
 # build: plain
+import json
 import os
 import pathlib
 import re
@@ -15,32 +16,68 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 import tap  # noqa: E402
 from repository import SOURCE, run  # noqa: E402
 
-# For each library: a version that is too old, and the minimum version.
-VERSIONS = {"libuv": ("1.18.0", "1.19.0"), "openssl": ("1.1.1", "3.0.0"),
-            "jansson": ("2.12", "2.13"), "libnghttp2": ("1.47.0", "1.48.0"),
-            "liburing": ("2.1", "2.2"), "libxxhash": ("0.7.4", "0.8.0")}
+REQUIRED = {"libuv": ("uv.h", "uv_stream_get_write_queue_size"),
+            "openssl": ("openssl/ssl.h", "SSL_get1_peer_certificate"),
+            "jansson": ("jansson.h", "json_object_update_new"),
+            "libnghttp2": ("nghttp2/nghttp2.h", "nghttp2_option_set_max_outbound_ack")}
+OPTIONAL = {"liburing": ("liburing/io_uring.h", "IORING_SETUP_COOP_TASKRUN"),
+            "sqlite3": ("sqlite3.h", "sqlite3_changes64")}
 suite = tap.Suite()
 
 
-def configure(scratch, too_old):
-    for name, (lacking, enough) in VERSIONS.items():
-        folder = run("pkg-config", "--variable=pcfiledir", name).stdout.strip()
-        text = pathlib.Path(folder, f"{name}.pc").read_text()
-        version = lacking if name == too_old else enough
-        (scratch / f"{name}.pc").write_text(re.sub(r"(?m)^Version:.*", f"Version: {version}", text))
-    return run("cmake", "-S", SOURCE / "tests/install/parent", "-B", scratch / "build", "-G",
-               "Ninja", f"-DFOLDER={SOURCE}", "-U", "__pkg_config_checked_*",
-               env=dict(os.environ, PKG_CONFIG_PATH=str(scratch)))
+def offer(prefix, module, header, without=None, version="0.8"):
+    def folder(name):
+        return pathlib.Path(run("pkg-config", f"--variable={name}", module).stdout.strip())
+
+    for name in (header, "liburing.h") if module == "liburing" else (header,):
+        text = (folder("includedir") / name).read_text()
+        (prefix / module / name).parent.mkdir(parents=True, exist_ok=True)
+        (prefix / module / name).write_text(text.replace(without, "renamed") if without else text)
+    text = (folder("pcfiledir") / f"{module}.pc").read_text()
+    text = re.sub(r"(?m)^(Version|Cflags):.*", "", text)
+    (prefix / "lib/pkgconfig" / f"{module}.pc").write_text(
+        f"{text}\nVersion: {version}\nCflags: -I{prefix / module}\n")
 
 
-def main(scratch):
-    for name, (lacking, _) in VERSIONS.items():
-        done = configure(scratch, name)
-        is_named = re.search(f"{name}.*{re.escape(lacking)}", done.stdout)
-        suite.check(f"{name}_{lacking}_is_refused", done.returncode != 0 and bool(is_named),
+def configure(prefix):
+    return run("cmake", "-S", SOURCE, "-B", prefix / "build", "-G", "Ninja",
+               "-DTN_ACROSS_FILES=OFF", f"-DCMAKE_PREFIX_PATH={prefix}",
+               env=dict(os.environ, CXX="/no/compiler"))
+
+
+def command_of(prefix, name):
+    steps = json.loads((prefix / "build/compile_commands.json").read_text())
+    return " ".join(step["command"] for step in steps if step["file"].endswith(name))
+
+
+def main(prefix):
+    (prefix / "lib/pkgconfig").mkdir(parents=True)
+    for module, (header, symbol) in {**REQUIRED, **OPTIONAL}.items():
+        offer(prefix, module, header, without=symbol)
+    offer(prefix, "libxxhash", "xxhash.h", version="0.7.4")
+    for module, (header, symbol) in {**REQUIRED, "libxxhash": ("xxhash.h", "xxHash")}.items():
+        done = configure(prefix)
+        suite.check(f"an_old_{module}_is_refused", done.returncode != 0 and symbol in done.stdout,
                     done.stdout)
-    done = configure(scratch, None)
-    suite.check("the_oldest_versions_are_accepted", done.returncode == 0, done.stdout)
+        offer(prefix, module, header)
+
+    done = configure(prefix)
+    if not suite.check("the_required_functions_are_enough", done.returncode == 0, done.stdout):
+        return
+    suite.check("the_headers_of_the_prefix_are_used",
+                f"{prefix}/libxxhash" in command_of(prefix, "/lease_table.c"))
+    suite.check("an_old_liburing_is_not_used", "NO_LIBURING" in command_of(prefix, "/file_ring.c"))
+    suite.check("an_old_sqlite_leaves_its_example_out_with_one_line",
+                done.stdout.count("SQLite") == 1 and not command_of(prefix, "sqlite/main.c"),
+                done.stdout)
+    commands = run("ninja", "-C", prefix / "build", "-t", "commands", "all").stdout
+    folders = set(re.findall(rf" -c {re.escape(str(SOURCE))}/(\w+)/", commands))
+    suite.check("the_default_build_is_the_product", folders == {"src"}, folders)
+
+    offer(prefix, "sqlite3", "sqlite3.h")
+    done = configure(prefix)
+    suite.check("a_library_that_comes_later_is_found", bool(command_of(prefix, "sqlite/main.c")),
+                done.stdout)
 
 
 with tempfile.TemporaryDirectory(prefix="versions-") as temporary:

@@ -268,7 +268,7 @@ static void add_priority(struct http2_client *client)
     http2_frame(client, NGHTTP2_PRIORITY, 0, client->stream | 1, payload, sizeof(payload));
 }
 
-/* CVE-2019-9513: the server keeps no priorities. */
+/* CVE-2019-9513 */
 static void priority_flood(void **state)
 {
     (void)state;
@@ -276,6 +276,32 @@ static void priority_flood(void **state)
     http2_connect(&client, client_port_of(0));
     expect_patience(&client, add_priority);
     http2_close(&client);
+}
+
+/* Opens 1000 streams. Then each in turn becomes the parent of all others. */
+static void add_parent(struct http2_client *client)
+{
+    static const uint8_t exclusive[5] = {0x80, 0, 0, 0, 0};
+    static uint32_t turn;
+    if (client->stream < 2000) {
+        http2_begin_call(client, true);
+    } else {
+        http2_frame(client, NGHTTP2_PRIORITY, 0, turn++ % 1000 * 2 + 1, exclusive, 5);
+    }
+}
+
+/* Only an old nghttp2 keeps a tree of dependencies, in which these frames are costly. */
+static void priority_flood_among_open_streams(void **state)
+{
+    (void)state;
+#ifdef TN_HAS_EXTENSIBLE_PRIORITIES
+    struct http2_client client;
+    http2_connect(&client, client_port_of(0));
+    expect_patience(&client, add_parent);
+    http2_close(&client);
+#else
+    expect_end(add_parent, true, NGHTTP2_ENHANCE_YOUR_CALM);
+#endif
 }
 
 /* ---- Answers that the client does not take --------------------------------------------------- */
@@ -634,6 +660,7 @@ int main(void)
         cmocka_unit_test(settings_flood),
         cmocka_unit_test(empty_frames_flood),
         cmocka_unit_test(priority_flood),
+        cmocka_unit_test(priority_flood_among_open_streams),
         cmocka_unit_test(internal_data_buffering),
         cmocka_unit_test(long_answers_delay_no_short_one),
         cmocka_unit_test(data_dribble),

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Three counters grow to five, with the code of the guide."""
 # timeout: 600
+# needs: tenure_shared
 import re
 import subprocess
 import sys

@@ -114,6 +114,8 @@ struct tn__grpc {
     uint32_t commands_count;    /* calls that end with their command or read */
     bool is_held_back;          /* the connection is not read because of them */
     bool is_narrow;             /* the windows of the streams are narrow */
+    uint32_t streams_count;     /* open ones */
+    uint32_t continuations;     /* CONTINUATION frames since the last other frame */
     uint32_t useless_count;     /* frames without a use; falls with time */
     uint32_t message_bytes_max; /* that the client may send */
     tn_time begun_at;

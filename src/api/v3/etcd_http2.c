@@ -1,5 +1,8 @@
 /* Connections that speak HTTP/2: their frames, and the headers of their requests. See
- * etcd_grpc.h. */
+ * etcd_grpc.h.
+ *
+ * The limits against floods are this file's own, so they hold with each version of nghttp2.
+ * TN_HAS_* name the functions that only some versions have (packaging/libraries.cmake). */
 #define _GNU_SOURCE
 #include "api/v3/etcd_grpc.h"
 
@@ -20,6 +23,9 @@
 /* Names and values of a request's headers, and what each is counted with besides. */
 #define HEAD_BYTES_MAX (16U << 10)
 #define HEADER_BYTES 32U
+
+/* CONTINUATION frames after one HEADERS frame. */
+#define CONTINUATIONS_MAX 8U
 
 /* The work for each stream, also for one that is refused. */
 #define STREAM_COST 2U
@@ -127,21 +133,55 @@ static void take_head(struct tn__grpc_call *own)
 /* ---- What nghttp2 reads ---------------------------------------------------------------------- */
 
 /* The client has sent a frame that is of no use, or has made this node reset a stream. */
-static void count_useless(struct tn__grpc *grpc)
+static void count_useless(struct tn__grpc *grpc, uint32_t count)
 {
-    grpc->useless_count += 1;
+    grpc->useless_count += count;
     if (grpc->useless_count > USELESS_MAX) {
         (void)nghttp2_session_terminate_session(grpc->session, NGHTTP2_ENHANCE_YOUR_CALM);
     }
 }
 
+#ifdef TN_HAS_EXTENSIBLE_PRIORITIES
 /* The streams of a connection send in rotation. By default nghttp2 prefers the oldest one. */
-static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *data)
+static int handle_priority(struct tn__grpc *grpc, const nghttp2_frame *frame)
 {
     static const nghttp2_extpri rotating = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+    if (frame->hd.type != NGHTTP2_HEADERS) {
+        return 0;
+    }
+    return nghttp2_session_change_extpri_stream_priority(grpc->session, frame->hd.stream_id,
+                                                         &rotating, true);
+}
+#else
+#define STREAMS_PER_USELESS 128U
+
+/* This nghttp2 always keeps the dependency tree of RFC 7540, in which streams send in rotation by
+ * default. A frame that names a dependency may move all open streams, and counts accordingly. */
+static int handle_priority(struct tn__grpc *grpc, const nghttp2_frame *frame)
+{
+    const nghttp2_priority_spec *priority =
+        frame->hd.type == NGHTTP2_HEADERS ? &frame->headers.pri_spec : &frame->priority.pri_spec;
+    if (priority->stream_id != 0 || priority->exclusive) {
+        count_useless(grpc, grpc->streams_count / STREAMS_PER_USELESS);
+    }
+    return 0;
+}
+#endif
+
+static int on_frame_header(nghttp2_session *session, const nghttp2_frame_hd *header, void *data)
+{
+    (void)session;
     struct tn__grpc *grpc = data;
-    int error = nghttp2_session_change_extpri_stream_priority(session, frame->hd.stream_id,
-                                                              &rotating, true);
+    grpc->continuations = header->type == NGHTTP2_CONTINUATION ? grpc->continuations + 1 : 0;
+    return grpc->continuations <= CONTINUATIONS_MAX ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+}
+
+static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *data)
+{
+    (void)session;
+    struct tn__grpc *grpc = data;
+    grpc->streams_count += frame->headers.cat == NGHTTP2_HCAT_REQUEST;
+    int error = handle_priority(grpc, frame);
     tn__api_charge(grpc->connection->api, STREAM_COST);
     grpc->head.length = 0;
     grpc->head_bytes = 0;
@@ -303,10 +343,10 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     bool is_first = is_head && frame->headers.cat == NGHTTP2_HCAT_REQUEST;
     bool is_last = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
     if (!is_head && frame->hd.type != NGHTTP2_DATA) {
-        return 0;
+        return frame->hd.type == NGHTTP2_PRIORITY ? handle_priority(data, frame) : 0;
     }
     if (!is_head && frame->hd.length == 0 && !is_last) {
-        count_useless(data);
+        count_useless(data, 1);
         return 0;
     }
     if (is_head && !is_first && !is_last) {
@@ -337,7 +377,7 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *d
 {
     int32_t id = frame->hd.stream_id;
     if (frame->hd.type == NGHTTP2_RST_STREAM && frame->rst_stream.error_code != NGHTTP2_NO_ERROR) {
-        count_useless(data);
+        count_useless(data, 1);
     } else if (frame->hd.type == NGHTTP2_HEADERS &&
                (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
                nghttp2_session_get_stream_remote_close(session, id) == 0) {
@@ -350,7 +390,8 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *d
 static int on_over(nghttp2_session *session, int32_t id, uint32_t code, void *data)
 {
     (void)code;
-    (void)data;
+    struct tn__grpc *grpc = data;
+    grpc->streams_count -= 1;
     struct tn__http2_stream stream = stream_of(session, id);
     (void)nghttp2_session_set_stream_user_data(session, id, NULL);
     if (stream.call != NULL) {
@@ -392,7 +433,8 @@ static void free_block(void *block, void *context)
  * request without `:path` or `:method` is refused.
  *
  * The library's bound for cancelled streams is off, too. Go's client cancels each stream that it is
- * done with, and all calls whose time is over. A cancelled stream is charged like any other. */
+ * done with, and all calls whose time is over. A cancelled stream is charged like any other.
+ * count_useless() takes the place of the library's bound for suspicious frames. */
 static int make_session(struct tn__grpc *grpc)
 {
     uint32_t window_bytes = tn__grpc_wide_window(grpc);
@@ -400,7 +442,9 @@ static int make_session(struct tn__grpc *grpc)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window_bytes},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HEAD_BYTES_MAX},
+#ifdef TN_HAS_EXTENSIBLE_PRIORITIES
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
+#endif
     };
     nghttp2_session_callbacks *callbacks = NULL;
     nghttp2_option *option = NULL;
@@ -408,6 +452,7 @@ static int make_session(struct tn__grpc *grpc)
         nghttp2_session_callbacks_del(callbacks);
         return NGHTTP2_ERR_NOMEM;
     }
+    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_frame_header);
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
@@ -417,7 +462,13 @@ static int make_session(struct tn__grpc *grpc)
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_http_messaging(option, 1);
     nghttp2_option_set_max_outbound_ack(option, ACKS_MAX);
+    nghttp2_option_set_no_closed_streams(option, 1);
+#ifdef TN_HAS_RESET_LIMIT
     nghttp2_option_set_stream_reset_rate_limit(option, UINT64_MAX, 0);
+#endif
+#ifdef TN_HAS_GLITCH_LIMIT
+    nghttp2_option_set_glitch_rate_limit(option, UINT64_MAX, 0);
+#endif
     nghttp2_mem memory = {
         .malloc = take_block, .free = free_block, .calloc = take_zeros, .realloc = resize_block};
     int error = nghttp2_session_server_new3(&grpc->session, callbacks, grpc, option, &memory);
