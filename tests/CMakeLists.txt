@@ -78,7 +78,7 @@ foreach(program IN LISTS test_programs)
     target_include_directories(${program} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
     # The test's own lines run once, so they are compiled quickly. The preset "debug" has all of -g.
     target_compile_options(${program} PRIVATE "$<$<CONFIG:RelWithDebInfo>:-O1;-g1>"
-        $<$<CONFIG:Release>:-O0>)
+        "$<$<CONFIG:Release>:-O0;-Wp,-U_FORTIFY_SOURCE>")
     target_compile_definitions(${program} PRIVATE TN_SOURCE_DIR="${CMAKE_SOURCE_DIR}"
         TN_BINARY_DIR="${CMAKE_BINARY_DIR}")
     target_link_libraries(${program} PRIVATE test_support tenure_cmd tenure_judges)

@@ -15,7 +15,8 @@ static void try_hello(const uint8_t *bytes, const struct tn__frame_header *heade
     static const struct tn__member_start none[TN_MEMBERS_MAX];
     static const struct tn__hello ours = {
         .restart_word = 1,
-        .cluster_id = "0123456789abcdef",
+        .cluster_id = {'0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e',
+                       'f'},
         .drift_ppm = 500,
         .node = 1,
         .version_min = TN_PROTOCOL_VERSION_MIN,

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#undef stop /* a macro of cmocka 2 */
 
 #include <tenure/error.h>
 #include <tenure/group.h>

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#undef stop /* a macro of cmocka 2 */
 
 #include <stdatomic.h>
 #include <tenure/backup.h>

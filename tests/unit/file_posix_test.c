@@ -236,14 +236,16 @@ static void F1_words_survive_on_a_real_file_system(void **state)
     struct tn__node_file_options options = {
         .files = files,
         .path = path,
-        .cluster_id = "real cluster 000",
+        .cluster_id = {'r', 'e', 'a', 'l', ' ', 'c', 'l', 'u', 's', 't', 'e', 'r', ' ', '0', '0',
+                       '0'},
         .node = 1,
         .members = &alone,
         .table_names = tables,
         .tables_count = 1,
         .configuration = 1,
         .bootstrap = true,
-        .disk_id = "disk id drawn #1",
+        .disk_id = {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a', 'w', 'n', ' ', '#',
+                    '1'},
     };
     for (uint32_t start = 1; start <= 5; start++) {
         if (tn__node_file_open(&words, &options, why, sizeof(why)) != TN_OK) {

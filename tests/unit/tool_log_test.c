@@ -41,8 +41,10 @@ static void write_log(void)
     struct tn__wal_options options = {
         .files = files,
         .directory = directory,
-        .cluster_id = "cluster of three",
-        .disk_id = "disk id drawn #1",
+        .cluster_id = {'c', 'l', 'u', 's', 't', 'e', 'r', ' ', 'o', 'f', ' ', 't', 'h', 'r', 'e',
+                       'e'},
+        .disk_id = {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a', 'w', 'n', ' ', '#',
+                    '1'},
         .segment_bytes = 65536,
         .block_bytes = 4096,
         .allocate = tn__memory_resize,

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#undef stop /* a macro of cmocka 2 */
 
 #include "os/memory.h"
 #include "replica/durable/prefix_cut.h"
