@@ -216,8 +216,7 @@ void rig_init(struct rig *rig, uint64_t seed)
     rig->options = (struct tn__wal_options){
         .cluster_id = {'c', 'l', 'u', 's', 't', 'e', 'r', ' ', 'o', 'f', ' ', 't', 'h', 'r', 'e',
                        'e'},
-        .disk_id = {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a', 'w', 'n', ' ', '#',
-                    '1'},
+        .disk_id = {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a', 'w', 'n', ' ', '#', '1'},
         .segment_bytes = 8192,
         .block_bytes = 512,
         .value_bytes_max = 65536,

@@ -244,8 +244,7 @@ static void F1_words_survive_on_a_real_file_system(void **state)
         .tables_count = 1,
         .configuration = 1,
         .bootstrap = true,
-        .disk_id = {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a', 'w', 'n', ' ', '#',
-                    '1'},
+        .disk_id = {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a', 'w', 'n', ' ', '#', '1'},
     };
     for (uint32_t start = 1; start <= 5; start++) {
         if (tn__node_file_open(&words, &options, why, sizeof(why)) != TN_OK) {

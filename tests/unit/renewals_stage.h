@@ -452,6 +452,7 @@ static void start(uint32_t at, uint64_t upto)
     end_reads(member, TN_OK);
 }
 
+#undef stop /* a macro of cmocka 2 */
 static void stop(uint32_t at)
 {
     struct member *member = &world.members[at];
