@@ -4,7 +4,7 @@ groups:
   - name: tenure
     rules:
       - alert: TenureNoMajority
-        expr: tenure_members_connected <= tenure_members / 2
+        expr: tenure_health_condition{name="no_majority"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -41,6 +41,34 @@ def expressions_of_rules():
     return re.findall(r"^ +expr: (.+)$", text, re.MULTILINE)
 
 
+def is_raised(alert, port):
+    """Evaluates a rule that has only series and arithmetic, with one member's samples."""
+    rules = (PACKAGING / "prometheus" / "tenure.rules.yml").read_text()
+    expression = re.search(rf"alert: {alert}\n +expr: (.+)", rules)[1]
+    samples = dict(re.findall(r"(?m)^(\w.*) (\S+)$", get(port, "/metrics")[1]))
+    return eval(re.sub(METRIC.pattern + r"(\{.*?\})?", lambda one: samples[one[0]], expression))
+
+
+def followers_are_no_majority(scratch):
+    key = scratch / "cluster.key"
+    key.touch(0o600)
+    key.write_text("5c" * 32)
+    members = cluster.Cluster(1, flags=["--cluster-key-file", key], scratch=scratch)
+    address = f"127.0.0.1:{members.peer_ports[0]}"
+    voter = members.start(0, "--listen-peer", address, "--bootstrap")
+    for name in ("f1", "f2"):
+        client, peer = cluster.free_ports(2)
+        cluster.start([cluster.TENURED, "--name", name, "--data-dir", scratch / name, "--follower",
+                       "--join", address, "--listen-peer", f"127.0.0.1:{peer}", "--listen-client",
+                       f"127.0.0.1:{client}", *members.flags], stderr=subprocess.DEVNULL)
+    suite.check("a_follower_with_its_voter_raises_no_alert", cluster.wait_for(
+        lambda: "\ntenure_members_connected 3\n" in get(client, "/metrics")[1]
+        and not is_raised("TenureNoMajority", client)), members.log(0))
+    voter.kill()
+    suite.check("two_followers_without_their_voter_raise_the_alert",
+                cluster.wait_for(lambda: is_raised("TenureNoMajority", client)))
+
+
 def main():
     scratch = pathlib.Path(tempfile.mkdtemp(prefix="monitoring-"))
     if not cluster.certify(scratch):
@@ -101,9 +129,13 @@ def main():
     suite.check("calls_of_clients_and_their_bytes_are_counted",
                 requests >= 11 and 10000 < received < 20000 and 0 < sent < received,
                 (requests, received, sent))
+    followers_are_no_majority(scratch)
     cluster.stop_all()
     subprocess.run(["rm", "-rf", scratch], check=False)
     sys.exit(suite.finish())
 
 
-main()
+try:
+    main()
+finally:
+    cluster.stop_all()
