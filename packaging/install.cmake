@@ -85,7 +85,11 @@ install(FILES ${packaging}/grafana/tenure.json ${packaging}/prometheus/tenure.ru
     DESTINATION ${CMAKE_INSTALL_DATADIR}/tenure)
 install(FILES python/tenure.py python/tenure_node.py python/tenure_sim.py
     DESTINATION ${CMAKE_INSTALL_DATADIR}/tenure/python)
-install(FILES LICENSE CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+
+# The manual, because messages name its pages.
+install(FILES LICENSE README.md CHANGELOG.md SECURITY.md ARCHITECTURE.md CONTRIBUTING.md
+    DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 # The system's linker finds a new library only after this. A package does it by itself, and an
 # ordinary user can't.

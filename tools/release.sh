@@ -65,7 +65,6 @@ mkdir -p "$common"/{bin,lib}
 mv "$scratch/installed/usr/local/lib/systemd" "$common/lib/"
 mv "$scratch/installed/usr/local/share" "$common/"
 find "$common/share" -name 'tenure-sim.*' -delete
-cp -r README.md docs "$manual/"
 mkdir "$manual/licences"
 for package in "${LINKED[@]}"; do
     cp "/usr/share/doc/$package/copyright" "$manual/licences/${package%-dev}"

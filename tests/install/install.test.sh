@@ -52,6 +52,11 @@ every_program_is_there_with_its_page() {
     return $missing
 }
 
+the_pages_that_messages_name_are_there() {
+    diff -r "$TN_SOURCE_DIR/docs" "$prefix/share/doc/tenure/docs" &&
+        cmp "$TN_SOURCE_DIR/SECURITY.md" "$prefix/share/doc/tenure/SECURITY.md"
+}
+
 pages_are_well_formed() {
     find "$prefix/share/man" -type f -print0 | xargs -0 -r mandoc -T lint -W warning
 }
@@ -194,6 +199,7 @@ cmake_package() {
 check succeeds_and_can_be_moved install_and_move
 check has_every_public_header headers_are_all_there
 check has_every_program_and_its_manual_page every_program_is_there_with_its_page
+check has_the_manual the_pages_that_messages_name_are_there
 check has_well_formed_manual_pages pages_are_well_formed
 check has_completions_that_parse completions_parse
 check leaves_no_trace_of_where_it_was_built texts_name_no_place
