@@ -166,8 +166,8 @@ struct tn_node_options {
     uint32_t tables_count; /* at most TN_TABLES_MAX */
 
     /* The addresses of members of a running cluster, "HOST:PORT". A node with an empty data
-     * directory asks them to admit it. A node whose directory belongs to a member does not look at
-     * them. Leave `members` out then, and set `listen_peer`. [none] */
+     * directory asks them to admit it. A member tries them only when the stored address of a peer
+     * fails. Leave `members` out then, and set `listen_peer`. [none] */
     const char *const *join;
     uint32_t join_count; /* at most TN_MEMBERS_MAX */
     uint32_t follower; /* 1: a node that joins gets the data of all groups, and never votes. [0] */
