@@ -37,6 +37,12 @@ SEARCHES = {
     "--witness-log-bytes": "man/tenured.8.html",
     "tn_node_lease_open": "headers.html",
 }
+# These must find their page first.
+FIRST_RESULTS = {
+    "backup": "docs/guides/backup.html",
+    "dependencies": "docs/start/build.html",
+    "ubuntu": "docs/start/build.html",
+}
 suite = tap.Suite()
 
 
@@ -125,11 +131,14 @@ def links_lead_on(reader):
     reader.follow("article a[href$='node_8h.html']", "reference/node_8h.html", "tn_node_lease_open")
     reader.open(reader.home + "docs/guides/python.html")
     reader.save("guide")
+    shown = reader.value("document.querySelector('.md-nav--primary').innerText")
+    suite.check("the sidebar unfolds only the group of the page",
+                "cron job" in shown and "Emergencies" in shown and "quorum" not in shown, shown)
     reader.follow("article a[href$='leader.py.html']", "examples/leader.py.html", "import tenure")
-    reader.follow("a[href$='index.html']", "index.html", "Distributed locks")
+    reader.follow("a[href$='index.html']", "index.html", "leader election")
     reader.save("home")
     if HAS_PLAYGROUND:
-        reader.follow(".md-tabs a[href*='concepts/']", "docs/concepts/which_lock.html", "Which")
+        reader.follow(".md-tabs a[href*='concepts/']", "docs/concepts/questions.html", "Common")
         reader.follow(".md-nav--primary a[href$='playground.html']", "playground.html",
                       "A split network")
 
@@ -168,6 +177,9 @@ def browse(program):
         reader.pretend(DESKTOP, "light")
         reader.open(reader.home)
         reader.open_search()
+        for words, path in FIRST_RESULTS.items():
+            found = reader.search(words)
+            suite.check(f"the search for {words} finds {path} first", found[:1] == [path], found)
         for words, path in SEARCHES.items():
             found = reader.search(words)
             suite.check(f"the search for {words} finds {path}", path in found[:3], found)

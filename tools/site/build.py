@@ -28,6 +28,11 @@ ROOT = HERE.parents[1]
 CONTENTS = "docs/README.md"
 GENERATED = {"include/tenure": "headers.md", "playground": "playground.html"}
 PICTURES = (".png", ".svg")
+# A search for one of these words finds its page first, although other titles have the word, too.
+KEYWORDS = {
+    "docs/guides/backup.html": ["backup", "restore"],
+    "docs/start/build.html": ["dependencies", "ubuntu"],
+}
 # A code span that is the path of such a file becomes a link.
 FOR_USERS = ("examples/", "include/tenure/", "packaging/", "python/")
 
@@ -112,6 +117,9 @@ def adjust_search(site: pathlib.Path, navigation: pages.Navigation) -> None:
     index = json.loads(path.read_text())
     index["docs"] = [one for one in index["docs"]
                      if one["location"].partition("#")[0].removesuffix("index.html") in wanted]
+    for one in index["docs"]:
+        if one["location"] in KEYWORDS:
+            one["tags"] = KEYWORDS[one["location"]]
     for page in sorted(site.glob("man/*.html")):
         index["docs"] += [{"location": f"man/{page.name}#{anchor}", "title": name, "text": text}
                           for anchor, name, text in pages.options_in(page.read_text())]

@@ -8,7 +8,7 @@ theme:
   font: false # the default fonts would be loaded from another host
   icon:
     logo: material/lock-clock
-  features: [navigation.tabs, navigation.sections, content.code.copy, search.highlight]
+  features: [navigation.tabs, content.code.copy, search.highlight]
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
