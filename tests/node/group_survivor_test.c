@@ -124,8 +124,10 @@ static int try_open(uint32_t index)
          .load_files = kind == HAS_FILES ? load_files : NULL},
         {.id = 2, .data = member, .execute = execute},
     };
-    const struct tn_group_options options = {
-        .machines = machines, .machines_count = has_plain_machine ? 2 : 1, .window_slots = 8};
+    const struct tn_group_options options = {.machines = machines,
+                                             .machines_count = has_plain_machine ? 2 : 1,
+                                             .window_slots = 8,
+                                             .priority = index};
     member->live = member->durable;
     return tn_group_open(cluster.nodes[index].node, &options, &member->group, why, sizeof(why));
 }
@@ -175,9 +177,7 @@ static uint64_t executed(void)
 /* Member 0 has "ab". */
 static void make(enum kind wanted)
 {
-    memset(members, 0, sizeof(members));
     kind = wanted;
-    has_plain_machine = false;
     cluster_make_founded(&cluster);
     start(0);
     add("ab");
@@ -208,6 +208,8 @@ static int end(void **state)
 {
     (void)state;
     cluster_end(&cluster);
+    memset(members, 0, sizeof(members));
+    has_plain_machine = false;
     return 0;
 }
 
@@ -292,6 +294,40 @@ static void G4_once_only_ids_end_only_if_a_machine_is_ahead(void **state)
     assert_int_equal(propose('X', registered, NULL), TN_ERROR_EVICTED);
     assert_int_equal(propose('c', chosen, NULL), TN_ERROR_EVICTED);
     assert_string_equal(read_at(0), "abcdX");
+}
+
+static void ignore(void *data, const struct tn_proposal_result *result)
+{
+    (void)data;
+    (void)result;
+}
+
+/* The third founder never starts, so the feature level stays at 1. */
+static void G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer(void **state)
+{
+    (void)state;
+    const struct tn_propose_options options = {.machine = 1};
+    struct tn_group_status status;
+    kind = SAVES;
+    cluster_make(&cluster, 3, "127.0.0.1");
+    cluster_lengthen_leases(&cluster);
+    start(0);
+    start(1);
+    AWAIT(tn_group_is_leader(members[0].group, NULL, NULL));
+    add("ab");
+    assert_int_equal(tn_group_close(members[1].group), TN_OK);
+    uint64_t committed = executed();
+    for (uint64_t slot = committed + 1; slot <= committed + 2; slot++) {
+        assert_int_equal(tn_group_propose(members[0].group, "u", 1, &options, ignore, NULL, NULL),
+                         TN_OK);
+        AWAIT(tn_group_status(members[0].group, &status) == TN_OK && status.log.proposed >= slot);
+    }
+    cluster_stop(&cluster, 1);
+    recover();
+    members[0].durable = (struct database){committed + 1, "abX"};
+    cluster.nodes[0].options.bootstrap = 0;
+    start(0);
+    assert_string_equal(read_at(0), "abX");
 }
 
 static void G4_the_log_stays_for_a_machine_that_is_not_registered(void **state)
@@ -407,6 +443,8 @@ int main(void)
         cmocka_unit_test_teardown(G4_files_that_are_not_durable_lose_nothing, end),
         cmocka_unit_test_teardown(G4_a_failed_checkpoint_is_made_at_the_next_opening, end),
         cmocka_unit_test_teardown(G4_once_only_ids_end_only_if_a_machine_is_ahead, end),
+        cmocka_unit_test_teardown(G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer,
+                                  end),
         cmocka_unit_test_teardown(G4_the_log_stays_for_a_machine_that_is_not_registered, end),
         cmocka_unit_test_teardown(G4_a_later_state_of_the_former_cluster_is_refused_and_kept, end),
         cmocka_unit_test_teardown(G4_another_value_in_the_same_slot_is_refused, end),

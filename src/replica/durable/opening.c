@@ -303,14 +303,29 @@ static bool should_keep_log(const struct tn__opening *opening, uint64_t kept)
     return !can_copy && opening->recovered.retained <= 1;
 }
 
-/* The executor has executed the kept prefix. Below feature level 6, a machine may have got chosen
- * values that the log had not stored. Its unconfirmed slots may then have other requests. */
+/* Below feature level 6, a machine may have got chosen values that the log had not stored. If it
+ * covers an unconfirmed slot, the log may have other values there and after it, which were never
+ * chosen. So the prefix then ends with the machine's state. */
+static int execute_kept_prefix(struct tn__opening *opening, struct tn__executor *executor)
+{
+    struct tn__survival *survival = &opening->survival;
+    uint64_t committed = opening->recovered.committed;
+    uint64_t chosen = tn__larger(committed, executor->covered_most);
+    int error = tn__survivor_execute(executor, &opening->source,
+                                     tn__smaller(chosen, survival->kept), opening->pause);
+    uint64_t trusted = executor->state.level >= TN_FEATURE_LOG_FIRST ? survival->kept : committed;
+    survival->has_ended_ids = chosen > trusted;
+    if (error == TN_OK && chosen <= trusted) {
+        error = tn__survivor_execute(executor, &opening->source, survival->kept, opening->pause);
+    }
+    survival->kept = executor->state.slot;
+    return error;
+}
+
 static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor *executor)
 {
     struct tn__survival *survival = &opening->survival;
     struct tn__system_state *state = &executor->state;
-    uint64_t trusted =
-        state->level >= TN_FEATURE_LOG_FIRST ? survival->kept : opening->recovered.committed;
     state->level = (uint32_t)tn__larger(state->level, level_of_new_epoch(opening));
     if (!has_begun_before(opening) || !tn__survivor_can_drop_log(executor)) {
         opening->log_end = survival->kept;
@@ -319,7 +334,6 @@ static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor 
                                     tn__foreign_state_machine(executor))
                    : TN_OK;
     }
-    survival->has_ended_ids = executor->covered_most > trusted;
     if (survival->has_ended_ids) {
         tn_mark("survivor: a machine may be ahead of the log");
         tn__once_end_ids(&state->once, executor->covered_most);
@@ -339,7 +353,7 @@ static int restore_in_place(struct tn__opening *opening, struct tn__executor **e
     if (error != TN_OK) {
         return error;
     }
-    error = tn__survivor_execute(*executor, &opening->source, opening->pause);
+    error = execute_kept_prefix(opening, *executor);
     opening->refusal = error != TN_OK ? TN_OPENING_NOT_EXECUTED : TN_OPENING_NOT_REFUSED;
     error = error == TN_OK ? checkpoint_survivor(opening, *executor) : error;
     if (error != TN_OK) {

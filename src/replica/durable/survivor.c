@@ -94,9 +94,10 @@ static bool accept_read_back(void *context, uint64_t slot, uint64_t slot_end)
 }
 
 static int queue_kept_entries(struct tn__executor *executor,
-                              const struct tn__recovery_source *source, tn_time now)
+                              const struct tn__recovery_source *source, uint64_t last, tn_time now)
 {
-    for (uint64_t slot = executor->reading; slot != 0 && executor->reading == slot; slot++) {
+    for (uint64_t slot = executor->reading; slot != 0 && slot <= last && executor->reading == slot;
+         slot++) {
         const struct tn_log_entry *found = NULL;
         const void *bytes = NULL;
         int error =
@@ -120,15 +121,15 @@ static int queue_kept_entries(struct tn__executor *executor,
 }
 
 int tn__survivor_execute(struct tn__executor *executor, const struct tn__recovery_source *source,
-                         void (*pause)(tn_time ns))
+                         uint64_t last, void (*pause)(tn_time ns))
 {
     tn_time now = 1; /* only pauses advance it */
     int error = tn__executor_error(executor);
     executor->options.caller_of = find_no_caller;
     executor->options.read_back = accept_read_back;
     executor->options.leader_changes = NULL;
-    while (error == TN_OK && tn__executor_turn(executor, now) < tn__executor_committed(executor)) {
-        error = queue_kept_entries(executor, source, now);
+    while (error == TN_OK && tn__executor_turn(executor, now) < last) {
+        error = queue_kept_entries(executor, source, last, now);
         if (error != TN_OK) {
             return error;
         }

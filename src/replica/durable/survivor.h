@@ -29,7 +29,7 @@
 struct tn__survival {
     uint64_t kept;      /* the last slot of the former cluster that it has executed */
     uint64_t slot;      /* of the new checkpoint; 0: there is none, and the log continues */
-    bool has_ended_ids; /* N4: a machine may have executed requests that the log lacks */
+    bool has_ended_ids; /* with `slot`: a machine may have requests that the log lacks (N4) */
 };
 
 /* Mark the groups, before any of them is opened. Errors: those of the files. */
@@ -41,11 +41,11 @@ int tn__survivor_mark_groups(const struct tn__recovery *recovery, const struct t
 int tn__survivor_is_older(const struct tn__recovery_group *group, const struct tn__roster *roster,
                           const struct tn__checkpoint_place *place, bool *is_older);
 
-/* Execute the log up to `committed` of an executor that no replica gets, on this thread. `pause` lets time pass before a
+/* Execute the log up to `last` with an executor that no replica gets, on this thread. `pause` lets time pass before a
  * retry, and may be NULL. Errors: those of source->read, TN_ERROR_NO_MEMORY, TN_ERROR_VERSION (it
  * has halted), TN_ERROR_IO (a machine is stuck). */
 int tn__survivor_execute(struct tn__executor *executor, const struct tn__recovery_source *source,
-                         void (*pause)(tn_time ns));
+                         uint64_t last, void (*pause)(tn_time ns));
 
 /* Make `state` the first one of a new cluster, after a recovery or a restore: the founder of
  * `roster` is the only voter, and there is no leader. */
