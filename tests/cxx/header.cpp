@@ -97,7 +97,10 @@ struct Length : tenure::FileMachine {
         if (is_broken) {
             throw std::runtime_error("the volume is gone");
         }
-        return fs::exists(path) ? std::vector<File>{{"length", path}} : std::vector<File>{};
+        if (!fs::exists(path)) {
+            return {};
+        }
+        return std::vector<File>{{"length", path}};
     }
     void load_files(const std::string &directory) override
     {

@@ -96,11 +96,12 @@ static void add_fault(struct http2_client *client)
     http2_frame_number(client, NGHTTP2_WINDOW_UPDATE, client->stream, INT32_MAX);
 }
 
-/* CVE-2025-8671 */
+/* CVE-2025-8671. From 1.67 on, nghttp2 ends the connection at the first such window. */
 static void made_you_reset(void **state)
 {
     (void)state;
-    expect_end(add_fault, true, NGHTTP2_ENHANCE_YOUR_CALM);
+    bool is_strict = nghttp2_version(0x014300) != NULL;
+    expect_end(add_fault, true, is_strict ? NGHTTP2_FLOW_CONTROL_ERROR : NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
 /* ---- Headers --------------------------------------------------------------------------------- */

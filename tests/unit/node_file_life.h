@@ -48,7 +48,8 @@ static inline struct tn__node_file_options options_of(struct tn__sim_disk *disk)
     return (struct tn__node_file_options){
         .files = tn__sim_disk_files(disk),
         .path = "data",
-        .cluster_id = "cluster of three",
+        .cluster_id = {'c', 'l', 'u', 's', 't', 'e', 'r', ' ', 'o', 'f', ' ', 't', 'h', 'r', 'e',
+                       'e'},
         .node = NODE,
         .members = &members,
         .table_names = tables,
@@ -56,7 +57,7 @@ static inline struct tn__node_file_options options_of(struct tn__sim_disk *disk)
         .configuration = 1,
         .bootstrap = true,
         .random = 0xfeedf00dU,
-        .disk_id = "disk id drawn #1",
+        .disk_id = {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a', 'w', 'n', ' ', '#', '1'},
     };
 }
 

@@ -336,7 +336,9 @@ static void G1_a_restored_directory_becomes_a_member_despite_any_crash(void **st
                                .voters = 1,
                                .ceiling = 80,
                                .since = {1, 3},
-                               .disk_ids = {"another", "disk id drawn #1"}};
+                               .disk_ids = {"another",
+                                            {'d', 'i', 's', 'k', ' ', 'i', 'd', ' ', 'd', 'r', 'a',
+                                             'w', 'n', ' ', '#', '1'}}};
     bool crashed = true;
     for (uint64_t n = 1; crashed; n++) {
         assert_in_range(n, 1, OPERATIONS_MAX);
