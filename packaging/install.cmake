@@ -14,6 +14,12 @@ endif()
 set_property(TARGET tenure_sim_shared APPEND PROPERTY INSTALL_RPATH $ORIGIN) # for libtenure.so
 set_property(TARGET tenure_shared tenure_sim_shared program_tenured program_tenure
     program_tenure_sim APPEND PROPERTY INSTALL_RPATH ${tn_library_folders})
+# A linker with a sysroot, such as conda-forge's, does not follow the run path of libtenure.so.
+list(TRANSFORM tn_library_folders PREPEND -Wl,-rpath-link, OUTPUT_VARIABLE TN_LINK_PATH)
+foreach(option IN LISTS TN_LINK_PATH)
+    target_link_options(tenure_shared INTERFACE ${option})
+endforeach()
+list(JOIN TN_LINK_PATH " " TN_LINK_PATH)
 
 # What a user of the static library links, for the files of CMake and of pkg-config.
 list(JOIN tn_modules " " TN_MODULES)

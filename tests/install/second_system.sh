@@ -60,8 +60,9 @@ copy() {
 as_user() {
     local become=()
     [ "$(id -u)" -ne 0 ] || become=(setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups)
-    "${become[@]}" env -i -C "$home" HOME="$home" LANG=C.UTF-8 CC=gcc CXX=g++ \
-        PATH="$work/compiler/bin:$work/tools/bin:/usr/bin:/bin" PKG_CONFIG_LIBDIR=/nonexistent "$@"
+    "${become[@]}" env -i -C "$home" HOME="$home" LANG=C.UTF-8 \
+        CC="$work/compiler/bin/gcc" CXX="$work/compiler/bin/g++" \
+        PATH="$work/tools/bin:/usr/bin:/bin" PKG_CONFIG_LIBDIR=/nonexistent "$@"
 }
 
 # Both versions of nghttp2 get the same prefix, so a change compiles only the files that use it.
@@ -88,6 +89,16 @@ check_run_paths() {
     done
 }
 
+by_pkg_config() { # by_pkg_config LIBRARY OPTION...
+    local folders=$home/installed/lib64:$work/libraries/lib:$home/varying/lib flags
+    flags=$(as_user PKG_CONFIG_PATH="${folders//://pkgconfig:}/pkgconfig" \
+        pkg-config --cflags --libs "${@:2}" tenure)
+    # shellcheck disable=SC2086
+    as_user "$work/compiler/bin/gcc" source/tests/install/consumer/consumer.c \
+        ${flags/-ltenure/$1} -Wl,-rpath,"$folders" -o consumer/by_pkg_config
+    as_user consumer/by_pkg_config
+}
+
 use_installation() {
     check_run_paths
     as_user installed/bin/tenured --version
@@ -96,13 +107,8 @@ use_installation() {
     as_user cmake --build consumer
     as_user consumer/consumer
     as_user consumer/consumer_static
-    local folders=$home/installed/lib64:$work/libraries/lib:$home/varying/lib flags
-    flags=$(as_user PKG_CONFIG_PATH="${folders//://pkgconfig:}/pkgconfig" \
-        pkg-config --cflags --libs --static tenure)
-    # shellcheck disable=SC2086
-    as_user gcc "$home"/source/tests/install/consumer/*.c ${flags/-ltenure/-l:libtenure.a} \
-        -Wl,-rpath,"$folders" -o consumer/by_pkg_config
-    as_user consumer/by_pkg_config
+    by_pkg_config -ltenure
+    by_pkg_config -l:libtenure.a --static
 }
 
 newest() {
