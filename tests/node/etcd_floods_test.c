@@ -285,7 +285,7 @@ static void add_parent(struct http2_client *client)
     static const uint8_t exclusive[5] = {0x80, 0, 0, 0, 0};
     static uint32_t turn;
     if (client->stream < 2000) {
-        http2_begin_call(client, true);
+        http2_begin_call(client, false);
     } else {
         http2_frame(client, NGHTTP2_PRIORITY, 0, turn++ % 1000 * 2 + 1, exclusive, 5);
     }
