@@ -567,6 +567,17 @@ bool tn__sim_disk_look(const struct tn__sim_disk *disk, const char *name, uint64
     return true;
 }
 
+bool tn__sim_disk_is_synced(const struct tn__sim_disk *disk, const char *name)
+{
+    uint32_t file = tn__disk_find(&disk->files, TN_DISK_CACHED, name);
+    for (uint32_t i = 0; i < disk->files.queue_count; i++) {
+        if (disk->files.queue[i].file == file && disk->files.queue[i].kind != TN_DISK_NAME) {
+            return false;
+        }
+    }
+    return file != TN_DISK_NO_FILE;
+}
+
 /* The file is durable with these bytes, as readers see it, and so is its name. */
 static void put_bytes(struct tn__sim_disk *disk, const char *name, uint32_t file, uint64_t offset,
                       const void *bytes, size_t length)

@@ -90,6 +90,9 @@ const uint8_t *tn__sim_disk_peek(struct tn__sim_disk *disk, const char *name, ui
 bool tn__sim_disk_look(const struct tn__sim_disk *disk, const char *name, uint64_t offset,
                        void *bytes, size_t length);
 
+/* Does the file exist, and has it no bytes that wait for a sync? */
+bool tn__sim_disk_is_synced(const struct tn__sim_disk *disk, const char *name);
+
 /* Put a file there, durable, in place of what had the name. */
 void tn__sim_disk_put(struct tn__sim_disk *disk, const char *name, const void *bytes,
                       size_t length);

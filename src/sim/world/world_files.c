@@ -112,6 +112,10 @@ static bool read_database(const struct tn__world_group *group, const char *direc
     if (bytes == NULL || length < sizeof(file->database)) {
         return false;
     }
+    if (!tn__sim_disk_is_synced(group->process->data.disk, path)) { /* inv. files 1 */
+        tn__world_object(group->process->world, group->process->index, "K6",
+                         "a copied checkpoint is in use, and its files are not synced");
+    }
     memcpy(&file->database, bytes, sizeof(file->database));
     return length == length_of(file) && memcmp(bytes, file, length) == 0;
 }
