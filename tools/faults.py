@@ -7,6 +7,10 @@ A fault is a patch, tests/faults/NAME.patch. Its first lines say what it breaks 
     # test: node_identity_test                       this program of tools/test.py must fail
     # seeds: --workload log --seed 1 --seeds 200     or: a run of tenure-sim must find a violation
 
+If a patch has both lines, both must notice it. The seeds stop at the first one that fails, and that
+seed must pass without the fault. A line "# guard:" names the code that makes a fault harmless in a
+whole node, so that no seed can find it.
+
 `--draw N` draws N faults instead: a statement that is left out, a condition that is turned round, a
 comparison that is off by one, in the folders of DRAWN_TESTS. They follow from --seed, and
 --only chooses their sources. For each, the simulator runs, then the tests named like the source,
@@ -21,6 +25,7 @@ import pathlib
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -56,6 +61,21 @@ def run(command, **options):
 def pattern_of(test):
     """The pattern that tools/test.py finds this test by, and no other whose name ends like it."""
     return test if "/" in test else "*/" + test
+
+
+def find_seed(simulator: pathlib.Path, options: str) -> str | None:
+    """The options that run only the first seed that fails. All of them, if the campaign fails in
+    another way. None if it passes."""
+    command = ["timeout", "--foreground", "--signal=KILL", str(SECONDS_MAX), str(simulator),
+               "run", *options.split()]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True) as process:
+        for line in process.stdout or ():
+            if found := re.search(r"^seed (\d+): .* broken at |the seed that ran: (\d+)", line):
+                process.send_signal(signal.SIGALRM)  # timeout then kills the simulator at once
+                others = re.sub(r"--seeds? \d+", "", options).split()
+                return " ".join([*others, "--seed", found[1] or found[2]])
+    return None if process.returncode == 0 else options
 
 
 class Workshop:
@@ -103,10 +123,9 @@ class Workshop:
     def find_failure(self, test):
         """The program that fails, or the run of the simulator that finds a violation. Or None."""
         if test.startswith("--"):
-            command = [str(self.build / "bin/tenure-sim"), "run", *test.split()]
-        else:
-            command = [sys.executable, "tools/test.py", "--build", str(self.build), "--only",
-                       pattern_of(test), "--until-failure", "--patience", str(PATIENCE)]
+            return find_seed(self.build / "bin/tenure-sim", test)
+        command = [sys.executable, "tools/test.py", "--build", str(self.build), "--only",
+                   pattern_of(test), "--until-failure", "--patience", str(PATIENCE)]
         try:
             done = run(command, cwd=self.tree, timeout=SECONDS_MAX)
         except subprocess.TimeoutExpired:
@@ -196,29 +215,36 @@ def draw(count, seed, only):
 
 def find_test(workshop, fault):
     """What came of it: a text, and whether it is as it should be (None: it says nothing). And the
-    test that has failed, or None."""
+    tests that have failed."""
+    failures = []
     try:
         trouble = fault.put_in(workshop)
         if trouble is not None:
-            return trouble, False, None
+            return trouble, False, []
         for test in fault.tests:
             trouble = workshop.compile(test)
             if trouble is not None:
-                return ("does not compile", None, None) if isinstance(fault, Drawn) else \
-                    (trouble, False, None)
+                return ("does not compile", None, []) if isinstance(fault, Drawn) else \
+                    (trouble, False, [])
             failed = workshop.find_failure(test)
             if failed is not None:
-                return f"noticed by {failed}", True, failed
-        return "NO TEST FAILS", False, None
+                failures.append(failed)
+                if isinstance(fault, Drawn):
+                    break
+            elif isinstance(fault, Fault):
+                return f"NOT NOTICED BY {test}", False, []
+        verdict = "noticed by " + " and ".join(failures) if failures else "NO TEST FAILS"
+        return verdict, bool(failures), failures
     finally:
         for name in fault.files:
             workshop.restore(name)
 
 
 def try_out(workshop, fault):
-    verdict, right, failed = find_test(workshop, fault)
-    if failed is not None and not workshop.is_sound(failed):
-        return f"{failed} FAILS ALSO WITHOUT THE FAULT", False
+    verdict, right, failures = find_test(workshop, fault)
+    for failed in failures:
+        if not workshop.is_sound(failed):
+            return f"{failed} FAILS ALSO WITHOUT THE FAULT", False
     return verdict, right
 
 

@@ -196,6 +196,35 @@ static void V4_a_quiet_group_is_not_doubted_for_old_damage(void **state)
     }
 }
 
+/* One batch has two promises, and the higher one is damaged. */
+static void V4_a_promise_that_is_saved_from_a_damaged_batch_ends_no_doubt(void **state)
+{
+    (void)state;
+    struct rig rig;
+    struct tn_log_recovered found;
+    char name[TN_WAL_NAME_BYTES];
+    rig_init(&rig, 1);
+    rig_must_recover(&rig);
+    tn__wal_batch_clear(rig.batch);
+    for (uint64_t attempt = 5; attempt <= 6; attempt++) {
+        const struct tn_log_record record = {.kind = TN_LOG_RECORD_PROMISE,
+                                             .ballot = {.attempt = attempt, .node = 1}};
+        assert_int_equal(tn__wal_batch_add(rig.batch, &record, NULL, NULL, NULL), TN_OK);
+    }
+    assert_int_equal(tn__wal_write(rig.wal, rig.batch), TN_OK);
+    assert_int_equal(tn__wal_seal(rig.wal), TN_OK);
+    uint64_t second = rig.batch->place.offset + rig.batch->items[1].offset;
+    tn__wal_name(name, rig.batch->place.segment, false);
+    rig_close(&rig);
+    assert_true(tn__sim_disk_flip(rig.disk, name, 8 * second));
+    rig.options.starts = 2;
+    assert_int_equal(rig_open(&rig), TN_OK);
+    assert_true(tn__wal_found(rig.wal, 0, &found));
+    assert_int_equal(found.promise.attempt, 5);
+    assert_int_equal(found.damaged, 2);
+    rig_free(&rig);
+}
+
 /* The log was repaired. A segment that was written since is lost later: that is new damage, also if
  * the log was started and called whole in between. */
 static void W3_damage_of_what_came_after_a_repair_counts(void **state)
@@ -766,6 +795,7 @@ int main(void)
         cmocka_unit_test(D15_a_missing_or_empty_segment_is_damage),
         cmocka_unit_test(V4_the_first_record_of_a_lost_group_does_not_end_the_doubt),
         cmocka_unit_test(V4_a_quiet_group_is_not_doubted_for_old_damage),
+        cmocka_unit_test(V4_a_promise_that_is_saved_from_a_damaged_batch_ends_no_doubt),
         cmocka_unit_test(W3_damage_of_what_came_after_a_repair_counts),
         cmocka_unit_test(D15_a_log_that_is_gone_altogether_is_damage),
         cmocka_unit_test(D15_what_stands_in_for_a_missing_segment_is_kept),

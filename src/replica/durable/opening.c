@@ -25,6 +25,9 @@ static int open_group_checkpoint(struct tn__opening *opening, char *why, size_t 
     int error = tn__checkpoints_open(&opening->from, &checkpoints->place, checkpoints->cluster_id,
                                      checkpoints->key, &opening->state, why, why_size);
     opening->is_checkpoint_damaged = error == TN_ERROR_DAMAGED;
+    if (opening->is_checkpoint_damaged) {
+        tn_mark("opening: the checkpoint is damaged");
+    }
     return error == TN_ERROR_DAMAGED || error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
