@@ -72,6 +72,8 @@ bool tn__tls_is_for_host(X509 *certificate, const char *host)
     return host[0] != '.' && has_name(certificate, host); /* OpenSSL: ".x" is any subdomain */
 }
 
+static int on_verdict_with_host(int accepted, X509_STORE_CTX *chain);
+
 bool tn__tls_expect_host(SSL *session, const char *host)
 {
     struct in6_addr address;
@@ -82,7 +84,11 @@ bool tn__tls_expect_host(SSL *session, const char *host)
     }
     char server[TN_ADDRESS_BYTES_MAX + 1];
     snprintf(server, sizeof(server), "%.*s", (int)length_without_dot(host), host);
-    return SSL_set1_host(session, host) == 1 && SSL_set_tlsext_host_name(session, server) == 1;
+    if (SSL_set1_host(session, host) != 1) { /* OpenSSL 4 refuses "a" and "a.example." */
+        ERR_clear_error();
+        SSL_set_verify(session, SSL_get_verify_mode(session), on_verdict_with_host);
+    }
+    return SSL_set_tlsext_host_name(session, server) == 1;
 }
 
 /* ---- Chains (rules 4, 5) --------------------------------------------------------------------- */
@@ -234,6 +240,17 @@ static int on_verdict(int accepted, X509_STORE_CTX *chain)
         return 1;
     }
     return accepted;
+}
+
+/* For a session whose host OpenSSL does not check. */
+static int on_verdict_with_host(int accepted, X509_STORE_CTX *chain)
+{
+    const char *host = SSL_get_servername(session_of(chain), TLSEXT_NAMETYPE_host_name);
+    if (host == NULL || !tn__tls_is_for_host(X509_STORE_CTX_get0_cert(chain), host)) {
+        X509_STORE_CTX_set_error(chain, X509_V_ERR_HOSTNAME_MISMATCH);
+        return 0;
+    }
+    return on_verdict(accepted, chain);
 }
 
 void tn__tls_trust(SSL_CTX *context)

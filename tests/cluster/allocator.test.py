@@ -4,6 +4,7 @@
 # needs: test_preloads
 import ctypes.util
 import pathlib
+import re
 import sys
 import tempfile
 
@@ -25,15 +26,19 @@ def serves_many_transactions(store):
 
 
 def main():
-    mimalloc = ctypes.util.find_library("mimalloc")
+    linked = re.search(r"=> (\S*libmimalloc\S*)", cluster.run(["ldd", cluster.TENURED])[1])
+    mimalloc = linked[1] if linked else ctypes.util.find_library("mimalloc")
     for name, preload in (("as_it_is_built", ""), ("with_this_mimalloc", mimalloc),
                           ("with_a_faulty_mimalloc", f"{FAULTY} {mimalloc}")):
         store = Store(SCRATCH, name, before=["env", f"LD_PRELOAD={preload}"]).start().wait_open()
         suite.check(f"the_store_works_{name}", serves_many_transactions(store), store.log())
     process = pathlib.Path(f"/proc/{store.process.pid}")
     variables = (process / "environ").read_text().split("\0")
-    suite.check("the_c_library_is_put_before_a_faulty_mimalloc",
-                f"LD_PRELOAD=libc.so.6 {preload}" in variables, variables)
+    name = "the_c_library_is_put_before_a_faulty_mimalloc"
+    if linked and " malloc\n" not in cluster.run(["nm", "-D", "--defined-only", mimalloc])[1]:
+        suite.skip(name, "this mimalloc does not replace malloc()")
+    else:
+        suite.check(name, f"LD_PRELOAD=libc.so.6 {preload}" in variables, variables)
     suite.check("the_process_keeps_its_name", (process / "comm").read_text() == "tenured\n")
 
     status, _, err = cluster.run(
