@@ -23,6 +23,7 @@ import concurrent.futures
 import contextlib
 import ctypes
 import functools
+import hashlib
 import itertools
 import logging
 import math
@@ -39,8 +40,8 @@ from typing import Any, Callable, Iterator, NamedTuple, Sequence
 from tenure import (_WAIT_MAX, Error, Holding, LockTaken, _check_seconds, _Claim, _ended, _exiting,
                     _Latch, _Thread, now)
 
-__all__ = ["Group", "GroupMembers", "Member", "Node", "NodeLock", "Obstacle", "RolledBack",
-           "backup_from_files", "restore_backups"]
+__all__ = ["Comparison", "Group", "GroupMembers", "Member", "Node", "NodeLock", "Obstacle",
+           "RolledBack", "backup_from_files", "restore_backups"]
 
 _log = logging.getLogger("tenure")
 
@@ -108,16 +109,18 @@ _Preparation = _struct("tn_preparation", group=_u32, machine=_u32, bytes=_pointe
                        bytes_count=_size, conflicts=_u64, owner=_pointer)
 _PREPARE_VALUE = ctypes.CFUNCTYPE(_int, _pointer, ctypes.POINTER(_Preparation))
 _STALL_REASON = ctypes.CFUNCTYPE(_pointer, _pointer, _u32)
+_DIGEST = ctypes.CFUNCTYPE(_int, _pointer, _u32, _pointer, ctypes.POINTER(_u64))
 _Machine = _struct("tn_state_machine", id=_u32, data_bytes=_u32, data=_pointer, execute=_EXECUTE,
                    before_propose=_pointer, covered=_COVERED, pin=_pointer, save=_SAVE,
                    unpin=_pointer, load=_LOAD, commit=_COMMIT, pin_files=_LOAD,
                    unpin_files=_UNPIN_FILES, load_files=_LOAD_FILES, prepare_value=_PREPARE_VALUE,
-                   stall_reason=_STALL_REASON)
+                   stall_reason=_STALL_REASON, digest=_DIGEST)
 _GroupOptions = _struct("tn_group_options", id=_u32, mode=_u32, lease_table=_text,
                         machines=ctypes.POINTER(_Machine), machines_count=_u32, window_slots=_u32,
                         value_bytes_max=_u64, waiting_max=_u32, priority=_u32, log_keep_slots=_u64,
                         accept_loss=_u32, on_notice=_pointer, on_leader=_pointer, data=_pointer,
-                        wait_for_machines=_u64, members=_text, on_members=_pointer)
+                        wait_for_machines=_u64, members=_text, on_members=_pointer,
+                        on_comparison=_pointer)
 _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u32,
                           timeout_ns=_u64, client=_u64, sequence=_u64, leader_version=_u64,
                           context=_pointer, skip_preparation=_u64)
@@ -135,6 +138,18 @@ _Obstacle = _struct("tn_obstacle", name=ctypes.c_char * 24, group=ctypes.c_int32
                     needs_operator=_u32, member=ctypes.c_char * 64, reason=ctypes.c_char * 256,
                     remedy=ctypes.c_char * 256)
 _Leader = _struct("tn_leader", node=_u16, reserved=_u16 * 3, version=_u64, name=ctypes.c_char * 64)
+_Comparison = _struct("tn_comparison", slot=_u64, verdict=_u32, members_count=_u32,
+                      digests_count=_u32, error=_int, differs_here=_u32, differing_count=_u32,
+                      differing=_u16 * 15, reserved=_u16)
+_VERDICTS = ("unknown", "equal", "minority", "no_majority")
+_LOG_STRUCT_BYTES = 1024  # more than any version needs for tn_log_status or tn_log_counters
+
+
+class _GroupStatus(ctypes.Structure):
+    """struct tn_group_status with the sizes of _SIZES. This module reads only one field."""
+    _fields_ = [("log_and_counters", _u8 * (2 * _LOG_STRUCT_BYTES)), ("others", _u64 * 11),
+                ("comparison", _Comparison)]
+
 
 _Size = _struct("tn_size", id=_u32, bytes=_u32)
 
@@ -146,6 +161,9 @@ _SIZES = {
     "tn_execution": (24, ctypes.sizeof(_Execution)),
     "tn_state_machine": (25, ctypes.sizeof(_Machine)),
     "tn_group_options": (26, ctypes.sizeof(_GroupOptions)),
+    "tn_group_status": (27, ctypes.sizeof(_GroupStatus)),
+    "tn_log_status": (6, _LOG_STRUCT_BYTES),
+    "tn_log_counters": (7, _LOG_STRUCT_BYTES),
     "tn_preparation": (28, ctypes.sizeof(_Preparation)),
     "tn_lease_view": (1, ctypes.sizeof(_View)),
     "tn_members": (14, ctypes.sizeof(_Members)),
@@ -202,6 +220,8 @@ _FUNCTIONS = {
                                     _pointer),
     "tn_group_read_wait_sized": (_int, _pointer, _int, _u64, _pointer),
     "tn_group_checkpoint_why": (_int, _pointer, _u64, _pointer, _size),
+    "tn_group_compare": (_int, _pointer),
+    "tn_group_status_sized": (_int, _pointer, _pointer),
     "tn_group_backup": (_int, _pointer, _text, _u64, _pointer, _pointer, _size),
     "tn_backup_from_files": (_int, _text, _u32, _u32, _text, _u64, _pointer, _size),
     "tn_backup_restore": (_int, _pointer, _u32, _text, _text, _text, _pointer, _size),
@@ -474,6 +494,16 @@ class GroupMembers(NamedTuple):
     has_left: bool
 
 
+class Comparison(NamedTuple):
+    """What the comparisons of states have found: see struct tn_comparison in tenure/group.h."""
+    slot: int
+    verdict: str  # "unknown", "equal", "minority" or "no_majority"
+    members_count: int
+    digests_count: int
+    differing: list[int]  # the ids of members
+    differs_here: bool
+
+
 class Obstacle(NamedTuple):
     """What a change of members waits for: see struct tn_obstacle in tenure/changes.h."""
     name: str
@@ -646,11 +676,12 @@ class Node:
         """The leadership `name`, as Client.lead()."""
         return self.lock(name, wait=wait, table="leader")
 
-    def group(self, machine, number=0, *, members=None, on_members=None):
+    def group(self, machine, number=0, *, members=None, on_members=None, on_comparison=None):
         """Open a replicated log with a state machine: see Group. If the group is new, it is founded
         on the `members` of these names, and else on all. A thread calls on_members(GroupMembers)
-        when they are known, and after each change."""
-        return Group(self, machine, number, members, on_members)
+        when they are known, and after each change. It calls on_comparison(Comparison) when
+        Group.comparison() has changed."""
+        return Group(self, machine, number, members, on_members, on_comparison)
 
     def _call(self, function: Callable[..., int], *arguments: Any) -> int:
         """Call a function of the library that waits, with the node as its first argument."""
@@ -922,6 +953,23 @@ class _Proposal:
                                   b"it has no effect. Give it more time, or propose fewer at once")
 
 
+def _as_text(value: Any) -> str:
+    """Returns the same text for equal values, whatever the order of their dicts and sets."""
+    if isinstance(value, dict):
+        return repr(sorted((_as_text(key), _as_text(item)) for key, item in value.items()))
+    if isinstance(value, (set, frozenset)):
+        return repr(sorted(map(_as_text, value)))
+    if isinstance(value, (list, tuple)):
+        return repr(list(map(_as_text, value)))
+    if all("__repr__" not in vars(kind) for kind in type(value).__mro__[:-1]):
+        return _as_text(vars(value))  # repr() would show the address
+    return repr(value)
+
+
+def _hash(value: Any) -> int:
+    return int.from_bytes(hashlib.blake2b(_as_text(value).encode(), digest_size=8).digest(), "big")
+
+
 class _Adapter:
     """A machine as the library calls it, on any thread. An exception must not leave these methods:
     ctypes would drop it, and return 0, as after a success."""
@@ -1027,6 +1075,15 @@ class _Adapter:
         self._reported = (fault, text)
         return ctypes.addressof(text)
 
+    def digest(self, _group: int, _pinned: None, result: Any) -> int:
+        try:
+            with self.mutex:
+                result[0] = _hash(self.machine.digest())
+            return 0
+        except BaseException:  # pylint: disable=broad-exception-caught
+            _log.exception("digest() has failed, so this member's state is not compared")
+            return _IO
+
     def save(self, _pinned: None, checkpoint: int) -> int:
         def write() -> int:
             state = _as_bytes(self.machine.save(), "the state")  # no value is executed meanwhile
@@ -1128,6 +1185,7 @@ def _machine_struct(machine: Any, adapter_of: Callable[[Any], _Adapter]) -> Any:
             raise TypeError(f"a machine with files also needs {', '.join(missing)}")
         names += [name for name in ("unpin_files", "load") if hasattr(machine, name)]
     names += ["stall_reason", *(["prepare_value"] if hasattr(machine, "prepare_value") else [])]
+    names += ["digest"] if callable(getattr(machine, "digest", None)) else []
     kinds = dict(_Machine._fields_)
     return _Machine(id=_MACHINE,
                     **{name: kinds[name](functools.partial(forward, name)) for name in names})
@@ -1284,9 +1342,12 @@ class Group:
     The value is executed on exactly that state. If another one comes first, the method runs again.
     After 32 such conflicts propose() raises TN_ERROR_CONFLICT. After an exception of the method it
     raises TN_ERROR_INVALID, with that exception in `__cause__`. In both cases nothing is executed.
+
+    With digest(), the members compare their states: see compare(). It returns the state as plain
+    data, or a hash of it. The order of dicts and sets does not matter.
     """
 
-    def __init__(self, node, machine, number, members=None, on_members=None):
+    def __init__(self, node, machine, number, members=None, on_members=None, on_comparison=None):
         node._handle.expect_open()
         self._node = node
         self._callbacks = _machine_struct(machine, lambda _data: self._adapter)  # used until close
@@ -1297,13 +1358,13 @@ class Group:
         self._pool = concurrent.futures.ThreadPoolExecutor(_ASYNC_THREADS)  # it has no thread yet
         self._number = _group_number(number)
         self._founders = None if members is None else _names(members)
-        self._members_changed = None if on_members is None else _Semaphore()
+        self._on_members, self._on_comparison = on_members, on_comparison
+        self._changed = _Semaphore()
         self._expect_not_executing()
         try:
             _in_thread(self._open)
-            if on_members is not None:
-                _Thread(functools.partial(self._follow_members, self._members_changed,
-                                          on_members)).start()
+            if on_members is not None or on_comparison is not None:
+                _Thread(self._follow_changes).start()
         except BaseException:
             self.close()
             raise
@@ -1399,6 +1460,20 @@ class Group:
         self._wait_for(_library().tn_group_checkpoint_why, _nanoseconds(timeout), why, len(why),
                        why=why, explain_timeout=lambda: _LATE_CHECKPOINT)
 
+    def compare(self) -> None:
+        """Have the members compare their states soon. They also do so daily, and after a member
+        has joined. A difference stops nothing: see tn_group_compare() in tenure/group.h."""
+        _expect(self._handle.call(_library().tn_group_compare))
+
+    def comparison(self) -> Comparison:
+        """What the comparisons have found. `slot` is 0 before the first one."""
+        status = _GroupStatus()
+        _expect(self._handle.call(_library().tn_group_status, ctypes.byref(status)))
+        found = status.comparison
+        return Comparison(found.slot, _VERDICTS[found.verdict], found.members_count,
+                          found.digests_count, found.differing[:found.differing_count],
+                          bool(found.differs_here))
+
     def backup(self, path: str | os.PathLike, timeout: float | None = 10.0) -> int:
         """Write the state, with the machine's files, to one file, and return its slot. It has all
         values that were committed before: see tn_group_backup() in tenure/backup.h."""
@@ -1413,39 +1488,49 @@ class Group:
             self._handle.closed.set()
             _in_thread(self._free, self._node._can_wait())
 
-    def _await_members(self, changed: _Semaphore) -> GroupMembers | None:
-        """Sleep until the library reports a change. None: the group or its node is closed."""
-        with self._handle.closed.calling(changed.post):
-            while True:
-                changed.wait()
-                if self._handle.closed.is_set:
-                    return None
-                try:
-                    return self._node.group_members(self._number)
-                except Error as error:
-                    if error.code == "TN_ERROR_BUSY":  # the call has waited already: repeat it
-                        changed.post()
-                    elif error.code not in ("TN_ERROR_NOT_FOUND", "TN_ERROR_CLOSED"):
-                        raise
+    def _await_change(self) -> bool:
+        """Sleep until the library reports a change. False: the group or its node is closed."""
+        with self._handle.closed.calling(self._changed.post):
+            self._changed.wait()
+        return not self._handle.closed.is_set
 
-    def _follow_members(self, changed: _Semaphore,
-                        on_members: Callable[[GroupMembers], Any]) -> None:
-        reported = None
-        while found := self._await_members(changed):
-            state = ([(one.id, one.role, one.leaving) for one in found.members], found[2:])
-            if state != reported:
-                reported = state
+    def _ask(self, query: Callable[[], Any]) -> Any:
+        """Return the answer, or None if there is none now."""
+        try:
+            return query()
+        except Error as error:
+            if error.code == "TN_ERROR_BUSY":  # the call has waited already: repeat it
+                self._changed.post()
+            elif error.code not in ("TN_ERROR_NOT_FOUND", "TN_ERROR_CLOSED"):
+                raise
+            return None
+
+    def _follow_changes(self) -> None:
+        reported: dict[str, Any] = {}
+
+        def report(name: str, callback: Callable[[Any], Any], found: Any, state: Any) -> None:
+            if state != reported.get(name):
+                reported[name] = state
                 try:
-                    on_members(found)
+                    callback(found)
                 except Exception:  # pylint: disable=broad-exception-caught
-                    _log.exception("on_members of group %d has failed", self._number)
+                    _log.exception("%s of group %d has failed", name, self._number)
+
+        members = functools.partial(self._node.group_members, self._number)
+        while self._await_change():
+            if self._on_members is not None and (found := self._ask(members)):
+                report("on_members", self._on_members, found,
+                       ([(one.id, one.role, one.leaving) for one in found.members], found[2:]))
+            if self._on_comparison is not None and (found := self._ask(self.comparison)):
+                report("on_comparison", self._on_comparison, found, found if found.slot else None)
 
     def _open(self) -> None:
         options = _GroupOptions(id=self._number, machines=ctypes.pointer(self._callbacks),
                                 machines_count=1, members=self._founders)
-        if self._members_changed is not None:
-            options.on_members = ctypes.cast(_library().tn_group_members_post, _pointer)
-            options.data = ctypes.addressof(self._members_changed.memory)
+        post = ctypes.cast(_library().tn_group_members_post, _pointer)  # it reads only `data`
+        options.on_members = None if self._on_members is None else post
+        options.on_comparison = None if self._on_comparison is None else post
+        options.data = ctypes.addressof(self._changed.memory)
         why = ctypes.create_string_buffer(512)
         with self._node._changing:
             self._handle.expect_open()

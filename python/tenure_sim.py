@@ -12,7 +12,6 @@ import contextlib
 import ctypes
 import dataclasses
 import functools
-import hashlib
 import os
 import pickle
 import random
@@ -26,7 +25,7 @@ import warnings
 from typing import Any, Callable
 
 import tenure_node
-from tenure_node import _int, _pointer, _size, _text, _u32, _u64
+from tenure_node import _hash, _int, _pointer, _size, _text, _u32, _u64
 
 __all__ = ["Fault", "Report", "run"]
 
@@ -75,23 +74,6 @@ def _run_seeds() -> Callable[..., int]:
     sizes = [*tenure_node._SIZES.values(), (40, ctypes.sizeof(_Options)),
              (41, ctypes.sizeof(_Report))]
     return functools.partial(function, (tenure_node._Size * (len(sizes) + 1))(*sizes))
-
-
-def _as_text(value: Any) -> str:
-    """Returns the same text for equal values, whatever the order of their dicts and sets."""
-    if isinstance(value, dict):
-        return repr(sorted((_as_text(key), _as_text(item)) for key, item in value.items()))
-    if isinstance(value, (set, frozenset)):
-        return repr(sorted(map(_as_text, value)))
-    if isinstance(value, (list, tuple)):
-        return repr(list(map(_as_text, value)))
-    if all("__repr__" not in vars(kind) for kind in type(value).__mro__[:-1]):
-        return _as_text(vars(value))  # repr() would show the address
-    return repr(value)
-
-
-def _hash(value: Any) -> int:
-    return int.from_bytes(hashlib.blake2b(_as_text(value).encode(), digest_size=8).digest(), "big")
 
 
 def _attributes(machine: Any) -> dict[str, Any]:

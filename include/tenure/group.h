@@ -72,6 +72,27 @@ struct tn_leader_change {
     uint32_t reserved;
 };
 
+enum tn_comparison_verdict {
+    TN_COMPARISON_UNKNOWN = 0, /* too few digests, or the members that differed have left */
+    TN_COMPARISON_EQUAL,
+    TN_COMPARISON_MINORITY,    /* the members in `differing` differ from a majority */
+    TN_COMPARISON_NO_MAJORITY, /* their states are not all equal, and none has a majority */
+};
+
+/* What the comparisons of the members' states have found: see tn_group_compare(). A member stays in
+ * `differing` until a later comparison clears it, or until it leaves the group. */
+struct tn_comparison {
+    uint64_t slot;          /* of the last comparison; 0: this member knows of none */
+    uint32_t verdict;       /* enum tn_comparison_verdict */
+    uint32_t members_count; /* that were asked for a digest */
+    uint32_t digests_count; /* that have given one */
+    int error;              /* of digest() at this member; TN_ERROR_NO_MEMORY if pin() has failed */
+    uint32_t differs_here;  /* 1: this member is in `differing` */
+    uint32_t differing_count;
+    tn_node_id differing[TN_MEMBERS_MAX];
+    uint16_t reserved;
+};
+
 struct tn_group_options {
     uint32_t id; /* 0 to 65533, unique within the node. The two ids above belong to tenure */
     /* enum tn_log_mode. The group records it together with `window_slots`: see there. [LEASED] */
@@ -128,6 +149,9 @@ struct tn_group_options {
     /* Called on the loop when the group's members are known, and then when they, their roles or
      * `is_settled` have changed. Several changes may come as one. [none] */
     void (*on_members)(struct tn_group *group, const struct tn_group_members *members, void *data);
+    /* Called on the loop when `comparison` in the status has changed. [none] */
+    void (*on_comparison)(struct tn_group *group, const struct tn_comparison *comparison,
+                          void *data);
 };
 
 /* Open a group at a running node [not callback]. The group reads its log. Its machines execute all
@@ -372,6 +396,8 @@ enum tn_halt {
     /* This member has left the group, and deletes its log. Calls end with TN_ERROR_NOT_IN_GROUP.
      * The member has no vote, and the node stays healthy. See group_members.h. */
     TN_HALT_LEFT,
+    /* The key-value store differs from that of a majority. A program's group never has this. */
+    TN_HALT_DIFFERS,
 };
 
 struct tn_group_status {
@@ -393,6 +419,7 @@ struct tn_group_status {
         uint32_t halt;     /* enum tn_halt */
         uint32_t reserved; /* an earlier name */
     };
+    struct tn_comparison comparison;
 };
 
 /* Get the state of the group at this node [any]. Errors: TN_ERROR_CLOSED, TN_ERROR_BUSY. */
@@ -412,6 +439,17 @@ TN_SIZED int tn_group_status(struct tn_group *group, struct tn_group_status *sta
  * in the log); TN_ERROR_IO; TN_ERROR_DAMAGED; TN_ERROR_WRONG_THREAD. */
 TN_EXPORT int tn_group_value(struct tn_group *group, uint64_t slot, void *bytes, size_t capacity,
                              size_t *count, uint32_t *machine);
+
+/* Have the members compare their states soon [any]. They also do so by themselves: see
+ * `compare_every_ns` in node.h. Each member calls digest() of its machines at the same slot. A
+ * member that is down or far behind gives no digest, which is no difference. The result goes to
+ * `on_comparison` and into the status. A difference stops nothing: the node warns, and your program
+ * decides. A comparison adds a few entries for TN_MACHINE_DIGESTS to the log.
+ *
+ * Errors: TN_ERROR_INVALID (no machine has digest()), TN_ERROR_NOT_FOUND (no other member has a
+ * state), TN_ERROR_VERSION (the cluster is below feature level 6), TN_ERROR_NOT_IN_GROUP,
+ * TN_ERROR_CLOSED, TN_ERROR_BUSY, that of a halt. */
+TN_EXPORT int tn_group_compare(struct tn_group *group);
 
 /* ---- Checkpoints ----------------------------------------------------------------------------- */
 

@@ -324,6 +324,10 @@ struct tn_node_options {
     const char *second_key_file;
     /* More DNS names and IP addresses for the derived certificate, with commas. [NULL: none] */
     const char *certificate_names;
+    /* How often this member has the states compared: those of the store, and of each group with
+     * digest() (tn_group_compare() in group.h). It also does so when it has joined, and within an
+     * hour after its start. TN_TIME_NEVER: only on request. [24 hours] */
+    tn_time compare_every_ns;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,

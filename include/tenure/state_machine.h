@@ -20,6 +20,7 @@ extern "C" {
 #define TN_MACHINE_RESERVED_MIN 0xfffffff0U /* used by tenure, from here on */
 #define TN_MACHINE_SYSTEM 0xfffffff1U
 #define TN_MACHINE_MASTER 0xfffffff2U
+#define TN_MACHINE_DIGESTS 0xfffffff3U
 
 /* A checkpoint that is being written or read: the state of all machines of a group at one slot.
  * save() and load() get one. */
@@ -73,6 +74,9 @@ enum tn_execute_result {
 
 /* What commit() returns after a rollback. No error has this number. */
 #define TN_ROLLED_BACK 1
+
+/* What digest() returns after a step that is not the last. No error has this number. */
+#define TN_DIGEST_MORE 2
 
 struct tn_state_machine {
     uint32_t id; /* unique within the group, below TN_MACHINE_RESERVED_MIN */
@@ -215,6 +219,19 @@ struct tn_state_machine {
      * pin(), and of load() or load_files() in tn_group_open(), on the thread of that call. Then the
      * text goes to the log, and to `why` of the checkpoint, the backup or the opening. [no text] */
     const char *(*stall_reason)(void *data, uint32_t group);
+
+    /* Hash the state into `*digest`, which is 0 at first, so that the members can compare their
+     * states (tn_group_compare() in group.h). Equal states must give equal digests, in each version
+     * of your program that runs in the cluster. Read the data itself: a sum that execute() keeps
+     * misses later damage. Return TN_OK, or an error to stay out of this comparison.
+     *
+     * It runs on the applier thread between two runs. Without pin(), `pinned` is NULL, and no value
+     * is executed until it returns. With pin(), it gets a pinned state of its own, even while save()
+     * has one. It may then hash a part, and return TN_DIGEST_MORE. The group executes the values
+     * that wait, and calls it again with the same `pinned` and `*digest`. unpin() follows on the
+     * applier thread, or when the group closes, also if the digest was not finished. A machine with
+     * files may have pin() for this purpose alone. [NULL: the machine is not compared] */
+    int (*digest)(void *data, uint32_t group, void *pinned, uint64_t *digest);
 };
 
 /* Set the value to propose. Call it from prepare_value() only. The bytes are copied. A further call

@@ -234,6 +234,16 @@ class ValuePreparer
                                               const tn_preparation &preparation) = 0;
 };
 
+/* A further, public base for a machine whose state the members compare: see Group::compare(). */
+class Digester
+{
+  public:
+    virtual ~Digester() = default;
+    /* Return a hash of the state: see digest() in state_machine.h. No value is executed meanwhile.
+     * After an exception this member stays out of the comparison. */
+    virtual uint64_t digest() = 0;
+};
+
 /* A machine whose state is in memory, and is copied into checkpoints. */
 class MemoryMachine : public Machine
 {
@@ -402,6 +412,14 @@ inline int prepare_value(void *data, const tn_preparation *preparation) noexcept
             refusals_of(machine).set(given, describe_exception());
             throw;
         }
+    });
+}
+
+inline int digest(void *data, uint32_t, void *, uint64_t *value) noexcept
+{
+    return guard<int>("digest()", TN_ERROR_IO, [&] {
+        *value = dynamic_cast<Digester &>(as<Machine>(data)).digest();
+        return TN_OK;
     });
 }
 
@@ -706,6 +724,9 @@ class Group
                 dynamic_cast<FileMachine *>(machine.get()) != nullptr,
                 dynamic_cast<ValuePreparer *>(machine.get()) != nullptr));
             list.back().data = machine.get();
+            if (dynamic_cast<Digester *>(machine.get()) != nullptr) {
+                list.back().digest = detail::digest;
+            }
         }
         options.machines = list.data();
         options.machines_count = static_cast<uint32_t>(list.size());
@@ -820,6 +841,11 @@ class Group
     Error checkpoint(Timeout timeout = std::chrono::seconds(10)) const
     {
         return detail::call_with_why(tn_group_checkpoint_why, get(), detail::nanoseconds(timeout));
+    }
+    /* As tn_group_compare(). The result comes later, in `comparison` of status(). */
+    Error compare() const
+    {
+        return tn_group_compare(get());
     }
     /* As tn_group_backup(). Returns the slot of the backup. */
     Result<uint64_t> backup(const std::string &path,

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "backup/backup.h"
+#include "node/group/node_group_compare.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
 
@@ -183,6 +184,11 @@ static bool is_stopping(struct tn__worker *worker)
     return stops;
 }
 
+static bool is_outvoted(const struct tn__backup_schedule *schedule)
+{
+    return schedule->group != NULL && tn__group_is_outvoted(schedule->group);
+}
+
 static int write_pieces(struct tn__backup_schedule *schedule, struct tn__backup *backup,
                         struct tn__backup_file *file)
 {
@@ -192,8 +198,9 @@ static int write_pieces(struct tn__backup_schedule *schedule, struct tn__backup 
     while (more && error == TN_OK) {
         tn_time begun = tn__clock_awake();
         more = tn__backup_next(backup, &piece);
-        error =
-            is_stopping(&schedule->worker) ? TN_ERROR_CANCELLED : tn__backup_file_add(file, piece);
+        error = is_stopping(&schedule->worker) || is_outvoted(schedule)
+                    ? TN_ERROR_CANCELLED
+                    : tn__backup_file_add(file, piece);
         tn_time took = tn__clock_awake() - begun;
         (void)nanosleep(&(struct timespec){.tv_sec = (time_t)(took / TN_SECOND),
                                            .tv_nsec = (long)(took % TN_SECOND)},
@@ -239,6 +246,10 @@ static tn_time tend(struct tn__backup_schedule *schedule)
     tn_time wait = wait_of(schedule);
     if (wait > 0) {
         return wait;
+    }
+    if (is_outvoted(schedule)) { /* wrong backups would replace the right ones */
+        tn__node_note_backup(schedule->node, true);
+        return TRY_AGAIN_NS;
     }
     /* The write reports a directory that can't be used. */
     (void)visit(&(struct listing){.config = config}, remove_unfinished);

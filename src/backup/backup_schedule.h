@@ -15,9 +15,10 @@
 #include "node/node_front.h"
 
 struct tn__backup_schedule {
-    /* The caller may set these two before the start. The thread calls it for each new file. */
+    /* The caller may set these three before the start. The thread calls it for each new file. */
     void (*on_written)(void *context, const char *path);
     void *context;
+    const struct tn_group *group; /* the store's; no backup is made if a comparison has halted it */
 
     struct tn_node *node;
     struct tn__kv *kv;

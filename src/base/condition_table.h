@@ -38,9 +38,16 @@
         .alert = "TenureLogNotVoting")                                                             \
     REPORTED(HALTED, 1, .name = "halted",                                                          \
         .message = "{a group of this member applies no more log entries}",                         \
-        .of_member = "has halted at data of a later version",                                      \
+        .of_member = "has halted, and applies no more log entries",                                \
         .checks = TN_CHECK_STORE, .fails = TN_FAILS_ITSELF | TN_FAILS_READS,                       \
         .effects = TN_EFFECT_ABSENT,                                                               \
+        .alert = "TenureUnhealthy")                                                                \
+    /* C5. All members show it. One whose store differs from a majority is HALTED, too. */         \
+    LOCAL(STATE_DIFFERS, .name = "state_differs",                                                  \
+        .message = "the data of {a group} at {a member} differs{ from that of a majority}",        \
+        .remedy = "{check the memory there, and replace the member} "                              \
+                  "(docs/guides/data_differs.md)",                                                 \
+        .level = TN_LEVEL_ERROR, .ended = "no member's data is known to differ any more",          \
         .alert = "TenureUnhealthy")                                                                \
     /* V4, J10. A removed member has the same condition. */                                        \
     LOCAL(OUT_OF_DATE, .name = "out_of_date",                                                      \

@@ -178,6 +178,22 @@ static tn_time take_notify_interval(const struct tn__flags *flags)
     return NOTIFY_NS_MIN;
 }
 
+/* Former releases ignored this option, so no value may keep the server from starting. */
+static tn_time take_compare_period(const struct tn__flags *flags)
+{
+    const char *text = tn__flag_text(flags, "corrupt-check-time");
+    char why[TN_FLAG_WHY_BYTES];
+    tn_time period;
+    if (text == NULL) {
+        return 0;
+    }
+    if (!tn__flag_parse_duration(text, &period, why)) {
+        tn__message(TN_LEVEL_WARNING, "--corrupt-check-time: %s. This server uses 24h", why);
+        return 0;
+    }
+    return period != 0 ? period : TN_TIME_NEVER;
+}
+
 static bool take_store(struct tn__node_flags *read, struct tn_node_options *options)
 {
     struct tn__flags *flags = &read->flags;
@@ -192,6 +208,7 @@ static bool take_store(struct tn__node_flags *read, struct tn_node_options *opti
     options->store_txn_ops_max = take_limit(flags, "max-txn-ops", TN_STORE_TXN_OPS_MAX);
     options->store_login_ns = tn__flag_number(flags, "auth-token-ttl") * TN_SECOND;
     options->store_notify_ns = take_notify_interval(flags);
+    options->compare_every_ns = take_compare_period(flags);
     options->store_password_cost = (uint32_t)tn__flag_number(flags, "bcrypt-cost");
     bool valid = by_number ? tn__flag_parse_number(retention, 0, INT64_MAX,
                                                    &options->store_history_revisions, why)

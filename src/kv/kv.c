@@ -355,6 +355,7 @@ void tn__kv_machine(struct tn__kv *kv, struct tn_state_machine *machine)
         .save = tn__kv_machine_save,
         .unpin = tn__kv_machine_unpin,
         .load = tn__kv_machine_load,
+        .digest = tn__kv_machine_digest,
     };
 }
 

@@ -8,10 +8,16 @@
  * part at a time with the lock. Loading builds a new state beside the present one. Scans that have
  * begun go on with the old one.
  *
- * Checkpoints of the log and backups hold the same bytes, but for the secret (kv_secret.h). */
+ * Checkpoints of the log and backups hold the same bytes, but for the secret (kv_secret.h).
+ *
+ * The members compare a hash of these bytes (C5). So the bytes must depend only on the executed
+ * commands, and not on the sweep, on a restart or on the version of the program. */
 #include <tenure/error.h>
 #include <tenure/limits.h>
 #include <tenure/state_machine.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 #include "base/assert.h"
 #include "base/bytes.h"
@@ -71,6 +77,7 @@ struct tn__kv_copy {
     struct tn__kv_alarm alarms[TN_KV_ALARMS_MAX];
     uint32_t seats_count;
     struct tn__kv_seat seats[TN_MEMBERS_MAX];
+    XXH64_state_t hash; /* for a digest: of the parts so far, wherever they were cut */
 };
 
 /* ---- Writing --------------------------------------------------------------------------------- */
@@ -630,6 +637,22 @@ int tn__kv_machine_save(void *data, void *pinned, struct tn_checkpoint *to)
         error = tn_checkpoint_write(to, bytes.at, bytes.count);
     }
     return error;
+}
+
+int tn__kv_machine_digest(void *data, uint32_t group, void *pinned, uint64_t *digest)
+{
+    struct tn__kv_copy *copy = pinned;
+    struct tn__span bytes;
+    (void)group;
+    if (copy->state == COPIES_HEAD) {
+        (void)XXH64_reset(&copy->hash, 0);
+    }
+    if (tn__kv_copy_next(data, copy, &bytes)) {
+        (void)XXH64_update(&copy->hash, bytes.at, bytes.count);
+        return TN_DIGEST_MORE;
+    }
+    *digest = XXH64_digest(&copy->hash);
+    return TN_OK;
 }
 
 void tn__kv_machine_unpin(void *data, void *pinned)

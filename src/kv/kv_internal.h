@@ -138,6 +138,7 @@ enum tn__etcd_error tn__kv_limited_user(const struct tn__kv_store *store,
 void *tn__kv_machine_pin(void *data, uint32_t group);
 int tn__kv_machine_save(void *data, void *pinned, struct tn_checkpoint *to);
 void tn__kv_machine_unpin(void *data, void *pinned);
+int tn__kv_machine_digest(void *data, uint32_t group, void *pinned, uint64_t *digest);
 int tn__kv_machine_load(void *data, uint32_t group, struct tn_checkpoint *from);
 
 #endif

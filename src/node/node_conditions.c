@@ -7,6 +7,7 @@
 #include "lease/lease_intervals.h"
 #include "node/disk/node_store_fault.h"
 #include "node/group/group_name.h"
+#include "node/group/node_group_compare.h"
 #include "node/group/node_group_halt.h"
 #include "node/node_internal.h"
 #include "node/node_obstacles.h"
@@ -132,6 +133,7 @@ static void note_troubles(const struct tn_node *node, struct tn__health_status *
     note_cause(conditions, TN_CONDITION_DISK_FAULT, tn__node_disk_fault(node));
     note_space(node, own, conditions);
     note_stuck(node->replica, conditions);
+    tn__node_note_difference(node, conditions);
     if ((own & TN_TROUBLE_BAD_LINK) != 0) {
         note_cause(conditions, TN_CONDITION_BAD_LINK,
                    names_of(node, tn__replica_bad_links(node->replica), ", ").text);

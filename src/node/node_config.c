@@ -29,6 +29,7 @@
 #define BACKUP_EVERY_NS_DEFAULT (3600 * TN_SECOND)
 #define BACKUPS_DEFAULT 24U
 #define STORE_LOGIN_NS_DEFAULT (300 * TN_SECOND)
+#define COMPARE_EVERY_NS_DEFAULT (86400 * TN_SECOND)
 #define STORE_NOTIFY_NS_DEFAULT (600 * TN_SECOND)
 #define COST_DEFAULT 10U /* of passwords */
 #define PERMISSIONS "permissions_file (--permissions)"
@@ -639,6 +640,7 @@ static int take_log(const struct context *context)
          options->catch_up_bytes_per_second > CATCH_UP_BYTES_MAX)) {
         return refuse(context, "catch_up_bytes_per_second: 1 MiB to 64 GiB");
     }
+    config->compare_every_ns = given_or(options->compare_every_ns, COMPARE_EVERY_NS_DEFAULT);
     config->catch_up_bytes_per_second =
         given_or(options->catch_up_bytes_per_second, CATCH_UP_BYTES_DEFAULT);
     config->appliers_count = options->appliers_count;

@@ -50,6 +50,7 @@ struct tn__node_config {
     uint32_t appliers_count;
     uint64_t log_segment_bytes;
     uint64_t catch_up_bytes_per_second;
+    tn_time compare_every_ns;
     bool log_by_thread;
     bool bootstrap;
     bool diskless;

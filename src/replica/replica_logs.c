@@ -221,6 +221,9 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
         replica->members.group = options->id;
     }
     tn__replica_enter(replica, now, random);
+    if (group->executor != NULL) {
+        tn__replica_compare_open(group);
+    }
     begin_group(replica, group);
     return TN_OK;
 }

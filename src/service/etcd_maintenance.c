@@ -141,6 +141,8 @@ void tn__etcd_status(struct tn__etcd_call *call)
     await_leader(call, &status_family);
 }
 
+/* The hash is made at each write, so that it does not depend on compactions. It misses later
+ * damage, which is what its callers look for. So the members also compare their real bytes. */
 void tn__etcd_hash(struct tn__etcd_call *call)
 {
     const struct tn__etcd_hash_kv_request *request = call->request; /* NULL: of all */
@@ -153,6 +155,9 @@ void tn__etcd_hash(struct tn__etcd_call *call)
     tn__kv_status(call->service->kv, &status);
     enum tn__etcd_error error = tn__kv_hash(call->service->kv, revision, &response.hash);
     tn__etcd_unlock(call->service);
+    if (error == TN_ETCD_ERROR_NONE && call->service->options.host->compare != NULL) {
+        TN__HOST(call->service, compare);
+    }
     response.header = &header;
     response.compact_revision = status.compacted;
     response.hash_revision = revision > 0 ? revision : status.revision;

@@ -163,6 +163,8 @@ struct tn__service_host {
     void (*cancel_change)(void *context, struct tn__member_change *change);
     /* Transfer leadership to `successor`. Returns the errors of tn__replica_hand_over(). */
     int (*hand_over)(void *context, tn_node_id successor);
+    /* Have the members compare their stores soon, if they can. This callback may be NULL. */
+    void (*compare)(void *context);
     /* Collect the health conditions of this member. */
     void (*health)(void *context, struct tn__health_status *conditions);
     /* Send a message to tn__service_note() of another member. Delivery is not guaranteed. */

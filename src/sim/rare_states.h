@@ -56,6 +56,8 @@ enum tn__scope {
     X(SUPERSEDED, GROUPS, 1, "a former member with only a promise opens such a group")             \
     X(RECOVERED, RECOVERY, 0, "a majority is lost, and the survivor is recovered")                 \
     X(NOT_RECOVERED, RECOVERY, 0, "a group is dissolved after a recovery")                         \
+    X(FLIP_FOUND, STORE, 0, "a bit of a state flips, and a comparison finds it")                   \
+    X(STORE_OUTVOTED, STORE, 0, "a store with a flipped bit halts, and restarts")                  \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \

@@ -12,6 +12,7 @@
 #include "sim/faults/operator.h"
 #include "sim/judges/answer_judge.h"
 #include "sim/judges/convergence_judge.h"
+#include "sim/judges/digest_judge.h"
 #include "sim/judges/forward_trials.h"
 #include "sim/judges/lead_judge.h"
 #include "sim/judges/members_judge.h"
@@ -480,6 +481,7 @@ static void run_after_faults(struct tn__simulation *simulation)
     run_calm(simulation);
     if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
         restart_all(simulation);
+        tn__digest_judge_try(simulation->digests, PATIENCE_NS, simulation);
     }
 }
 
@@ -526,6 +528,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.recovery =
         simulation.swarm.recovers ? tn__recovery_judge_new(simulation.truth) : NULL;
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
+    simulation.digests = tn__digest_judge_new(world);
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
@@ -547,6 +550,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     tn__log_judge_histories(simulation.logs);
     fill_result(&simulation, result);
     tn__world_free(world);
+    free(simulation.digests);
     free(simulation.leases);
     free(simulation.members);
     free(simulation.witnesses);

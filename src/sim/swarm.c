@@ -558,6 +558,16 @@ static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_req
     return (enum tn__workload)about;
 }
 
+/* C5: a third of the worlds that have or reach its level compare their states. */
+static void pick_comparisons(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    if (world->groups_count > world->changes &&
+        (world->level >= TN_FEATURE_DIGESTS || swarm->faults.upgrades != 0)) {
+        world->compare_ns = PICK(random, 0, 0, 0, 0, TN_SECOND, 5 * TN_SECOND);
+    }
+}
+
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
     uint64_t random = request->seed;
@@ -617,6 +627,7 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     if (request->aims && world->groups_count > 0) {
         pick_aims(swarm);
     }
+    pick_comparisons(&random, swarm);
     swarm->faults.faults &= ~request->without;
 }
 
@@ -688,6 +699,7 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
     tn__text_add(text, "\nfeature level %u, upgrades %u, names in a list %u", world->level,
                  faults->upgrades, world->listed_count);
     tn__text_add(text, ", new lease times %u", faults->retimes);
+    tn__text_add(text, ", comparisons %" PRIu64 " ns", world->compare_ns);
     tn__text_add(text, "\noptions vary %u, machines with covered() %u, with files %u",
                  world->varies, world->covers, world->has_files);
     if (world->has_witnesses != 0) {

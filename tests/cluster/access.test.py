@@ -77,6 +77,7 @@ ROUTES = [
     own("POST /v1/members/add", ROOT, OPERATE, {"name": "n1", "address": "127.0.0.1:1"}),
     own("POST /v1/members/remove", ROOT, OPERATE, {"name": "nobody"}),
     own("POST /v1/members/cancel", ROOT, OPERATE, {"name": "nobody"}),
+    own("POST /v1/groups/compare", ROOT, OPERATE, {"group": 65534}),
     own("POST /v1/groups/cancel", ROOT, OPERATE, {"group": 65534}),
     own("POST /v1/groups/found", ROOT, OPERATE, {"group": 65534, "members": "n1"}),
     own("POST /v1/groups/change", ROOT, OPERATE, {"group": 65534, "add": "n1"}),

@@ -82,7 +82,8 @@ class Member:
     def start(self):
         self.node = tenure_node.Node(**self.flags)
         self.machine = CountsInFile(self.flags["data_dir"])
-        self.group = self.node.group(self.machine)
+        self.found = []
+        self.group = self.node.group(self.machine, on_comparison=self.found.append)
 
     def counts(self):
         return self.group.read(lambda: dict(self.machine.counts), cluster.PATIENCE)
@@ -201,6 +202,17 @@ def wiped_member(members):
                 wait_for(lambda: [one.name for one in a.node.members()] == ["a", "b"]))
 
 
+def comparisons(members):
+    a, c = members["a"], members["c"]
+    suite.check("a_new_member_compares_its_state", wait_for(
+        lambda: a.group.comparison()[1:] == ("equal", 3, 3, [], False)), a.group.comparison())
+    c.machine.digest = lambda: {**c.machine.counts, "flipped": 1}
+    a.group.compare()
+    suite.check("a_difference_is_reported", wait_for(
+        lambda: c.found and c.found[-1].differs_here and c.found[-1].verdict == "minority"), c.found)
+    suite.check("and_stops_nothing", c.group.propose(b"after", cluster.PATIENCE) == b"1")
+
+
 def three_nodes():
     ports = cluster.free_ports(3)
     peers = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip("abc", ports))
@@ -210,7 +222,8 @@ def three_nodes():
         thread.start()
     for thread in threads:
         thread.join()
-    for step in (leaders, once_only, unknown_outcome, registered_ids, tasks, wiped_member):
+    for step in (leaders, once_only, unknown_outcome, registered_ids, tasks, wiped_member,
+                 comparisons):
         step(members)
     for member in members.values():
         member.node.close()

@@ -39,6 +39,7 @@ def layouts():
     structs = [value for value in (*vars(tenure_node).values(), *vars(tenure_sim).values())
                if isinstance(value, type) and issubclass(value, ctypes.Structure)]
     structs.remove(tenure_node._NodeOptions)
+    structs.remove(tenure_node._GroupStatus)
     lines, expected = [], []
 
     def compare(c_text, value):
@@ -57,6 +58,8 @@ def layouts():
     more_room = f"{tenure_node._SIZES['tn_node_tls'][1]} - sizeof(struct tn_node_tls)"
     compare(f"offsetof(struct tn_node_options, reporter) + {more_room}",
             tenure_node._NodeOptions.reporter.offset)
+    compare("offsetof(struct tn_group_status, comparison) - offsetof(struct tn_group_status, "
+            "executed)", tenure_node._GroupStatus.others.size)
     for constant, value in (("TN_ROLLED_BACK", tenure_node._ROLLED_BACK),
                             ("TN_ERROR_INVALID", tenure_node._INVALID),
                             ("TN_ERROR_FULL", tenure_node._FULL),

@@ -125,6 +125,13 @@ struct Numbered : Text, tenure::ValuePreparer {
     }
 };
 
+struct Digested : Text, tenure::Digester {
+    uint64_t digest() override
+    {
+        return text.empty() ? throw std::runtime_error("no text") : text.size();
+    }
+};
+
 void assert_error(const tenure::Error &error, int code, const char *words)
 {
     assert_int_equal(error.code(), code);
@@ -372,6 +379,23 @@ void values_are_prepared_on_the_current_state(void **)
     assert_string_equal(client.propose_unprepared("d", patience)->bytes.c_str(), "012d");
 }
 
+void a_machine_with_a_digest_can_be_compared(void **)
+{
+    auto machine = std::make_shared<Digested>();
+    tenure::Machine *data = machine.get();
+    uint64_t digest = 0;
+    assert_int_equal(tenure::detail::digest(data, 0, nullptr, &digest), TN_ERROR_IO);
+    machine->text = "abc";
+    assert_int_equal(tenure::detail::digest(data, 0, nullptr, &digest), TN_OK);
+    assert_int_equal(digest, 3);
+    tenure::Node node = *open_node();
+    assert_int_equal(tenure::Group::open(node, {machine})->compare().code(), TN_ERROR_NOT_FOUND);
+    tn_group_options other{};
+    other.id = 1;
+    assert_int_equal(tenure::Group::open(node, {std::make_shared<Text>()}, other)->compare().code(),
+                     TN_ERROR_INVALID);
+}
+
 void a_group_is_founded_dissolved_and_deleted(void **)
 {
     tenure::Node node = *open_node();
@@ -498,6 +522,7 @@ int main()
         TEST(exceptions_of_pin_files_and_load_files_are_reported),
         TEST(a_value_that_has_only_waited_does_not_blame_the_majority),
         TEST(values_are_prepared_on_the_current_state),
+        TEST(a_machine_with_a_digest_can_be_compared),
         TEST(a_group_is_founded_dissolved_and_deleted),
         TEST(refused_changes_of_members_have_reasons),
         TEST(a_cluster_begins_with_a_backup_and_with_files),

@@ -18,6 +18,7 @@ import tap  # noqa: E402
 
 GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "usage",  # tests/cluster/report.test.py and screen.test.py
+    "data_differs",  # tests/cluster/data_differs.test.py
     "export",  # tests/install/tutorial.test.py
     "patroni",  # make patroni
     "kubernetes",  # make kubernetes

@@ -389,6 +389,19 @@ static void watchers_are_told_the_revision(void **state)
     assert_int_equal(options.store_notify_ns + options.store_login_ns, 0); /* the defaults */
 }
 
+static void the_period_of_comparisons_never_stops_a_start(void **state)
+{
+    (void)state;
+    assert_int_equal(take("--experimental-corrupt-check-time 1h30m"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.compare_every_ns, 5400 * TN_SECOND);
+    assert_int_equal(take("--corrupt-check-time 0s"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.compare_every_ns, TN_TIME_NEVER);
+    assert_int_equal(take("--corrupt-check-time daily"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.compare_every_ns, 0);
+    assert_int_equal(take("--experimental-corrupt-check-time="), TN_FLAGS_GO_ON);
+    assert_int_not_equal(options.compare_every_ns, TN_TIME_NEVER);
+}
+
 static void flags_without_effect_are_accepted(void **state)
 {
     (void)state;
@@ -681,6 +694,7 @@ int main(void)
         cmocka_unit_test(logins_and_passwords_of_the_store),
         cmocka_unit_test(limits_of_requests_are_at_most_the_highest_ones),
         cmocka_unit_test(watchers_are_told_the_revision),
+        cmocka_unit_test(the_period_of_comparisons_never_stops_a_start),
         cmocka_unit_test(flags_without_effect_are_accepted),
         cmocka_unit_test(every_option_of_etcd_is_known),
         cmocka_unit_test(an_option_that_is_not_offered_can_be_switched_off),

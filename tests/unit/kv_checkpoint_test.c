@@ -328,12 +328,60 @@ static void test_a_replaced_state_is_freed_in_steps_after_its_last_scan(void **s
     buffer_free(&file.bytes);
 }
 
+/* With `writes`, commands and the sweep run between the steps. */
+static uint64_t digest_of(struct stage *stage, bool writes)
+{
+    char key[8];
+    uint64_t digest = 0;
+    void *pinned = stage->machine.pin(stage->kv, 1);
+    for (uint32_t i = 0; stage->machine.digest(stage->kv, 1, pinned, &digest) != TN_OK; i++) {
+        if (writes) {
+            put(stage, key_of(2999 - i, key), "later");
+            grant(stage, 100 + i, 10);
+            assert_int_equal(compact(stage, revision_of(stage)), NONE);
+            (void)tn__kv_sweep(stage->kv, 10000);
+        }
+    }
+    stage->machine.unpin(stage->kv, pinned);
+    return digest;
+}
+
+/* Members of different releases compare this number, so only a feature level may change it. */
+static void test_C5_the_digest_depends_only_on_the_stored_bytes(void **state)
+{
+    (void)state;
+    const uint64_t expected = 0x1234ULL;
+    struct stage stage;
+    struct tn_checkpoint file = {.room = SIZE_MAX};
+    char key[8];
+    stage_open(&stage);
+    fill(&stage);
+    assert_int_equal(digest_of(&stage, false), expected);
+    while (tn__kv_sweep(stage.kv, 1000)) {
+        assert_int_equal(digest_of(&stage, false), expected);
+    }
+    assert_int_equal(save(&stage, &file), TN_OK);
+    assert_int_equal(load(&stage, &file), TN_OK);
+    for (uint32_t i = 19; i <= 20; i++) { /* an old key, and one in the history */
+        uint8_t *value =
+            (uint8_t *)tn__kv_find(stage.kv->store, tn__span_of(key_of(i, key)))->value;
+        *value ^= 1;
+        assert_int_not_equal(digest_of(&stage, false), expected);
+        *value ^= 1;
+    }
+    stage.kv->host.step_looks_max = 100;
+    assert_int_equal(digest_of(&stage, true), expected);
+    stage_close(&stage);
+    buffer_free(&file.bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_checkpoint_has_one_revision_while_commands_go_on),
         cmocka_unit_test(test_a_long_history_is_loaded_in_the_order_of_each_key),
         cmocka_unit_test(test_a_damaged_checkpoint_changes_nothing),
+        cmocka_unit_test(test_C5_the_digest_depends_only_on_the_stored_bytes),
         cmocka_unit_test(test_places_for_new_members_are_kept),
         cmocka_unit_test(test_a_scan_goes_on_with_the_state_that_it_has_begun_with),
         cmocka_unit_test(test_a_replaced_state_is_freed_in_steps_after_its_last_scan),

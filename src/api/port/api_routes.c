@@ -9,6 +9,7 @@
 #include "api/port/api_audit.h"
 #include "api/port/api_witness.h"
 #include "api/v3/etcd_host.h"
+#include "api/v1/api_compare.h"
 #include "api/v1/api_durable.h"
 #include "api/v1/api_group_backup.h"
 #include "api/v1/api_members_read.h"
@@ -75,6 +76,7 @@ static const struct route routes[] = {
     {TN__HTTP_POST, "/v1/groups/cancel", tn__api_group_cancel, {GROUP_FIELDS}, CLUSTER, false},
     {TN__HTTP_POST, "/v1/groups/dissolve", tn__api_group_dissolve, {GROUP_FIELDS}, CLUSTER, false},
     {TN__HTTP_POST, "/v1/groups/backup", tn__api_group_backup, {GROUP_FIELDS}, CLUSTER, false},
+    {TN__HTTP_POST, "/v1/groups/compare", tn__api_compare, {"group"}, CLUSTER, false},
     {TN__HTTP_GET, "/v1/members", tn__api_members, {"ask"}, READ, true},
     {TN__HTTP_GET, "/v1/durable", tn__api_durable, {"name", "table"}, READ, false},
     {TN__HTTP_GET, "/v1/history", tn__api_history, {"seconds"}, READ, false},

@@ -2,6 +2,7 @@
  * member lead one. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
+#include "api/v1/api_compare.h"
 #include "api/v1/api_forward.h"
 #include "api/v1/api_members_read.h"
 #include "base/assert.h"
@@ -39,8 +40,10 @@ static const char *halt_name(uint32_t halt)
         [TN_HALT_ENTRY] = "later_entry",
         [TN_HALT_CHECKPOINT] = "later_checkpoint",
         [TN_HALT_MACHINE] = "missing_machine",
+        [TN_HALT_LEFT] = "left",
+        [TN_HALT_DIFFERS] = "differs",
     };
-    tn_assert(halt >= TN_HALT_AHEAD && halt <= TN_HALT_MACHINE);
+    tn_assert(halt >= TN_HALT_AHEAD && halt <= TN_HALT_DIFFERS);
     return names[halt];
 }
 
@@ -107,6 +110,9 @@ static json_t *group_of(struct tn__api *api, const struct tn_group_status *statu
     json_object_set_new(group, "configuration", json_integer(log->configuration));
     json_object_set_new(group, "stalled", json_boolean(status->stalled != 0));
     add_stall_reason(api, log->group, group);
+    if (status->comparison.slot != 0) {
+        json_object_set_new(group, "comparison", tn__api_json_comparison(api, &status->comparison));
+    }
     if (status->halt != TN_HALT_NONE) {
         json_object_set_new(group, "halt", json_string(halt_name(status->halt)));
     }

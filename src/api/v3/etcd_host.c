@@ -187,6 +187,7 @@ static bool end_opening(void *context)
     }
     store->backups.on_written = tn__api_audit_backup;
     store->backups.context = store->api;
+    store->backups.group = store->group;
     tn__backup_schedule_start(&store->backups, store->node, store->kv);
     return true;
 }

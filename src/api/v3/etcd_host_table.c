@@ -14,6 +14,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "node/node_obstacles.h"
+#include "node/group/node_group_compare.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/memory.h"
@@ -347,6 +348,13 @@ static int hand_over(void *context, tn_node_id successor)
     return tn__node_group_hand_over(node_of(context), TN_STORE_GROUP, successor);
 }
 
+/* A single node, or a cluster of a lower feature level, has nothing to compare. */
+static void compare(void *context)
+{
+    uint64_t after;
+    (void)tn__node_group_compare(node_of(context), TN_STORE_GROUP, &after);
+}
+
 static void collect_health(void *context, struct tn__health_status *conditions)
 {
     tn__api_conditions(((const struct tn__etcd_store *)context)->api, conditions);
@@ -550,6 +558,7 @@ const struct tn__service_host tn__etcd_host = {
     .contact = contact_of,
     .begin_change = begin_change,
     .cancel_change = cancel_change,
+    .compare = compare,
     .hand_over = hand_over,
     .health = collect_health,
     .send = send_note,

@@ -129,6 +129,7 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     group->on_notice = options->on_notice;
     group->on_leader = options->on_leader;
     group->on_members = options->on_members;
+    group->on_comparison = options->on_comparison;
     group->data = options->data;
     group->executed.kind = TN_OP_EXECUTED;
     group->saved.kind = TN_OP_SAVED;

@@ -59,6 +59,10 @@ const char *tn__node_halt_fault(const struct tn_node *node)
     if (group == NULL) {
         return NULL;
     }
+    if (halt_of(group) == TN_HALT_DIFFERS) {
+        return "this member serves no keys, because its store differs from that of a majority. "
+               "Replace it (docs/guides/data_differs.md)";
+    }
     if (halt_of(group) == TN_HALT_MACHINE) {
         return "a log waits for a state machine that this member has not registered";
     }

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "node/group/group_name.h"
+#include "node/group/node_group_compare.h"
 #include "node/group/node_group_covered.h"
 #include "node/group/node_group_settings.h"
 #include "node/group/node_groups.h"
@@ -264,6 +265,9 @@ int tn__group_recover(struct tn_group *group, const struct tn_group_options *opt
         .executor = {.node = config->ids[config->self],
                      .waits_for_machines = group->waits_for_machines,
                      .is_witness = group->is_witnessed,
+                     .halts_if_different = group->id == TN_STORE_GROUP,
+                     .compare_every_ns = config->compare_every_ns,
+                     .compared = tn__group_compared,
                      .checkpoints = {.place = tn__group_place(group),
                                      .keep_slots = options->log_keep_slots},
                      .transfer_bytes_per_second = config->catch_up_bytes_per_second,

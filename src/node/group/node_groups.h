@@ -309,6 +309,7 @@ struct tn_group {
     void (*on_notice)(struct tn_group *group, const struct tn_log_notice *notice, void *data);
     void (*on_leader)(struct tn_group *group, const struct tn_leader_change *change, void *data);
     void (*on_members)(struct tn_group *group, const struct tn_group_members *members, void *data);
+    void (*on_comparison)(struct tn_group *group, const struct tn_comparison *found, void *data);
     char *founders;            /* the option `members`; NULL: none */
     _Atomic tn_time led_since; /* when the applier executed the last leader record; 0: never */
     void *data;

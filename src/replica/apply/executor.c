@@ -343,6 +343,9 @@ static bool execute_call(struct tn__executor *executor, const struct call *call,
         change_leader(executor, call);
         return true;
     }
+    if (call->envelope.machine == TN_MACHINE_DIGESTS) {
+        return tn__executor_compare(executor, call->slot, call->bytes, call->bytes_count);
+    }
     if (call->envelope.machine == TN_MACHINE_SYSTEM) {
         return register_client(executor, call, outcome);
     }
@@ -386,6 +389,8 @@ static bool is_unknown(const struct tn__executor *executor, const struct call *c
         return count > length;
     case TN_MACHINE_MASTER:
         return count > length + TOKEN_BYTES;
+    case TN_MACHINE_DIGESTS:
+        return call->envelope.level < TN_FEATURE_DIGESTS;
     default:
         return call->envelope.machine >= TN_MACHINE_RESERVED_MIN;
     }
@@ -461,6 +466,8 @@ void tn__executor_begin_checkpoint(struct tn__executor *executor)
     tn_assert(executor->state.slot >= executor->ahead_upto);
     if (tn__executor_passed_over(executor) != 0) { /* since the loop has looked */
         tn__checkpoints_refuse(&executor->checkpoints, TN_ERROR_NOT_FOUND);
+    } else if (tn__executor_halted(executor) == TN_HALT_DIFFERS) {
+        tn__checkpoints_refuse(&executor->checkpoints, TN_ERROR_DAMAGED);
     } else {
         tn__executor_await_covered(executor);
         tn__checkpoints_begin(
@@ -542,6 +549,9 @@ tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t li
         tn__executor_answer_reads(executor);
         tn__executor_begin_checkpoint(executor);
     }
+    if (tn__executor_digest_step(executor) && progress == PROGRESS_IDLE) {
+        progress = PROGRESS_MORE;
+    }
     tn_time poll_at = tn__executor_poll_covered(executor, now);
     return progress == PROGRESS_RETRY  ? tn__executor_put_off(executor, now)
            : progress == PROGRESS_MORE ? 0
@@ -555,6 +565,9 @@ static bool is_brief_item(const struct tn__executor *executor, const struct tn__
     const uint8_t *bytes = value->handle != 0 ? tn__payload_bytes(value->handle) : NULL;
     struct tn__log_envelope envelope;
     uint32_t length = bytes != NULL ? tn__log_envelope_read(&envelope, bytes, value->bytes) : 0;
+    if (length > 0 && envelope.machine == TN_MACHINE_DIGESTS) {
+        return false;
+    }
     uint32_t place = length > 0 ? tn__executor_find_machine(executor, envelope.machine)
                                 : executor->options.machines_count;
     return place == executor->options.machines_count ||
@@ -567,7 +580,7 @@ bool tn__executor_is_brief(struct tn__executor *executor, tn__is_brief *is_brief
     uint64_t put = atomic_load_explicit(&executor->put, memory_order_acquire);
     uint32_t reads = tn__executor_count_reads(executor, BRIEF_ITEMS_MAX + 1);
     bool is_little = put - place.position + reads <= BRIEF_ITEMS_MAX && executor->retry_at == 0 &&
-                     !tn__executor_has_work(executor) &&
+                     !tn__executor_has_work(executor) && !tn__digest_has_work(&executor->digest) &&
                      !tn__checkpoints_are_wanted(&executor->checkpoints);
     for (; is_little && place.position < put; place.position++) {
         is_little = is_brief_item(executor, tn__executor_item_at(&place), is_brief);

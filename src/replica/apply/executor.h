@@ -46,6 +46,7 @@
  * is left out of checkpoints (executor_files.c). A witness executes nothing (executor_position.c).
  *
  * A prepared value is refused unless the state is still the one that it saw (machine_versions.h).
+ * The members compare the digests of their states (compare/executor_digest.h).
  *
  * Reads have a queue of their own (executor_reads.c). A read is answered between two executions, as
  * soon as its slot is executed.
@@ -76,6 +77,8 @@
 
 #include "base/buffer.h"
 #include "base/standing.h"
+#include "replica/compare/executor_digest.h"
+#include "replica/compare/replica_compare.h"
 #include "replica/durable/checkpoints.h"
 #include "replica/apply/log_envelope.h"
 #include "replica/apply/payload.h"
@@ -107,6 +110,7 @@ struct tn__executor_options {
     bool waits_for_machines; /* halt at what is for a machine that is not here */
     bool is_witness;         /* it has no machines, and gets no entries */
     bool is_new;             /* this member had stored nothing of the group at the opening */
+    bool halts_if_different; /* C5: it is the key-value store */
     uint64_t restart_word;
     /* The executor begins behind its slot, and takes its contents over if tn__executor_new()
      * succeeds. Above slot 0 it is that of a checkpoint: call tn__executor_load() next. */
@@ -150,6 +154,13 @@ struct tn__executor_options {
     void (*leader_changes)(void *leader_context, const struct tn__leader_record *former,
                            const struct tn__leader_record *leader, bool is_made);
     void *leader_context;
+
+    /* C5, on the loop. The period of comparisons; 0 or TN_TIME_NEVER: only on request. */
+    tn_time compare_every_ns;
+    /* An entry with digests was executed. */
+    void (*digests_executed)(void *context, const struct tn_log_entry *entry);
+    /* The findings have changed. NULL: no call. */
+    void (*compared)(void *leader_context, const struct tn_comparison *comparison);
 };
 
 /* ---- The struct: only executor*.c look into it ----------------------------------------------- */
@@ -157,10 +168,11 @@ struct tn__executor_options {
 struct tn__executor_item {
     struct tn_log_entry entry;
     void *caller; /* NULL: no call waits for this entry here */
-    /* The executor sets these three before `taken`. */
+    /* The executor sets these four before `taken`. */
     bool is_skipped : 1; /* K4: the value had no effect */
     bool is_attempt : 1; /* N7: `attempted` is to be called */
     bool has_conflict : 1;
+    bool has_digests : 1; /* C5: `digests_executed` is to be called */
     /* The executor's, while the item is in an open run. */
     uint8_t machine; /* 1 + the place of the machine with commit() that has executed it; 0: none */
     uint8_t level;   /* the feature level of that execution */
@@ -298,8 +310,10 @@ struct tn__executor {
     struct tn__transfer transfer;       /* likewise */
     struct tn__executor_files files;
     struct tn__positions positions;
-    _Atomic bool removes;      /* G10: the loop sets it, and the executor clears it when done */
-    _Atomic int removal_error; /* why the checkpoint could not be removed; 0: it was */
+    struct tn__executor_digest digest;
+    struct tn__state_check check; /* the loop's */
+    _Atomic bool removes;         /* G10: the loop sets it, and the executor clears it when done */
+    _Atomic int removal_error;    /* why the checkpoint could not be removed; 0: it was */
 };
 
 /* Of the last configuration that is executed. */

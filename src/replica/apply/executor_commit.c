@@ -10,7 +10,7 @@
  *                            it has failed: commit() is called again
  *
  * A run ends before an entry that changes the leader or the members, because such a change is
- * visible at once. */
+ * visible at once. It also ends before a comparison, so that digest() sees a committed state. */
 #include "replica/apply/executor.h"
 
 #include <string.h>
@@ -70,11 +70,11 @@ void tn__executor_hold_answer(struct tn__executor *executor, enum tn__log_answer
 bool tn__executor_fits_run(const struct tn__executor *executor, const struct tn_log_value *value)
 {
     struct tn__log_envelope envelope;
-    bool is_leader_record =
+    bool ends_run =
         value->handle != 0 &&
         tn__log_envelope_read(&envelope, tn__payload_bytes(value->handle), value->bytes) > 0 &&
-        envelope.machine == TN_MACHINE_MASTER;
-    return !is_leader_record && value->kind != TN_LOG_VALUE_CONFIGURATION &&
+        (envelope.machine == TN_MACHINE_MASTER || envelope.machine == TN_MACHINE_DIGESTS);
+    return !ends_run && value->kind != TN_LOG_VALUE_CONFIGURATION &&
            executor->run.results.length < RUN_RESULTS_BYTES_MAX;
 }
 

@@ -129,9 +129,10 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
     made->executed = made->queued = made->passed = options->state->slot;
     struct tn__executor_block *block = make_block(made, 0);
     made->last.block = made->oldest.block = made->next.block = block;
-    if (block == NULL) {
+    int error = block != NULL ? tn__executor_recall_difference(made) : TN_ERROR_NO_MEMORY;
+    if (error != TN_OK) {
         tn__executor_free(made);
-        return TN_ERROR_NO_MEMORY;
+        return error;
     }
     ask_covered(made);
     tn__checkpoints_init(&made->checkpoints, &options->checkpoints);
@@ -171,6 +172,9 @@ int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from,
 {
     struct tn__checkpoint_target target = tn__executor_target(executor);
     tn_assert(executor->last.position == 0 && executor->state.slot > 0);
+    if (tn__executor_halted(executor) == TN_HALT_DIFFERS) {
+        return TN_OK; /* C5: the member votes, also if the store would refuse its wrong state */
+    }
     target.skipped = &executor->skipped;
     target.memory = &executor->options.memory;
     int error = tn__checkpoints_load(from, &target);
@@ -260,6 +264,9 @@ static void release_entries(struct tn__executor *executor, uint64_t end)
         }
         if (item->is_attempt && options->attempted != NULL) {
             report_attempt(options, item);
+        }
+        if (item->has_digests) {
+            options->digests_executed(options->context, &item->entry);
         }
         if (item->caller != NULL) {
             options->passed(options->context, item->caller, false);
@@ -475,7 +482,7 @@ bool tn__executor_wants_checkpoint(struct tn__executor *executor, tn_time now, u
     uint64_t executed = tn__executor_executed(executor);
     return obstacle != TN_CHECKPOINT_NO_SAVE && obstacle != TN_CHECKPOINT_NO_MACHINE &&
            tn__executor_halted(executor) != TN_HALT_LEFT && !executor->loading.is_under_way &&
-           executed >= executor->ahead_upto &&
+           tn__executor_halted(executor) != TN_HALT_DIFFERS && executed >= executor->ahead_upto &&
            tn__checkpoints_look(&executor->checkpoints, executed, bytes, now, random);
 }
 
@@ -498,6 +505,7 @@ void tn__executor_close(struct tn__executor *executor)
 {
     release_entries(executor, executor->last.position);
     tn__executor_close_reads(executor);
+    tn__executor_cancel_digest(executor);
     tn__checkpoints_close(&executor->checkpoints);
     tn__transfer_close(&executor->transfer);
     tn__executor_unpin_backup(executor);
@@ -559,10 +567,10 @@ enum tn_halt tn__executor_halted(const struct tn__executor *executor)
 int tn__executor_error(const struct tn__executor *executor)
 {
     enum tn_halt halt = tn__executor_halted(executor);
-    return halt == TN_HALT_NONE    ? TN_OK
-           : halt == TN_HALT_AHEAD ? TN_ERROR_DAMAGED
-           : halt == TN_HALT_LEFT  ? TN_ERROR_NOT_IN_GROUP
-                                   : TN_ERROR_VERSION;
+    return halt == TN_HALT_NONE                               ? TN_OK
+           : halt == TN_HALT_AHEAD || halt == TN_HALT_DIFFERS ? TN_ERROR_DAMAGED
+           : halt == TN_HALT_LEFT                             ? TN_ERROR_NOT_IN_GROUP
+                                                              : TN_ERROR_VERSION;
 }
 
 uint64_t tn__executor_passed_over(const struct tn__executor *executor)
@@ -602,6 +610,7 @@ void tn__executor_status(const struct tn__executor *executor, struct tn_group_st
         &executor->checkpoints,
         atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed));
     status->checkpoint_obstacle = (uint32_t)find_obstacle(executor);
+    status->comparison = executor->check.reported;
 }
 
 /* Invariants 2, 4 and 5. */

@@ -4,6 +4,7 @@
  *   offset  bytes  field (little-endian)
  *        0      4  id of the state machine; 0: none; TN_MACHINE_SYSTEM: a client registers (N4);
  *                  TN_MACHINE_MASTER: the node leads (S1), and the value is the token of its tenure
+ *                  TN_MACHINE_DIGESTS: the members compare their states (compare/digests.h)
  *        4      1  the feature level that its proposer used: the group has it from this slot on
  *        5      1  flags: 1 = the request has a once-only id; 2 = it is for one leader only;
  *                  4 = it was prepared (from level 4 on)

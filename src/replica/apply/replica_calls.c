@@ -137,6 +137,7 @@ void tn__replica_look_executed(struct tn__replica_group *group)
     }
     tn__proposals_executed(group->proposals, applied, now);
     follow_machine_turns(group);
+    tn__replica_compare_executed(group);
     tn__replica_look_at_checkpoint(group);
     tn__replica_look_at_transfer(group);
     if (group->id ==
@@ -217,6 +218,7 @@ int tn__replica_executor(struct tn__executor **executor, struct tn__executor_opt
     options->report_transfer = tn__replica_transfer_report;
     options->passed = passed;
     options->attempted = attempted;
+    options->digests_executed = tn__replica_compare_entry;
     options->read_back = read_log_back;
     options->context_of = context_of;
     options->answered = answered;
@@ -563,6 +565,8 @@ tn_time tn__replica_calls_deadline(const struct tn__replica_group *group)
     tn_time reads = tn__reads_deadline(&group->reads);
     tn_time executor = tn__executor_deadline(group->executor);
     tn_time transfer = tn__transfer_deadline(&group->executor->transfer);
+    tn_time comparison = group->executor->check.poll_at;
+    due = comparison != 0 && comparison < due ? comparison : due;
     due = reads < due ? reads : due;
     due = transfer < due ? transfer : due;
     due = executor < due ? executor : due;
@@ -588,6 +592,9 @@ void tn__replica_calls_timers(struct tn__replica_group *group)
     }
     if (group->way.check_at != 0 && group->way.check_at <= now) {
         tn__replica_check_way(group);
+    }
+    if (group->executor->check.poll_at != 0 && group->executor->check.poll_at <= now) {
+        tn__replica_compare_poll(group);
     }
     if (group->record_at <= now) {
         tn__replica_look_at_tenure(group);

@@ -286,7 +286,8 @@ const char *tn__machine_fault(const struct tn_state_machine *machine)
         return "a machine needs both save() and load(), or data and data_bytes, or nothing of "
                "these";
     }
-    if ((machine->pin != NULL && machine->save == NULL) ||
+    bool pins_for_digest = machine->digest != NULL && machine->data_bytes == 0;
+    if ((machine->pin != NULL && machine->save == NULL && !pins_for_digest) ||
         (machine->unpin != NULL && machine->pin == NULL)) {
         return "pin() needs save(), and unpin() needs pin(): add what is missing";
     }

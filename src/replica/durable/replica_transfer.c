@@ -21,6 +21,9 @@ void tn__replica_transfer_post(void *context, uint32_t member, struct tn_log_mes
                                const void *bytes, uint32_t count)
 {
     const struct tn__replica_group *group = context;
+    if (count > 0 && tn__executor_halted(group->executor) == TN_HALT_DIFFERS) {
+        return; /* C5: this piece was requested before the halt */
+    }
     const struct tn_log_entry entry = {.value = {.kind = TN_LOG_VALUE_PAYLOAD,
                                                  .handle = (uint64_t)(uintptr_t)bytes,
                                                  .bytes = count,
@@ -198,7 +201,8 @@ void tn__replica_look_at_transfer(struct tn__replica_group *group)
         tn__checkpoints_stop_waiting(&executor->checkpoints);
         tn__replica_look_at_checkpoint(group);
     }
-    if (tn__transfer_may_load(transfer) && tn__executor_begin_load(executor)) {
+    if (tn__transfer_may_load(transfer) && !tn__digest_has_work(&executor->digest) &&
+        tn__executor_begin_load(executor)) {
         tn__transfer_loads(transfer);
         works = true;
     }
@@ -238,6 +242,9 @@ void tn__replica_transfer_message(struct tn__replica_group *group,
     }
     if (group->executor == NULL || status.state == TN_LOG_STATE_STOPPED) {
         return; /* C3: what a member has that differs from a majority must not spread */
+    }
+    if (tn__executor_halted(group->executor) == TN_HALT_DIFFERS) {
+        return; /* C5: likewise */
     }
     if (message->kind == TN_LOG_FETCH) {
         if (is_far_behind(group, message->slot, status.committed)) {

@@ -274,6 +274,8 @@ void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight
         } else if (lead > 0 && envelope.machine == TN_MACHINE_SYSTEM) {
             slot->registers = true;
             register_client(group, number, judge->world->options.once_max);
+        } else if (lead > 0 && envelope.machine == TN_MACHINE_DIGESTS) {
+            tn_assert(envelope.level >= TN_FEATURE_DIGESTS); /* digest_judge.h has the rest */
         } else if (lead > 0 && envelope.machine == TN_MACHINE_MASTER) {
             uint64_t token = tn__get_u64(bytes + lead);
             group->leader_version = token > group->leader_token ? number : group->leader_version;

@@ -109,6 +109,7 @@ struct tn__world_options {
     struct tn_log_options log;     /* what all machines have in common: window, durations */
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
     struct tn__world_service_options service; /* with `store` */
+    tn_time compare_ns; /* C5: the period of comparisons; 0: the machines have no digest() */
 };
 
 /* Breaks of what safety rests on, made on purpose: the judge must see each. */

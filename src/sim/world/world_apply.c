@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "replica/durable/foreign_state.h"
+#include "sim/world/world_digests.h"
 #include "sim/world/world_internal.h"
 
 #define PADDING_MAX 1900U
@@ -228,6 +229,7 @@ void tn__sim_apply_run(struct tn__world_group *group)
     }
     bool waits = tn__executor_look(group->executor, 0) != NULL &&
                  tn__executor_halted(group->executor) == TN_HALT_NONE;
+    waits = waits || tn__digest_has_work(&group->executor->digest);
     if (waits || tn__executor_has_work(group->executor) ||
         tn__executor_awaits_covered(group->executor)) {
         uint32_t job = TN_JOB_APPLY + group->index;
@@ -353,6 +355,7 @@ void tn__sim_apply_prepare(struct tn__world_group *group, struct tn__opening *op
         tn__world_is_witness(world, group->process->index) && !opening->decides_members;
     if (!executor->is_witness) {
         make_machine(group, &executor->checkpoints.place);
+        tn__sim_give_digest(group, executor);
         executor->machines_count = 1;
     }
     executor->checkpoints.block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN;

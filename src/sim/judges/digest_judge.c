@@ -1,0 +1,181 @@
+/* See digest_judge.h. */
+#include "sim/judges/digest_judge.h"
+
+#include <inttypes.h>
+
+#include "base/random.h"
+#include "replica/compare/findings.h"
+#include "sim/world/world_digests.h"
+#include "sim/world/world_internal.h"
+
+#define STEP_NS (100 * TN_MILLISECOND)
+
+struct tn__digest_judge {
+    struct tn__world *world;
+    uint32_t group;      /* of the flipped bit */
+    uint32_t victim;     /* the process with it */
+    tn_node_id flipped;  /* its member; 0: no bit was flipped */
+    tn_member_set sound; /* the processes that must find it */
+};
+
+static bool has_false_digest(const struct tn__digests *digests, tn_node_id flipped)
+{
+    const uint64_t *first = NULL;
+    for (uint32_t i = 0; i < digests->count; i++) {
+        if ((digests->known >> i & 1U) != 0 && digests->ids[i] != flipped) {
+            first = first != NULL ? first : &digests->values[i];
+            if (*first != digests->values[i]) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void see(void *context, const struct tn__sight *sight)
+{
+    struct tn__digest_judge *judge = context;
+    if (sight->kind != TN_SIGHT_EXECUTED || tn__world_is_mistaken(judge->world, sight->process)) {
+        return;
+    }
+    const struct tn__world_process *process = &judge->world->processes[sight->process];
+    const struct tn__world_group *group = &process->groups[sight->group];
+    const struct tn__executor *executor = group->executor;
+    tn_node_id flipped = sight->group == judge->group ? judge->flipped : 0;
+    if (has_false_digest(&executor->digest.digests, flipped) ||
+        (flipped == 0 && executor->check.reported.differing_count > 0)) {
+        tn__world_object(judge->world, sight->process, "C5.false",
+                         "equal states count as different at slot %" PRIu64,
+                         executor->digest.digests.slot);
+    }
+    if (tn__executor_halted(executor) == TN_HALT_DIFFERS &&
+        (process->id != flipped || group->service == NULL)) {
+        tn__world_object(judge->world, sight->process, "C5.stops", "the wrong machine halts");
+    }
+}
+
+struct tn__digest_judge *tn__digest_judge_new(struct tn__world *world)
+{
+    struct tn__digest_judge *judge = tn__world_zeroed(sizeof(*judge));
+    judge->world = world;
+    if (world->options.compare_ns != 0) {
+        tn__world_observe(world, see, judge);
+    }
+    return judge;
+}
+
+/* ---- A flipped bit --------------------------------------------------------------------------- */
+
+static const struct tn__executor *executor_of(const struct tn__digest_judge *judge,
+                                              uint32_t process)
+{
+    return judge->world->processes[process].groups[judge->group].executor;
+}
+
+static tn_member_set find_sound(const struct tn__digest_judge *judge)
+{
+    const struct tn__world *world = judge->world;
+    tn_member_set sound = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (tn__world_runs(world, i) && tn__world_is_full(world, i) &&
+            !tn__world_stays_faulty(world, i) && tn__world_serves(world, i, judge->group) &&
+            !tn__world_is_outside(world, i, judge->group) &&
+            tn__replica_level(world->processes[i].replica) >= TN_FEATURE_DIGESTS) {
+            sound |= 1U << i;
+        }
+    }
+    return sound;
+}
+
+static bool is_found(const struct tn__digest_judge *judge)
+{
+    for (tn_member_set left = judge->sound; left != 0; left &= left - 1) {
+        const struct tn__executor *executor = executor_of(judge, (uint32_t)__builtin_ctz(left));
+        if (executor == NULL || !tn__findings_name(&executor->check.reported, judge->flipped)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool must_stop(const struct tn__digest_judge *judge)
+{
+    const struct tn__world *world = judge->world;
+    tn_member_set voters = tn__world_log_status(world, judge->victim, judge->group).voters &
+                           ~tn__world_roster(world, judge->victim)->witnesses;
+    tn_member_set others = judge->sound & ~(1U << judge->victim);
+    return world->options.store != 0 && __builtin_popcount(others) >= 2 &&
+           2 * __builtin_popcount(others & voters) > __builtin_popcount(voters);
+}
+
+static bool has_stopped(const struct tn__digest_judge *judge)
+{
+    const struct tn__executor *executor = executor_of(judge, judge->victim);
+    return executor != NULL && tn__executor_halted(executor) == TN_HALT_DIFFERS &&
+           tn__world_leads(judge->world, judge->victim, judge->group) == 0;
+}
+
+static bool await(struct tn__digest_judge *judge, tn_time patience,
+                  bool (*is_done)(const struct tn__digest_judge *), const char *rule,
+                  const char *text)
+{
+    struct tn__world *world = judge->world;
+    for (tn_time until = world->now + patience;
+         world->now < until && world->violations.count == 0 && !is_done(judge);) {
+        tn__world_run(world, world->now + STEP_NS);
+    }
+    if (world->violations.count == 0 && !is_done(judge)) {
+        tn__world_object(world, judge->victim, rule, "%s", text);
+    }
+    return world->violations.count == 0;
+}
+
+static void end_other_judges(struct tn__digest_judge *judge, const void *kept)
+{
+    struct tn__world *world = judge->world;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < world->observers_count; i++) {
+        const void *context = world->observers[i].context;
+        if (context == NULL || context == kept || context == judge ||
+            context == world->hooks.context) {
+            world->observers[count++] = world->observers[i];
+        }
+    }
+    world->observers_count = count;
+}
+
+void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience, const void *kept)
+{
+    struct tn__world *world = judge->world;
+    if (world->options.compare_ns == 0 || world->violations.count != 0) {
+        return;
+    }
+    judge->group = (uint32_t)tn__random_below(&world->random,
+                                              world->options.groups_count - world->options.changes);
+    judge->sound = find_sound(judge);
+    if (__builtin_popcount(judge->sound) < 2) {
+        return;
+    }
+    do {
+        judge->victim = (uint32_t)tn__random_below(&world->random, world->nodes_count);
+    } while ((judge->sound >> judge->victim & 1U) == 0);
+    judge->flipped = world->processes[judge->victim].id;
+    end_other_judges(judge, kept);
+    tn__world_show_fault(world, judge->victim, "a bit of its state flips");
+    tn__world_flip_bit(&world->processes[judge->victim].groups[judge->group]);
+    if (!await(judge, patience, is_found, "C5.found", "a flipped bit is not reported")) {
+        return;
+    }
+    world->counts.changes[TN_CHANGE_FLIP_FOUND] += 1;
+    if (!must_stop(judge) ||
+        !await(judge, patience, has_stopped, "C5.stops", "a store that differs goes on")) {
+        return;
+    }
+    tn__world_crash(world, judge->victim, TN_SIM_DISK_LOSE_ALL, UINT64_MAX);
+    if (tn__world_start(world, judge->victim) != TN_OK || !has_stopped(judge)) {
+        tn__world_object(world, judge->victim, "C5.stops",
+                         "a store that differs does not start halted");
+    }
+    world->counts.changes[TN_CHANGE_STORE_OUTVOTED] += 1;
+    tn__world_run(world, world->now + 2 * world->options.compare_ns);
+}
