@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include <tenure/group.h>
+#include <tenure/version.h>
 
 #include "support/node_cluster.h"
 

@@ -350,7 +350,7 @@ static uint64_t digest_of(struct stage *stage, bool writes)
 static void test_C5_the_digest_depends_only_on_the_stored_bytes(void **state)
 {
     (void)state;
-    const uint64_t expected = 0x1234ULL;
+    const uint64_t expected = 0x96b3e4b80975ff1bULL;
     struct stage stage;
     struct tn_checkpoint file = {.room = SIZE_MAX};
     char key[8];

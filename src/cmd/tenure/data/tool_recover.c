@@ -18,6 +18,7 @@
 #include "os/memory.h"
 #include "replica/durable/prefix_scan.h"
 #include "start/directory.h"
+#include "store/differs_file.h"
 
 /* ---- Showing and asking ---------------------------------------------------------------------- */
 
@@ -151,6 +152,11 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
         return tn__tool_fail(tool, TN_CMD_FAILED, "witness",
                              "this directory belongs to a witness, which has no data: recover a "
                              "full member, or restore a backup");
+    }
+    char differs[TN_TOOL_MESSAGE_BYTES];
+    if (tn__differs_file_refuse(&file->files, file->directory, tool->options.arguments[0], differs,
+                                sizeof(differs)) != TN_OK) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "differs", "%s", differs);
     }
     if (!tool->json) {
         show(&found, scan);

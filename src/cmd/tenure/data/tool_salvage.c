@@ -21,6 +21,7 @@
 #include "replica/apply/executor.h"
 #include "replica/durable/prefix_scan.h"
 #include "start/directory.h"
+#include "store/differs_file.h"
 
 struct reader {
     struct tn__node_file file;
@@ -218,7 +219,10 @@ int tn__salvage_read(struct tn__salvage *salvage, const char *path, struct tn__k
                      "of a full member",
                      path);
         }
-        error = is_witness ? TN_ERROR_WITNESS : read_all(reader, salvage, kv, why, why_size);
+        error = is_witness
+                    ? TN_ERROR_WITNESS
+                    : tn__differs_file_refuse(&files, reader->file.directory, path, why, why_size);
+        error = error == TN_OK ? read_all(reader, salvage, kv, why, why_size) : error;
         tn__node_file_close(&reader->file);
     }
     if (reader->executor != NULL) {
