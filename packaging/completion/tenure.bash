@@ -2,7 +2,7 @@
 
 _tenure() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command= i
-    local commands="lock unlock who locks hand-over leader members groups init recover backup restore status top"
+    local commands="lock unlock who locks hand-over leader members groups compare init recover backup restore status top"
     commands+=" log get put del watch history rollback txn lease du quota compact alarm bench auth user role migrate setup cert version"
     local options="--endpoints --user --timeout --json --ca --cacert --cert --key --help --version"
     for ((i = 1; i < COMP_CWORD; i++)); do
@@ -14,7 +14,7 @@ _tenure() {
             return
             ;;
         lock | unlock | who | locks | hand-over | leader | members | init | recover | backup | restore | \
-            status | top | log | get | put | del | watch | txn | lease | compact | alarm | bench | \
+            compare | status | top | log | get | put | del | watch | txn | lease | compact | alarm | bench | \
             groups | du | quota | history | rollback | auth | user | role | migrate | setup | cert | version)
             command=${command:-${COMP_WORDS[i]}}
             ;;
@@ -27,6 +27,7 @@ _tenure() {
     locks) options+=" --durable --table --prefix --watch --duration" ;;
     hand-over) options+=" --to --table" ;;
     members) options+=" --within --wide" ;;
+    compare) options+=" --within" ;;
     groups) options+=" --within --yes" ;;
     status) options+=" --groups" ;;
     top) options+=" --table --duration --once --minutes --control" ;;

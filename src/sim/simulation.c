@@ -22,6 +22,7 @@
 #include "sim/judges/recovery_judge.h"
 #include "sim/judges/step_judge.h"
 #include "sim/simulation_internal.h"
+#include "sim/world/world_digests.h"
 
 #define CRC_OFFSET 12U /* of a frame's checksum, which stands for all its bytes */
 #define STEADY_LEASES 10U
@@ -425,6 +426,7 @@ static void heal(struct tn__simulation *simulation)
     /* A change takes up to a minute. Without checkpoints the clients would fill the disk. */
     tn__log_clients_rest(simulation->clients, true);
     tn__service_clients_heal(simulation->callers);
+    tn__world_compare_daily(simulation->world);
     tn__service_clients_rest(simulation->callers, true);
 }
 
@@ -481,7 +483,7 @@ static void run_after_faults(struct tn__simulation *simulation)
     run_calm(simulation);
     if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
         restart_all(simulation);
-        tn__digest_judge_try(simulation->digests, PATIENCE_NS, simulation);
+        tn__digest_judge_try(simulation->digests, PATIENCE_NS);
     }
 }
 

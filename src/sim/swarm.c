@@ -626,8 +626,8 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     }
     if (request->aims && world->groups_count > 0) {
         pick_aims(swarm);
+        pick_comparisons(&random, swarm);
     }
-    pick_comparisons(&random, swarm);
     swarm->faults.faults &= ~request->without;
 }
 

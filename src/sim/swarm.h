@@ -51,7 +51,7 @@ struct tn__swarm_request {
     enum tn__workload workload;
     uint32_t nodes; /* 0, or a fixed count */
     bool is_slow;   /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
-    bool aims;      /* with AT_MARK, and some seeds stress the storage; tenure-sim always sets it */
+    bool aims;      /* with AT_MARK, stress of the storage and comparisons; tenure-sim sets it */
     bool prepares;  /* the registers have prepare_value(), if the seed begins at its level (N7) */
 };
 

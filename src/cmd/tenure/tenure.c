@@ -86,6 +86,7 @@ static bool needs_serving_member(const struct tn__tool *tool, size_t command)
     case TN_TOOL_LEADER:
     case TN_TOOL_MEMBERS:
     case TN_TOOL_GROUPS:
+    case TN_TOOL_COMPARE:
     case TN_TOOL_WATCH:
     case TN_TOOL_DU:
         return true;
@@ -118,6 +119,7 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
         [TN_TOOL_LOG] = tn__tool_log,
         [TN_TOOL_MEMBERS] = tn__tool_members,
         [TN_TOOL_GROUPS] = tn__tool_groups,
+        [TN_TOOL_COMPARE] = tn__tool_compare,
         [TN_TOOL_SETUP] = tn__tool_setup,
         [TN_TOOL_CERT] = tn__tool_cert,
         [TN_TOOL_INIT] = tn__tool_init,

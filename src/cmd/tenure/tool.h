@@ -44,6 +44,7 @@ enum tn__tool_command {
     TN_TOOL_LEADER,
     TN_TOOL_MEMBERS,
     TN_TOOL_GROUPS,
+    TN_TOOL_COMPARE,
     TN_TOOL_SETUP,
     TN_TOOL_CERT,
     TN_TOOL_INIT,
@@ -191,6 +192,7 @@ int tn__tool_hand_over(struct tn__tool *tool);
 int tn__tool_leader(struct tn__tool *tool);
 int tn__tool_members(struct tn__tool *tool);
 int tn__tool_groups(struct tn__tool *tool);
+int tn__tool_compare(struct tn__tool *tool);
 int tn__tool_setup(struct tn__tool *tool);
 int tn__tool_cert(struct tn__tool *tool);
 int tn__tool_init(struct tn__tool *tool);

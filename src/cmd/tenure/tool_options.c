@@ -118,6 +118,15 @@ static const struct tn__flags_command command_table[] = {
              "commas: a,b,c. A change ends when the added members vote, and the removed "
              "ones\nare outside. It can be repeated. cancel takes it back. dissolve gives a "
              "group\nup for ever.\n"},
+    [TN_TOOL_COMPARE] =
+        {.name = "compare",
+         .arguments = "[GROUP]",
+         .help = "check that all members have the same data",
+         .group = CLUSTER,
+         .example = "tenure compare",
+         .arguments_max = 1,
+         .epilogue = "Without GROUP it compares the key-value store. The status is 1 "
+                     "if members\ndiffer. A store that differs from a majority stops serving.\n"},
     [TN_TOOL_SETUP] =
         {.name = "setup",
          .arguments = "",
@@ -611,6 +620,8 @@ static const struct tn__flag option_table[] = {
         DURATION, "within",
         "how long to wait for the end of a change; status\n124 after it, and the change goes on",
         .fallback = "10m", .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_GROUPS)),
+    TN_FLAG(DURATION, "within", "how long to wait for the result; status 124\nafter it",
+            .fallback = "10m", .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_COMPARE)),
     TN_FLAG(DURATION, "timeout",
             "how long to wait for an answer, all endpoints\ntogether; status 124 after it",
             .fallback = "5s", .least = TN_MILLISECOND, .most = 86400 * TN_SECOND,

@@ -130,21 +130,20 @@ static bool await(struct tn__digest_judge *judge, tn_time patience,
     return world->violations.count == 0;
 }
 
-static void end_other_judges(struct tn__digest_judge *judge, const void *kept)
+static void request_comparison(const struct tn__digest_judge *judge, uint32_t index)
 {
-    struct tn__world *world = judge->world;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < world->observers_count; i++) {
-        const void *context = world->observers[i].context;
-        if (context == NULL || context == kept || context == judge ||
-            context == world->hooks.context) {
-            world->observers[count++] = world->observers[i];
-        }
+    struct tn__world_process *process = &judge->world->processes[index];
+    uint64_t after;
+    int error = tn__replica_compare(process->replica, process->groups[judge->group].key,
+                                    tn__world_local(judge->world, index), &after);
+    if (error != TN_OK) {
+        tn__world_object(judge->world, index, "C5.found", "a request fails: %s",
+                         tn_strerror(error));
     }
-    world->observers_count = count;
+    tn__sim_turn_end(process);
 }
 
-void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience, const void *kept)
+void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience)
 {
     struct tn__world *world = judge->world;
     if (world->options.compare_ns == 0 || world->violations.count != 0) {
@@ -160,9 +159,9 @@ void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience, cons
         judge->victim = (uint32_t)tn__random_below(&world->random, world->nodes_count);
     } while ((judge->sound >> judge->victim & 1U) == 0);
     judge->flipped = world->processes[judge->victim].id;
-    end_other_judges(judge, kept);
     tn__world_show_fault(world, judge->victim, "a bit of its state flips");
     tn__world_flip_bit(&world->processes[judge->victim].groups[judge->group]);
+    request_comparison(judge, (uint32_t)__builtin_ctz(judge->sound));
     if (!await(judge, patience, is_found, "C5.found", "a flipped bit is not reported")) {
         return;
     }
@@ -177,5 +176,5 @@ void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience, cons
                          "a store that differs does not start halted");
     }
     world->counts.changes[TN_CHANGE_STORE_OUTVOTED] += 1;
-    tn__world_run(world, world->now + 2 * world->options.compare_ns);
+    tn__world_run(world, world->now + TN_SECOND);
 }

@@ -12,9 +12,7 @@
 /* The caller frees it with free(). */
 struct tn__digest_judge *tn__digest_judge_new(struct tn__world *world);
 
-/* Flip a bit, and judge what follows. The members have converged, and no client writes. This ends
- * the run: the other judges would object to the wrong state, so only the observers with the context
- * `kept` or NULL go on. */
-void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience, const void *kept);
+/* Flip a bit, and judge what follows. The members have converged, and no client writes. The state stays wrong, so this ends the run. */
+void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience);
 
 #endif

@@ -312,7 +312,7 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
     if (number > judged->replayed || system->slot != number ||
         (slot->checksum != 0 && slot->checksum != system->checksum) ||
         (slot->digest != 0 && slot->digest != digest) ||
-        memcmp(&expected, &own->registers, sizeof(expected)) != 0) {
+        (memcmp(&expected, &own->registers, sizeof(expected)) != 0) != own->has_flipped_bit) {
         BROKEN(rule, "the state after slot %" PRIu64 " is not that of the others", number);
     }
     slot->digest = digest;

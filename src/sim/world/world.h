@@ -377,13 +377,14 @@ struct tn__world_group {
     struct tn__world_service *service; /* NULL: the group is no key-value store */
     struct tn_state_machine machine;   /* the registers, the members, or the store */
     struct tn__log_checked checked;
-    uint64_t covered;    /* what covered() has returned at this opening */
-    uint64_t keep_slots; /* the options of this opening: of the log below a checkpoint; */
-    uint32_t mode;       /* enum tn_log_mode; */
-    uint8_t priority;    /* as a leader */
-    bool only_polls;     /* its executor is planned only to ask covered() again */
-    bool is_stuck;       /* the registers ask for a retry of each value */
-    uint64_t token;      /* of the process's tenure as its leader; 0: none */
+    uint64_t covered;     /* what covered() has returned at this opening */
+    uint64_t keep_slots;  /* the options of this opening: of the log below a checkpoint; */
+    uint32_t mode;        /* enum tn_log_mode; */
+    uint8_t priority;     /* as a leader */
+    bool only_polls;      /* its executor is planned only to ask covered() again */
+    bool is_stuck;        /* the registers ask for a retry of each value */
+    bool has_flipped_bit; /* in the registers, on purpose (world_digests.h) */
+    uint64_t token;       /* of the process's tenure as its leader; 0: none */
     tn_time deadline;
 };
 

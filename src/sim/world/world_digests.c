@@ -32,6 +32,22 @@ void tn__sim_give_digest(struct tn__world_group *group, struct tn__executor_opti
     }
 }
 
+void tn__world_compare_daily(struct tn__world *world)
+{
+    if (world->options.compare_ns == 0) {
+        return;
+    }
+    world->options.compare_ns = 86400 * TN_SECOND;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        for (uint32_t g = 0; g < world->options.groups_count; g++) {
+            struct tn__executor *executor = world->processes[i].groups[g].executor;
+            if (executor != NULL) {
+                executor->options.compare_every_ns = world->options.compare_ns;
+            }
+        }
+    }
+}
+
 /* A key with a lease may be deleted and compacted before a comparison. */
 static void flip_in_store(struct tn__kv_store *store, uint64_t *random)
 {
@@ -58,4 +74,5 @@ void tn__world_flip_bit(struct tn__world_group *group)
     uint64_t bit = 1ULL << tn__random_below(random, 64);
     group->registers.counters[key] ^= bit;
     group->staged.counters[key] ^= bit;
+    group->has_flipped_bit = true;
 }

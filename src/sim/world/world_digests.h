@@ -7,6 +7,10 @@
 /* Give the group's new machine a digest() if the world compares states, and else none. */
 void tn__sim_give_digest(struct tn__world_group *group, struct tn__executor_options *executor);
 
+/* Use the default period from now on. Comparisons write to the log as clients do, and the members
+ * reach the same slot only when it is quiet. */
+void tn__world_compare_daily(struct tn__world *world);
+
 /* Flip one bit of the state in memory. */
 void tn__world_flip_bit(struct tn__world_group *group);
 
