@@ -77,11 +77,10 @@ def without_a_majority_all_warn():
 
 
 def a_majority_stops_the_leader():
-    three.start(1)
-    three.wait_ready()
     wait_for(lambda: tool(0, "leader", "move", "n3") and "n3 leads" in tool(2, "leader")[1])
-    logins.Caller(three.client_ports[1]).must("maintenance/hashkv")
-    suite.check("hashkv_halts_it", wait_for(lambda: store(2).get("halt") == "differs"), store(2))
+    three.start(1)
+    suite.check("a_late_digest_halts_it", wait_for(
+        lambda: store(2).get("halt") == "differs" and "serves no keys" in three.log(2)), store(2))
     suite.check("it_serves_no_keys", tool(2, "get", "key")[0] != 0 and not get(2, "/health"))
     suite.check("another_member_leads",
                 wait_for(lambda: re.search("n[12] leads", tool(0, "leader")[1])))
@@ -118,7 +117,9 @@ def a_replacement_ends_the_condition():
         store(2)["comparison"]["verdict"] == "equal"), store(2))
     suite.check("no_member_warns", wait_for(
         lambda: all("state_differs" not in conditions(i) for i in range(3))), conditions(0))
-    suite.check("it_has_the_right_value", tool(2, "get", "key")[1].strip() == VALUE)
+    wait_for(lambda: get(2, "/health"))  # a new member serves reads when it votes
+    seen = tool(2, "get", "key")
+    suite.check("it_has_the_right_value", seen[1].strip() == VALUE, seen)
 
 
 def the_last_copy_can_be_recovered():
@@ -143,6 +144,9 @@ def main():
     wait_for(lambda: all(tool(i, "get", "key")[0] == 0 for i in range(3)))
     seen = tool(0, "compare")
     suite.check("equal_stores", seen[0] == 0 and "equal at 3 of 3 members" in seen[1], seen)
+    slot = store(0)["comparison"]["slot"]
+    logins.Caller(three.client_ports[0]).must("maintenance/hashkv")
+    suite.check("hashkv_compares", wait_for(lambda: store(0)["comparison"]["slot"] > slot))
     without_a_majority_all_warn()
     a_majority_stops_the_leader()
     after_a_restart_it_only_votes()

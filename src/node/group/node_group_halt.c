@@ -6,6 +6,9 @@
 #include "node/group/node_groups.h"
 
 #define WHAT_TO_DO "Upgrade this member to the version of the others"
+#define STORE_DIFFERS                                                                              \
+    "this member serves no keys, because its store differs from that of a majority. "              \
+    "Replace it (docs/guides/data_differs.md)"
 
 void tn__group_report_halt(struct tn_group *group)
 {
@@ -15,6 +18,10 @@ void tn__group_report_halt(struct tn_group *group)
                      "group %u: this member has left it, but can't delete its checkpoint: %s. The "
                      "next opening of the group tries again",
                      group->id, tn_strerror(error));
+    }
+    if (!group->halt_told && tn__executor_halted(group->executor) == TN_HALT_DIFFERS) {
+        group->halt_told = true;
+        tn__node_log(group->node, TN_LEVEL_ERROR, STORE_DIFFERS);
     }
     if (group->halt_told || tn__executor_error(group->executor) != TN_ERROR_VERSION) {
         return;
@@ -60,8 +67,7 @@ const char *tn__node_halt_fault(const struct tn_node *node)
         return NULL;
     }
     if (halt_of(group) == TN_HALT_DIFFERS) {
-        return "this member serves no keys, because its store differs from that of a majority. "
-               "Replace it (docs/guides/data_differs.md)";
+        return STORE_DIFFERS;
     }
     if (halt_of(group) == TN_HALT_MACHINE) {
         return "a log waits for a state machine that this member has not registered";

@@ -128,7 +128,7 @@ int tn__tool_compare(struct tn__tool *tool)
     int64_t after = tn__tool_number(answer, "after", 0);
     json_decref(answer);
     tn__waiting_begin();
-    tn__waiting_explain("waiting for the members to hash their data");
+    tn__waiting_explain("the members have not all hashed their data yet");
     json_t *comparison = await_comparison(tool, id, after, &status);
     tn__waiting_end();
     return comparison != NULL ? report(tool, id, comparison) : status;
