@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <tenure/group.h>
 #include <tenure/version.h>
@@ -386,6 +386,25 @@ static void G4_another_value_in_the_same_slot_is_refused(void **state)
     expect_refusal((struct database){members[0].durable.slot, "aY"});
 }
 
+static void G4_a_damaged_log_does_not_let_former_files_pass(void **state)
+{
+    (void)state;
+    char command[256];
+    make(HAS_FILES);
+    recover();
+    start(0);
+    start_node(1);
+    members[1].durable = (struct database){members[0].durable.slot + 2, "abYZ"};
+    assert_int_equal(try_open(1), TN_ERROR_DAMAGED);
+    assert_null(members[1].group);
+    cluster_stop(&cluster, 1);
+    snprintf(command, sizeof(command), "rm '%s'/*.wal", cluster.nodes[1].data_dir);
+    assert_int_equal(system(command), 0);
+    start(1);
+    cluster_await_log(&cluster, 1, "Move that state aside");
+    assert_string_equal(members[1].durable.letters, "abYZ");
+}
+
 static void G4_copies_of_the_survivors_state_are_accepted(void **state)
 {
     (void)state;
@@ -448,6 +467,7 @@ int main(void)
         cmocka_unit_test_teardown(G4_the_log_stays_for_a_machine_that_is_not_registered, end),
         cmocka_unit_test_teardown(G4_a_later_state_of_the_former_cluster_is_refused_and_kept, end),
         cmocka_unit_test_teardown(G4_another_value_in_the_same_slot_is_refused, end),
+        cmocka_unit_test_teardown(G4_a_damaged_log_does_not_let_former_files_pass, end),
         cmocka_unit_test_teardown(G4_copies_of_the_survivors_state_are_accepted, end),
         cmocka_unit_test_teardown(G4_a_whole_log_is_replayed, end),
         cmocka_unit_test_teardown(G4_a_state_that_is_ahead_is_copied_by_hand, end),

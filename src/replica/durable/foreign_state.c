@@ -24,6 +24,19 @@ static int saves_same_bytes(const struct tn_state_machine *machine, uint32_t gro
     return error;
 }
 
+static bool is_of_other_epoch(uint64_t covered, const struct tn_checkpoint *from)
+{
+    uint64_t epoch = tn__checkpoint_head(from)->slot / TN_RESTORE_SKIPPED_SLOTS;
+    return covered != 0 && covered / TN_RESTORE_SKIPPED_SLOTS != epoch;
+}
+
+static void halt_at_foreign_state(struct tn__executor *executor, uint32_t place)
+{
+    tn_mark("newcomer: its state is of the former cluster");
+    executor->loading.foreign_machine = executor->machines[place].id;
+    tn__executor_halt(executor, TN_HALT_AHEAD);
+}
+
 /* A machine keeps its slot of the former epoch until it executes a value. So the survivor's own
  * state, or a copy of it, may have such a slot. An equal slot proves nothing, because the former
  * cluster may have chosen another value there. Equal bytes do. */
@@ -31,9 +44,7 @@ static int check_saved_state(struct tn__executor *executor, struct tn_checkpoint
                              uint32_t place)
 {
     const struct tn_state_machine *machine = &executor->machines[place];
-    uint64_t covered = executor->covered[place];
-    uint64_t epoch = tn__checkpoint_head(from)->slot / TN_RESTORE_SKIPPED_SLOTS;
-    if (covered == 0 || covered / TN_RESTORE_SKIPPED_SLOTS == epoch) {
+    if (!is_of_other_epoch(executor->covered[place], from)) {
         return TN_OK;
     }
     bool is_same = false;
@@ -41,9 +52,7 @@ static int check_saved_state(struct tn__executor *executor, struct tn_checkpoint
                     ? saves_same_bytes(machine, executor->options.group, from, &is_same)
                     : TN_OK;
     if (error == TN_OK && !is_same) {
-        tn_mark("newcomer: its state is of the former cluster");
-        executor->loading.foreign_machine = machine->id;
-        tn__executor_halt(executor, TN_HALT_AHEAD);
+        halt_at_foreign_state(executor, place);
     }
     return error;
 }
@@ -63,6 +72,13 @@ int tn__foreign_state_check(struct tn__executor *executor)
                                              options->key, why, sizeof(why));
     if (error != TN_OK) {
         return error;
+    }
+    /* The opening has refused such files, unless the log was damaged. */
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        if (executor->machines[i].load_files != NULL &&
+            is_of_other_epoch(executor->covered[i], from)) {
+            halt_at_foreign_state(executor, i);
+        }
     }
     while (error == TN_OK && (error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
         uint32_t place = tn__executor_find_machine(executor, part);

@@ -251,8 +251,9 @@ static int start_executor(struct tn__opening *opening, uint64_t committed,
     }
     options->state = state;
     options->committed = committed;
-    options->is_new =
-        committed == 0 && opening->recovered.damaged == 0 && !opening->is_checkpoint_damaged;
+    /* A damaged log without a trace of the group counts, too: it may be that of a new member. */
+    options->is_new = committed == 0 && opening->found->recovered.committed == 0 &&
+                      !opening->is_checkpoint_damaged;
     options->checkpoints.slot = from != NULL ? tn__checkpoint_head(from)->slot : 0;
     options->checkpoints.bytes = from != NULL ? tn__checkpoint_bytes(from) : 0;
     int error = tn__replica_executor(executor, options);
