@@ -2,8 +2,8 @@
  *
  *   digest_bench MEBIBYTES VALUE_BYTES
  *
- * It fills a store to that size, compacts half of the history, and computes one digest. A request
- * waits for one step at most. The times are processor times: {"keys", "steps", "total_ms",
+ * It fills a store to that size, compacts half of the history, and computes its digest. Each step
+ * counts with its least processor time of three rounds, as a virtual machine may be paused: {"keys", "steps", "total_ms",
  * "longest_ms"} */
 #define _GNU_SOURCE
 #include <stdio.h>
@@ -16,6 +16,9 @@
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
 #include "os/memory.h"
+
+#define ROUNDS 3U
+#define STEPS_MAX (1U << 20)
 
 static tn_time processor_time(void *context)
 {
@@ -48,6 +51,26 @@ static void fill(struct tn__kv *kv, uint64_t bytes, size_t value_bytes)
     free(value);
 }
 
+/* Compute one digest, keep the least time of each step, and return their number. */
+static uint64_t time_steps(struct tn__kv *kv, tn_time *least)
+{
+    uint64_t digest = 0;
+    uint64_t steps = 0;
+    tn_time last = processor_time(NULL);
+    void *pinned = tn__kv_machine_pin(kv, 0);
+    for (int result = TN_DIGEST_MORE; result == TN_DIGEST_MORE; steps++) {
+        result = tn__kv_machine_digest(kv, 0, pinned, &digest);
+        if (result != TN_DIGEST_MORE) {
+            tn__kv_machine_unpin(kv, pinned);
+        }
+        tn_time now = processor_time(NULL);
+        tn_assert(steps < STEPS_MAX);
+        least[steps] = least[steps] != 0 ? tn__smaller(least[steps], now - last) : now - last;
+        last = now;
+    }
+    return steps;
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 3) {
@@ -61,24 +84,20 @@ int main(int argc, char **argv)
                                                          .changed = do_nothing,
                                                          .stepped = do_nothing});
     fill(kv, strtoull(argv[1], NULL, 10) << 20, strtoull(argv[2], NULL, 10));
-    uint64_t digest = 0;
+    static tn_time least[STEPS_MAX];
     uint64_t steps = 0;
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        steps = time_steps(kv, least);
+    }
+    tn_time total = 0;
     tn_time longest = 0;
-    tn_time begun = processor_time(NULL);
-    tn_time last = begun;
-    void *pinned = tn__kv_machine_pin(kv, 0);
-    for (int result = TN_DIGEST_MORE; result == TN_DIGEST_MORE; steps++) {
-        result = tn__kv_machine_digest(kv, 0, pinned, &digest);
-        if (result != TN_DIGEST_MORE) {
-            tn__kv_machine_unpin(kv, pinned);
-        }
-        tn_time now = processor_time(NULL);
-        longest = tn__larger(longest, now - last);
-        last = now;
+    for (uint64_t i = 0; i < steps; i++) {
+        total += least[i];
+        longest = tn__larger(longest, least[i]);
     }
     printf("{\"keys\": %llu, \"steps\": %llu, \"total_ms\": %.0f, \"longest_ms\": %.2f}\n",
            (unsigned long long)kv->store->keys_count, (unsigned long long)steps,
-           (double)(last - begun) / 1e6, (double)longest / 1e6);
+           (double)total / 1e6, (double)longest / 1e6);
     tn__kv_free(kv);
     return 0;
 }

@@ -11,7 +11,7 @@
  * Checkpoints of the log and backups hold the same bytes, but for the secret (kv_secret.h).
  *
  * The members compare a hash of these bytes (C5). So the bytes must depend only on the executed
- * commands, and not on the sweep, on a restart or on the version of the program. */
+ * commands, and not on the sweep, on a restart, or on the options or version of a member. */
 #include <tenure/error.h>
 #include <tenure/limits.h>
 #include <tenure/state_machine.h>
@@ -77,6 +77,7 @@ struct tn__kv_copy {
     struct tn__kv_alarm alarms[TN_KV_ALARMS_MAX];
     uint32_t seats_count;
     struct tn__kv_seat seats[TN_MEMBERS_MAX];
+    bool is_digest;
     XXH64_state_t hash; /* for a digest: of the parts so far, wherever they were cut */
 };
 
@@ -211,7 +212,9 @@ static bool append_leases(struct tn__kv_copy *copy, uint32_t looks_max)
             append_alarms_and_seats(copy);
             return false;
         }
-        uint64_t words[] = {(uint64_t)lease->id, (uint64_t)lease->ttl, lease->renewal};
+        /* A member raises a short TTL by its own election timeout, so TTLs may rightly differ. */
+        uint64_t ttl = copy->is_digest ? 0 : (uint64_t)lease->ttl;
+        uint64_t words[] = {(uint64_t)lease->id, ttl, lease->renewal};
         append_words(copy, words, 3);
         if (copy->format == FORMAT_LEASE_USERS) {
             *append_bytes(copy, 1) = (uint8_t)lease->user.count;
@@ -645,6 +648,7 @@ int tn__kv_machine_digest(void *data, uint32_t group, void *pinned, uint64_t *di
     struct tn__span bytes;
     (void)group;
     if (copy->state == COPIES_HEAD) {
+        copy->is_digest = true;
         (void)XXH64_reset(&copy->hash, 0);
     }
     if (tn__kv_copy_next(data, copy, &bytes)) {

@@ -154,6 +154,18 @@ def last_object(text):
     return value if isinstance(value, dict) else {}
 
 
+def compare_stores(endpoint, *flags):
+    """Nothing if all members have the same store, and else the output of `tenure compare`."""
+    seen = None
+
+    def all_have_answered():
+        nonlocal seen
+        seen = json.loads(run([TENURE, "compare", "--json", "--endpoints", endpoint, *flags])[1])
+        return seen.get("differing") or seen.get("digests", 0) == seen.get("members")
+
+    return "" if wait_for(all_have_answered) and seen["verdict"] == "equal" else str(seen)
+
+
 def is_alive(pid):
     try:
         stat = pathlib.Path(f"/proc/{pid}/stat").read_text()

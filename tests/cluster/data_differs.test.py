@@ -82,6 +82,7 @@ def a_majority_stops_the_leader():
     suite.check("a_late_digest_halts_it", wait_for(
         lambda: store(2).get("halt") == "differs" and "serves no keys" in three.log(2)), store(2))
     suite.check("it_serves_no_keys", tool(2, "get", "key")[0] != 0 and not get(2, "/health"))
+    suite.check("it_writes_no_backup", wait_for(lambda: "backup" in conditions(2)), conditions(2))
     suite.check("another_member_leads",
                 wait_for(lambda: re.search("n[12] leads", tool(0, "leader")[1])))
     seen = tool(0, "compare")
@@ -139,7 +140,10 @@ def the_last_copy_can_be_recovered():
 
 
 def main():
-    three.start_all().wait_ready()
+    three.start(0)
+    three.start(1, "--quota-backend-bytes", "50000000", "--max-txn-ops", "7")
+    three.start(2, "--backup-to", SCRATCH / "backups", "--backup-every", "1s")
+    three.wait_ready()
     tool(0, "put", "key", VALUE)
     wait_for(lambda: all(tool(i, "get", "key")[0] == 0 for i in range(3)))
     seen = tool(0, "compare")

@@ -197,6 +197,7 @@ def wiped_member(members):
     suite.check("a_machine_may_roll_back", c.group.propose(b"again") == b"1" and
                 c.counts()["again"] == 1 and c.machine.rollbacks == 0)
     wait_for(lambda: all(one.role == "voter" for one in a.node.members()))
+    comparisons(members)
     a.node.remove_member("c", cluster.PATIENCE)
     suite.check("a_member_is_removed",
                 wait_for(lambda: [one.name for one in a.node.members()] == ["a", "b"]))
@@ -222,8 +223,7 @@ def three_nodes():
         thread.start()
     for thread in threads:
         thread.join()
-    for step in (leaders, once_only, unknown_outcome, registered_ids, tasks, wiped_member,
-                 comparisons):
+    for step in (leaders, once_only, unknown_outcome, registered_ids, tasks, wiped_member):
         step(members)
     for member in members.values():
         member.node.close()

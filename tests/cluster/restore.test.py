@@ -104,6 +104,8 @@ def the_same_backup_gives_one_cluster():
     start(2)
     suite.check("all_have_the_backup", have("monday"), logs())
     suite.check("all_see_a_write", puts(2, "later") and have("later"), logs())
+    wrong = cluster.compare_stores(members.endpoint(0))
+    suite.check("their_stores_are_equal", not wrong, wrong)
     listed = last_object(tenure(1, "members", "--json")[1])["members"]
     suite.check("all_are_members", [one["name"] for one in listed] == members.names, listed)
     suite.check("a_refusal_for_the_moment_is_no_error",

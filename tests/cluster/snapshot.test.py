@@ -233,6 +233,8 @@ def check_three_members(etcd):
         told = json.loads(member.answer()[1])
         answers.append((told["header"]["cluster_id"], told["header"]["revision"], told["hash"]))
     suite.check("three_restores_give_one_cluster", len(set(answers)) == 1, answers)
+    wrong = cluster.compare_stores(three.endpoint(0), *root[:2])
+    suite.check("their_stores_are_equal", not wrong, wrong)
 
 
 def main():

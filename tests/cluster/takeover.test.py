@@ -184,6 +184,8 @@ def check_restored_members():
     suite.check("equal_members_copy_nothing_and_have_one_hash",
                 len(hashes) == 1 and not any("copies" in member.log() for member in members),
                 [hashes, *(member.log() for member in members)])
+    wrong = cluster.compare_stores(members[0].client, "--user", "root:word")
+    suite.check("their_stores_are_equal", not wrong, wrong)
     for member in members:
         member.stop(signal.SIGKILL)
 
@@ -193,6 +195,8 @@ def check_three_members():
     for member in members:
         member.start("etcd", listed=members)
     a.put("first")
+    a.must("lease/grant", TTL=3600)
+    a.must("kv/compaction", revision=2)
     a.stop()
     a.start(TENURED, listed=members)
     told = wait_for(lambda: "Stop etcd there" in ask(f"{a.client}/readyz?verbose")[1])
@@ -219,6 +223,8 @@ def check_three_members():
     start_with_kills(members, "proxy.new")
     suite.check("all_serve_the_newest_data", all(member.keys() == expected for member in members))
     suite.check("a_member_that_lags_copies_the_store", "needs a snapshot" in a.log(), a.log())
+    wrong = cluster.compare_stores(b.client)
+    suite.check("converted_and_copied_stores_are_equal", not wrong, wrong)
     for member in members:
         member.stop(signal.SIGKILL)
     for member in members:

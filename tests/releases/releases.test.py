@@ -48,6 +48,9 @@ def try_kind(release, kind, answers, folder):
         if kind == "three_servers":
             results[f"the_interface_of_{release}_is_offered"] = "\n".join(
                 broken_promises(release, one))
+            login = ["--user", f"root:{stored.PASSWORD}"] if "store" in answers else []
+            results[f"the_stores_of_{release}_are_equal"] = cluster.compare_stores(
+                one.endpoint("c"), *login)
         one.stop()
     except Exception:  # any exception fails this test
         results[opens] = f"{traceback.format_exc()}{one.logs()}"

@@ -350,7 +350,7 @@ static uint64_t digest_of(struct stage *stage, bool writes)
 static void test_C5_the_digest_depends_only_on_the_stored_bytes(void **state)
 {
     (void)state;
-    const uint64_t expected = 0x96b3e4b80975ff1bULL;
+    const uint64_t expected = 0x325649bd48e5f840ULL;
     struct stage stage;
     struct tn_checkpoint file = {.room = SIZE_MAX};
     char key[8];
@@ -371,6 +371,11 @@ static void test_C5_the_digest_depends_only_on_the_stored_bytes(void **state)
     }
     stage.kv->host.step_looks_max = 100;
     assert_int_equal(digest_of(&stage, true), expected);
+    stage_close(&stage);
+    stage_open(&stage);
+    stage.kv->host.lease_ttl_min = 15; /* a member with a longer election timeout */
+    fill(&stage);
+    assert_int_equal(digest_of(&stage, false), expected);
     stage_close(&stage);
     buffer_free(&file.bytes);
 }

@@ -143,6 +143,18 @@ static void request_comparison(const struct tn__digest_judge *judge, uint32_t in
     tn__sim_turn_end(process);
 }
 
+/* No member needs a checkpoint now, so the judge makes the request. */
+static bool accepts_checkpoint_request(const struct tn__digest_judge *judge)
+{
+    struct tn__replica_group *group = tn__world_here(judge->world, judge->victim, judge->group);
+    const struct tn_log_message request = {
+        .kind = TN_LOG_CHECKPOINT_ASK,
+        .from = (uint8_t)__builtin_ctz(judge->sound & ~(1U << judge->victim)),
+        .slot_end = 1};
+    tn__replica_transfer_message(group, &request, NULL, 0);
+    return group->executor->transfer.sender.heard != 0;
+}
+
 void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience)
 {
     struct tn__world *world = judge->world;
@@ -174,6 +186,8 @@ void tn__digest_judge_try(struct tn__digest_judge *judge, tn_time patience)
     if (tn__world_start(world, judge->victim) != TN_OK || !has_stopped(judge)) {
         tn__world_object(world, judge->victim, "C5.stops",
                          "a store that differs does not start halted");
+    } else if (accepts_checkpoint_request(judge)) {
+        tn__world_object(world, judge->victim, "C5.stops", "a store that differs is handed on");
     }
     world->counts.changes[TN_CHANGE_STORE_OUTVOTED] += 1;
     tn__world_run(world, world->now + TN_SECOND);

@@ -2,8 +2,8 @@
  *
  *   C5.false   No two members give different digests, and none halts, unless a bit was flipped.
  *   C5.found   After a bit has flipped at one member, each sound member reports that member.
- *   C5.stops   A store that a majority outvotes halts and does not lead, also after a restart. A
- *              program's machine never halts. */
+ *   C5.stops   A store that a majority outvotes halts, does not lead and is not sent to another
+ *              member, also after a restart. A program's machine never halts. */
 #ifndef TN_SIM_DIGEST_JUDGE_H
 #define TN_SIM_DIGEST_JUDGE_H
 
