@@ -68,10 +68,18 @@ static void show(const struct tn__node_record *record, const struct tn__prefix_s
                           (members->voters >> i & 1U) != 0 ? ", votes" : "");
         }
     }
+    bool has_programs = false;
     for (uint32_t i = 0; i < scan->groups_count; i++) {
         if (is_shown(&scan->groups[i])) {
             show_group(&scan->groups[i]);
         }
+        has_programs = has_programs || id_of(&scan->groups[i]) < TN_STORE_GROUP;
+    }
+    if (has_programs) {
+        tn__cmd_print(
+            stdout,
+            "\nIf the program stores its state outside the data directory, leave that in place\n"
+            "here. At the other members, move it aside, too.\n");
     }
     if (scan->is_damaged) {
         tn__cmd_print(
@@ -89,12 +97,13 @@ static void show(const struct tn__node_record *record, const struct tn__prefix_s
             own);
     }
     if (members->witnesses != 0) { /* X11 */
-        tn__cmd_print(stdout,
-                      "\nA witness may have later writes than %s, and they will be lost. So first "
-                      "start\nthis member and the witness: recover only if they can't go on "
-                      "together. Then\nstop the witness and empty its data directory, before you "
-                      "start this member.\n",
-                      own);
+        tn__cmd_print(
+            stdout,
+            "\nA witness may have later writes than %s, and they will be lost. So first "
+            "start\nthis member and the witness: recover only if they can't go on "
+            "together. Then\nstop the witness and move its data directory aside, before you "
+            "start this member.\n",
+            own);
     }
     tn__cmd_print(
         stdout, "\nRecover only if a majority of the members will never come back. Stop all\n"
