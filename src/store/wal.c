@@ -243,6 +243,18 @@ static int make_space(struct tn__wal *wal)
     return TN_OK;
 }
 
+/* V4: a new promise in the batch ends a doubt, which a state after it would bring back. */
+static bool may_end_doubt(const struct tn__wal_batch *batch, const struct tn__wal_state *state)
+{
+    bool may = false;
+    for (uint64_t i = 0; state->doubtful && i < batch->items_count && !may; i++) {
+        struct tn__wal_record record;
+        tn__wal_record_read(batch->bytes + batch->items[i].offset, &record);
+        may = record.group == state->group && record.kind == TN_LOG_RECORD_PROMISE;
+    }
+    return may;
+}
+
 /* What a batch leaves over of its last block restates one group, each in turn. So a start finds the
  * promise of a quiet group behind old damage, too (V4). */
 static void restate_one(struct tn__wal *wal, struct tn__wal_batch *batch)
@@ -250,7 +262,10 @@ static void restate_one(struct tn__wal *wal, struct tn__wal_batch *batch)
     uint64_t padded = tn__wal_batch_padded(batch);
     if (wal->states.count > 0 && batch->used + TN_WAL_RECORD_BYTES <= padded) {
         wal->turn = wal->turn + 1 < wal->states.count ? wal->turn + 1 : 0;
-        (void)tn__wal_batch_state(batch, &wal->states.items[wal->turn]); /* else a later batch */
+        const struct tn__wal_state *state = &wal->states.items[wal->turn];
+        if (!may_end_doubt(batch, state)) {
+            (void)tn__wal_batch_state(batch, state); /* else a later batch */
+        }
     }
     tn_assert(tn__wal_batch_padded(batch) == padded);
 }

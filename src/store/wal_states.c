@@ -122,6 +122,9 @@ int tn__wal_states_apply(struct tn__wal_states *states, const struct tn__wal_rec
     bool promises = record->kind != TN_LOG_RECORD_LEARN;
     if (promises && tn_log_ballot_compare(record->ballot, state->promise) > 0) {
         state->promise = record->ballot;
+        /* V4: a member that may have lost a promise makes no new one, unless it is alone and has
+         * accepted the loss. Then no other member relies on the lost promise. */
+        state->doubtful = state->doubtful && record->kind != TN_LOG_RECORD_PROMISE;
     }
     if (record->committed > state->committed) {
         state->committed = record->committed;

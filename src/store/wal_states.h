@@ -15,7 +15,7 @@ struct tn__wal_state {
     uint64_t committed;
     uint64_t checksum;
     uint64_t seen; /* recovery: the last whole batch that told the promise */
-    bool doubtful; /* V4: a higher promise may have been lost; for good */
+    bool doubtful; /* V4: a higher promise may have been lost; until a new one is made */
 };
 
 struct tn__wal_states {
@@ -27,7 +27,7 @@ struct tn__wal_states {
 };
 
 /* V4. The scan has found damage up to this batch: whose promise no later one tells may have
- * promised more. Every group is restated and tells it in every segment, so that is for good. */
+ * promised more. Every group is restated and tells it in every segment, so the doubt lasts. */
 void tn__wal_states_doubt(struct tn__wal_states *states, uint64_t last);
 
 void tn__wal_states_free(struct tn__wal_states *states);

@@ -131,6 +131,28 @@ static void write_promise(struct rig *rig, uint64_t attempt)
     promise(rig, 1, attempt);
 }
 
+static void V4_a_new_promise_after_an_accepted_loss_ends_the_doubt(void **state)
+{
+    (void)state;
+    const struct tn_log_record record = {.kind = TN_LOG_RECORD_PROMISE,
+                                         .ballot = {.attempt = 1, .node = 1, .restart_word = 1}};
+    struct rig rig;
+    struct tn_log_recovered found;
+    rig_init(&rig, 1);
+    rig.options.segment_known = 5;
+    assert_int_equal(rig_open(&rig), TN_OK);
+    tn__wal_batch_clear(rig.batch);
+    assert_int_equal(tn__wal_batch_add(rig.batch, &record, NULL, NULL, NULL), TN_OK);
+    assert_int_equal(tn__wal_write(rig.wal, rig.batch), TN_OK);
+    assert_int_equal(tn__wal_heal(rig.wal), TN_OK);
+    rig_close(&rig);
+    rig.options.starts = 2;
+    assert_int_equal(rig_open(&rig), TN_OK);
+    assert_true(tn__wal_found(rig.wal, 0, &found));
+    assert_int_equal(found.damaged, 0);
+    rig_free(&rig);
+}
+
 /* The log is gone, and with it the promises of group 0. The group's next record is the last batch
  * before a restart: a promise of nothing, as a deletion writes it, or learned values. */
 static void V4_the_first_record_of_a_lost_group_does_not_end_the_doubt(void **state)
@@ -794,6 +816,7 @@ int main(void)
         cmocka_unit_test(D14_stale_batches_behind_the_end_are_not_taken),
         cmocka_unit_test(D15_a_missing_or_empty_segment_is_damage),
         cmocka_unit_test(V4_the_first_record_of_a_lost_group_does_not_end_the_doubt),
+        cmocka_unit_test(V4_a_new_promise_after_an_accepted_loss_ends_the_doubt),
         cmocka_unit_test(V4_a_quiet_group_is_not_doubted_for_old_damage),
         cmocka_unit_test(V4_a_promise_that_is_saved_from_a_damaged_batch_ends_no_doubt),
         cmocka_unit_test(W3_damage_of_what_came_after_a_repair_counts),
