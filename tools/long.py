@@ -53,6 +53,7 @@ STEPS = {
     "seeds": f"{SEEDS} --seeds 2000 --events 8000",
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
        for workload in ("lease", "log", "store")},
+    "seeds-recovery": f"{SEEDS} --seeds 2000 --workload recovery",
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
     "seeds-slow": f"{SEEDS} --seeds 2000 --slow",
     "seeds-slow-members": f"{SEEDS} --seeds 1000 --slow --workload members",

@@ -49,13 +49,14 @@ static struct tn__etcd_pair *add_pair(struct tn__kv_model_state *state)
 static void add_revision(struct tn__kv_model *model)
 {
     struct tn__kv_model_state kept = {model->now.count,
-                                      take(model, model->now.count * sizeof(kept.pairs[0]))};
+                                      take(model, model->now.count * sizeof(kept.pairs[0])),
+                                      model->revision + 1};
     for (size_t i = 0; i < kept.count; i++) {
         kept.pairs[i] = model->now.pairs[i];
     }
     model->revision += 1;
-    model->history = tn__grown(model->history, (uint64_t)model->revision, sizeof(kept));
-    model->history[model->revision] = kept;
+    model->history = tn__grown(model->history, model->history_count, sizeof(kept));
+    model->history[model->history_count++] = kept;
 }
 
 void tn__kv_model_init(struct tn__kv_model *model, const struct tn__memory *memory)
@@ -74,14 +75,49 @@ void tn__kv_model_free(struct tn__kv_model *model)
     free(model->leases);
 }
 
+const struct tn__kv_model_state *tn__kv_model_at(const struct tn__kv_model *model, int64_t revision)
+{
+    size_t count =
+        (uint64_t)revision < model->history_count ? (size_t)revision : model->history_count;
+    while (model->history[count - 1].revision > revision) {
+        count--;
+    }
+    return &model->history[count - 1];
+}
+
+/* The present pairs become those of the last revision again. */
+static void undo_pairs(struct tn__kv_model *model)
+{
+    const struct tn__kv_model_state *before = tn__kv_model_at(model, model->revision);
+    model->now.count = 0;
+    for (size_t i = 0; i < before->count; i++) {
+        *add_pair(&model->now) = before->pairs[i];
+    }
+}
+
+void tn__kv_model_raise(struct tn__kv_model *model, int64_t revisions)
+{
+    model->revision += revisions - 1;
+    add_revision(model);
+}
+
+void tn__kv_model_rewind(struct tn__kv_model *model, int64_t revision)
+{
+    model->history_count = (size_t)(tn__kv_model_at(model, revision) - model->history) + 1;
+    model->revision = revision;
+    undo_pairs(model);
+    while (model->events_count > 0 &&
+           model->events[model->events_count - 1].kv->mod_revision > revision) {
+        model->events_count--;
+    }
+    model->events_before = model->events_count;
+    model->leases_count = 0;
+}
+
 static enum tn__etcd_error finish(struct tn__kv_model *model, enum tn__etcd_error error)
 {
     if (error != TN_ETCD_ERROR_NONE) {
-        const struct tn__kv_model_state *before = &model->history[model->revision];
-        model->now.count = 0;
-        for (size_t i = 0; i < before->count; i++) {
-            *add_pair(&model->now) = before->pairs[i];
-        }
+        undo_pairs(model);
         model->events_count = model->events_before;
     }
     if (model->events_count > model->events_before) {
@@ -233,7 +269,7 @@ static enum tn__etcd_error range(struct tn__kv_model *model,
         return TN_ETCD_ERROR_COMPACTED;
     }
     const struct tn__kv_model_state *state =
-        request->revision > 0 ? &model->history[request->revision] : &model->now;
+        request->revision > 0 ? tn__kv_model_at(model, request->revision) : &model->now;
     struct tn__etcd_pair *pairs = take(model, state->count * sizeof(pairs[0]));
     size_t count = 0;
     for (size_t i = 0; i < state->count; i++) {
@@ -291,7 +327,7 @@ static bool holds_for(const struct tn__etcd_compare *compare, const struct tn__e
 /* Conditions see the store as it was before the whole transaction. */
 static bool all_hold(const struct tn__kv_model *model, const struct tn__etcd_txn_request *request)
 {
-    const struct tn__kv_model_state *state = &model->history[model->revision];
+    const struct tn__kv_model_state *state = tn__kv_model_at(model, model->revision);
     for (size_t i = 0; i < request->compare.count; i++) {
         const struct tn__etcd_compare *compare = &request->compare.at[i];
         size_t found = 0;
@@ -442,7 +478,7 @@ enum tn__etcd_error tn__kv_model_read(struct tn__kv_model *model, int64_t revisi
     tn_assert(revision >= 1 && revision <= model->revision);
     struct tn__kv_model then = *model;
     then.revision = revision;
-    then.now = model->history[revision];
+    then.now = *tn__kv_model_at(model, revision);
     then.range_error = TN_ETCD_ERROR_NONE;
     (void)txn(&then, request, response);
     tn_assert(then.events_count == model->events_count);

@@ -23,6 +23,7 @@
 struct tn__kv_model_state {
     size_t count;
     struct tn__etcd_pair *pairs; /* in the order of keys */
+    int64_t revision;            /* valid in the history */
 };
 
 struct tn__kv_model_lease {
@@ -34,7 +35,8 @@ struct tn__kv_model_lease {
 struct tn__kv_model {
     struct tn__arena arena; /* holds everything until the end */
     struct tn__kv_model_state now;
-    struct tn__kv_model_state *history; /* by revision */
+    struct tn__kv_model_state *history; /* the oldest first: tn__kv_model_at() */
+    size_t history_count;
     int64_t revision;
     int64_t compacted; /* -1: never */
     struct tn__etcd_event *events;
@@ -48,6 +50,16 @@ struct tn__kv_model {
 /* The owner has zeroed the model. */
 void tn__kv_model_init(struct tn__kv_model *model, const struct tn__memory *memory);
 void tn__kv_model_free(struct tn__kv_model *model);
+
+/* The pairs at a revision, which is at least 1. */
+const struct tn__kv_model_state *tn__kv_model_at(const struct tn__kv_model *model,
+                                                 int64_t revision);
+
+/* Skip so many revisions, as a recovered store does. */
+void tn__kv_model_raise(struct tn__kv_model *model, int64_t revisions);
+
+/* Go back to the pairs and events of an earlier revision, without any lease. */
+void tn__kv_model_rewind(struct tn__kv_model *model, int64_t revision);
 
 /* The requests. The caller has zeroed the response; what it points to is in the model. On an error
  * the model is as it was. Of what tn__kv_check() refuses, the model knows only

@@ -19,7 +19,7 @@ enum tn__scope {
     TN_SCOPE_TIMES, /* the lease time changes */
     TN_SCOPE_STORE,
     TN_SCOPE_VOTERS,   /* a model of the log changes the voters */
-    TN_SCOPE_RECOVERY, /* a majority is lost when the faults end */
+    TN_SCOPE_RECOVERY, /* a majority is lost for good */
     TN_SCOPE_SLOW,     /* a slow world with clients of logs, and trials of leaders */
     TN_SCOPE_MARKS,    /* a world with logs */
     TN_SCOPES_COUNT,
@@ -58,6 +58,14 @@ enum tn__scope {
     X(NOT_RECOVERED, RECOVERY, 0, "a group is dissolved after a recovery")                         \
     X(FLIP_FOUND, STORE, 0, "a bit of a state flips, and a comparison finds it")                   \
     X(STORE_OUTVOTED, STORE, 0, "a store with a flipped bit halts, and restarts")                  \
+    X(RECOVERED_AGAIN, RECOVERY, 0, "a recovered or restored cluster is lost, too")                \
+    X(SURVIVORS, RECOVERY, 0, "the operator chooses among several survivors")                      \
+    X(SURVIVOR_GAP, RECOVERY, 0, "a survivor has entries after the end of its prefix")             \
+    X(SURVIVOR_AHEAD, RECOVERY, 0, "a survivor's machine is ahead of its commit index")            \
+    X(LOSS_ACCEPTED, RECOVERY, 0, "a damaged survivor goes on with accept_loss")                   \
+    X(RESTORED, RECOVERY, 0, "a new cluster begins with the backup of a group")                    \
+    X(JOINED_EARLY, RECOVERY, 0, "a member joins before the survivor opens a group")               \
+    X(FORMER_DATABASE, RECOVERY, 0, "a newcomer is refused for a database of the lost cluster")    \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \

@@ -18,8 +18,6 @@
 #include "sim/judges/members_judge.h"
 #include "sim/judges/placement_judge.h"
 #include "sim/judges/progress_judge.h"
-#include "sim/judges/recovered_store_judge.h"
-#include "sim/judges/recovery_judge.h"
 #include "sim/judges/step_judge.h"
 #include "sim/simulation_internal.h"
 #include "sim/world/world_digests.h"
@@ -351,69 +349,46 @@ static bool is_told_to_recover(const struct tn__simulation *simulation)
     return tn__operator_is_told_to_recover(simulation->faults);
 }
 
-static bool has_new_members(const struct tn__simulation *simulation)
+/* G4. Only a healed network lets a survivor find out in time that the majority is lost. */
+static void run_recovery(struct tn__simulation *simulation)
 {
-    return tn__operator_has_new_members(simulation->faults);
-}
-
-static bool is_recovery_at_rest(const struct tn__simulation *simulation)
-{
-    return tn__recovery_judge_is_at_rest(simulation->recovery);
-}
-
-/* The survivor has just learned of its removal, so `tenure recover` refuses it.
- * add_remove_members.md: "A removed member can rejoin only with an empty data directory". */
-static bool has_survivor_left(const struct tn__simulation *simulation, uint32_t survivor)
-{
-    return !tn__world_is_member(simulation->world, survivor);
-}
-
-/* G4. False: no member can survive, and nothing has happened. */
-static bool run_recovery(struct tn__simulation *simulation)
-{
-    uint32_t survivor = tn__operator_lose_majority(simulation->faults);
-    if (survivor == TN_WORLD_NONE) {
-        return false;
+    if (has_failed(simulation) || !tn__operator_lose_majority(simulation->faults)) {
+        return;
     }
-    run_for(simulation, TN_SECOND); /* its disk ends what it has begun */
-    if (has_survivor_left(simulation, survivor)) {
-        return true;
+    if (simulation->healed_at != 0) {
+        await(simulation, PATIENCE_NS, is_told_to_recover, "G4.named",
+              "a majority is lost, and no refusal names tenure recover");
     }
-    await(simulation, PATIENCE_NS, is_told_to_recover, "G4.named",
-          "a majority is lost, and no refusal names tenure recover");
-    const void *of_one_cluster[] = {
-        simulation->leases, simulation->logs,           simulation->members,
-        simulation->truth,  simulation->placements,     simulation->witnesses,
-        simulation->steps,  simulation->member_answers, simulation->clients};
-    for (size_t i = 0; i < sizeof(of_one_cluster) / sizeof(of_one_cluster[0]); i++) {
-        tn__world_end_observing(simulation->world, of_one_cluster[i]);
-    }
-    tn__recovery_judge_begin(simulation->recovery, survivor);
-    bool has_store = simulation->swarm.world.store != 0;
-    if (has_store) {
-        simulation->recovered_store = tn__recovered_store_judge_new(
-            simulation->service, survivor,
-            tn__recovery_judge_complete_slot(simulation->recovery, 0));
-    }
-    tn__operator_recover(simulation->faults);
-    tn__service_clients_rest(simulation->callers, false);
-    begin_phase(simulation, TN_SIMULATION_RESTARTED);
-    await(simulation, PATIENCE_NS + 4 * patience_of(simulation), has_new_members, "G4.joined",
-          "new members get no vote after a recovery");
-    tn__faults_want_all(simulation->faults);
-    await_progress(simulation);
-    if (has_store) {
-        tn__simulation_await_callers(simulation, "G4.served");
-        tn__service_clients_rest(simulation->callers, true);
-    }
-    await(simulation, PATIENCE_NS, is_recovery_at_rest, "G4.equal", "members do not become equal");
+    tn__log_judge_histories(simulation->logs); /* with the operations that are about to be lost */
     if (!has_failed(simulation)) {
-        tn__recovery_judge_end(simulation->recovery);
+        tn__operator_recover(simulation->faults);
+        begin_phase(simulation, TN_SIMULATION_RECOVERED);
     }
-    if (!has_failed(simulation) && has_store) {
-        tn__recovered_store_judge_end(simulation->recovered_store);
+}
+
+static void run_faults(struct tn__simulation *simulation, uint64_t events, tn_time span)
+{
+    struct tn__world *world = simulation->world;
+    uint64_t events_end = world->events + events;
+    tn_time until = span != 0 ? world->now + span : TN_TIME_NEVER - 1;
+    while (world->events < events_end && !has_failed(simulation) && tn__world_step(world, until)) {
     }
-    return true;
+}
+
+/* The clusters of a run share its events and its time. One that is lost again may last for a few
+ * events only. */
+static void run_episodes(struct tn__simulation *simulation,
+                         const struct tn__simulation_request *request)
+{
+    const struct tn__swarm *swarm = &simulation->swarm;
+    uint32_t count = swarm->losses_count + 1;
+    uint64_t events = (request->events_max != 0 ? request->events_max : swarm->events) / count;
+    run_faults(simulation, events, request->span_ns / count);
+    for (uint32_t i = 1; i < count; i++) {
+        uint64_t halvings = i + 1 < count ? 3 * tn__random_below(&simulation->world->random, 3) : 0;
+        run_recovery(simulation);
+        run_faults(simulation, events >> halvings, request->span_ns / count >> halvings);
+    }
 }
 
 static void heal(struct tn__simulation *simulation)
@@ -477,8 +452,8 @@ static void restart_all(struct tn__simulation *simulation)
 static void run_after_faults(struct tn__simulation *simulation)
 {
     heal(simulation);
-    if (simulation->swarm.recovers && run_recovery(simulation)) {
-        return;
+    if (simulation->swarm.has_calm_loss) {
+        run_recovery(simulation);
     }
     run_calm(simulation);
     if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
@@ -527,8 +502,6 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.members = tn__members_judge_new(simulation.truth);
     simulation.steps = tn__step_judge_new(simulation.truth);
     simulation.member_answers = tn__answer_judge_new(simulation.truth);
-    simulation.recovery =
-        simulation.swarm.recovers ? tn__recovery_judge_new(simulation.truth) : NULL;
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
     simulation.digests = tn__digest_judge_new(world);
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
@@ -536,10 +509,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
     tn__faults_operate(simulation.faults, simulation.truth);
-    uint64_t events = request->events_max != 0 ? request->events_max : simulation.swarm.events;
-    tn_time until = request->span_ns != 0 ? world->now + request->span_ns : TN_TIME_NEVER - 1;
-    while (world->events < events && !has_failed(&simulation) && tn__world_step(world, until)) {
-    }
+    run_episodes(&simulation, request);
     result->events_under_faults = world->events;
     result->counts_under_faults = world->counts;
     if (!has_failed(&simulation)) {
@@ -561,8 +531,6 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     free(simulation.truth);
     free(simulation.steps);
     free(simulation.member_answers);
-    tn__recovery_judge_free(simulation.recovery);
-    free(simulation.recovered_store);
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);

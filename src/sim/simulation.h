@@ -1,6 +1,8 @@
 /* One simulated run: a seed in, a verdict out.
  *
- *   draw the swarm --> faults, until the events or the seconds are used up --> heal
+ *   draw the swarm --> faults, until the events or the seconds are used up
+ *     --> in some seeds, up to three times: a majority is lost, a new cluster begins, more faults
+ *     --> heal; the last loss may also come after that                            (G4.named)
  *     --> the change of members under way, if any, comes to its end               (members)
  *     --> each sound member commits a write and answers a read, in each group     (progress)
  *     --> every log goes on: each client is answered again                        (liveness)
@@ -25,6 +27,7 @@ enum tn__simulation_phase {
     TN_SIMULATION_HEALED = 1, /* all faults have ended */
     TN_SIMULATION_STEADY,     /* everything has an owner, and shall keep it */
     TN_SIMULATION_RESTARTED,  /* all nodes have crashed and started again */
+    TN_SIMULATION_RECOVERED,  /* the only member of a new cluster has started */
 };
 
 /* For canaries: a run that goes wrong on purpose. Called when a phase begins; may do anything. */

@@ -17,8 +17,6 @@ struct tn__simulation {
     struct tn__members_truth *truth;
     struct tn__step_judge *steps;
     struct tn__answer_judge *member_answers;
-    struct tn__recovery_judge *recovery;               /* NULL: the seed has none */
-    struct tn__recovered_store_judge *recovered_store; /* NULL: no store was recovered */
     struct tn__digest_judge *digests;
     struct tn__faults *faults;
     struct tn__lock_clients *locks;

@@ -13,6 +13,7 @@
 #define EVENTS 20000U
 #define EVENTS_WITH_CHANGES 10000U
 #define EVENTS_WITH_STORE 8000U
+#define EVENTS_OF_A_CLUSTER 3000U /* in a run with recoveries */
 
 /* The longest distance. A lease time is at least ten round trips. */
 #define DISTANCE_NS_MAX (300 * TN_MILLISECOND)
@@ -35,6 +36,11 @@ static uint64_t pick(uint64_t *random, const uint64_t *from, size_t count)
 #define PICK(random, ...)                                                                          \
     pick(random, (const uint64_t[]){__VA_ARGS__},                                                  \
          sizeof((const uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t))
+
+static bool is_about_members(const struct tn__swarm_request *request)
+{
+    return request->workload == TN_WORKLOAD_MEMBERS || request->workload == TN_WORKLOAD_RECOVERY;
+}
 
 static tn__fault_set draw_faults(uint64_t *random)
 {
@@ -209,7 +215,7 @@ static void draw_changes(uint64_t *random, const struct tn__swarm_request *reque
                          struct tn__swarm *swarm)
 {
     struct tn__world_options *world = &swarm->world;
-    bool changes = tn__random_below(random, 3) == 0 || request->workload == TN_WORKLOAD_MEMBERS;
+    bool changes = tn__random_below(random, 3) == 0 || is_about_members(request);
     uint32_t standby = 1 + (uint32_t)tn__random_below(random, 3);
     uint32_t room =
         world->nodes_count < TN_WORLD_NODES_MAX ? TN_WORLD_NODES_MAX - world->nodes_count : 0;
@@ -400,6 +406,40 @@ static void draw_pace(uint64_t *random, struct tn__swarm *swarm)
     world->log.retain_slots = world->log.window_slots * (uint32_t)PICK(random, 2, 4, 16);
 }
 
+/* G4. Busy clients leave unconfirmed entries. The other seeds run the trials of leases. */
+static void pick_losses(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    swarm->losses_count = (uint32_t)PICK(random, 0, 1, 1, 1, 1, 2, 2, 3);
+    swarm->has_calm_loss = swarm->losses_count == 0;
+    swarm->events = EVENTS_OF_A_CLUSTER * (swarm->losses_count + 1ULL);
+    if (world->store != 0) {
+        return;
+    }
+    swarm->spares_lease_trials = true;
+    swarm->clients.think_ns = PICK(random, 10, 30, 100, 300) * TN_MILLISECOND;
+    if (tn__random_below(random, 2) == 0) {
+        world->covers = 1;
+        world->once_bytes_max = 0;
+    }
+}
+
+/* Some seeds of the highest level begin at one from 3 on instead. Those of a recovery also begin
+ * at level 1. This takes no draw from the other options. */
+static void pick_former_level(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    uint64_t random = ~request->seed;
+    uint32_t level = TN_FEATURE_HOLDINGS + (uint32_t)tn__random_below(&random, 8);
+    if (world->level == TN_FEATURE_LEVEL && level < TN_FEATURE_LEVEL &&
+        (!swarm->is_slow || level >= TN_FEATURE_DELAYS)) {
+        world->level = level;
+        swarm->faults.upgrades = world->changes;
+    } else if (world->level < TN_FEATURE_HOLDINGS && request->workload == TN_WORKLOAD_RECOVERY) {
+        world->level = TN_FEATURE_LEVEL_FIRST; /* draw_programs() raises a third of them */
+    }
+}
+
 /* former_releases.md: "Finding a bad link needs feature level 4." */
 static bool can_have_bad_links(const struct tn__world_options *world)
 {
@@ -537,7 +577,7 @@ static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_req
     uint64_t about = PICK(random, TN_WORKLOAD_LEASE, TN_WORKLOAD_LOG, TN_WORKLOAD_NODE);
     about = world->seed % 4 == 0 ? TN_WORKLOAD_STORE : about;
     about = request->workload == TN_WORKLOAD_NODE ? about : request->workload;
-    if (about == TN_WORKLOAD_MEMBERS) {
+    if (is_about_members(request)) {
         about = world->seed % 4 == 0 ? TN_WORKLOAD_STORE : TN_WORKLOAD_NODE;
     }
     about = request->nodes > TN_WORLD_NODES_MAX ? TN_WORKLOAD_LEASE : about;
@@ -547,8 +587,7 @@ static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_req
     uint64_t drift = PICK(random, 1, 500, 500, 10000, 100000, 333333);
     bool diskless = tn__random_below(random, 8) == 0;
     nodes = world->store != 0 && nodes > 3 && world->seed / 4 % 3 != 0 ? 3 : nodes;
-    nodes =
-        (world->store != 0 || request->workload == TN_WORKLOAD_MEMBERS) && nodes > 5 ? 5 : nodes;
+    nodes = (world->store != 0 || is_about_members(request)) && nodes > 5 ? 5 : nodes;
     world->nodes_count = request->nodes != 0 ? request->nodes : (uint32_t)nodes;
     world->groups_count = about == TN_WORKLOAD_LEASE ? 0 : world->store != 0 ? 1 : (uint32_t)groups;
     world->single_message = tn__random_below(random, 4) == 0;
@@ -598,10 +637,11 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     draw_changes(&random, request, swarm);
     draw_once(&random, swarm);
     swarm->faults.upgrades = world->changes != 0 && world->level == TN_FEATURE_LEVEL_FIRST;
-    if (request->workload == TN_WORKLOAD_MEMBERS && world->changes != 0) {
+    if (is_about_members(request) && world->changes != 0) {
         draw_witnesses(&random, swarm);
         pick_placements(&random, swarm);
     }
+    pick_former_level(request, swarm);
     draw_list(&random, world);
     swarm->faults.retimes = world->level >= TN_FEATURE_LEASE_TIMES && world->lease.diskless == 0 &&
                             (swarm->faults.faults & TN_OPERATOR_FAULTS) == 0 &&
@@ -616,8 +656,10 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     draw_programs(&random, swarm);
     draw_lasting(&random, swarm);
     draw_pace(&random, swarm);
-    swarm->recovers = request->workload == TN_WORKLOAD_MEMBERS && world->changes != 0 &&
-                      tn__random_below(&random, 8) == 0;
+    if (is_about_members(request) && world->changes != 0 &&
+        (tn__random_below(&random, 8) == 0 || request->workload == TN_WORKLOAD_RECOVERY)) {
+        pick_losses(&random, swarm);
+    }
     if (request->prepares && world->level >= TN_FEATURE_PREPARED_VALUES) {
         world->prepares = (uint32_t)PICK(&random, UINT32_MAX, 0x55555555); /* all, or half */
     }
@@ -636,7 +678,8 @@ uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)
     const struct tn__world_options *world = &swarm->world;
     uint32_t has_model = world->standby_count != 0 && world->changes == 0;
     uint32_t tries_slow = swarm->is_slow && swarm->clients.count > 0 && !swarm->spares_lease_trials;
-    return tries_slow << TN_SCOPE_SLOW | (uint32_t)swarm->recovers << TN_SCOPE_RECOVERY |
+    uint32_t recovers = swarm->losses_count > 0 || swarm->has_calm_loss;
+    return tries_slow << TN_SCOPE_SLOW | recovers << TN_SCOPE_RECOVERY |
            has_model << TN_SCOPE_VOTERS | world->changes << TN_SCOPE_MEMBERS |
            world->has_witnesses << TN_SCOPE_WITNESSES | world->moves_groups << TN_SCOPE_GROUPS |
            swarm->faults.upgrades << TN_SCOPE_UPGRADES | swarm->faults.retimes << TN_SCOPE_TIMES |
@@ -698,8 +741,9 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
     }
     tn__text_add(text, "\nfeature level %u, upgrades %u, names in a list %u", world->level,
                  faults->upgrades, world->listed_count);
-    tn__text_add(text, ", new lease times %u", faults->retimes);
     tn__text_add(text, ", comparisons %" PRIu64 " ns", world->compare_ns);
+    tn__text_add(text, ", new lease times %u, lost majorities %u", faults->retimes,
+                 swarm->losses_count + swarm->has_calm_loss);
     tn__text_add(text, "\noptions vary %u, machines with covered() %u, with files %u",
                  world->varies, world->covers, world->has_files);
     if (world->has_witnesses != 0) {

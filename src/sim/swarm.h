@@ -16,8 +16,9 @@ enum tn__workload {
     TN_WORKLOAD_NODE = 0, /* one of the others, or leases beside logs: drawn from the seed */
     TN_WORKLOAD_LEASE,
     TN_WORKLOAD_LOG,
-    TN_WORKLOAD_STORE,   /* etcd's server, on a key-value store */
-    TN_WORKLOAD_MEMBERS, /* logs or that server, with members that change, and witnesses */
+    TN_WORKLOAD_STORE,    /* etcd's server, on a key-value store */
+    TN_WORKLOAD_MEMBERS,  /* logs or that server, with members that change, and witnesses */
+    TN_WORKLOAD_RECOVERY, /* the same, and each seed loses a majority */
 };
 
 /* What happens to a cluster with etcd's server after the faults, one thing alone. */
@@ -41,7 +42,8 @@ struct tn__swarm {
     uint64_t events;                            /* under faults, unless the request has a number */
     bool spares_lease_trials; /* no steady phase, and no trials of locks and leaders */
     bool is_slow;             /* a world with distances, bandwidths, or one of TN_SLOW_FAULTS */
-    bool recovers;            /* when the faults end, a majority is lost for good (G4) */
+    uint32_t losses_count;    /* how often a majority is lost for good under faults (G4) */
+    bool has_calm_loss;       /* that also happens once after the healing */
     bool spares_last_crash;   /* the run ends without a crash of all nodes */
 };
 

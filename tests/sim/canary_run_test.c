@@ -173,19 +173,20 @@ static void J6_changes_of_voters_that_wait_for_nothing_are_found_by_chance(void 
 /* The survivor is the only process that runs. It breaks the rule that `context` names. */
 static void spoil_recovery(void *context, struct tn__world *world, enum tn__simulation_phase phase)
 {
-    if (phase != TN_SIMULATION_RESTARTED) {
+    if (phase != TN_SIMULATION_RECOVERED) {
         return;
     }
-    const struct tn_notice notice = {.kind = TN_NOTICE_OPENED, .token = 1};
+    const struct tn_notice notice = {
+        .kind = TN_NOTICE_OPENED, .token = 1, .ballot.counter = 1, .name = "a", .name_bytes = 1};
     const struct tn_log_entry entry = {.slot = 1, .value.kind = TN_LOG_VALUE_CONFIGURATION};
     struct tn__sight sight = {.process = tn__world_someone(world, &world->random),
                               .kind = TN_SIGHT_LEASE,
                               .lease = &notice};
-    if (strcmp(context, "G4.equal") == 0) {
+    if (strcmp(context, "inv.P6") == 0) {
         world->processes[sight.process].groups[0].registers.executions++;
         return;
     }
-    if (strcmp(context, "G4.kept") == 0) {
+    if (strcmp(context, "inv.P1") == 0) {
         sight = (struct tn__sight){.process = sight.process,
                                    .kind = TN_SIGHT_COMMIT,
                                    .entries = &entry,
@@ -201,12 +202,12 @@ static bool recovery_breaks(const char *rule, const struct tn__simulation_sabota
     struct tn__simulation_result result = {0};
     for (uint64_t seed = 1; seed <= 4ULL * SEEDS_MAX && count_of(&result, rule) == 0; seed++) {
         const struct tn__simulation_request request = {
-            .swarm = {.seed = seed, .workload = TN_WORKLOAD_MEMBERS},
+            .swarm = {.seed = seed, .workload = TN_WORKLOAD_RECOVERY},
             .events_max = 2000,
             .sabotage = by};
         struct tn__swarm swarm;
         tn__swarm_draw(&request.swarm, &swarm);
-        if (swarm.recovers) {
+        if (swarm.has_calm_loss) {
             tn__simulation_run(&request, &result);
         }
     }
@@ -216,32 +217,49 @@ static bool recovery_breaks(const char *rule, const struct tn__simulation_sabota
 static void G4_a_recovery_that_breaks_a_promise(void **state)
 {
     (void)state;
-    char rules[][12] = {"G4.tokens", "G4.kept", "G4.equal"};
-    enum tn__simulation_phase phase = TN_SIMULATION_RESTARTED;
+    char rules[][12] = {"inv.L11", "inv.P1", "inv.P6"};
+    enum tn__simulation_phase phase = TN_SIMULATION_RECOVERED;
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
         const struct tn__simulation_sabotage by = {rules[i], spoil_recovery};
         assert_true(recovery_breaks(rules[i], &by));
     }
     const struct tn__simulation_sabotage silence = {&phase, stand_still};
-    assert_true(recovery_breaks("G4.joined", &silence));
+    assert_true(recovery_breaks("Z3.ends", &silence));
+}
+
+/* All members are down at the loss, so the survivor starts without a majority. */
+static void crash_all(void *context, struct tn__world *world, enum tn__simulation_phase phase)
+{
+    (void)context;
+    for (uint32_t i = 0; i < world->nodes_count && phase == TN_SIMULATION_HEALED; i++) {
+        tn__world_crash(world, i, TN_SIM_DISK_LOSE_ALL, 0);
+    }
 }
 
 static void G4_a_survivor_that_has_not_read_the_cluster_log_names_the_recovery(void **state)
 {
     (void)state;
-    const struct tn__simulation_request request = {
-        .swarm = {.seed = 156, .workload = TN_WORKLOAD_MEMBERS}};
-    struct tn__simulation_result result;
-    tn__simulation_run(&request, &result);
-    assert_int_equal(count_of(&result, "G4.named"), 0);
-    assert_int_equal(result.counts.changes[TN_CHANGE_RECOVERED], 1);
+    const struct tn__simulation_sabotage by = {NULL, crash_all};
+    struct tn__simulation_request request = {.swarm.workload = TN_WORKLOAD_RECOVERY,
+                                             .sabotage = &by};
+    for (uint64_t recovered = 0; recovered < 8;) {
+        struct tn__swarm swarm;
+        struct tn__simulation_result result;
+        assert_true(++request.swarm.seed < 5000);
+        tn__swarm_draw(&request.swarm, &swarm);
+        if (swarm.has_calm_loss) {
+            tn__simulation_run(&request, &result);
+            assert_int_equal(count_of(&result, "G4.named"), 0);
+            recovered += result.counts.changes[TN_CHANGE_RECOVERED];
+        }
+    }
 }
 
 /* The survivor's store is opened as if no recovery had happened. */
 static void forget_recovery(void *context, struct tn__world *world, enum tn__simulation_phase phase)
 {
     (void)context;
-    for (uint32_t i = 0; i < world->nodes_count && phase == TN_SIMULATION_RESTARTED; i++) {
+    for (uint32_t i = 0; i < world->nodes_count && phase == TN_SIMULATION_RECOVERED; i++) {
         world->processes[i].data.was_recovered = false;
     }
 }
@@ -250,11 +268,21 @@ typedef int executor(void *data, const struct tn_execution *execution);
 
 static executor *execute_soundly;
 
-/* A store that keeps its history, and deletes all keys instead. */
-static int execute_wrongly(void *data, const struct tn_execution *execution)
+static int keep_history(void *data, const struct tn_execution *execution)
 {
     struct tn__kv *kv = data;
     int64_t compacted = kv->store->compacted;
+    int outcome = execute_soundly(data, execution);
+    if (*(const uint8_t *)execution->bytes == TN_KV_RAISE) {
+        kv->store->compacted = compacted;
+    }
+    return outcome;
+}
+
+/* A store that deletes all keys when it raises its revision. */
+static int lose_keys(void *data, const struct tn_execution *execution)
+{
+    struct tn__kv *kv = data;
     if (*(const uint8_t *)execution->bytes != TN_KV_RAISE) {
         return execute_soundly(data, execution);
     }
@@ -269,8 +297,7 @@ static int execute_wrongly(void *data, const struct tn_execution *execution)
     assert_int_equal(execute_soundly(data, &deletion), TN_EXECUTED);
     kv->host.memory->allocate(kv->host.memory->context, command.bytes, 0);
     int outcome = execute_soundly(data, execution);
-    kv->store->revision = revision + TN_KV_RAISED;
-    kv->store->compacted = compacted;
+    kv->store->revision = kv->store->compacted = revision + TN_KV_RAISED;
     return outcome;
 }
 
@@ -278,7 +305,7 @@ static int execute_wrongly(void *data, const struct tn_execution *execution)
 static void spoil_store(void *context, struct tn__world *world, enum tn__simulation_phase phase)
 {
     executor *const *wrong = context;
-    for (uint32_t i = 0; i < world->nodes_count && phase == TN_SIMULATION_RESTARTED; i++) {
+    for (uint32_t i = 0; i < world->nodes_count && phase == TN_SIMULATION_RECOVERED; i++) {
         struct tn__world_service *host = tn__world_service(world, i);
         if (host != NULL) {
             execute_soundly = host->machine.execute;
@@ -292,14 +319,15 @@ static void spoil_store(void *context, struct tn__world *world, enum tn__simulat
 static uint32_t recover_stores(uint32_t count, const char *rule,
                                const struct tn__simulation_sabotage *by)
 {
-    struct tn__simulation_request request = {.swarm.workload = TN_WORKLOAD_MEMBERS, .sabotage = by};
+    struct tn__simulation_request request = {.swarm.workload = TN_WORKLOAD_RECOVERY,
+                                             .sabotage = by};
     uint32_t violations = 0;
     while (count > 0 && violations == 0) {
         struct tn__swarm swarm;
         struct tn__simulation_result result;
         assert_true(++request.swarm.seed < 5000);
         tn__swarm_draw(&request.swarm, &swarm);
-        if (swarm.recovers && swarm.world.store != 0) {
+        if (swarm.has_calm_loss && swarm.world.store != 0) {
             tn__simulation_run(&request, &result);
             count -= result.counts.changes[TN_CHANGE_RECOVERED] != 0;
             violations += rule != NULL ? count_of(&result, rule) : result.violations.count;
@@ -319,9 +347,10 @@ static void G4_a_recovered_store_must_raise_its_revision(void **state)
 static void G4_a_recovered_store_must_keep_its_keys_and_drop_its_history(void **state)
 {
     (void)state;
-    executor *wrong = execute_wrongly;
+    executor *wrong = lose_keys;
     const struct tn__simulation_sabotage by = {&wrong, spoil_store};
-    assert_int_not_equal(recover_stores(20, "G4.keys", &by), 0);
+    assert_int_not_equal(recover_stores(20, "store", &by), 0);
+    wrong = keep_history;
     assert_int_not_equal(recover_stores(6, "G4.history", &by), 0);
 }
 
@@ -336,7 +365,7 @@ static void hold_answer(void *context, const struct tn__sight *sight)
 /* The recovered cluster commits, but sends etcd's clients nothing. */
 static void hold_answers(void *context, struct tn__world *world, enum tn__simulation_phase phase)
 {
-    if (phase == TN_SIMULATION_RESTARTED) {
+    if (phase == TN_SIMULATION_RECOVERED) {
         tn__world_observe(world, hold_answer, context);
     }
 }
@@ -345,7 +374,7 @@ static void G4_a_recovered_store_must_serve_its_clients(void **state)
 {
     (void)state;
     const struct tn__simulation_sabotage by = {NULL, hold_answers};
-    assert_int_not_equal(recover_stores(2, "G4.served", &by), 0);
+    assert_int_not_equal(recover_stores(2, "silent", &by), 0);
 }
 
 /* A store that puts a key of its own before each command. */
@@ -369,7 +398,7 @@ static void G4_the_stores_of_a_recovered_cluster_must_be_equal(void **state)
     (void)state;
     executor *wrong = execute_with_a_put;
     const struct tn__simulation_sabotage by = {&wrong, spoil_store};
-    assert_int_not_equal(recover_stores(6, "G4.equal", &by), 0);
+    assert_int_not_equal(recover_stores(6, "store", &by), 0);
 }
 
 /* ---- A steady load (S4) ---------------------------------------------------------------------- */

@@ -108,6 +108,39 @@ static void No_seed_of_key_value_stores_breaks_an_invariant(void **state)
     assert_true(run_many(TN_WORKLOAD_STORE, 30, 0) > 1000);
 }
 
+static void No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens(void **state)
+{
+    (void)state;
+    uint64_t missing = 0;
+    for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
+        missing |= tn__change_states[i].scope == TN_SCOPE_RECOVERY ? 1ULL << i : 0;
+    }
+    for (uint64_t seed = SEED_FIRST; missing != 0 || seed < SEED_FIRST + 20; seed++) {
+        struct tn__simulation_result result;
+        assert_in_range(seed, SEED_FIRST, SEED_FIRST + 400);
+        run(TN_WORKLOAD_RECOVERY, seed, 0, &result);
+        for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
+            missing &= result.counts.changes[i] != 0 ? ~(1ULL << i) : UINT64_MAX;
+        }
+    }
+}
+
+static void Seeds_are_upgraded_from_each_feature_level(void **state)
+{
+    (void)state;
+    const enum tn__workload workloads[] = {TN_WORKLOAD_NODE, TN_WORKLOAD_RECOVERY};
+    for (size_t i = 0; i < 2; i++) {
+        uint32_t levels = 0;
+        for (uint64_t seed = 1; seed <= 500; seed++) {
+            struct tn__swarm swarm;
+            tn__swarm_draw(&(struct tn__swarm_request){.seed = seed, .workload = workloads[i]},
+                           &swarm);
+            levels |= swarm.faults.upgrades << swarm.world.level;
+        }
+        assert_int_equal(levels, (1U << TN_FEATURE_LEVEL) - 2);
+    }
+}
+
 static void No_seed_of_witnesses_and_moving_groups_breaks_an_invariant(void **state)
 {
     (void)state;
@@ -238,6 +271,8 @@ int main(void)
         cmocka_unit_test(No_slow_world_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens),
         cmocka_unit_test(No_seed_of_key_value_stores_breaks_an_invariant),
+        cmocka_unit_test(No_seed_of_recoveries_breaks_an_invariant_and_each_kind_happens),
+        cmocka_unit_test(Seeds_are_upgraded_from_each_feature_level),
         cmocka_unit_test(No_seed_of_witnesses_and_moving_groups_breaks_an_invariant),
         cmocka_unit_test(Lease_times_change_under_faults),
         cmocka_unit_test(Members_are_upgraded_and_go_back_under_faults),

@@ -24,9 +24,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "without", "faults to leave out, by name, separated by commas",
             .argument = "LIST"),
     TN_FLAG(CHOICE, "workload",
-            "what is run: leases, logs, any of all,\netcd's server on a key-value store, or\n"
-            "members with witnesses and moving groups",
-            .fallback = "node", .choices = "node|lease|log|store|members"),
+            "what is run: leases, logs, any of all,\netcd's server on a key-value store,\n"
+            "members with witnesses and moving groups, or\nthe recovery of such a cluster",
+            .fallback = "node", .choices = "node|lease|log|store|members|recovery"),
     TN_FLAG(SWITCH, "slow",
             "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),
@@ -69,11 +69,12 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
     const char *without = tn__flag_text(flags, "without");
     request->swarm.seed = tn__flag_number(flags, "seed");
     request->swarm.nodes = (uint32_t)tn__flag_number(flags, "nodes");
-    request->swarm.workload = strcmp(workload, "lease") == 0     ? TN_WORKLOAD_LEASE
-                              : strcmp(workload, "log") == 0     ? TN_WORKLOAD_LOG
-                              : strcmp(workload, "members") == 0 ? TN_WORKLOAD_MEMBERS
-                              : strcmp(workload, "store") == 0   ? TN_WORKLOAD_STORE
-                                                                 : TN_WORKLOAD_NODE;
+    request->swarm.workload = strcmp(workload, "lease") == 0      ? TN_WORKLOAD_LEASE
+                              : strcmp(workload, "log") == 0      ? TN_WORKLOAD_LOG
+                              : strcmp(workload, "members") == 0  ? TN_WORKLOAD_MEMBERS
+                              : strcmp(workload, "recovery") == 0 ? TN_WORKLOAD_RECOVERY
+                              : strcmp(workload, "store") == 0    ? TN_WORKLOAD_STORE
+                                                                  : TN_WORKLOAD_NODE;
     request->swarm.is_slow = tn__flag_switch(flags, "slow");
     request->swarm.aims = true;
     request->span_ns = tn__flag_number(flags, "seconds") * TN_SECOND;

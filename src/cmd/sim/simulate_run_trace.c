@@ -25,6 +25,7 @@ static const char *const sight_names[TN_SIGHT_KINDS_END] = {
     [TN_SIGHT_CRASHED] = "crashed",
     [TN_SIGHT_HARMED] = "harmed",
     [TN_SIGHT_FAULT] = "fault",
+    [TN_SIGHT_NEW_CLUSTER] = "new cluster",
     [TN_SIGHT_PAUSED] = "paused",
     [TN_SIGHT_RESUMED] = "resumed",
     [TN_SIGHT_EVENT] = "event",
@@ -163,6 +164,29 @@ static void print_change(const struct tn__sight *sight)
     }
 }
 
+static void print_roster(const struct tn__roster *roster)
+{
+    if (roster == NULL) {
+        return;
+    }
+    printf(" version %u voters %x ready %x held %x wanted %x leaving %x", roster->version,
+           roster->voters, roster->ready, roster->held, roster->wanted, roster->leaving);
+    for (uint32_t i = 0; i < roster->count; i++) {
+        printf(" %s:%u%s", roster->names[i], roster->ids[i],
+               tn__roster_is_witness(roster, i) ? "w" : "");
+    }
+}
+
+static void print_origins(const struct tn__world_origin *origins)
+{
+    for (uint32_t g = 0; origins != NULL && g < TN_WORLD_GROUPS_MAX; g++) {
+        printf("; key %u checkpoint %" PRIu64 " committed %" PRIu64 " covered %" PRIu64
+               " index %" PRIu64,
+               origins[g].key, origins[g].checkpoint, origins[g].committed, origins[g].covered,
+               origins[g].printed);
+    }
+}
+
 void tn__run_trace(void *context, const struct tn__sight *sight)
 {
     (void)context;
@@ -203,21 +227,14 @@ void tn__run_trace(void *context, const struct tn__sight *sight)
                sight->notice->number, sight->notice->count, sight->notice->slot,
                sight->notice->reason);
     }
-    if (sight->roster != NULL) {
-        printf(" version %u voters %x ready %x held %x wanted %x leaving %x",
-               sight->roster->version, sight->roster->voters, sight->roster->ready,
-               sight->roster->held, sight->roster->wanted, sight->roster->leaving);
-        for (uint32_t i = 0; i < sight->roster->count; i++) {
-            printf(" %s:%u%s", sight->roster->names[i], sight->roster->ids[i],
-                   tn__roster_is_witness(sight->roster, i) ? "w" : "");
-        }
-    }
+    print_roster(sight->roster);
     if (sight->placement != NULL) {
         const struct tn__placement *placement = sight->placement;
         printf(" version %u members %x voters %x leaving %x followed %u", placement->version,
                placement->members, placement->voters, placement->leaving, placement->is_followed);
     }
     print_change(sight);
+    print_origins(sight->origins);
     if (sight->outcome != NULL) {
         printf(" command %" PRIu64 " slot %" PRIu64 " error %d repeated %u", sight->word,
                sight->outcome->slot, sight->outcome->error, sight->outcome->repeated);

@@ -108,10 +108,12 @@ void tn__faults_start(void *context, uint64_t whom)
     }
     uint64_t marks_hit = faults->hits[TN_FAULT_AT_MARK];
     if (tn__world_start(world, process) != TN_OK) {
+        bool is_expected = tn__operator_expects_refusal(faults, process);
         /* A canary's process may start so often that its disk is full. A program's machine may
          * fail to load. */
-        tn_assert(plan.crash_at != 0 || plan.fail_at != 0 || world->options.unsafe != 0 ||
-                  world->program.open != NULL || faults->hits[TN_FAULT_AT_MARK] != marks_hit);
+        tn_assert(is_expected || plan.crash_at != 0 || plan.fail_at != 0 ||
+                  world->options.unsafe != 0 || world->program.open != NULL ||
+                  faults->hits[TN_FAULT_AT_MARK] != marks_hit);
         faults->hits[TN_FAULT_CRASH_IN_START] += plan.crash_at != 0 ? 1 : 0;
         faults->starts_failed[process]++;
         tn__faults_wake(faults, tn__faults_span(faults, faults->table->proposer_ns / 8),

@@ -72,6 +72,7 @@ static void start_newcomer(struct tn__faults *faults, uint32_t place)
     }
     op->stopped &= ~(1U << place);
     faults->world->counts.changes[TN_CHANGE_FOLLOWER] += op->newcomer.follows;
+    tn__operator_reuse_machine(faults, place);
     tn__faults_wake(faults, 1, tn__faults_start, place);
 }
 
@@ -165,7 +166,7 @@ static void run_machines(struct tn__faults *faults)
             tn__world_crash(world, i, TN_SIM_DISK_LOSE_ALL, 0);
         } else if (is_retired(faults, i)) {
             tn__operator_destroy(faults, i);
-        } else if (is_start_due(faults, i)) {
+        } else if (tn__operator_move_aside(faults, i) || is_start_due(faults, i)) {
             tn__operator_start(faults, i);
         }
     }
@@ -195,7 +196,7 @@ static void act(struct tn__faults *faults, uint32_t process)
     bool gives_orders = !faults->is_calm || op->orders_left > 0;
     if (op->newcomer.state == TN_NEWCOMER_ASKS && tn__faults_below(faults, 4) != 0) {
         ask_for_admission(faults, process);
-    } else if (tn__operator_found_anew(faults, process)) {
+    } else if (tn__operator_regrow(faults, process) || tn__operator_found_anew(faults, process)) {
         faults->hits[TN_FAULT_MEMBERS]++;
     } else if (gives_orders && faults->world->now >= op->order_at) {
         op->orders_left -= faults->is_calm ? 1 : 0;
@@ -214,8 +215,8 @@ static void poll(void *context, uint64_t whom)
 {
     struct tn__faults *faults = context;
     const struct tn__operator *op = &faults->op;
-    if (op->recovery.has_begun) {
-        tn__operator_poll_recovery(faults);
+    if (op->recovery.state != TN_RECOVERY_NONE) {
+        tn__world_keep_connections(faults->world);
         tn__faults_wake(faults, faults->table->proposer_ns / 8, poll, whom);
         return;
     }
@@ -268,7 +269,7 @@ static const char *find_unfinished_at(const struct tn__faults *faults, uint32_t 
         tn__world_roster(world, process)->version != roster->version) {
         return "a member lacks the newest roster, or does not vote on leases";
     }
-    if (!tn__operator_groups_rest(faults, process)) {
+    if (world->processes[process].late_groups != 0 || !tn__operator_groups_rest(faults, process)) {
         return "a member has not opened a group, or not deleted it";
     }
     return tn__world_is_witness(world, process) || tn__operator_sees_no_obstacle(faults, process)
@@ -280,7 +281,7 @@ const char *tn__operator_unfinished(const struct tn__faults *faults, uint32_t *p
 {
     const struct tn__operator *op = &faults->op;
     *process = TN_WORLD_NONE;
-    if (op->orders_left > 0 || op->newcomer.state != TN_NEWCOMER_NONE ||
+    if (op->orders_left > 0 || op->recovery.awaited > 0 || op->newcomer.state != TN_NEWCOMER_NONE ||
         tn__operator_is_calling(faults) || tn__operator_has_advice(faults)) {
         return "the operator still gives orders";
     }

@@ -5,7 +5,8 @@
  *   operator_orders.c      what it orders: anything at any time, also what is unwise
  *   operator_remedies.c    what it does about an obstacle: only what the product names
  *   operator_losses.c      machines that are stopped or lost, and the limit of that
- *   operator_recovery.c    a lost majority, and `tenure recover`
+ *   operator_disaster.c    how a majority is lost
+ *   operator_recovery.c    `tenure recover` or a restore, and the new members after it
  *   operator_programs.c    what programs do for groups that move
  *
  * The operator requests membership changes (*orders*) while faults are injected. It gives a few
@@ -60,11 +61,21 @@ struct tn__operator_newcomer {
     tn_time given_up_at;
 };
 
+/*   NONE --a majority is lost--> LOST --recover or restore--> ALONE --it works--> NONE
+ *
+ * The operator gives orders only in the state NONE. */
+enum tn__recovery_state {
+    TN_RECOVERY_NONE = 0,
+    TN_RECOVERY_LOST,
+    TN_RECOVERY_ALONE,
+};
+
 struct tn__operator_recovery {
-    bool has_begun;
-    bool is_done; /* `tenure recover` has run */
-    uint32_t survivor;
-    uint32_t awaited; /* new members that are not admitted yet */
+    enum tn__recovery_state state;
+    tn_member_set survivors; /* in the state LOST: the full members whose directories are left */
+    uint32_t awaited;        /* new members that the operator has yet to set up */
+    /* The databases of the last lost cluster, by process. Their disks are not valid. */
+    struct tn__world_directory former[TN_WORLD_NODES_MAX];
 };
 
 struct tn__operator {
@@ -163,17 +174,26 @@ void tn__operator_destroy(struct tn__faults *faults, uint32_t process);
 void tn__operator_stop(struct tn__faults *faults, uint32_t process);
 void tn__operator_start(struct tn__faults *faults, uint32_t process);
 
+/* ---- operator_disaster.c --------------------------------------------------------------------- */
+
+/* Run the world until a majority is lost for good. False: no full member has a directory, so no
+ * machine was destroyed. */
+bool tn__operator_lose_majority(struct tn__faults *faults);
+
 /* ---- operator_recovery.c --------------------------------------------------------------------- */
 
-/* After fault injection has ended, destroy all machines but one. The operator gives no more orders.
- * Returns the survivor. TN_WORLD_NONE: no machine is fit to survive, and none was destroyed. */
-uint32_t tn__operator_lose_majority(struct tn__faults *faults);
 /* Try to remove a lost voter. Does the refusal name `tenure recover`? */
 bool tn__operator_is_told_to_recover(struct tn__faults *faults);
-/* Recover the survivor. The polls then admit new members, until these vote. */
+/* Run the world until the only member of a new cluster has started. The polls then add members. */
 void tn__operator_recover(struct tn__faults *faults);
-void tn__operator_poll_recovery(struct tn__faults *faults);
-bool tn__operator_has_new_members(const struct tn__faults *faults);
+/* Set up the next one of those members. False: none is due. */
+bool tn__operator_regrow(struct tn__faults *faults, uint32_t process);
+/* A newcomer was admitted. Its machine may still have a database of the lost cluster. */
+void tn__operator_reuse_machine(struct tn__faults *faults, uint32_t process);
+/* Move such a database aside if the process has refused it. False: it has refused none. */
+bool tn__operator_move_aside(struct tn__faults *faults, uint32_t process);
+/* A start has failed. Was a group refused for a reason that the operator remedies? */
+bool tn__operator_expects_refusal(struct tn__faults *faults, uint32_t process);
 
 /* ---- operator_programs.c --------------------------------------------------------------------- */
 

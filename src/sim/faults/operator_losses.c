@@ -23,8 +23,8 @@ static uint32_t find_failed(const struct tn__faults *faults)
     return ~existing;
 }
 
-/* Do the voters keep a majority without the members in `gone`? They must, because the operator runs
- * `tenure recover` (lost_quorum.md) only after fault injection. A change of voters may be in
+/* Do the voters keep a majority without the members in `gone`? They must, because only
+ * operator_disaster.c is followed by a recovery. A change of voters may be in
  * flight, so each possible next set of voters is checked, too. */
 static bool keeps_majority(const struct tn__faults *faults, uint32_t gone)
 {
@@ -134,6 +134,9 @@ bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
 {
     if (faults->op.truth == NULL) {
         return false;
+    }
+    if (faults->op.recovery.state == TN_RECOVERY_LOST) {
+        return true;
     }
     uint32_t gone = find_failed(faults) | tn__truth_bit(faults->world->processes[process].id);
     return keeps_majority(faults, gone) && keeps_copies(faults, gone);

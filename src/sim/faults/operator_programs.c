@@ -23,7 +23,8 @@ static bool can_delete(const struct tn__world_process *process, uint32_t group)
 static bool awaits_opening(const struct tn__world_process *process, uint32_t group)
 {
     const struct tn__recovery_group *found = process->recovery.groups[group];
-    return process->groups[group].log == NULL && found->key != process->groups[group].key;
+    return process->groups[group].log == NULL && (process->late_groups >> group & 1U) == 0 &&
+           found->key != process->groups[group].key;
 }
 
 void tn__operator_run_program(struct tn__faults *faults, uint32_t process)

@@ -1,61 +1,21 @@
-/* A majority is lost for good, and the operator does what lost_quorum.md says.
+/* After the loss of a majority, the operator does what lost_quorum.md says.
  *
- *   all machines but one are lost --> a removal is refused, and names `tenure recover`
- *     --> the survivor is stopped, recovered and started --> two new members join
+ *   stop the survivors --> recover the one with the highest index --> start it --> add members
+ *           |                        it is damaged: accept_loss, if that opens it --^  ^
+ *           '--> or restore a backup <-- else                                          |
+ *                       '--------------------------------------------------------------'
  *
- * From the loss on, this file's poll stands for that of operator.c. */
+ * A new member may get a machine that still has a database of the lost cluster. The operator moves
+ * that aside only when the member refuses it. */
 #include <string.h>
 
-#include "log/log_stored.h"
 #include "replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"
 
 #define NEW_MEMBERS 2U
+#define START_NS (60 * TN_SECOND)
 
-/* A crash may lose the log's last records, and keep what a machine has stored of them.
- * state_machine.h: "If the log lacks a slot up to it, a single node does not open the group." */
-static bool has_machine_ahead(const struct tn__world *world, uint32_t process, uint32_t group)
-{
-    const struct tn__world_group *own = &world->processes[process].groups[group];
-    return own->log != NULL && own->covered >= tn__log_first_missing(own->log);
-}
-
-/* witness_failure.md: "`tenure recover` and `tenure backup` refuse a witness's directory."
- * replace_member.md, of a damaged WAL: "At a single server, save what can be read, and restore that". */
-static bool can_survive(const struct tn__faults *faults, uint32_t process)
-{
-    const struct tn__world *world = faults->world;
-    bool can = faults->nodes_count > NEW_MEMBERS && tn__world_runs(world, process) &&
-               tn__world_is_full(world, process) &&
-               ((world->lasting | faults->hurt) >> process & 1U) == 0 &&
-               (tn__world_roster(world, process)->voters & ~(1U << process)) != 0;
-    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
-        can = can && (tn__world_is_outside(world, process, g) ||
-                      (tn__world_log_status(world, process, g).state != TN_LOG_STATE_DAMAGED &&
-                       !has_machine_ahead(world, process, g)));
-    }
-    return can;
-}
-
-uint32_t tn__operator_lose_majority(struct tn__faults *faults)
-{
-    tn_member_set candidates = 0;
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        candidates |= can_survive(faults, i) ? 1U << i : 0;
-    }
-    if (candidates == 0) {
-        return TN_WORLD_NONE;
-    }
-    uint32_t survivor = (uint32_t)tn__operator_pick(faults, candidates);
-    faults->op.recovery = (struct tn__operator_recovery){.has_begun = true, .survivor = survivor};
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        if (i != survivor) {
-            tn__operator_destroy(faults, i);
-            tn__faults_lasting_end(faults, i);
-        }
-    }
-    return survivor;
-}
+/* ---- The advice ------------------------------------------------------------------------------ */
 
 /* The remedy of TN_OBSTACLE_OLD_LIST. */
 static void drop_list(struct tn__world *world, uint32_t survivor)
@@ -66,31 +26,29 @@ static void drop_list(struct tn__world *world, uint32_t survivor)
     }
 }
 
-static void admit_new_member(struct tn__faults *faults)
+static void try_admission(struct tn__world *world, uint32_t survivor)
 {
-    struct tn__world *world = faults->world;
-    struct tn__operator_recovery *recovery = &faults->op.recovery;
-    const char name[2] = {(char)('0' + recovery->awaited)};
-    uint8_t disk_id[16];
+    static const uint8_t disk_id[16] = {1};
+    const struct tn__newcomer newcomer = {.name = "0", .address = "0", .disk_id = disk_id};
     uint32_t place;
-    memset(disk_id, name[0], sizeof(disk_id));
-    const struct tn__newcomer newcomer = {.name = name, .address = name, .disk_id = disk_id};
-    int error = tn__world_admit(world, recovery->survivor, &newcomer, &place);
-    if (error == TN_OK) {
-        recovery->awaited--;
-        world->processes[place].calling = TN_CALLING_OWN;
-        tn__faults_start(faults, place);
-    } else if (error == TN_ERROR_CONFLICT) {
-        drop_list(world, recovery->survivor);
+    if (tn__world_admit(world, survivor, &newcomer, &place) == TN_ERROR_CONFLICT) {
+        drop_list(world, survivor);
     }
+}
+
+/* members.md: "A lagging or faulty member may show an outdated obstacle." */
+static bool can_advise(const struct tn__faults *faults, uint32_t survivor)
+{
+    tn_member_set unfit = tn__faults_lasting(faults) | faults->hurt | faults->op.stopped;
+    return tn__world_is_member(faults->world, survivor) && (unfit >> survivor & 1U) == 0;
 }
 
 bool tn__operator_is_told_to_recover(struct tn__faults *faults)
 {
     struct tn__world *world = faults->world;
-    uint32_t survivor = faults->op.recovery.survivor;
-    if (!tn__world_runs(world, survivor)) {
-        return false;
+    uint32_t survivor = (uint32_t)__builtin_ctz(faults->op.recovery.survivors);
+    if (!can_advise(faults, survivor) || !tn__world_runs(world, survivor)) {
+        return !can_advise(faults, survivor);
     }
     const struct tn__roster *roster = tn__world_roster(world, survivor);
     int32_t lost = tn__operator_pick(faults, roster->voters & ~(1U << survivor));
@@ -99,13 +57,14 @@ bool tn__operator_is_told_to_recover(struct tn__faults *faults)
     }
     struct tn__member_change change = {
         .order = {.kind = TN_ORDER_REMOVE, .member = roster->ids[lost]}};
+    tn__world_show_order(world, survivor, &change.order);
     tn_maybe(tn__world_try_change(world, survivor, &change) == TN_OK);
     struct tn__obstacle obstacle = change.order.obstacle;
     char bytes[TN_WHY_BYTES_MAX + 1];
     struct tn__text text;
     tn__text_init(&text, bytes, sizeof(bytes));
     if (obstacle.kind == TN_OBSTACLE_LAST_VOTER || obstacle.kind == TN_OBSTACLE_WITNESS_MAJORITY) {
-        admit_new_member(faults); /* "Add other members first" */
+        try_admission(world, survivor); /* "Add other members first" */
         obstacle = world->admission;
     }
     struct tn__obstacle shown[TN_WORLD_OBSTACLES_MAX]; /* by `tenure status` */
@@ -121,57 +80,218 @@ bool tn__operator_is_told_to_recover(struct tn__faults *faults)
     return strstr(bytes, "tenure recover") != NULL;
 }
 
-void tn__operator_recover(struct tn__faults *faults)
-{
-    struct tn__operator_recovery *recovery = &faults->op.recovery;
-    tn__world_crash(faults->world, recovery->survivor, TN_SIM_DISK_PROCESS_ONLY, 0);
-    tn_assert(tn__world_recover(faults->world, recovery->survivor) == TN_OK);
-    tn__faults_start(faults, recovery->survivor);
-    faults->world->counts.changes[TN_CHANGE_RECOVERED]++;
-    recovery->is_done = true;
-    recovery->awaited = NEW_MEMBERS;
-}
+/* ---- The first member ------------------------------------------------------------------------ */
 
-/* shards.md: "If a majority of a group is lost for good, `tenure groups` shows `no quorum`.
- * Dissolve it". */
-static void dissolve_lost_group(struct tn__world *world, uint32_t survivor)
-{
-    struct tn__obstacle shown[TN_WORLD_OBSTACLES_MAX];
-    uint32_t count = tn__world_obstacles(world, survivor, shown);
-    for (uint32_t i = 0; i < count; i++) {
-        if (shown[i].kind == TN_OBSTACLE_NO_QUORUM && shown[i].group != TN_NO_GROUP) {
-            struct tn__member_change change = {.order = {.kind = TN_ORDER_DISSOLVE_GROUP}};
-            change.order.group = tn__world_index_of(shown[i].group);
-            tn_maybe(tn__world_try_change(world, survivor, &change) == TN_OK);
-            return;
-        }
-    }
-}
-
-void tn__operator_poll_recovery(struct tn__faults *faults)
+/* The crash may damage a disk. Each machine is then repaired and rebooted. */
+static void stop_all(struct tn__faults *faults)
 {
     struct tn__world *world = faults->world;
-    tn__world_keep_connections(world);
-    for (uint32_t i = 0; i < faults->nodes_count && faults->shape->moves_groups != 0; i++) {
-        if (tn__world_runs(world, i)) {
-            tn__operator_run_program(faults, i);
+    struct tn__operator *op = &faults->op;
+    bool may_harm = op->recovery.state == TN_RECOVERY_LOST && tn__faults_below(faults, 4) == 0;
+    op->stopped = (1U << faults->nodes_count) - 1;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        bool hangs = tn__faults_ails(faults, TN_FAULT_DISK_HANGS, i);
+        uint64_t operations = hangs ? 0 : tn__faults_below(faults, 12);
+        if (may_harm) {
+            tn__faults_crash(faults, i, operations);
+        } else {
+            tn__world_crash(world, i, tn__faults_crash_kind(faults), operations);
+        }
+        tn__sim_disk_restart(world->processes[i].data.disk, TN_SIM_DISK_ANY);
+        tn__faults_lasting_end(faults, i);
+        faults->reporters[i].restart_word = 0;
+        op->recovery.former[i] = world->processes[i].data;
+    }
+    tn__world_run(world, world->now + TN_SECOND);
+    for (uint32_t i = 0; i < TN_OPERATOR_CALLS; i++) {
+        op->calls[i].state = TN_OPERATOR_CALL_FREE;
+    }
+    op->newcomer.state = TN_NEWCOMER_NONE;
+    op->refusal = (struct tn__obstacle){0};
+    op->moves_from = 0;
+    op->replacements = 0;
+}
+
+/* lost_quorum.md: "choose the member with the highest index". */
+static uint32_t choose_survivor(struct tn__faults *faults)
+{
+    tn_member_set survivors = faults->op.recovery.survivors;
+    uint32_t best = (uint32_t)__builtin_ctz(survivors);
+    for (uint32_t i = best + 1; i < faults->nodes_count; i++) {
+        if ((survivors >> i & 1U) != 0 && tn__world_last_index(faults->world, i, 0) >
+                                              tn__world_last_index(faults->world, best, 0)) {
+            best = i;
         }
     }
-    if (faults->op.recovery.awaited > 0 && tn__world_runs(world, faults->op.recovery.survivor)) {
-        admit_new_member(faults);
+    faults->world->counts.changes[TN_CHANGE_SURVIVORS] += __builtin_popcount(survivors) > 1;
+    return best;
+}
+
+/* False: a group does not open, or is damaged. */
+static bool start_alone(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__world *world = faults->world;
+    tn_time until = world->now + START_NS;
+    faults->op.recovery.state = TN_RECOVERY_ALONE;
+    faults->op.stopped = 0;
+    faults->hurt &= 1U << process;
+    world->processes[process].refused_groups = 0;
+    tn__faults_start(faults, process);
+    while (!tn__world_is_up(world, process) && world->processes[process].refused_groups == 0 &&
+           tn__world_step(world, until)) {
     }
-    if (faults->op.recovery.is_done && tn__world_runs(world, faults->op.recovery.survivor)) {
-        dissolve_lost_group(world, faults->op.recovery.survivor);
+    return tn__world_is_up(world, process) &&
+           (faults->hurt == 0 || !tn__faults_has_state(faults, process, TN_LOG_STATE_DAMAGED));
+}
+
+/* Only a program can set accept_loss. */
+static bool accept_loss(struct tn__faults *faults, uint32_t survivor)
+{
+    if (faults->shape->store != 0) {
+        return false;
+    }
+    tn__world_crash(faults->world, survivor, TN_SIM_DISK_PROCESS_ONLY, 0);
+    faults->world->processes[survivor].data.accepts_loss = true;
+    bool works = start_alone(faults, survivor);
+    faults->world->counts.changes[TN_CHANGE_LOSS_ACCEPTED] += works;
+    return works;
+}
+
+static void open_late_groups(void *context, uint64_t process)
+{
+    struct tn__faults *faults = context;
+    uint32_t *late = &faults->world->processes[process].late_groups;
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        if ((*late >> g & 1U) != 0 &&
+            tn__world_settle_group(faults->world, (uint32_t)process, g, false)) {
+            *late &= ~(1U << g);
+        }
+    }
+    if (*late != 0) {
+        tn__faults_wake(faults, faults->table->proposer_ns, open_late_groups, process);
     }
 }
 
-bool tn__operator_has_new_members(const struct tn__faults *faults)
+/* The program may need some seconds between tn_node_open() and tn_group_open(). */
+static void delay_groups(struct tn__faults *faults, uint32_t survivor)
 {
-    const struct tn__roster *roster = tn__world_roster(faults->world, faults->op.recovery.survivor);
-    bool has = __builtin_popcount(roster->voters) == NEW_MEMBERS + 1;
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        has = has && ((roster->voters >> i & 1U) == 0 ||
-                      tn__faults_follows(faults, i, roster->voter_version, roster->voters));
+    uint32_t *late = &faults->world->processes[survivor].late_groups;
+    *late = 0;
+    if (faults->shape->store == 0 && !faults->is_calm && (faults->hurt >> survivor & 1U) == 0 &&
+        tn__faults_below(faults, 4) == 0) {
+        *late =
+            1 + (uint32_t)tn__faults_below(faults, (1U << (faults->shape->groups_count - 1)) - 1);
+        tn__faults_wake(faults, tn__faults_below(faults, 8 * TN_SECOND), open_late_groups,
+                        survivor);
     }
-    return has;
+}
+
+static void move_database(struct tn__world_directory *data, uint32_t group)
+{
+    data->databases[group] = (struct tn__world_database){0};
+    data->former_slots[group] = 0;
+}
+
+/* False: the survivor can't go on. */
+static bool recover(struct tn__faults *faults, uint32_t survivor)
+{
+    struct tn__world_directory *data = &faults->world->processes[survivor].data;
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        if (tn__world_has_former(data, g)) {
+            move_database(data, g); /* the judges know the states of the last cluster only */
+        }
+    }
+    tn_assert(tn__world_recover(faults->world, survivor) == TN_OK);
+    faults->world->counts.changes[TN_CHANGE_RECOVERED]++;
+    delay_groups(faults, survivor);
+    return start_alone(faults, survivor) || accept_loss(faults, survivor);
+}
+
+/* replace_member.md, of a damaged WAL: "At a single server, save what can be read, and restore that". */
+static void restore(struct tn__faults *faults, uint32_t survivor)
+{
+    stop_all(faults);
+    tn__world_lose(faults->world, survivor);
+    faults->hurt = 0;
+    tn__world_restore(faults->world, survivor);
+    if (!start_alone(faults, 0)) {
+        tn__world_object(faults->world, 0, "G4.started", "a restored member does not start");
+    }
+}
+
+void tn__operator_recover(struct tn__faults *faults)
+{
+    struct tn__world *world = faults->world;
+    stop_all(faults);
+    uint32_t survivor = choose_survivor(faults);
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        if (i != survivor) {
+            tn__world_lose(world, i);
+        }
+    }
+    /* `tenure recover` refuses a member that has just learned of its removal. */
+    if (!tn__world_is_member(world, survivor) || tn__faults_below(faults, 8) == 0 ||
+        !recover(faults, survivor)) {
+        restore(faults, survivor);
+    }
+    faults->op.recovery.state = TN_RECOVERY_NONE;
+    faults->op.recovery.awaited = NEW_MEMBERS;
+}
+
+/* ---- New members ----------------------------------------------------------------------------- */
+
+bool tn__operator_regrow(struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__roster *roster = tn__world_roster(faults->world, process);
+    uint32_t *awaited = &faults->op.recovery.awaited;
+    if (*awaited == 0 || faults->op.newcomer.state != TN_NEWCOMER_NONE) {
+        return false;
+    }
+    --*awaited;
+    return tn__operator_has_room(faults, roster) && tn__operator_introduce(faults, roster, -1);
+}
+
+void tn__operator_reuse_machine(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__world *world = faults->world;
+    struct tn__world_directory *data = &world->processes[process].data;
+    struct tn__world_directory *former = &faults->op.recovery.former[process];
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        world->counts.changes[TN_CHANGE_JOINED_EARLY] += world->processes[i].late_groups != 0;
+    }
+    if (world->clusters_lost == 0 || tn__world_is_witness(world, process) ||
+        tn__faults_below(faults, 2) == 0) {
+        return;
+    }
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        data->database_keys[g] = former->database_keys[g];
+        data->databases[g] = former->databases[g];
+        data->former_slots[g] = former->databases[g].slot;
+    }
+    *former = (struct tn__world_directory){0};
+}
+
+bool tn__operator_move_aside(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__world_process *own = &faults->world->processes[process];
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        const struct tn__executor *executor = own->groups[g].executor;
+        bool is_refused = (own->refused_groups >> g & 1U) != 0 ||
+                          (executor != NULL && tn__executor_halted(executor) == TN_HALT_AHEAD);
+        if (is_refused && tn__world_has_former(&own->data, g)) {
+            tn__world_crash(faults->world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+            move_database(&own->data, g);
+            faults->world->counts.changes[TN_CHANGE_FORMER_DATABASE]++;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tn__operator_expects_refusal(struct tn__faults *faults, uint32_t process)
+{
+    bool is_damaged_survivor =
+        faults->op.recovery.state == TN_RECOVERY_ALONE && (faults->hurt >> process & 1U) != 0;
+    return faults->world->processes[process].refused_groups != 0 &&
+           (is_damaged_survivor || tn__operator_move_aside(faults, process));
 }

@@ -507,8 +507,9 @@ void tn__faults_explain(const struct tn__faults *faults)
     if (faults->op.truth == NULL) {
         return;
     }
-    const char *unfinished =
-        faults->op.recovery.has_begun ? NULL : tn__operator_unfinished(faults, &process);
+    const char *unfinished = faults->op.recovery.state != TN_RECOVERY_NONE
+                                 ? NULL
+                                 : tn__operator_unfinished(faults, &process);
     if (unfinished != NULL) {
         tn__world_object(world, process, "operator", "%s", unfinished);
     }

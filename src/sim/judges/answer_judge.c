@@ -36,11 +36,11 @@ static bool has_old_roster(const struct tn__answer_judge *judge, const struct tn
 }
 
 /* members.md: "A lagging or faulty member may show an outdated obstacle." And members report their
- * disks only "from feature level 4 on". */
+ * disks only "from feature level 4 on", and their delays from level 5 on. */
 static bool may_stay_uninformed(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     return tn__world_stays_faulty(judge->world, sight->process) ||
-           tn__replica_level(judge->world->processes[sight->process].replica) != TN_FEATURE_LEVEL;
+           tn__replica_level(judge->world->processes[sight->process].replica) < TN_FEATURE_DELAYS;
 }
 
 /* ---- Pending changes ------------------------------------------------------------------------- */

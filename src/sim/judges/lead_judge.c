@@ -500,7 +500,7 @@ static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
     const enum tn__fault slow[] = {TN_FAULT_SLOW_WRITES, TN_FAULT_SLOW_UPLINK,
                                    TN_FAULT_SLOW_UPLINK};
     uint32_t level = tn__replica_level(trial->world->processes[leader].replica);
-    if (trial->times.tries_slow && level == TN_FEATURE_LEVEL &&
+    if (trial->times.tries_slow && level >= TN_FEATURE_DELAYS &&
         tn__random_below(&trial->world->random, 4) != 0) {
         return slow[tn__random_below(&trial->world->random, 3)];
     }

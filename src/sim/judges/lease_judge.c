@@ -678,12 +678,25 @@ static void on_notice(struct tn__lease_judge *judge, const struct tn__sight *sig
     }
 }
 
+/* G4: the survivor is the only voter of a version that follows no other. Tokens go on rising
+ * (inv.L11). */
+static void on_new_cluster(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    memset(&judge->versions[2], 0, sizeof(judge->versions) - 2 * sizeof(judge->versions[0]));
+    judge->versions[1] = judge->versions[sight->roster->voter_version] = sight->roster->voters;
+    for (uint32_t i = 0; i < judge->names_count; i++) {
+        judge->names[i].certificate = 0;
+    }
+}
+
 void tn__lease_judge_see(void *context, const struct tn__sight *sight)
 {
     struct tn__lease_judge *judge = context;
     if (sight->kind == TN_SIGHT_ADMITTED) {
         judge->starts[sight->process] = judge->counters[sight->process] = 0;
         judge->newest[sight->process] = 0;
+    } else if (sight->kind == TN_SIGHT_NEW_CLUSTER) {
+        on_new_cluster(judge, sight);
     } else if (sight->kind == TN_SIGHT_CRASHED) {
         judge->persons[sight->process] = (struct person){0};
     } else if (sight->kind == TN_SIGHT_STARTED) {

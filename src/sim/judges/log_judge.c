@@ -12,8 +12,6 @@
 #include "replica/apply/replica_values.h"
 #include "sim/judges/log_judge_internal.h"
 
-#define SLOTS_SANE 1000000U
-
 uint64_t tn__log_value_digest(const struct tn_log_value *value)
 {
     uint64_t words[4] = {value->kind, 0, 0, 0};
@@ -28,56 +26,7 @@ uint64_t tn__log_value_digest(const struct tn_log_value *value)
     return XXH3_64bits(words, sizeof(words));
 }
 
-/* ---- Groups ---------------------------------------------------------------------------------- */
-
-struct tn__judged_group *tn__judged_group_at(struct tn__log_judge *judge, uint32_t number)
-{
-    if (number < TN_WORLD_GROUPS_MAX) {
-        return &judge->groups[number];
-    }
-    number -= TN_WORLD_GROUPS_MAX;
-    return number < judge->formers_count ? &judge->formers[number] : NULL;
-}
-
-struct tn__judged_group *tn__judged_group_of(struct tn__log_judge *judge, uint32_t key)
-{
-    struct tn__judged_group *group = &judge->groups[tn__world_index_of(key)];
-    for (uint32_t i = 0; group->key != key; i++) {
-        tn_assert(i < judge->formers_count);
-        group = &judge->formers[i];
-    }
-    return group;
-}
-
-void tn__judged_group_begin(struct tn__log_judge *judge, uint32_t key)
-{
-    const struct tn__world_options *options = &judge->world->options;
-    struct tn__judged_group *group = &judge->groups[tn__world_index_of(key)];
-    bool by_options = options->changes == 0 || tn__world_decides_members(options, key);
-    if (key >= TN_GROUP_KEY_STEP) {
-        judge->formers = tn__grown(judge->formers, judge->formers_count, sizeof(*group));
-        judge->formers[judge->formers_count++] = *group;
-    }
-    *group = (struct tn__judged_group){
-        .key = key,
-        .window_slots = options->log.window_slots,
-        .configurations_count = 1,
-        .configurations = {
-            {.from = 1, .version = by_options ? 1 : 0, .voters = options->log.voters}}};
-}
-
 /* ---- Slots ----------------------------------------------------------------------------------- */
-
-struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t key, uint64_t slot)
-{
-    struct tn__judged_group *judged = tn__judged_group_of(judge, key);
-    tn_assert(slot >= 1 && slot < SLOTS_SANE);
-    while (judged->slots_count <= slot) {
-        judged->slots = tn__grown(judged->slots, judged->slots_count, sizeof(judged->slots[0]));
-        judged->slots[judged->slots_count++] = (struct tn__judged_slot){0};
-    }
-    return &judged->slots[slot];
-}
 
 /* A majority has it on disk under this ballot. */
 static void choose(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t number,
@@ -124,6 +73,11 @@ static void accept(struct tn__log_judge *judge, const struct tn__sight *sight, u
     struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, number);
     struct tn__judged_try *try = NULL;
     struct tn__judged_copy *copy = &slot->copies[process];
+    copy->ballot = ballot;
+    copy->is_there = true;
+    if (number <= tn__judged_group_of(judge, sight->key)->origin.decided) {
+        return; /* by the voters of a lost cluster */
+    }
     for (uint32_t i = slot->tries_count; i > 0 && try == NULL; i--) {
         try = tn_log_ballot_equal(slot->tries[i - 1].ballot, ballot) ? &slot->tries[i - 1] : NULL;
     }
@@ -140,8 +94,6 @@ static void accept(struct tn__log_judge *judge, const struct tn__sight *sight, u
         BROKEN("inv.P1", SLOT " has two values under one ballot", number);
     }
     try->durable |= 1U << (judge->world->processes[process].id - 1);
-    copy->ballot = ballot;
-    copy->is_there = true;
     uint32_t voters = voters_of(judge, sight->key, number);
     if (2 * __builtin_popcount(try->durable & voters) > __builtin_popcount(voters)) {
         choose(judge, sight, number, slot, try);
@@ -200,8 +152,8 @@ static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *si
     struct tn__judged_group *group;
     for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
         group->nodes[process] = (struct tn__judged_node){0};
-        for (uint64_t s = 0; s < group->slots_count; s++) {
-            group->slots[s].copies[process] = (struct tn__judged_copy){0};
+        for (uint64_t s = 0; s < group->slots_count; s = tn__judged_next_slot(group, s)) {
+            tn__judged_slot_at(judge, group->key, s)->copies[process] = (struct tn__judged_copy){0};
         }
     }
 }
@@ -235,6 +187,7 @@ static void forget_later_keys(struct tn__log_judge *judge, const struct tn__sigh
 static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     forget_later_keys(judge, sight);
+    tn__judge_skip(judge, sight, sight->recovered->applied);
     struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     struct tn__judged_node *node = &group->nodes[sight->process];
     const struct tn_log_recovered *found = sight->recovered;
@@ -246,7 +199,11 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
         BROKEN("inv.P4", "a log is called damaged, and its disk has not lied");
     }
     uint32_t at = 0;
-    for (uint64_t s = 1; s < group->slots_count || at < sight->entries_count; s++) {
+    for (uint64_t s = 1; s < group->slots_count || at < sight->entries_count;
+         s = tn__judged_next_slot(group, s)) {
+        while (at < sight->entries_count && sight->entries[at].slot < s) {
+            at++; /* that slot was skipped */
+        }
         struct tn__judged_copy *copy =
             &tn__judged_slot_at(judge, sight->key, s)->copies[sight->process];
         const struct tn__judged_copy before = *copy;
@@ -287,6 +244,17 @@ static bool has_lost_results(const struct tn__log_judge *judge, const struct tn_
     return false;
 }
 
+/* G4: the survivor counts its sole vote from slot 1, and a new member from slot 2. */
+static uint64_t digest_of(const struct tn__log_judge *judge, const struct tn__system_state *system)
+{
+    struct tn__system_state state = *system;
+    struct tn_log_configuration *oldest = &state.configurations.list[0];
+    if (judge->first.version > 1 && oldest->first_slot == 2) {
+        oldest->first_slot = 1;
+    }
+    return tn__system_state_digest(&state);
+}
+
 /* What this process has executed (inv.P6), or loaded from a checkpoint (K1), is the state after
  * that slot: of the registers, and of the system, however far the log machine is. */
 static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group,
@@ -305,15 +273,22 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
         return;
     }
     uint64_t ahead = number > own->covered ? number : own->covered;
-    const struct tn__registers expected = tn__judged_slot_at(judge, own->key, ahead)->state;
+    const struct tn__registers expected =
+        tn__world_has_former(&own->process->data, group) && ahead > number
+            ? own->registers /* it is judged when the log has reached its slot */
+            : tn__judged_slot_at(judge, own->key, ahead)->state;
     struct tn__judged_slot *slot = tn__judged_slot_at(judge, own->key, number);
     uint64_t digest =
-        has_lost_results(judge, &system->once) ? slot->digest : tn__system_state_digest(system);
-    if (number > judged->replayed || system->slot != number ||
-        (slot->checksum != 0 && slot->checksum != system->checksum) ||
-        (slot->digest != 0 && slot->digest != digest) ||
-        (memcmp(&expected, &own->registers, sizeof(expected)) != 0) != own->has_flipped_bit) {
-        BROKEN(rule, "the state after slot %" PRIu64 " is not that of the others", number);
+        has_lost_results(judge, &system->once) ? slot->digest : digest_of(judge, system);
+    bool differs = memcmp(&expected, &own->registers, sizeof(expected)) != 0;
+    const char *part = number > judged->replayed || system->slot != number         ? "slot"
+                       : slot->checksum != 0 && slot->checksum != system->checksum ? "checksum"
+                       : differs != own->has_flipped_bit                           ? "registers"
+                       : slot->digest != 0 && slot->digest != digest               ? "system state"
+                                                                                   : NULL;
+    if (part != NULL) {
+        BROKEN(rule, "the state after " SLOT " is not that of the others: the %s of group %u",
+               number, part, group);
     }
     slot->digest = digest;
 }
@@ -325,7 +300,9 @@ static void see_started(struct tn__log_judge *judge, const struct tn__sight *sig
         const struct tn__world_group *own = &judge->world->processes[sight->process].groups[g];
         const struct tn__judged_node *node =
             &tn__judged_group_of(judge, own->key)->nodes[sight->process];
-        is_whole = is_whole && !node->was_damaged;
+        bool is_accepted = /* by accept_loss */
+            own->log != NULL && own->process->recovery.groups[g]->recovered.damaged != 0;
+        is_whole = is_whole && !node->was_damaged && !is_accepted;
         if (node->executed != 0 && own->log != NULL) {
             judge_state(judge, sight, g, "K1");
         }
@@ -349,8 +326,9 @@ static void see_promise(struct tn__log_judge *judge, const struct tn__sight *sig
     uint64_t end = message->slot_end < group->slots_count ? message->slot_end : group->slots_count;
     uint64_t from = message->slot > message->committed ? message->slot : message->committed + 1;
     uint32_t at = 0;
-    for (uint64_t s = from; s < end; s++) {
-        const struct tn__judged_copy *copy = &group->slots[s].copies[sight->process];
+    for (uint64_t s = from; s < end; s = tn__judged_next_slot(group, s)) {
+        const struct tn__judged_copy *copy =
+            &tn__judged_slot_at(judge, sight->key, s)->copies[sight->process];
         while (at < sight->entries_count && sight->entries[at].slot < s) {
             at++;
         }
@@ -456,12 +434,12 @@ static void see_executed(struct tn__log_judge *judge, const struct tn__sight *si
 static void see_ready(struct tn__log_judge *judge, const struct tn__sight *sight,
                       const struct tn__judged_group *judged, const struct tn_log_status *status)
 {
-    for (uint64_t s = judged->slots_count; s > 1; s--) {
-        const struct tn__judged_slot *slot = &judged->slots[s - 1];
+    for (uint64_t s = judged->slots_count > 0 ? judged->slots_count - 1 : 0; s > 0;
+         s = tn__judged_previous_slot(judged, s)) {
+        const struct tn__judged_slot *slot = tn__judged_slot_at(judge, judged->key, s);
         if (slot->is_chosen && tn_log_ballot_compare(slot->chosen_under, status->ballot) < 0) {
-            if (s - 1 > status->committed || s - 1 > status->applied) {
-                BROKEN("inv.P7", "ready, with slot %" PRIu64 " chosen before and not applied",
-                       s - 1);
+            if (s > status->committed || s > status->applied) {
+                BROKEN("inv.P7", "ready, with slot %" PRIu64 " chosen before and not applied", s);
             }
             return;
         }
@@ -582,12 +560,19 @@ static void see_turn_ended(struct tn__log_judge *judge, const struct tn__sight *
 
 static void (*const judged[TN_SIGHT_KINDS_END])(struct tn__log_judge *judge,
                                                 const struct tn__sight *sight) = {
-    [TN_SIGHT_RECOVERED] = see_recovered, [TN_SIGHT_ADMITTED] = see_admitted,
-    [TN_SIGHT_STARTED] = see_started,     [TN_SIGHT_HARMED] = see_harmed,
-    [TN_SIGHT_DURABLE] = see_durable,     [TN_SIGHT_SENT] = see_sent,
-    [TN_SIGHT_COMMIT] = see_commit,       [TN_SIGHT_EXECUTED] = see_executed,
-    [TN_SIGHT_ENDED] = tn__judge_ended,   [TN_SIGHT_EVENT] = see_event,
-    [TN_SIGHT_ITEM] = see_item,           [TN_SIGHT_TURN_ENDED] = see_turn_ended,
+    [TN_SIGHT_RECOVERED] = see_recovered,
+    [TN_SIGHT_ADMITTED] = see_admitted,
+    [TN_SIGHT_STARTED] = see_started,
+    [TN_SIGHT_HARMED] = see_harmed,
+    [TN_SIGHT_DURABLE] = see_durable,
+    [TN_SIGHT_SENT] = see_sent,
+    [TN_SIGHT_COMMIT] = see_commit,
+    [TN_SIGHT_EXECUTED] = see_executed,
+    [TN_SIGHT_ENDED] = tn__judge_ended,
+    [TN_SIGHT_EVENT] = see_event,
+    [TN_SIGHT_ITEM] = see_item,
+    [TN_SIGHT_TURN_ENDED] = see_turn_ended,
+    [TN_SIGHT_NEW_CLUSTER] = tn__judge_new_cluster,
 };
 
 void tn__log_judge_see(void *context, const struct tn__sight *sight)
@@ -620,9 +605,11 @@ void tn__log_judge_readers(struct tn__log_judge *judge)
             tn__judged_group_of(judge, world->processes[process].groups[g].key);
         bool is_open =
             tn__world_here(world, process, g) != NULL && tn__world_serves(world, process, g);
-        for (uint64_t slot = 1; is_open && slot <= group->replayed; slot++) {
+        uint64_t first = group->skips_count > 0 ? group->skips[group->skips_count - 1].to + 1 : 1;
+        for (uint64_t slot = first; is_open && slot <= group->replayed; slot++) {
             enum tn__slot_effect effect = tn__replica_slot_effect(replica, group->key, slot);
-            bool was_skipped = group->slots[slot].told != TN__LOG_ANSWER_EXECUTED;
+            bool was_skipped =
+                tn__judged_slot_at(judge, group->key, slot)->told != TN__LOG_ANSWER_EXECUTED;
             if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED)) {
                 tn__world_object(world, process, "K4",
                                  "a reader of group %u sees " SLOT " otherwise than its machine", g,
@@ -649,7 +636,7 @@ struct tn__log_judge *tn__log_judge_new(struct tn__world *world)
     tn_assert(judge != NULL);
     judge->world = world;
     judge->rosters_count = 1;
-    judge->roster = world->hello.members;
+    judge->first = judge->roster = world->hello.members;
     for (uint32_t i = 0; i < options->nodes_count && i < TN_WORLD_NODES_MAX; i++) {
         judge->rosters[1][i] = (tn_node_id)(i + 1);
     }
@@ -670,11 +657,7 @@ void tn__log_judge_free(struct tn__log_judge *judge)
     }
     struct tn__judged_group *group;
     for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
-        for (uint64_t s = 0; s < group->slots_count; s++) {
-            free(group->slots[s].tries);
-        }
-        free(group->slots);
-        free(group->clients);
+        tn__judged_group_free(group);
     }
     free(judge->formers);
     free(judge->operations);

@@ -25,9 +25,13 @@
  *   S1       a process that says that it leads is the last that the log has named
  *   S2       a command for one leader is executed only under that leader
  *   C2       only committed values are sent to members that lag
+ *   G4.kept  a new cluster has what its survivor had stored and known as committed, and the chosen
+ *            values that follow under one ballot
+ *   G4.prefix  of the lost cluster's other entries it keeps only a prefix of a log that has existed
  *   G5.key   a group that is founded anew begins with nothing, and gets no message of another key
  *   G7       a member that has the record uses its window and its mode, whatever its options are
  *   K4       a reader of the log sees a value only if it had an effect
+ *   K8       a machine with covered() has stored no value that its sound log lacks
  *   R4       a read lease delays a commit by four round trips or three heartbeats at most
  *   Reads 3  a quorum read shows the state at its slot (and its place in time)
  *

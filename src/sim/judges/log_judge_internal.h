@@ -1,9 +1,11 @@
 /* The inside of the judge of logs, for its own files only.
  *
  *   log_judge.c          life, what is seen, acceptors and their disks
+ *   log_judge_groups.c   the groups under each key, and their slots
  *   log_judge_replay.c   the committed log executed once more, and what clients were told
  *   log_judge_openings.c what a member claims when it opens a group
  *   log_judge_delays.c   how long commits wait for the holders of read leases
+ *   log_judge_origin.c   what a new cluster inherits from a lost one
  */
 #ifndef TN_SIM_LOG_JUDGE_INTERNAL_H
 #define TN_SIM_LOG_JUDGE_INTERNAL_H
@@ -28,6 +30,45 @@ struct tn__judged_copy {
     bool is_learned;
 };
 
+/* A value that the judge keeps, to replay it later. */
+struct tn__judged_value {
+    struct tn_log_value head; /* its handle is not valid */
+    const uint8_t *bytes;     /* of a payload */
+};
+
+/* G4: an entry of the lost cluster that the survivor had, and did not know as committed. */
+struct tn__judged_leftover {
+    uint64_t slot;
+    uint64_t digest;
+    struct tn__judged_value value;
+};
+
+/* G4: the slots between `after` and `to` do not exist. Slot `to` has a state, and no value. */
+struct tn__judged_skip {
+    uint64_t after;
+    uint64_t to;
+    /* These are as in struct tn__judged_group, at slot `to`. */
+    const struct tn__judged_client *clients;
+    uint32_t clients_count;
+    bool has_registered;
+    uint32_t level;
+    uint64_t recorded_in;
+    uint32_t window_slots;
+    uint32_t mode;
+};
+
+#define TN__JUDGED_SKIPS_MAX 8U
+
+/* G4: what a group has from the lost cluster. All zero: no cluster was lost. */
+struct tn__judged_origin {
+    uint64_t decided; /* the slots up to here are not chosen again */
+    struct tn__judged_leftover *leftovers;
+    uint32_t leftovers_count;
+    uint64_t kept_min; /* the leftovers up to this slot must be kept */
+    uint64_t kept_max; /* none after this slot may be */
+    bool is_ahead;     /* the survivor's machine had slots that its log did not have as committed */
+};
+
 struct tn__judged_slot {
     struct tn__judged_try *tries;
     uint32_t tries_count;
@@ -39,6 +80,7 @@ struct tn__judged_slot {
     bool registers; /* N4: a client */
     bool is_issued; /* the client has got its id */
     /* Replayed: */
+    struct tn__judged_value value;
     uint64_t name;   /* of the command; 0: none */
     uint64_t effect; /* the slot in which that name had its effect */
     uint64_t answer;
@@ -90,12 +132,15 @@ struct tn__judged_configuration {
 };
 
 #define TN__JUDGED_CONFIGURATIONS_MAX 1024U
-#define TN__JUDGED_ROSTERS_MAX 1024U
+#define TN__JUDGED_ROSTERS_MAX 5120U /* each recovery skips 1024 versions */
 
 struct tn__judged_group {
     uint32_t key;
-    struct tn__judged_slot *slots; /* by slot */
+    struct tn__judged_slot *slots; /* by slot, without the skipped ones: tn__judged_slot_at() */
     uint64_t slots_count;          /* the highest known, + 1 */
+    struct tn__judged_skip skips[TN__JUDGED_SKIPS_MAX];
+    uint32_t skips_count;
+    struct tn__judged_origin origin;
     uint64_t replayed;
     struct tn__registers state;
     uint64_t leader_version; /* the highest leader record that any process has committed */
@@ -129,8 +174,11 @@ struct tn__log_judge {
     uint32_t lost_promises[TN_WORLD_NODES_MAX]; /* V4, by process: a bit for each group */
     /* By version, if the cluster changes: whose the places are. */
     tn_node_id rosters[TN__JUDGED_ROSTERS_MAX][TN_WORLD_NODES_MAX];
-    uint32_t rosters_count;
-    struct tn__roster roster; /* the newest one */
+    uint32_t rosters_count;                     /* the version of the last one in the cluster log */
+    struct tn__roster roster;                   /* the newest one */
+    struct tn__roster first;                    /* with which the present cluster began */
+    bool began_cluster[TN__JUDGED_ROSTERS_MAX]; /* by version: it is that of a recovery */
+    struct tn__judged_slot skipped;             /* stands for each slot that does not exist */
 };
 
 /* The process that is seen has broken a rule. */
@@ -149,6 +197,18 @@ struct tn__judged_group *tn__judged_group_of(struct tn__log_judge *judge, uint32
 struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t key,
                                            uint64_t slot);
 
+/* The slots that exist after and before this one. */
+uint64_t tn__judged_next_slot(const struct tn__judged_group *group, uint64_t slot);
+uint64_t tn__judged_previous_slot(const struct tn__judged_group *group, uint64_t slot);
+
+/* Forget all slots after `last`. */
+void tn__judged_group_truncate(struct tn__judged_group *group, uint64_t last);
+void tn__judged_group_free(struct tn__judged_group *group);
+
+/* The voters of a group's first slots. */
+struct tn__judged_configuration tn__judged_first_voters(const struct tn__log_judge *judge,
+                                                        uint32_t key);
+
 /* The group begins under this key, with nothing. */
 void tn__judged_group_begin(struct tn__log_judge *judge, uint32_t key);
 
@@ -164,6 +224,14 @@ void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
 void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
                       const struct tn_log_entry *entry);
 
+/* The value of the slot after the replayed ones. */
+void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight *sight,
+                            struct tn__judged_value kept);
+
+/* A copy that lasts as long as the world. */
+struct tn__judged_value tn__judged_value_of(struct tn__log_judge *judge,
+                                            const struct tn_log_value *value);
+
 /* ---- log_judge_openings.c -------------------------------------------------------------------- */
 
 /* The process has read a group from its disk. */
@@ -171,6 +239,18 @@ void tn__judge_opening(struct tn__log_judge *judge, const struct tn__sight *sigh
 
 /* The process has started, and has not opened the groups that it had deleted. */
 void tn__judge_closed_groups(struct tn__log_judge *judge, const struct tn__sight *sight);
+
+/* ---- log_judge_origin.c ---------------------------------------------------------------------- */
+
+/* TN_SIGHT_NEW_CLUSTER. */
+void tn__judge_new_cluster(struct tn__log_judge *judge, const struct tn__sight *sight);
+
+/* The process has a checkpoint at this slot. It may be the first one after a skip.
+ * sight->system is its state, or NULL if that is unknown. */
+void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t slot);
+
+/* The slot after the replayed ones is committed with this value. */
+void tn__judge_kept(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t digest);
 
 /* ---- log_judge_delays.c ---------------------------------------------------------------------- */
 

@@ -19,6 +19,29 @@ static void judge_served_slots(struct tn__log_judge *judge, const struct tn__sig
     }
 }
 
+/* K8: a sound log has the chosen value of each slot that the machine has stored. Files from another
+ * member (K6) may be ahead of it. */
+static void judge_covered_slots(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__world_directory *data = &judge->world->processes[sight->process].data;
+    uint64_t last = sight->recovered->committed;
+    if (sight->recovered->damaged != 0 || (judge->harmed >> sight->process & 1U) != 0 ||
+        judge->world->counts.file_loads > 0 || tn__world_has_former(data, sight->group)) {
+        return;
+    }
+    for (uint32_t i = 0; i < sight->entries_count; i++) {
+        const struct tn_log_entry *entry = &sight->entries[i];
+        last +=
+            entry->slot == last + 1 && tn__judged_slot_at(judge, sight->key, entry->slot)->chosen ==
+                                           tn__log_value_digest(&entry->value);
+    }
+    if (data->database_keys[sight->group] == sight->key &&
+        data->databases[sight->group].slot > last) {
+        BROKEN("K8", "the machine of group %u has " SLOT ", and its log has not", sight->group,
+               last + 1);
+    }
+}
+
 /* Has the process sent a promise under this key or a later one, and not found it? */
 static bool has_lost_promise(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
@@ -48,6 +71,7 @@ static void judge_doubt(struct tn__log_judge *judge, const struct tn__sight *sig
 void tn__judge_opening(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     judge_served_slots(judge, sight);
+    judge_covered_slots(judge, sight);
     judge->lost_promises[sight->process] |= has_lost_promise(judge, sight) ? 1U << sight->group : 0;
     judge_doubt(judge, sight, sight->group, sight->recovered);
 }

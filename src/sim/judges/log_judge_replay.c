@@ -162,6 +162,16 @@ static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *si
     return true;
 }
 
+/* G4, shards.md: "the survivor is the only member of the groups that it was in", and "Each other
+ * group is dissolved". */
+static struct tn__placement place_on_survivor(const struct tn__roster *first,
+                                              const struct tn__placement *former)
+{
+    bool was_member = first->since[__builtin_ctz(first->voters)] <= former->version;
+    tn_member_set members = was_member ? former->members & first->voters : 0;
+    return (struct tn__placement){.version = first->version, .members = members, .voters = members};
+}
+
 /* G8 (placement_list.h has the layout). */
 static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
                            const struct tn__roster *roster)
@@ -175,8 +185,10 @@ static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
                              "key %u is founded, and the former group is not dissolved", key);
         }
         tn__judged_group_begin(judge, key);
-        tn__judged_group_of(judge, key)->configurations[0].voters = /* until it has slot 1 */
-            tn__truth_ids(roster, tn__get_u32(bytes + 12));
+        if (roster->version > judge->first.version) {
+            tn__judged_group_of(judge, key)->configurations[0].voters = /* until it has slot 1 */
+                tn__truth_ids(roster, tn__get_u32(bytes + 12));
+        }
     }
     struct tn__judged_group *group = tn__judged_group_of(judge, key);
     if (founds && group->founded_by != 0) {
@@ -192,11 +204,22 @@ static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
                                               .members = members,
                                               .voters = tn__get_u32(bytes + 12),
                                               .leaving = tn__get_u32(bytes + 16)};
+    if (roster->version < judge->first.version) {
+        group->placement = place_on_survivor(&judge->first, &group->placement);
+    }
     group->founded_by = founds ? roster->version : group->founded_by;
     group->placed_in = group->placed_in == 0 ? roster->version : group->placed_in;
     for (; members != 0; members &= members - 1) {
         group->names |= tn__judged_name_bit(roster->names[__builtin_ctz(members)]);
     }
+}
+
+/* Is this the version of the last roster in the cluster log, or of a recovery since then? */
+static bool is_latest(const struct tn__log_judge *judge, uint32_t version)
+{
+    return version == judge->rosters_count ||
+           (version > judge->rosters_count && version < TN__JUDGED_ROSTERS_MAX &&
+            judge->began_cluster[version]);
 }
 
 /* The cluster log: a roster counts if it has the next version, and the first founding of a group by
@@ -205,18 +228,18 @@ static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint
 {
     struct tn__roster roster;
     uint32_t head = tn__get_u32(bytes) == 0xfffe0000U ? TN_PLACEMENT_VALUE_BYTES : 0;
-    bool founds =
-        head == 0 && tn__get_u16(bytes) == 0 && tn__get_u32(bytes + 4) == judge->rosters_count;
+    bool founds = head == 0 && tn__get_u16(bytes) == 0 && is_latest(judge, tn__get_u32(bytes + 4));
     uint32_t keys_end = 16 + 4U * tn__get_u16(bytes + 2);
     for (uint32_t at = 16; founds && at < count && at < keys_end; at += 4) {
         struct tn__judged_group *group = tn__judged_group_of(judge, tn__get_u32(bytes + at));
-        group->founded_by = group->founded_by == 0 ? judge->rosters_count : group->founded_by;
+        group->founded_by = group->founded_by == 0 ? tn__get_u32(bytes + 4) : group->founded_by;
     }
     if (tn__roster_read(bytes + head, count - head, &roster) != 0 &&
-        roster.version == judge->rosters_count + 1) {
-        tn_assert(++judge->rosters_count < TN__JUDGED_ROSTERS_MAX);
+        is_latest(judge, roster.version - 1)) {
+        judge->rosters_count = roster.version;
+        tn_assert(roster.version < TN__JUDGED_ROSTERS_MAX);
         memcpy(judge->rosters[roster.version], roster.ids, sizeof(judge->rosters[0]));
-        judge->roster = roster;
+        judge->roster = roster.version > judge->first.version ? roster : judge->first;
         if (head != 0) {
             note_placement(judge, bytes, &roster);
         }
@@ -237,7 +260,10 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
         group->level =
             TN_FEATURE_GROUP_SETTINGS > group->level ? TN_FEATURE_GROUP_SETTINGS : group->level;
     }
-    if (value->version > last->version && number >= last->from) {
+    if (value->version < judge->first.version || number <= group->origin.decided) {
+        /* G4: the survivor votes in place of the lost members. */
+        last->version = number == 1 ? judge->first.version : last->version;
+    } else if (value->version > last->version && number >= last->from) {
         uint32_t voters = 0; /* a bit for each member id */
         for (uint32_t i = 0; i < TN_WORLD_NODES_MAX; i++) {
             bool changes = judge->world->options.changes != 0;
@@ -252,21 +278,18 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
     }
 }
 
-void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
-                      const struct tn_log_entry *entry)
+void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight *sight,
+                            struct tn__judged_value kept)
 {
     struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
-    const struct tn_log_value *value = &entry->value;
-    uint64_t number = entry->slot;
-    if (number != group->replayed + 1) {
-        return; /* replayed already; a gap is inv.P8's */
-    }
-    group->replayed = number;
+    const struct tn_log_value *value = &kept.head;
+    uint64_t number = ++group->replayed;
     struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, number);
+    slot->value = kept;
     struct tn__log_envelope envelope;
     struct tn__log_command command;
     if (value->kind == TN_LOG_VALUE_PAYLOAD) {
-        const uint8_t *bytes = tn__payload_bytes(value->handle);
+        const uint8_t *bytes = kept.bytes;
         uint32_t lead = tn__log_envelope_read(&envelope, bytes, value->bytes);
         group->level = lead > 0 && envelope.level > group->level ? envelope.level : group->level;
         if (tn__world_decides_members(&judge->world->options, sight->group)) {
@@ -301,6 +324,27 @@ void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight
         reconfigure(judge, group, number, value);
     }
     slot->state = group->state;
+}
+
+struct tn__judged_value tn__judged_value_of(struct tn__log_judge *judge,
+                                            const struct tn_log_value *value)
+{
+    struct tn__judged_value kept = {.head = *value};
+    if (value->kind == TN_LOG_VALUE_PAYLOAD) {
+        kept.bytes = memcpy(tn__arena_take(&judge->world->parcels, value->bytes),
+                            tn__payload_bytes(value->handle), value->bytes);
+    }
+    return kept;
+}
+
+void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
+                      const struct tn_log_entry *entry)
+{
+    if (entry->slot != tn__judged_group_of(judge, sight->key)->replayed + 1) {
+        return; /* replayed already; a gap is inv.P8's */
+    }
+    tn__judge_kept(judge, sight, tn__log_value_digest(&entry->value));
+    tn__judge_replay_value(judge, sight, tn__judged_value_of(judge, &entry->value));
 }
 
 /* ---- What clients say ------------------------------------------------------------------------ */
@@ -342,11 +386,12 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
     const struct tn_proposal_result *outcome = sight->outcome;
     const struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     uint64_t name = sight->word;
-    if (outcome->slot > group->replayed || group->slots[outcome->slot].name != name) {
+    if (outcome->slot > group->replayed ||
+        tn__judged_slot_at(judge, group->key, outcome->slot)->name != name) {
         BROKEN("N4", COMMAND " was told slot %" PRIu64 ", where it is not", name, outcome->slot);
         return;
     }
-    const struct tn__judged_slot *slot = &group->slots[outcome->slot];
+    const struct tn__judged_slot *slot = tn__judged_slot_at(judge, group->key, outcome->slot);
     uint64_t result = outcome->bytes_count == 8 ? tn__get_u64(outcome->bytes) : 0;
     uint32_t told = outcome->repeated == 1   ? TN__LOG_ANSWER_REPEATED
                     : outcome->repeated == 2 ? TN__LOG_ANSWER_NO_RESULT
@@ -378,11 +423,12 @@ static void see_registered(struct tn__log_judge *judge, const struct tn__sight *
     uint64_t client = sight->outcome->slot;
     bool has_id = sight->outcome->error == TN_OK;
     operation->outcome = has_id ? TN_LOG_OUTCOME_DONE : TN_LOG_OUTCOME_NOT_CHOSEN;
-    if (has_id && (client > group->replayed || !group->slots[client].registers ||
-                   group->slots[client].is_issued)) {
+    if (has_id &&
+        (client > group->replayed || !tn__judged_slot_at(judge, group->key, client)->registers ||
+         tn__judged_slot_at(judge, group->key, client)->is_issued)) {
         BROKEN("N4", "a client got the id %" PRIu64 ", which is not its own", client);
     } else if (has_id) {
-        group->slots[client].is_issued = true;
+        tn__judged_slot_at(judge, group->key, client)->is_issued = true;
     }
 }
 
@@ -391,8 +437,9 @@ static void see_conflict(struct tn__log_judge *judge, const struct tn__sight *si
 {
     const struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     uint32_t conflicts = 0;
-    for (uint64_t number = 1; number <= group->replayed; number++) {
-        const struct tn__judged_slot *slot = &group->slots[number];
+    for (uint64_t number = 1; number <= group->replayed;
+         number = tn__judged_next_slot(group, number)) {
+        const struct tn__judged_slot *slot = tn__judged_slot_at(judge, group->key, number);
         conflicts += slot->name == sight->word && slot->told == TN__LOG_ANSWER_CONFLICT;
     }
     if (conflicts < TN_CONFLICTS_MAX) {
@@ -436,11 +483,16 @@ void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t 
     struct tn__log_operation *operation = tn__log_judge_operation(judge, name);
     operation->key = judge->world->processes[process].groups[operation->group].key;
     const struct tn__judged_group *group = tn__judged_group_of(judge, operation->key);
+    if (operation->kind == TN_LOG_OPERATION_STALE &&
+        tn__world_has_former(&judge->world->processes[process].data, operation->group)) {
+        return; /* the program reads a database that it has brought along */
+    }
     operation->result = value;
     operation->slot = number;
     const struct tn__registers nothing = {0};
-    const struct tn__registers *state =
-        number == 0 || number > group->replayed ? &nothing : &group->slots[number].state;
+    const struct tn__registers *state = number == 0 || number > group->replayed
+                                            ? &nothing
+                                            : &tn__judged_slot_at(judge, group->key, number)->state;
     if (number > group->replayed || state->values[operation->command.key] != value) {
         tn__world_object(judge->world, process, "Reads 3",
                          "a read at slot %" PRIu64 " shows another value than the log", number);

@@ -204,6 +204,12 @@ static void see(void *context, const struct tn__sight *sight)
     const struct tn__world_process *process = &judge->world->processes[sight->process];
     if (sight->kind == TN_SIGHT_MEMBERS) {
         see_members(judge, sight);
+    } else if (sight->kind == TN_SIGHT_NEW_CLUSTER) { /* no order to the lost cluster counts */
+        *judge = (struct tn__members_judge){.world = judge->world,
+                                            .logs = judge->logs,
+                                            .truth = judge->truth,
+                                            .roster = *sight->roster,
+                                            .sole = process->id};
     } else if (sight->kind == TN_SIGHT_ORDERED) {
         see_ordered(judge, sight);
     } else if (sight->kind == TN_SIGHT_DISMISSED) {

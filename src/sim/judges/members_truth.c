@@ -177,7 +177,7 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     bool gets_reports =
         has_lasted(truth, truth->healed_at, truth->notice_ns) &&
         has_lasted(truth, own->runs_since, truth->notice_ns) &&
-        tn__replica_level(truth->world->processes[observer].replica) == TN_FEATURE_LEVEL;
+        tn__replica_level(truth->world->processes[observer].replica) >= TN_FEATURE_DELAYS;
     uint32_t unsound = 0;
     for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
         unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
@@ -527,6 +527,16 @@ static void see_cluster_proposal(struct tn__members_truth *truth, uint32_t propo
     }
 }
 
+/* G4: the new cluster may use the ids of lost members again. */
+static void see_new_cluster(struct tn__members_truth *truth, const struct tn__sight *sight)
+{
+    uint32_t survivor = tn__truth_bit(truth->world->processes[sight->process].id);
+    memset(truth->processes, 0, sizeof(truth->processes));
+    for (uint32_t g = 0; g < truth->world->options.groups_count; g++) {
+        truth->have_stored[g] = sight->origins[g].committed > 0 ? survivor : 0;
+    }
+}
+
 static void see_for_truth(void *context, const struct tn__sight *sight)
 {
     struct tn__members_truth *truth = context;
@@ -541,6 +551,8 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
     } else if (sight->kind == TN_SIGHT_STARTED || sight->kind == TN_SIGHT_CRASHED ||
                sight->kind == TN_SIGHT_PAUSED || sight->kind == TN_SIGHT_RESUMED) {
         see_move(truth, sight);
+    } else if (sight->kind == TN_SIGHT_NEW_CLUSTER) {
+        see_new_cluster(truth, sight);
     } else if (sight->kind == TN_SIGHT_ADMITTED) {
         truth->processes[sight->process] = (struct tn__truth_process){0};
     } else if (!tn__log_judge_is_newest(truth->logs, sight)) {

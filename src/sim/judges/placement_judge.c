@@ -108,11 +108,28 @@ static void see_group_changed(struct tn__placement_judge *judge, const struct tn
     judge->world->counts.changes[TN_CHANGE_GROUP_MOVED] += order->added_places != 0;
 }
 
+/* G4: until the new cluster changes it, a group is on the survivor alone, or is dissolved. */
+static void see_placed(struct tn__placement_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__log_judge *logs = judge->logs;
+    const struct tn__placement *due = &logs->groups[sight->group].placement;
+    const struct tn__roster *roster = tn__world_roster(judge->world, sight->process);
+    bool is_unchanged = due->version == logs->first.version && due->version > 1 &&
+                        (roster->leaving & logs->first.voters) == 0;
+    if (is_unchanged && sight->placement->members != due->members) {
+        BROKEN("G4.groups", "group %u is not %s", sight->group,
+               due->members == 0 ? "dissolved" : "on the survivor alone");
+    }
+}
+
 static void see_for_placements(void *context, const struct tn__sight *sight)
 {
     struct tn__placement_judge *judge = context;
     for (uint32_t g = 0; sight->kind == TN_SIGHT_ADMITTED && g < TN_WORLD_GROUPS_MAX; g++) {
         judge->deleted[g][sight->process] = 0;
+    }
+    if (sight->kind == TN_SIGHT_NEW_CLUSTER) {
+        memset(judge->deleted, 0, sizeof(judge->deleted));
     }
     if (!tn__log_judge_is_newest(judge->logs, sight)) {
         return;
@@ -121,6 +138,8 @@ static void see_for_placements(void *context, const struct tn__sight *sight)
         memset(judge->deleted[sight->group], 0, sizeof(judge->deleted[0]));
     } else if (sight->kind == TN_SIGHT_APPEND) {
         see_append(judge, sight);
+    } else if (sight->kind == TN_SIGHT_PLACED) {
+        see_placed(judge, sight);
     } else if (sight->kind == TN_SIGHT_DELETED) {
         see_deleted(judge, sight);
     } else if (sight->kind == TN_SIGHT_SENT && (sight->message->kind == TN_LOG_PROMISE ||

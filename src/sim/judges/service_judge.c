@@ -252,7 +252,7 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
     const struct tn__world_parcel *parcel = sight->parcel;
     note_lost_leader(judge);
     struct tn__judged_call *call = &judge->calls[sight->word];
-    if (parcel->kind == TN_PARCEL_GONE) {
+    if (parcel->kind == TN_PARCEL_GONE || call->is_lost) {
         return;
     }
     call->waited = call->owed = 0;
@@ -266,6 +266,7 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
     if (needs_store && call->method->answered != tn__judge_range_part &&
         parcel->kind == TN_PARCEL_MESSAGE) {
         tn__judge_member_id(judge, call, tn__judged_header(parcel));
+        tn__judge_new_revision(judge, call, parcel);
     }
     if (parcel->code != 0) {
         judge_error(judge, call, parcel);
@@ -363,6 +364,7 @@ static void (*const judged[TN_SIGHT_KINDS_END])(struct tn__service_judge *judge,
     [TN_SIGHT_TURN_ENDED] = see_turn,
     [TN_SIGHT_RESUMED] = see_turn,
     [TN_SIGHT_DELIVERED] = tn__judge_slow_renewals,
+    [TN_SIGHT_NEW_CLUSTER] = tn__judge_new_store,
 };
 
 static void see(void *context, const struct tn__sight *sight)
@@ -477,9 +479,6 @@ static void check_periodically(void *context, uint64_t word)
 {
     struct tn__service_judge *judge = context;
     struct tn__world *world = judge->world;
-    if (judge->has_ended) {
-        return;
-    }
     check_members(judge);
     while (judge->first_open < judge->calls_count &&
            judge->calls[judge->first_open].stream->is_over &&

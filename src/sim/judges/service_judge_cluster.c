@@ -15,11 +15,15 @@
  * `value`. */
 static uint64_t first_value(struct tn__judged_values *values, uint64_t key, uint64_t value)
 {
-    while (values->count <= key) {
-        APPEND(values->at, values->count, 0);
+    for (uint64_t i = values->count; i > 0; i--) {
+        if (values->at[i - 1].key == key) {
+            return values->at[i - 1].value;
+        }
     }
-    values->at[key] = values->at[key] != 0 ? values->at[key] : value;
-    return values->at[key];
+    if (value != 0) {
+        APPEND(values->at, values->count, (struct tn__judged_mapping){key, value});
+    }
+    return value;
 }
 
 /* ---- Members --------------------------------------------------------------------------------- */

@@ -8,7 +8,8 @@
  *   service_judge_locks.c    locks and elections
  *   service_judge_rights.c   logins and permissions
  *   service_judge_quotas.c   quotas, and the leases of a user
- *   service_judge_cluster.c  members, status, hashes and backups */
+ *   service_judge_cluster.c  members, status, hashes and backups
+ *   service_judge_origin.c   a new cluster after a lost majority */
 #ifndef TN_SIM_SERVICE_JUDGE_INTERNAL_H
 #define TN_SIM_SERVICE_JUDGE_INTERNAL_H
 
@@ -95,6 +96,7 @@ struct tn__judged_call {
     /* Hash of the log command that the request becomes; 0: the request is not itself a command. */
     uint64_t digest;
     bool is_refused; /* the call was refused, so its command must never be executed */
+    bool is_lost;    /* it had reached a cluster that is lost */
 
     struct tn__judged_request *requests; /* on a stream: the requests that get one response each */
     uint32_t requests_count;
@@ -194,9 +196,14 @@ struct tn__judged_member {
     tn_time replayed_at;
 };
 
-/* A growing array that maps small numbers to values. The value 0 means not known yet. */
+struct tn__judged_mapping {
+    uint64_t key;
+    uint64_t value;
+};
+
+/* A growing array that maps numbers to values other than 0. */
 struct tn__judged_values {
-    uint64_t *at;
+    struct tn__judged_mapping *at;
     uint64_t count;
 };
 
@@ -235,7 +242,8 @@ struct tn__service_judge {
     uint32_t leader; /* index of the leader's simulated process at the judge's last check */
     uint64_t leader_version;
     tn_time sick_leader_until; /* a member with a lasting fault was the last leader until then */
-    bool has_ended;            /* its cluster is lost (recovered_store_judge.h) */
+    int64_t lost_revision;     /* the highest one that a client has got from a lost cluster */
+    int64_t shown_revision;    /* the highest one that a client has got */
 };
 
 /* Report that the member which serves `call` has violated a rule. */
@@ -318,6 +326,14 @@ void tn__judge_member_id(struct tn__service_judge *judge, const struct tn__judge
                          const struct tn__etcd_header *header);
 /* Record the latest term in this process's applied log, and the leader of that term. */
 void tn__judge_leader_record(struct tn__service_judge *judge, uint32_t process);
+
+/* ---- service_judge_origin.c ------------------------------------------------------------------ */
+
+/* TN_SIGHT_NEW_CLUSTER: the model goes back to what the survivor had as committed. */
+void tn__judge_new_store(struct tn__service_judge *judge, const struct tn__sight *sight);
+/* Check that a response with a header shows no revision of a lost cluster. */
+void tn__judge_new_revision(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                            const struct tn__world_parcel *parcel);
 
 /* ---- service_judge_leases.c ------------------------------------------------------------------ */
 

@@ -438,7 +438,8 @@ void tn__judge_renewal(struct tn__service_judge *judge, struct tn__judged_call *
 static bool has_keys(const struct tn__service_judge *judge,
                      const struct tn__etcd_lease_time_to_live_response *response)
 {
-    const struct tn__kv_model_state *state = &judge->model.history[response->header->revision];
+    const struct tn__kv_model_state *state =
+        tn__kv_model_at(&judge->model, response->header->revision);
     size_t count = 0;
     bool has = true;
     for (size_t i = 0; i < state->count && has; i++) {

@@ -18,7 +18,7 @@ static bool is_below(struct tn__span key, struct tn__span name)
 static const struct tn__etcd_pair *holder_at(const struct tn__service_judge *judge,
                                              const struct tn__judged_call *call, int64_t revision)
 {
-    const struct tn__kv_model_state *state = &judge->model.history[revision];
+    const struct tn__kv_model_state *state = tn__kv_model_at(&judge->model, revision);
     const struct tn__etcd_pair *oldest = NULL;
     for (size_t i = 0; i < state->count; i++) {
         const struct tn__etcd_pair *pair = &state->pairs[i];
@@ -62,7 +62,7 @@ static int64_t lease_of(const struct tn__judged_call *call)
 static bool is_queued(const struct tn__service_judge *judge, const struct tn__judged_call *call,
                       int64_t revision)
 {
-    const struct tn__kv_model_state *state = &judge->model.history[revision];
+    const struct tn__kv_model_state *state = tn__kv_model_at(&judge->model, revision);
     bool is_found = false;
     for (size_t i = 0; i < state->count && !is_found; i++) {
         is_found = state->pairs[i].lease == lease_of(call) &&

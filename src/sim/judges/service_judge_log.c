@@ -42,7 +42,7 @@ uint32_t tn__judged_state_at(const struct tn__service_judge *judge, uint64_t slo
 const struct tn__etcd_pair *tn__judged_pair(const struct tn__service_judge *judge, int64_t revision,
                                             struct tn__span key)
 {
-    const struct tn__kv_model_state *state = &judge->model.history[revision];
+    const struct tn__kv_model_state *state = tn__kv_model_at(&judge->model, revision);
     for (size_t i = 0; i < state->count; i++) {
         if (tn__span_compare(state->pairs[i].key, key) == 0) {
             return &state->pairs[i];
@@ -199,6 +199,10 @@ static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t 
         return result.at[0] == tn__kv_model_revoke(model, revocation->id);
     case TN_KV_LEASE_REVOKE_USER:
         return agrees_on_revoking_user(judge, result);
+    case TN_KV_RAISE:
+        tn__kv_model_raise(model, TN_KV_RAISED);
+        tn__judge_rights_changed(judge, command, request);
+        return tn__judged_has_keys_of(judge, kv, model->revision);
     case TN_KV_LEASE_RENEW:
         if (result.at[0] == TN_ETCD_ERROR_NONE) {
             tn__judge_leases_renewed(judge, request);

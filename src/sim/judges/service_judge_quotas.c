@@ -93,9 +93,10 @@ static uint64_t bytes_below_prefix(const struct tn__service_judge *judge, int64_
                                    bool is_sure)
 {
     const struct tn__kv_model *model = &judge->model;
+    const struct tn__kv_model_state *state = tn__kv_model_at(model, revision);
     uint64_t bytes = 0;
-    for (size_t i = 0; is_sure && i < model->history[revision].count; i++) {
-        const struct tn__etcd_pair *pair = &model->history[revision].pairs[i];
+    for (size_t i = 0; is_sure && i < state->count; i++) {
+        const struct tn__etcd_pair *pair = &state->pairs[i];
         bytes += counted_bytes(pair->key, pair->value);
     }
     for (size_t i = 0; !is_sure && i < model->events_count; i++) {

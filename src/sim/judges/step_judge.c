@@ -154,6 +154,9 @@ static void see_for_steps(void *context, const struct tn__sight *sight)
 {
     struct tn__step_judge *judge = context;
     const struct tn__world_options *options = &judge->world->options;
+    if (sight->kind == TN_SIGHT_NEW_CLUSTER) {
+        *judge = (struct tn__step_judge){.world = judge->world, .truth = judge->truth};
+    }
     if (sight->kind != TN_SIGHT_EVENT || sight->word != TN_LOG_EVENT_PROPOSE ||
         !tn__log_judge_is_newest(judge->truth->logs, sight)) {
         return;

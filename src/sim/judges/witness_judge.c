@@ -165,6 +165,8 @@ static void see_for_witnesses(void *context, const struct tn__sight *sight)
     struct tn__witness_judge *judge = context;
     if (sight->kind == TN_SIGHT_MEMBERS) {
         see_roster(judge, sight, sight->roster);
+    } else if (sight->kind == TN_SIGHT_NEW_CLUSTER) {
+        *judge = (struct tn__witness_judge){.world = judge->world, .logs = judge->logs};
     } else if (sight->kind == TN_SIGHT_STARTED) {
         see_roster(judge, sight, tn__world_roster(judge->world, sight->process));
     } else if (!tn__log_judge_is_newest(judge->logs, sight)) {

@@ -207,7 +207,7 @@ struct tn__world_program {
 enum tn__sight_kind {
     TN_SIGHT_STARTED = 1, /* word: its restart word; report */
     TN_SIGHT_NOT_STARTED, /* word: the error, negated; text */
-    TN_SIGHT_RECOVERED,   /* group; recovered; entries (as found, newest last) */
+    TN_SIGHT_RECOVERED,   /* group; recovered; system; entries (as found, newest last) */
     TN_SIGHT_CRASHED,     /* word: its restart word if only the process has ended; 0: the machine */
     TN_SIGHT_HARMED,      /* its disk has lost or damaged durable data */
     TN_SIGHT_PAUSED,
@@ -248,7 +248,22 @@ enum tn__sight_kind {
     TN_SIGHT_FOUNDED_ANEW, /* group: the process is the first that knows this key */
     TN_SIGHT_LOCK_NOTE,    /* note: one of locks/lease_forward.h arrives; word: its sender's id */
     TN_SIGHT_FAULT,        /* text: a lasting or imposed fault of the process begins or ends */
+    /* G4: a new cluster begins from the directory of the process, while all processes are down.
+     * roster: that of the new cluster; origins: what the directory has, by group;
+     * word: 1 after a restore. */
+    TN_SIGHT_NEW_CLUSTER,
     TN_SIGHT_KINDS_END,
+};
+
+/* What the first directory of a new cluster has of one group of the lost cluster. */
+struct tn__world_origin {
+    uint32_t key;
+    uint64_t checkpoint; /* its slot; 0: there is none */
+    uint64_t committed;  /* the checkpoint and the log have all slots up to here as committed */
+    uint64_t covered;    /* the slot of the machine's database; 0: it has none */
+    uint64_t printed;    /* "Last log index" of `tenure recover`, which the product computes */
+    struct tn_log_entry *entries; /* those after `committed`, in order, possibly with gaps */
+    uint32_t entries_count;
 };
 
 struct tn__sight {
@@ -270,10 +285,12 @@ struct tn__sight {
     const struct tn_message *item;
     const struct tn_record *node_record;
     const struct tn_log_recovered *recovered;
+    const struct tn__system_state *system;
     const struct tn_proposal_result *outcome;
     const struct tn_read_result *read;
     const struct tn_log_entry *entries;
     const struct tn__roster *roster;
+    const struct tn__world_origin *origins;
     const struct tn__members_order *order;
     const struct tn__placement *placement;
     const struct tn__obstacle *obstacle;
@@ -340,13 +357,22 @@ struct tn__world_directory {
     /* The databases of later keys, while a former key is open. */
     struct tn__world_database kept_databases[TN_WORLD_GROUPS_MAX];
     uint32_t kept_keys[TN_WORLD_GROUPS_MAX];
+    /* The slots of the databases that the machine has brought from a lost cluster; 0: none. */
+    uint64_t former_slots[TN_WORLD_GROUPS_MAX];
     struct tn__wal_position latest;  /* of entries in the last batch that had some */
     struct tn__wal_position vouched; /* in the one before: a later batch says that it was synced */
     struct tn__sim_disk *disk;
     uint64_t starts;    /* that it has counted */
     bool is_new;        /* a node may begin in it (V4) */
     bool was_recovered; /* `tenure recover` has run, and the store was not opened since */
+    bool accepts_loss;  /* its program sets accept_loss while the member is alone */
 };
+
+static inline bool tn__world_has_former(const struct tn__world_directory *data, uint32_t group)
+{
+    return data->former_slots[group] != 0 &&
+           data->former_slots[group] == data->databases[group].slot;
+}
 
 /* What one turn or several have put together to be written. */
 struct tn__world_batch {
@@ -405,16 +431,18 @@ struct tn__world_process {
     tn_node_id id;   /* of its member; 0: the place was never taken */
     bool has_left;   /* its member has, and it knows that */
     bool is_paused;
-    bool is_dying;          /* the crash armed has come: what is left of this turn is lost */
-    bool is_misled;         /* reported: it counts one started wrongly */
-    uint32_t mistakes;      /* of this run, a set of enum tn__mistake */
-    uint32_t next_mistakes; /* of the starts to come */
-    uint32_t halvings;      /* of the lease time that it asks for; changed while it is down */
-    uint32_t were_asked;    /* the values that `halvings` had at its starts, as bits */
-    uint32_t level;         /* the feature level at which its directory began */
-    uint32_t window_slots;  /* of its programs' groups, but the cluster log; 0: the world's */
-    uint32_t calling;       /* enum tn__calling: what its operator has added it as */
-    uint32_t level_known;   /* by its program; a plan of faults changes it while it is down */
+    bool is_dying;           /* the crash armed has come: what is left of this turn is lost */
+    bool is_misled;          /* reported: it counts one started wrongly */
+    uint32_t mistakes;       /* of this run, a set of enum tn__mistake */
+    uint32_t next_mistakes;  /* of the starts to come */
+    uint32_t halvings;       /* of the lease time that it asks for; changed while it is down */
+    uint32_t were_asked;     /* the values that `halvings` had at its starts, as bits */
+    uint32_t level;          /* the feature level at which its directory began */
+    uint32_t window_slots;   /* of its programs' groups, but the cluster log; 0: the world's */
+    uint32_t calling;        /* enum tn__calling: what its operator has added it as */
+    uint32_t level_known;    /* by its program; a plan of faults changes it while it is down */
+    uint32_t late_groups;    /* groups that its program does not open at a start, a bit each */
+    uint32_t refused_groups; /* those whose last opening has ended with TN_ERROR_DAMAGED */
 
     uint64_t restart_word;       /* 0: down */
     struct tn__replica *replica; /* NULL: down */
@@ -490,6 +518,7 @@ struct tn__world {
     tn_member_set lasting;   /* processes whose fault never ends; the plan of faults writes it */
     tn_member_set bad_links; /* processes whose links are bad for ever, or in a trial */
     struct tn__conditions conditions;
+    uint32_t clusters_lost; /* G4 */
     uint32_t unfoundable;   /* the groups whose founders can't found them, a bit each */
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
     uint32_t dropped_lists; /* these first names start without their list from now on */
@@ -579,6 +608,13 @@ static inline uint64_t tn__world_free_bytes(const struct tn__world *world, uint3
 static inline uint32_t tn__world_index_of(uint32_t key)
 {
     return key & TN_GROUP_ID_MAX;
+}
+
+/* A new cluster may skip multiples of TN_RESTORE_SKIPPED_SLOTS. No slot from the last such skip
+ * up to `slot` is below the result. */
+static inline uint64_t tn__world_first_slot(uint64_t slot)
+{
+    return slot - slot % TN_RESTORE_SKIPPED_SLOTS + 1;
 }
 
 /* The group as the replica of a process has it, under any key. NULL: it is down, or closed. */
@@ -733,9 +769,14 @@ uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order);
 /* The machine of this process is lost for good, with its disk. */
 void tn__world_lose(struct tn__world *world, uint32_t process);
+/* "Last log index" of a group, as `tenure recover` prints it for a process that is down. */
+uint64_t tn__world_last_index(const struct tn__world *world, uint32_t process, uint32_t group);
 /* G4: a majority is lost for good. The operator has this process, which is down, go on alone.
- * Errors: those of the disk. */
+ * Observers see TN_SIGHT_NEW_CLUSTER. Errors: those of the disk. */
 int tn__world_recover(struct tn__world *world, uint32_t process);
+/* The same with a new directory, and the checkpoints of this process as backups. All machines are
+ * lost. Process 0 becomes the only member. A group without a backup begins empty. */
+void tn__world_restore(struct tn__world *world, uint32_t process);
 /* The programs have this group from now on. */
 void tn__world_open_group(struct tn__world *world, uint32_t group);
 /* One program closes a group. False: it can't now. */

@@ -128,6 +128,14 @@ static int save(void *data, void *pinned, struct tn_checkpoint *to)
 static void judge_load(const struct tn__world_group *group, const struct tn__registers *saved)
 {
     struct tn__world *world = group->process->world;
+    if (tn__world_has_former(&group->process->data, group->index)) {
+        if (memcmp(saved, &group->registers, sizeof(*saved)) != 0) {
+            tn__world_object(world, group->process->index, "G4.former",
+                             "a database of the lost cluster is overwritten");
+        }
+        group->process->data.former_slots[group->index] = 0; /* it is the new cluster's state */
+        return;
+    }
     if (world->options.covers != 0 && world->options.level >= TN_FEATURE_CHECKPOINT_SLOTS &&
         saved->executions > 0 && saved->executions <= group->registers.executions) {
         tn__world_object(world, group->process->index, "K5",
@@ -351,6 +359,8 @@ void tn__sim_apply_prepare(struct tn__world_group *group, struct tn__opening *op
     const struct tn__world *world = group->process->world;
     uint64_t bytes = world->options.checkpoint_bytes;
     struct tn__executor_options *executor = &opening->executor;
+    /* The opening may execute values. The fault of the last job has ended with that job. */
+    group->process->faults[TN_JOB_APPLY + group->index].fail_at = 0;
     executor->is_witness =
         tn__world_is_witness(world, group->process->index) && !opening->decides_members;
     if (!executor->is_witness) {

@@ -279,7 +279,12 @@ bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t ke
         tn__sim_turn_end(process);
         return false;
     }
-    tn_assert(tn__sim_store_open_group(group) == TN_OK);
+    if (tn__sim_store_open_group(group) != TN_OK) { /* the program ends, and its start fails, too */
+        tn_assert(process->refused_groups != 0);
+        tn__sim_apply_close(group);
+        tn__world_crash(world, index, TN_SIM_DISK_PROCESS_ONLY, 0);
+        return true;
+    }
     tn__sim_add_group(group);
     tn__sim_turn_end(process);
     return true;

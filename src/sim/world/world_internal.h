@@ -4,6 +4,7 @@
  *   world_process.c      starting, crashing, pausing, turns, jobs; what a replica asks for
  *   world_frames.c       frames; which processes accept each other
  *   world_members.c      members that come and go
+ *   world_recovery.c     a new cluster after a lost majority
  *   world_levels.c       feature levels, and programs that do not know them
  *   world_store.c        the data directory: node file, write-ahead log, recovery, loads
  *   world_apply.c        executors, and checkpoints
@@ -97,6 +98,12 @@ void tn__sim_disconnect(struct tn__world_process *process, uint32_t peer);
 /* The replica's world: the members have changed. */
 void tn__sim_on_members(void *context, const struct tn__roster *roster);
 
+/* ---- world_members.c ------------------------------------------------------------------------- */
+
+/* The process becomes the member at its index of `roster`, with an empty disk. */
+void tn__sim_new_member(struct tn__world_process *process, const struct tn__roster *roster,
+                        uint32_t level);
+
 /* ---- world_levels.c -------------------------------------------------------------------------- */
 
 /* A run begins: set the versions of its HELLO. */
@@ -118,6 +125,10 @@ void tn__sim_levels_judge_frame(const struct tn__world_process *process, uint32_
 int tn__sim_node_file_open(struct tn__world_process *process, char *why, size_t why_size);
 void tn__sim_record_begin(struct tn__world_process *process);
 void tn__sim_record_finish(struct tn__world_process *process);
+/* The options of the log on this disk, except for its directory. */
+struct tn__wal_options tn__sim_wal_options(const struct tn__world_process *process,
+                                           struct tn__sim_disk *disk,
+                                           const struct tn__node_record *record);
 int tn__sim_store_open(struct tn__world_process *process, char *why, size_t why_size);
 /* Make the log machine and the executor of a group of what the log has. Errors: those of the disk.
  */

@@ -71,6 +71,22 @@ static void tell_refusal(struct tn__world_process *node, const struct tn__newcom
              .obstacle = &node->world->admission);
 }
 
+void tn__sim_new_member(struct tn__world_process *process, const struct tn__roster *roster,
+                        uint32_t level)
+{
+    struct tn__world *world = process->world;
+    tn__world_crash(world, process->index, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__sim_disk_free(process->data.disk);
+    process->data = (struct tn__world_directory){
+        .disk = tn__sim_disk_new(tn__random_next(&world->random)), .is_new = true};
+    process->roster = *roster;
+    process->level = level;
+    process->id = roster->ids[process->index];
+    process->has_left = false;
+    process->late_groups = process->refused_groups = 0;
+    TN__TELL(process, .kind = TN_SIGHT_ADMITTED);
+}
+
 int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__newcomer *newcomer,
                     uint32_t *place)
 {
@@ -94,16 +110,7 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
     }
     /* The new member has index `*place`. Reuse the simulated process at that index for it, with an
      * empty disk. Other members may not have learned of the admission yet. */
-    node = &world->processes[*place];
-    tn__world_crash(world, *place, TN_SIM_DISK_LOSE_ALL, 0);
-    tn__sim_disk_free(node->data.disk);
-    node->data = (struct tn__world_directory){
-        .disk = tn__sim_disk_new(tn__random_next(&world->random)), .is_new = true};
-    node->roster = roster;
-    node->level = level;
-    node->id = roster.ids[*place];
-    node->has_left = false;
-    TN__TELL(node, .kind = TN_SIGHT_ADMITTED);
+    tn__sim_new_member(&world->processes[*place], &roster, level);
     return TN_OK;
 }
 
@@ -111,27 +118,6 @@ void tn__world_lose(struct tn__world *world, uint32_t process)
 {
     world->processes[process].has_left = true;
     tn__world_crash(world, process, TN_SIM_DISK_LOSE_ALL, 0);
-}
-
-int tn__world_recover(struct tn__world *world, uint32_t process)
-{
-    const struct tn__world_process *node = &world->processes[process];
-    const struct tn__files files = tn__sim_disk_files(node->data.disk);
-    struct tn__node_file file;
-    struct tn__roster roster;
-    char why[TN_WHY_BYTES_MAX + 1];
-    tn_assert(node->replica == NULL && node->id != 0);
-    int error = tn__node_file_look(&file, &files, "data", why, sizeof(why));
-    if (error == TN_OK) {
-        uint8_t cluster_id[16];
-        memset(cluster_id, (int)(1 + tn__random_below(&world->random, 255)), sizeof(cluster_id));
-        tn__members_recover(&file.record.members, node->member,
-                            file.record.ceiling + TN_RECOVERY_CEILING, cluster_id, &roster);
-        error = tn__node_file_recover(&file, &roster);
-        tn__node_file_close(&file);
-    }
-    world->processes[process].data.was_recovered = error == TN_OK;
-    return error;
 }
 
 int tn__world_try_change(struct tn__world *world, uint32_t process,

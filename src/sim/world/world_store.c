@@ -141,7 +141,8 @@ static int show_found(const struct tn__opening *opening)
     struct tn_log_entry *entries = NULL;
     uint32_t count = 0;
     int error = TN_OK;
-    for (uint64_t slot = 1; slot <= opening->found->highest && error == TN_OK; slot++) {
+    uint64_t highest = opening->found->highest;
+    for (uint64_t slot = tn__world_first_slot(highest); slot <= highest && error == TN_OK; slot++) {
         entries = tn__grown(entries, count, sizeof(entries[0]));
         error = read_copy(process, group->key, slot, &entries[count]);
         count += error == TN_OK;
@@ -150,11 +151,20 @@ static int show_found(const struct tn__opening *opening)
     if (error == TN_OK) {
         TN__TELL(process, .kind = TN_SIGHT_RECOVERED, .group = group->key,
                  .word = process->restart_word, .recovered = &opening->recovered,
-                 .entries = entries, .entries_count = count);
+                 .system = &opening->state, .entries = entries, .entries_count = count);
     }
     release(entries, count);
     free(entries);
     return error;
+}
+
+/* A node that is alone accepts a loss in the cluster log, as in the runtime. */
+static void choose_loss(const struct tn__world_group *group, struct tn__opening *opening)
+{
+    const struct tn__world_directory *data = &group->process->data;
+    bool is_alone =
+        opening->roster != NULL && __builtin_popcount(tn__roster_members(opening->roster)) == 1;
+    opening->source.accepts_loss = is_alone && (opening->decides_members || data->accepts_loss);
 }
 
 int tn__sim_store_open_group(struct tn__world_group *group)
@@ -177,6 +187,7 @@ int tn__sim_store_open_group(struct tn__world_group *group)
         .payloads = &process->memory,
         .source.read = read_found,
         .watch = show_found};
+    choose_loss(group, &opening);
     opening.log.self = (uint16_t)process->index;
     opening.log.group = group->index;
     opening.log.mode = world->options.modes[group->index];
@@ -203,6 +214,8 @@ int tn__sim_store_open_group(struct tn__world_group *group)
     }
     error = error == TN_OK ? tn__opening_start(&opening, &group->executor) : error;
     tn__opening_end(&opening);
+    process->refused_groups &= ~(1U << group->index);
+    process->refused_groups |= error == TN_ERROR_DAMAGED ? 1U << group->index : 0;
     return error;
 }
 
@@ -225,13 +238,13 @@ static void *allocate(void *context, void *block, size_t bytes, bool aligned)
     return made;
 }
 
-/* Errors: those of the disk, which may stop while the log is read. */
-static int open_log(struct tn__world_process *process, char *why, size_t why_size)
+struct tn__wal_options tn__sim_wal_options(const struct tn__world_process *process,
+                                           struct tn__sim_disk *disk,
+                                           const struct tn__node_record *record)
 {
-    struct tn__world *world = process->world;
-    const struct tn__node_record *record = &process->node_file.record;
+    const struct tn__world *world = process->world;
     struct tn__wal_options options = {
-        .files = tn__sim_disk_files(process->data.disk),
+        .files = tn__sim_disk_files(disk),
         .segment_bytes = world->options.segment_bytes,
         .block_bytes = world->options.block_bytes,
         .value_bytes_max = TN_VALUE_BYTES_DEFAULT,
@@ -241,6 +254,15 @@ static int open_log(struct tn__world_process *process, char *why, size_t why_siz
     };
     memcpy(options.cluster_id, world->hello.cluster_id, sizeof(options.cluster_id));
     memcpy(options.disk_id, record->disk_id, sizeof(options.disk_id));
+    return options;
+}
+
+/* Errors: those of the disk, which may stop while the log is read. */
+static int open_log(struct tn__world_process *process, char *why, size_t why_size)
+{
+    struct tn__world *world = process->world;
+    const struct tn__node_record *record = &process->node_file.record;
+    struct tn__wal_options options = tn__sim_wal_options(process, process->data.disk, record);
     int error = options.files.operations->open_directory(options.files.context, ".", true,
                                                          &process->directory);
     if (error != TN_OK) {
@@ -262,10 +284,18 @@ static int open_log(struct tn__world_process *process, char *why, size_t why_siz
         const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
         error = tn__prefix_cut(&process->recovery, process->wal, &record->members, &place, why,
                                why_size);
+        if (error == TN_OK) {
+            error = tn__survivor_mark_groups(&process->recovery, &record->members, &place);
+        }
+    }
+    if (error == TN_OK && record->members.founded > 1 && world->options.store == 0 &&
+        record->members.voters == 1U << process->member) {
+        error = tn__recovery_find_restored(&process->recovery, &options.files, process->directory);
     }
     for (uint32_t g = 0; g < world->options.groups_count && error == TN_OK; g++) {
         const struct tn__recovery_group *found = process->recovery.groups[g];
-        if (found == NULL || found->key <= world->keys[g]) { /* else it was deleted */
+        bool was_deleted = found != NULL && found->key > world->keys[g];
+        if (!was_deleted && (process->late_groups >> g & 1U) == 0) {
             error = tn__sim_store_open_group(&process->groups[g]);
         }
     }

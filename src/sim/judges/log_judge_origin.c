@@ -1,0 +1,351 @@
+/* The judge of logs: a new cluster begins from one member's directory (G4).
+ *
+ *   slot 1 ............ decided | ...... kept_min ...... kept_max | ............
+ *   committed at the survivor     leftovers: must stay | may stay   must not stay
+ *
+ * The judge forgets all slots after `decided`, and replays the others once more. So the ordinary
+ * rules hold the new cluster to the state after them. The survivor then decides the leftovers alone:
+ * by commits, or by a checkpoint that skips slots.
+ *
+ * The operations of clients that took effect after `decided` get an unknown outcome. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/numbers.h"
+#include "check/growing_array.h"
+#include "sim/judges/log_judge_internal.h"
+
+/* ---- Which leftovers may stay ---------------------------------------------------------------- */
+
+/* Could a leader of this ballot have had the entry in its log, or a later leader in its place? */
+static bool may_precede(struct tn__log_judge *judge, uint32_t key, const struct tn_log_entry *entry,
+                        struct tn_log_ballot ballot)
+{
+    const struct tn__judged_slot *slot = tn__judged_slot_at(judge, key, entry->slot);
+    uint64_t digest = tn__log_value_digest(&entry->value);
+    if (slot->is_chosen && tn_log_ballot_compare(slot->chosen_under, ballot) <= 0) {
+        return digest == slot->chosen;
+    }
+    bool may = tn_log_ballot_compare(entry->ballot, ballot) >= 0;
+    for (uint32_t i = 0; i < slot->tries_count && !may; i++) {
+        may = tn_log_ballot_equal(slot->tries[i].ballot, ballot) && slot->tries[i].digest == digest;
+    }
+    return may;
+}
+
+static uint64_t find_kept_max(struct tn__log_judge *judge, const struct tn__world_origin *found,
+                              uint64_t decided)
+{
+    uint64_t last = decided;
+    for (uint32_t i = 0; i < found->entries_count && found->entries[i].slot <= last + 1; i++) {
+        for (uint32_t k = 0; k < i; k++) {
+            if (found->entries[k].slot > decided &&
+                !may_precede(judge, found->key, &found->entries[k], found->entries[i].ballot)) {
+                return last;
+            }
+        }
+        last = tn__larger(last, found->entries[i].slot);
+    }
+    return last;
+}
+
+/* lost_quorum.md: "Writes that only the lost members had are lost." */
+static uint64_t find_kept_min(struct tn__log_judge *judge, const struct tn__world_origin *found)
+{
+    uint64_t last = found->committed;
+    for (uint32_t i = 0; i < found->entries_count && found->entries[i].slot == last + 1; i++) {
+        const struct tn_log_entry *entry = &found->entries[i];
+        const struct tn__judged_slot *slot = tn__judged_slot_at(judge, found->key, entry->slot);
+        if (!slot->is_chosen || slot->chosen != tn__log_value_digest(&entry->value) ||
+            !tn_log_ballot_equal(entry->ballot, found->entries[0].ballot)) {
+            break;
+        }
+        last++;
+    }
+    return last;
+}
+
+static struct tn__judged_origin judge_origin(struct tn__log_judge *judge,
+                                             const struct tn__world_origin *found)
+{
+    struct tn__judged_origin origin = {.decided = tn__larger(found->committed, found->covered),
+                                       .kept_min = find_kept_min(judge, found)};
+    origin.kept_max = find_kept_max(judge, found, origin.decided);
+    origin.is_ahead = found->covered > found->committed;
+    for (uint32_t i = 0; i < found->entries_count; i++) {
+        const struct tn_log_entry *entry = &found->entries[i];
+        origin.leftovers = tn__grown(origin.leftovers, i, sizeof(origin.leftovers[0]));
+        origin.leftovers[origin.leftovers_count++] =
+            (struct tn__judged_leftover){.slot = entry->slot,
+                                         .digest = tn__log_value_digest(&entry->value),
+                                         .value = tn__judged_value_of(judge, &entry->value)};
+    }
+    uint64_t *counts = judge->world->counts.changes;
+    counts[TN_CHANGE_SURVIVOR_AHEAD] += origin.is_ahead;
+    counts[TN_CHANGE_SURVIVOR_GAP] +=
+        found->entries_count > 0 && found->entries[found->entries_count - 1].slot > origin.kept_max;
+    origin.kept_min = tn__larger(origin.kept_min, found->printed);
+    if (found->printed >= found->covered) { /* else the machine may bridge a loss in the log */
+        origin.kept_max = tn__smaller(origin.kept_max, found->printed);
+    }
+    return origin;
+}
+
+/* NULL: the survivor had no entry there. */
+static const struct tn__judged_leftover *find_leftover(const struct tn__judged_origin *origin,
+                                                       uint64_t slot)
+{
+    for (uint32_t i = origin->leftovers_count; i > 0 && origin->leftovers[i - 1].slot >= slot;
+         i--) {
+        if (origin->leftovers[i - 1].slot == slot) {
+            return &origin->leftovers[i - 1];
+        }
+    }
+    return NULL;
+}
+
+void tn__judge_kept(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t digest)
+{
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
+    struct tn__judged_origin *origin = &group->origin;
+    uint64_t slot = group->replayed + 1;
+    const struct tn__judged_leftover *leftover = find_leftover(origin, slot);
+    if (leftover == NULL) {
+        return;
+    }
+    if (leftover->digest != digest) {
+        origin->kept_max = tn__smaller(origin->kept_max, slot - 1);
+        if (slot <= origin->kept_min) {
+            BROKEN("G4.kept", SLOT " of group %u gets another value", slot, sight->group);
+        }
+    } else if (slot > origin->kept_max && leftover->value.head.kind == TN_LOG_VALUE_PAYLOAD) {
+        BROKEN("G4.prefix", SLOT " of group %u is kept, and the prefix ends at " SLOT, slot,
+               sight->group, origin->kept_max);
+    }
+}
+
+/* ---- Skipped slots --------------------------------------------------------------------------- */
+
+static void replay_skip(struct tn__log_judge *judge, struct tn__judged_group *group,
+                        const struct tn__judged_skip *skip)
+{
+    group->replayed = skip->to;
+    group->leader_version = group->leader_token = 0;
+    group->configurations[0].version = judge->first.version;
+    group->level = skip->level;
+    group->recorded_in = skip->recorded_in;
+    group->window_slots = skip->window_slots;
+    group->mode = skip->mode;
+    group->has_registered = skip->has_registered;
+    group->clients_count = skip->clients_count; /* a skip adds no client */
+    for (uint32_t i = 0; i < skip->clients_count; i++) {
+        group->clients[i] = skip->clients[i];
+    }
+    tn__judged_slot_at(judge, group->key, skip->to)->state = group->state;
+}
+
+/* A survivor may end once-only ids. inv.P5 still judges that no request has its effect twice. */
+static void follow_ended_ids(struct tn__judged_group *group, const struct tn__once *once)
+{
+    for (uint32_t i = group->clients_count; i > 0; i--) {
+        struct tn__judged_client *client = &group->clients[i - 1];
+        const struct tn__once_client *kept = tn__once_next(once, NULL);
+        while (kept != NULL && kept->id != client->client) {
+            kept = tn__once_next(once, kept);
+        }
+        if (kept == NULL) {
+            *client = group->clients[--group->clients_count];
+        } else if (kept->sequence == UINT64_MAX) {
+            client->sequence = UINT64_MAX;
+        }
+    }
+    group->has_registered = once->reserved_upto == UINT64_MAX;
+}
+
+/* Take over what the survivor is free to choose. If its machine was ahead, its log may have lacked
+ * requests, and the record of the window and the mode (G7). */
+static void follow_choices(struct tn__judged_group *group, const struct tn__system_state *system)
+{
+    group->level = system->level;
+    if (group->origin.is_ahead) {
+        follow_ended_ids(group, &system->once);
+    }
+    if (group->origin.is_ahead || group->recorded_in == 0) {
+        group->recorded_in = system->configurations.recorded != 0 ? system->slot : 0;
+        group->window_slots = system->configurations.list[0].window_slots;
+        group->mode = system->configurations.list[0].mode;
+    }
+}
+
+static void add_skip(struct tn__log_judge *judge, struct tn__judged_group *group, uint64_t slot)
+{
+    struct tn__judged_client *clients =
+        tn__arena_take(&judge->world->parcels, group->clients_count * sizeof(*clients));
+    for (uint32_t i = 0; i < group->clients_count; i++) {
+        clients[i] = group->clients[i];
+    }
+    tn__judged_group_truncate(group, group->replayed);
+    tn_assert(group->skips_count < TN__JUDGED_SKIPS_MAX);
+    struct tn__judged_skip *skip = &group->skips[group->skips_count++];
+    *skip = (struct tn__judged_skip){.after = group->replayed,
+                                     .to = slot,
+                                     .clients = clients,
+                                     .clients_count = group->clients_count,
+                                     .has_registered = group->has_registered,
+                                     .level = group->level,
+                                     .recorded_in = group->recorded_in,
+                                     .window_slots = group->window_slots,
+                                     .mode = group->mode};
+    group->origin.decided = slot;
+    replay_skip(judge, group, skip);
+}
+
+/* Below this level a machine that is ahead may have other values than the log. The entries after it
+ * are then dropped, since they may not follow from its state. */
+static bool may_end_with_machine(const struct tn__judged_group *group)
+{
+    return group->origin.is_ahead && group->level < TN_FEATURE_LOG_FIRST;
+}
+
+/* The low bits of the checkpoint's slot are those of the last slot that it claims to include. */
+void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t slot)
+{
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
+    if (tn__world_first_slot(slot) <= tn__world_first_slot(group->replayed)) {
+        return;
+    }
+    uint64_t last = slot - tn__world_first_slot(slot) + tn__world_first_slot(group->replayed);
+    const struct tn__judged_leftover *leftover;
+    while (group->replayed < last &&
+           (leftover = find_leftover(&group->origin, group->replayed + 1)) != NULL) {
+        tn__judge_kept(judge, sight, leftover->digest);
+        tn__judge_replay_value(judge, sight, leftover->value);
+    }
+    if (group->replayed < group->origin.kept_min && !may_end_with_machine(group)) {
+        BROKEN("G4.kept", SLOT " of group %u is lost", group->origin.kept_min, sight->group);
+    }
+    if (sight->system != NULL) {
+        follow_choices(group, sight->system);
+    }
+    add_skip(judge, group, slot);
+}
+
+/* ---- The new cluster ------------------------------------------------------------------------- */
+
+/* The group under this key becomes the newest one of its index again. */
+static void forget_keys_after(struct tn__log_judge *judge, uint32_t key)
+{
+    struct tn__judged_group *newest = &judge->groups[tn__world_index_of(key)];
+    while (newest->key > key) {
+        struct tn__judged_group *former =
+            tn__judged_group_of(judge, newest->key - TN_GROUP_KEY_STEP);
+        tn__judged_group_free(newest);
+        *newest = *former;
+        *former = judge->formers[--judge->formers_count];
+    }
+}
+
+/* A damaged survivor may accept its loss, and then counts as whole. */
+static void forget_disk(struct tn__log_judge *judge, struct tn__judged_group *group,
+                        uint32_t survivor)
+{
+    group->nodes[survivor] = (struct tn__judged_node){.has_left = group->nodes[survivor].has_left};
+    for (uint64_t s = 0; s < group->slots_count; s = tn__judged_next_slot(group, s)) {
+        tn__judged_slot_at(judge, group->key, s)->copies[survivor] = (struct tn__judged_copy){0};
+    }
+}
+
+/* Keep only the decided slots, none of them replayed, and the survivor's promises. */
+static void rewind_group(struct tn__log_judge *judge, const struct tn__sight *sight,
+                         struct tn__judged_group *group)
+{
+    const struct tn__world_origin *found = &sight->origins[tn__world_index_of(group->key)];
+    struct tn__judged_origin origin = {0};
+    if (found->key == group->key) {
+        origin = judge_origin(judge, found);
+    }
+    if (origin.decided > group->replayed) {
+        BROKEN("inv.P9", "the survivor has " SLOT ", which was not committed", origin.decided);
+        origin.decided = group->replayed;
+    }
+    tn__judged_group_truncate(group, origin.decided);
+    const struct tn__judged_group lost = *group;
+    *group =
+        (struct tn__judged_group){.key = lost.key,
+                                  .slots = lost.slots,
+                                  .slots_count = lost.slots_count,
+                                  .skips_count = lost.skips_count,
+                                  .origin = origin,
+                                  .window_slots = judge->world->options.log.window_slots,
+                                  .configurations_count = 1,
+                                  .configurations = {tn__judged_first_voters(judge, lost.key)}};
+    memcpy(group->skips, lost.skips, sizeof(lost.skips));
+    group->nodes[sight->process] = lost.nodes[sight->process];
+    if ((judge->harmed >> sight->process & 1U) != 0) {
+        forget_disk(judge, group, sight->process);
+    }
+    free(lost.clients);
+    free(lost.origin.leftovers);
+}
+
+static void replay_decided(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
+    const struct tn__judged_skip *skip = group->skips;
+    while (group->replayed < group->origin.decided) {
+        uint64_t next = tn__judged_next_slot(group, group->replayed);
+        struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, next);
+        slot->digest = 0; /* the system state has other voters from now on */
+        if (next == group->replayed + 1) {
+            tn__judge_replay_value(judge, sight, slot->value);
+        } else {
+            replay_skip(judge, group, skip++);
+        }
+    }
+}
+
+/* The replay gives each command that was kept its slot again. */
+static void reopen_operations(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    for (uint64_t i = 0; i < judge->operations_count; i++) {
+        struct tn__log_operation *operation = &judge->operations[i];
+        const struct tn__world_origin *found = &sight->origins[operation->group];
+        if (operation->outcome != TN_LOG_OUTCOME_DONE || operation->key != found->key ||
+            operation->slot > tn__larger(found->committed, found->covered)) {
+            operation->outcome = TN_LOG_OUTCOME_OPEN;
+        }
+        operation->slot = operation->kind == TN_LOG_OPERATION_COMMAND ? 0 : operation->slot;
+    }
+}
+
+void tn__judge_new_cluster(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__world *world = judge->world;
+    struct tn__sight of_group[TN_WORLD_GROUPS_MAX];
+    uint32_t groups_count = world->options.groups_count;
+    for (uint32_t g = 0; g < groups_count; g++) {
+        of_group[g] =
+            (struct tn__sight){.process = sight->process, .group = g, .key = world->keys[g]};
+        forget_keys_after(judge, world->keys[g]);
+        /* An opening after the last recovery may have crashed when it had written this. */
+        tn__judge_skip(judge, &of_group[g], sight->origins[g].checkpoint);
+    }
+    tn_assert(sight->roster->version < TN__JUDGED_ROSTERS_MAX);
+    judge->first = judge->roster = *sight->roster;
+    judge->rosters_count = 1;
+    judge->lost_promises[sight->process] = 0; /* it made them to a cluster that is lost */
+    judge->began_cluster[judge->first.version] = true;
+    memcpy(judge->rosters[judge->first.version], judge->first.ids, sizeof(judge->rosters[0]));
+    struct tn__judged_group *group;
+    for (uint32_t i = 0; (group = tn__judged_group_at(judge, i)) != NULL; i++) {
+        rewind_group(judge, sight, group);
+    }
+    reopen_operations(judge, sight);
+    for (uint32_t g = 0; g < groups_count; g++) {
+        replay_decided(judge, &of_group[g]);
+    }
+    for (uint32_t g = 0; g < groups_count; g++) {
+        judge->world->counts.changes[TN_CHANGE_NOT_RECOVERED] +=
+            tn__log_judge_is_dissolved(judge, g);
+    }
+}
