@@ -56,6 +56,13 @@ static int64_t present_revision(const struct tn__service *service)
     return status.revision;
 }
 
+static int64_t compacted_revision(const struct tn__service *service)
+{
+    struct tn__kv_status status;
+    tn__kv_status(service->kv, &status);
+    return status.compacted;
+}
+
 static void move_pin(struct tn__service *service)
 {
     const struct tn__etcd_feed *feed = &service->feed;
@@ -75,6 +82,7 @@ void tn__etcd_follow(struct tn__service *service, struct tn__etcd_follower *foll
         tn__kv_cursor_begin(service->kv);
         feed->seen = feed->ticked = feed->released = revision;
         feed->rights = tn__kv_rights(service->kv);
+        feed->compacted = compacted_revision(service);
         TN__HOST_WITH(service, follow, true);
     }
     tn__kv_watch_begin(service->kv, &follower->watcher, request);
@@ -177,6 +185,10 @@ static void notify_follower(struct tn__etcd_feed *feed, struct tn__etcd_follower
         notify_of_jump(feed, follower);
     } else if (feed->telling == TN_ETCD_TELLS_RIGHTS) {
         move_follower(feed, follower, TN_ETCD_FOLLOWER_WOKEN);
+    } else if (feed->telling == TN_ETCD_TELLS_COMPACTION) {
+        if (follower->on_compaction != NULL) {
+            follower->on_compaction(follower);
+        }
     } else if (tn__kv_watch_note(&follower->watcher, news)) {
         bool is_slow = ++follower->events_count >= FOLLOWER_EVENTS_MAX;
         move_follower(feed, follower, is_slow ? TN_ETCD_FOLLOWER_BEHIND : TN_ETCD_FOLLOWER_WOKEN);
@@ -192,9 +204,9 @@ static void begin_notification(struct tn__etcd_feed *feed, enum tn__etcd_notific
 
 /*
  * Select what to notify the watchers of next: a jump in the store's revision (as after loading a
- * snapshot), a changed key, or changed permissions. False: nothing is pending. Permission changes
- * can safely come last: a watcher checks its permissions before each read, so the delay exposes no
- * event.
+ * snapshot), a changed key, changed permissions, or a compaction. False: nothing is pending.
+ * Permission changes can safely come late: a watcher checks its permissions before each read, so
+ * the delay exposes no event.
  */
 static bool select_notification(struct tn__service *service, struct tn__kv_news *news)
 {
@@ -213,6 +225,10 @@ static bool select_notification(struct tn__service *service, struct tn__kv_news 
     } else if (feed->rights != tn__kv_rights(service->kv)) {
         feed->rights = tn__kv_rights(service->kv);
         begin_notification(feed, TN_ETCD_TELLS_RIGHTS, NULL);
+    } else if (feed->compacted != compacted_revision(service)) {
+        feed->compacted = compacted_revision(service);
+        feed->compacted_at = service->now;
+        begin_notification(feed, TN_ETCD_TELLS_COMPACTION, NULL);
     }
     feed->seen = news->seen;
     return feed->telling != TN_ETCD_TELLS_NOTHING;

@@ -63,6 +63,8 @@ struct tn__etcd_follower {
      * instead.
      */
     void (*wake)(struct tn__etcd_follower *follower);
+    /* Callback after a compaction, under the same rule; or NULL. */
+    void (*on_compaction)(struct tn__etcd_follower *follower);
     void *owner;
 };
 

@@ -9,6 +9,8 @@
  * Progress. A message with a revision and without events promises that all events up to that
  * revision were sent. So it has the revision that the feed has seen, and speaks only of watchers
  * that are SYNCED (F4). It waits until that revision is not below one that the client knows.
+ * A watcher with `progress_notify` also gets one after each compaction. Otherwise its client would
+ * know only a compacted revision, and could not resume the watch at another member.
  *
  * Room. Before each message the stream asks whether its client has room. If not, the turn ends, and
  * the watcher keeps its place in the history and in the line.
@@ -155,6 +157,14 @@ static void note_message(struct tn__etcd_watch *watch, struct watcher *watcher)
     }
 }
 
+static void queue_for_progress(struct tn__etcd_follower *follower)
+{
+    const struct tn__etcd_watch *watch = follower->owner;
+    if (watch->call != NULL && !watch->call->has_more) {
+        tn__etcd_queue(watch->call);
+    }
+}
+
 /* ---- Watchers -------------------------------------------------------------------------------- */
 
 static struct tn__span span_of_id(const int64_t *id)
@@ -271,6 +281,7 @@ static struct watcher *add_watcher(struct tn__etcd_call *call,
     begin_ring(&made->quiet, made);
     begin_ring(&made->claim, made);
     if (create->progress_notify) {
+        made->follower.on_compaction = queue_for_progress;
         join_ring(&watch->quiet, &made->quiet);
     }
     tn_assert(call->service->is_held && watch->answer.events == NULL);
@@ -577,14 +588,15 @@ void tn__etcd_skip_further(struct tn__service *service)
 
 /* ---- Progress -------------------------------------------------------------------------------- */
 
-/* The watcher that has had no message for the longest time, if that is too long; else NULL. */
+/* The watcher that has had no message for the longest time, if progress is due; else NULL. */
 static struct watcher *find_quiet(const struct tn__etcd_watch *watch)
 {
     const struct tn__service *service = watch->service;
     struct watcher *watcher = first_of_ring(&watch->quiet);
-    return watcher != NULL && service->now - watcher->told_at >= service->options.notify_ns
-               ? watcher
-               : NULL;
+    bool is_due =
+        watcher != NULL && (watcher->told_at < service->feed.compacted_at ||
+                            service->now - watcher->told_at >= service->options.notify_ns);
+    return is_due ? watcher : NULL;
 }
 
 /* Send the progress that is due. Returns true if the next turn may send more. As in etcd, no

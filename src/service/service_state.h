@@ -235,9 +235,10 @@ struct tn__etcd_own_state {
 /* The kind of notification that is being delivered to watchers and other subscribers. */
 enum tn__etcd_notification {
     TN_ETCD_TELLS_NOTHING = 0,
-    TN_ETCD_TELLS_CHANGE, /* a key has changed: notify the subscribers of that key */
-    TN_ETCD_TELLS_JUMP,   /* revisions were skipped, as by a checkpoint load: notify all */
-    TN_ETCD_TELLS_RIGHTS, /* permissions have changed: notify all subscribers */
+    TN_ETCD_TELLS_CHANGE,     /* a key has changed: notify the subscribers of that key */
+    TN_ETCD_TELLS_JUMP,       /* revisions were skipped, as by a checkpoint load: notify all */
+    TN_ETCD_TELLS_RIGHTS,     /* permissions have changed: notify all subscribers */
+    TN_ETCD_TELLS_COMPACTION, /* the store was compacted: call each on_compaction() */
 };
 
 struct tn__etcd_feed {
@@ -261,6 +262,8 @@ struct tn__etcd_feed {
     int64_t jumped_from;
     /* The version of the store's permissions. When it changes, all subscribers are notified. */
     uint32_t rights;
+    int64_t compacted;    /* the compacted revision of which subscribers were notified */
+    tn_time compacted_at; /* when that notification began */
 };
 
 /* Counts of the watch streams and watchers on this member. */

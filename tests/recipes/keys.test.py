@@ -185,7 +185,7 @@ while True:
     eventually("HTTP has the label", lambda: first == world.sh(
         a, "curl -sf --cacert scheduler/cluster-ca.pem --cert scheduler/client.pem --key "
            f"scheduler/client.key 'https://c.example:2379{path}' | jq -r .holder.label"))
-    eventually("the default table has no such lock", lambda: LEADER.inline("scheduler is free")
+    eventually("the text names the table", lambda: LEADER.inline("table leader:")
                in world.sh(c, "tenure who scheduler"))
     three.kill()
 

@@ -13,7 +13,8 @@
  * A word with blanks stands in double quotes, with the escapes of JSON. Input that begins with `{`
  * is a request of etcd's JSON API and is sent as it is, so that everything can be expressed.
  *
- * All input is checked before anything is sent. A part that would have no effect is refused. */
+ * All input is checked before anything is sent. A part that would have no effect is refused. So is
+ * input in another format, if its lines would be valid here with another meaning. */
 #define _GNU_SOURCE
 #include <ctype.h>
 #include <stdarg.h>
@@ -173,6 +174,11 @@ static uint32_t words_needed(const struct line *line)
 /* Add a line to the request; *steps is the list that takes the next one. */
 static bool read_line(struct line *line, const char *text, json_t *request, const char **steps)
 {
+    const char *after_cr = text + strcspn(text, "\r");
+    if (after_cr[strspn(after_cr, " \t\r")] != '\0') {
+        return refuse(line, "it goes on after a carriage return (CR). End each line with LF or CR "
+                            "LF, and write \\r in double quotes for a CR in a word");
+    }
     for (const char *at = text + strspn(text, " \t\r"); *at != '\0'; at += strspn(at, " \t\r")) {
         if (*at == '#' && line->words_count >= words_needed(line)) {
             break;
@@ -263,6 +269,30 @@ static json_t *read_json(const struct tn__tool *tool, const char *text)
     return request;
 }
 
+/* etcdctl txn reads comparisons, steps for success and steps for failure, and an empty line ends
+ * each part. Without a comparison, all its lines are valid here, and the steps for failure would be
+ * done, too. Returns the line of the first such step, or 0 if the text does not have that form. */
+static uint32_t find_etcdctl_failure_step(const char *text)
+{
+    uint32_t empty_count = 0;
+    uint32_t found = 0;
+    for (uint32_t number = 1; *text != '\0'; number++) {
+        text += strspn(text, " \t\r");
+        size_t length = strcspn(text, "\n");
+        bool is_step = strncmp(text, "put", 3) == 0 || strncmp(text, "get", 3) == 0 ||
+                       strncmp(text, "del", 3) == 0;
+        if (length == 0) {
+            empty_count++;
+        } else if (!is_step || empty_count == 0) {
+            return 0;
+        } else if (empty_count == 2 && found == 0) {
+            found = number;
+        }
+        text += length + (text[length] == '\n');
+    }
+    return found;
+}
+
 /* NULL after a complaint. */
 static json_t *read_request(const struct tn__tool *tool, const struct tn__tool_bytes *input)
 {
@@ -279,6 +309,15 @@ static json_t *read_request(const struct tn__tool *tool, const struct tn__tool_b
     }
     if (text[strspn(text, " \t\r\n")] == '{') {
         return read_json(tool, text);
+    }
+    uint32_t failure_line = find_etcdctl_failure_step(text);
+    if (failure_line != 0) {
+        tn__tool_fail(
+            tool, TN_CMD_USAGE, "usage",
+            "line %u: in the format of etcdctl txn this is a step for failure, but here "
+            "empty lines have no meaning. Write else before it, or remove the empty lines",
+            failure_line);
+        return NULL;
     }
     json_t *request = json_pack("{s:[], s:[], s:[]}", "compare", "success", "failure");
     uint32_t number = 1;

@@ -2,7 +2,8 @@
  *
  * A watch outlives its connection. `next` is the first revision that has not been printed. All
  * changes of one revision come in one message, so after a cut the next endpoint begins at `next`,
- * and no change is lost or printed twice.
+ * and no change is lost or printed twice. Progress notices move `next` while the keys are quiet.
+ * Otherwise a compaction would pass it, and the next endpoint would refuse the watch.
  *
  * A server may be silent for as long as nothing changes. After SILENCE_NS the watch therefore reads
  * the key at the same server, through a second connection. A server that hangs, or that has lost
@@ -31,6 +32,7 @@ static json_t *make_request(const struct watch *watch)
 {
     json_t *create = json_copy(watch->range);
     json_object_set_new(create, "start_revision", json_integer((json_int_t)watch->next));
+    json_object_set_new(create, "progress_notify", json_true());
     return json_pack("{s:o}", "create_request", create);
 }
 
@@ -195,8 +197,10 @@ static int take(struct watch *watch, json_t *message)
             int64_t revision = tn__tool_integer(json_object_get(event, "kv"), "mod_revision");
             watch->next = revision >= watch->next ? revision + 1 : watch->next;
         }
-    } else if (watch->next == 0) {
-        watch->next = tn__tool_integer(json_object_get(result, "header"), "revision") + 1;
+    } else if (watch->next == 0 || !tn__tool_flag(result, "created")) {
+        /* A progress notice follows all changes up to its revision. "created" precedes them. */
+        int64_t revision = tn__tool_integer(json_object_get(result, "header"), "revision");
+        watch->next = revision >= watch->next ? revision + 1 : watch->next;
     }
     return status;
 }

@@ -1,4 +1,7 @@
-/* The commands `tenure who` and `tenure locks`. */
+/* The commands `tenure who` and `tenure locks`.
+ *
+ * A request is about one table. The text for people covers all tables, and names each but the
+ * first. With --table or --json the output is about one table, so a name stands for one lock. */
 #include "cmd/tenure/tool.h"
 
 #include <stdio.h>
@@ -23,6 +26,22 @@ static void add_query(char *url, const char *key, const char *value)
     }
 }
 
+/* The name of a table after the first, if the output covers it. NULL: there are no more. */
+static const char *other_table(const struct tn__tool *tool, const json_t *status, size_t index)
+{
+    if (tool->json || tn__flag_given(&tool->options, "table")) {
+        return NULL;
+    }
+    return tn__tool_text(json_array_get(json_object_get(status, "tables"), index + 1), "name",
+                         NULL);
+}
+
+static bool is_unused(const json_t *lock)
+{
+    return strcmp(tn__tool_text(lock, "state", ""), "free") == 0 &&
+           tn__tool_number(lock, "waiting", 0) == 0;
+}
+
 /* The client that has the lock: its label if it has one, and its address. */
 static void print_holder(char *text, size_t size, const json_t *lock, const char *no_label)
 {
@@ -34,7 +53,8 @@ static void print_holder(char *text, size_t size, const json_t *lock, const char
              address);
 }
 
-static void show_lock(struct tn__table *table, const json_t *lock, const struct tn__tool_list *list)
+static void show_lock(struct tn__table *table, const json_t *lock, const struct tn__tool_list *list,
+                      const char *in_table)
 {
     char holder[256];
     char remaining[32] = "-";
@@ -50,8 +70,12 @@ static void show_lock(struct tn__table *table, const json_t *lock, const struct 
     tn__table_add(table, "%s", tn__tool_text(lock, "token_text", "-"));
     tn__table_add(table, "%s", remaining);
     tn__table_add(table, "%s", holder);
+    if (in_table != NULL) {
+        tn__table_append(table, "%s(table %s)", *holder == '\0' ? "" : " ", in_table);
+    }
     if (list->is_complete) {
-        tn__holders_print_waiters(table, lock, *holder == '\0' ? "waiting: " : "; waiting: ", ", ");
+        tn__holders_print_waiters(
+            table, lock, *holder == '\0' && in_table == NULL ? "waiting: " : "; waiting: ", ", ");
     }
 }
 
@@ -138,10 +162,10 @@ static int who_durable(struct tn__tool *tool)
     return status;
 }
 
-/* Add the clients at other members to the answer, and the durable lock of the same name. */
-static void complete_who(struct tn__tool *tool, const char *url, json_t **answer)
+/* Add the clients at other members to the answer. */
+static void complete_who(struct tn__tool *tool, const json_t *status, const char *table,
+                         const char *url, json_t **answer)
 {
-    json_t *status = tn__holders_status(tool);
     if (!tn__holders_ask_all(tool, status, url, answer)) {
         ask_for_owner(tool, url, answer);
     }
@@ -151,21 +175,64 @@ static void complete_who(struct tn__tool *tool, const char *url, json_t **answer
         member = tn__tool_text(json_object_get(lock, "owner"), "name", member);
     }
     json_t *collected = tn__holders_collect(tool, status, lock, member, url);
-    json_t *durable = json_array();
     char list_url[TN_TOOL_URL_BYTES] = "/v1/leases";
     add_query(list_url, "prefix", tool->name);
-    add_query(list_url, "table", tn__flag_text(&tool->options, "table"));
+    add_query(list_url, "table", table);
     tn__holders_ask_owner(tool, list_url, collected, lock);
     tn__holders_merge(lock, collected);
-    if (!tn__flag_given(&tool->options, "table")) {
-        tn__queue_find(tool, tool->name, false, status, durable);
-    }
-    if (json_array_size(durable) > 0) {
-        json_object_set(lock, "durable", json_array_get(durable, 0));
-    }
-    json_decref(durable);
     json_decref(collected);
-    json_decref(status);
+}
+
+/* Append the name's lock in a table (NULL: the first) to `locks`. The first call fetches `*member`,
+ * the status of the member that has answered. */
+static int find_lock(struct tn__tool *tool, const char *table, json_t **member, json_t *locks)
+{
+    struct tn__tool_answer answer;
+    int status = TN_CMD_DONE;
+    char url[TN_TOOL_URL_BYTES] = "/v1/who";
+    add_query(url, "name", tool->name);
+    add_query(url, "table", table);
+    if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
+        return status;
+    }
+    if (answer.status != 200) {
+        return tn__tool_refused(tool, &answer);
+    }
+    *member = *member != NULL ? *member : tn__holders_status(tool);
+    complete_who(tool, *member, table, url, &answer.json);
+    json_array_append_new(locks, answer.json);
+    return TN_CMD_DONE;
+}
+
+/* `locks` has one entry for each table. The name is called free only if no lock of it is in use. */
+static void show_all_of_name(const json_t *locks, const json_t *durable)
+{
+    const json_t *first = json_array_get(locks, 0);
+    bool is_free = durable == NULL;
+    for (size_t i = 0; i < json_array_size(locks); i++) {
+        const json_t *lock = json_array_get(locks, i);
+        if (is_unused(lock)) {
+            continue;
+        }
+        is_free = false;
+        if (lock != first) {
+            tn__cmd_print(stdout, "table %s: ", tn__tool_text(lock, "table", "?"));
+        }
+        show_who(lock);
+        tn__holders_print_waiters(NULL, lock, "  waiting: ", "\n  waiting: ");
+        tn__cmd_print(stdout, "%s", tn__tool_number(lock, "waiting", 0) > 0 ? "\n" : "");
+    }
+    if (is_free) {
+        show_who(first);
+    }
+    tn__queue_print(durable);
+    if (json_object_get(first, "holder") != NULL &&
+        json_array_size(json_object_get(durable, "holders")) > 0) {
+        tn__cmd_print(stdout,
+                      "tenure lock and Python check for the other kind of lock before they use "
+                      "theirs,\nso one of these clients has not begun, unless it has skipped that "
+                      "check.\n");
+    }
 }
 
 int tn__tool_who(struct tn__tool *tool)
@@ -176,40 +243,30 @@ int tn__tool_who(struct tn__tool *tool)
     if (has_durable_flag(&tool->options)) {
         return refuse_table(tool);
     }
-    struct tn__tool_answer answer;
-    int status = TN_CMD_DONE;
-    char url[TN_TOOL_URL_BYTES] = "/v1/who";
-    add_query(url, "name", tool->name);
-    add_query(url, "table", tn__flag_text(&tool->options, "table"));
-    if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
-        return status;
+    const char *table = tn__flag_text(&tool->options, "table");
+    json_t *member = NULL;
+    json_t *locks = json_array();
+    json_t *durable = json_array();
+    int status = find_lock(tool, table, &member, locks);
+    if (status == TN_CMD_DONE && table == NULL) {
+        tn__queue_find(tool, tool->name, false, member, durable);
     }
-    if (answer.status != 200) {
-        return tn__tool_refused(tool, &answer);
+    for (size_t i = 0; status == TN_CMD_DONE && other_table(tool, member, i) != NULL; i++) {
+        status = find_lock(tool, other_table(tool, member, i), &member, locks);
     }
-    complete_who(tool, url, &answer.json);
-    if (tool->json) {
-        tn__tool_print(answer.json);
-        return TN_CMD_DONE;
+    if (status == TN_CMD_DONE && tool->json) {
+        json_t *lock = json_array_get(locks, 0);
+        if (json_array_size(durable) > 0) {
+            json_object_set(lock, "durable", json_array_get(durable, 0));
+        }
+        tn__tool_print(json_incref(lock));
+    } else if (status == TN_CMD_DONE) {
+        show_all_of_name(locks, json_array_get(durable, 0));
     }
-    const json_t *durable = json_object_get(answer.json, "durable");
-    bool has_waiters = tn__tool_number(answer.json, "waiting", 0) > 0;
-    if (durable == NULL || has_waiters ||
-        strcmp(tn__tool_text(answer.json, "state", ""), "free") != 0) {
-        show_who(answer.json);
-        tn__holders_print_waiters(NULL, answer.json, "  waiting: ", "\n  waiting: ");
-        tn__cmd_print(stdout, "%s", has_waiters ? "\n" : "");
-    }
-    tn__queue_print(durable);
-    if (json_object_get(answer.json, "holder") != NULL &&
-        json_array_size(json_object_get(durable, "holders")) > 0) {
-        tn__cmd_print(stdout,
-                      "tenure lock and Python check for the other kind of lock before they use "
-                      "theirs,\nso one of these clients has not begun, unless it has skipped that "
-                      "check.\n");
-    }
-    json_decref(answer.json);
-    return TN_CMD_DONE;
+    json_decref(durable);
+    json_decref(locks);
+    json_decref(member);
+    return status;
 }
 
 static void show_change(const struct tn__tool *tool, const char *line,
@@ -257,21 +314,30 @@ static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int 
 struct listing {
     struct tn__tool *tool;
     const struct tn__tool_list *list;
+    const char *in_table;   /* the current one of other_table(); NULL before these */
     json_t *status;         /* of the member that lists its own locks; NULL: none has */
     json_t *collected;      /* the clients at other members (tool_holders.h) */
     json_t *all;            /* with --json: the locks so far. Otherwise the unused ones */
     struct tn__table table; /* without --json */
 };
 
+/* The members elect the leader of each log by such a lease. `tenure leader` shows these. */
+static bool is_lease_of_log(const json_t *lock)
+{
+    return strncmp(tn__tool_text(lock, "name", ""), "log/", strlen("log/")) == 0 &&
+           json_object_get(lock, "holder") == NULL;
+}
+
 static void list_lock(struct listing *listing, json_t *lock)
 {
     tn__holders_merge(lock, listing->collected);
-    bool is_unused = strcmp(tn__tool_text(lock, "state", ""), "free") == 0 &&
-                     tn__tool_number(lock, "waiting", 0) == 0;
-    if (listing->tool->json || is_unused) {
+    if (listing->in_table != NULL && (is_unused(lock) || is_lease_of_log(lock))) {
+        return;
+    }
+    if (listing->tool->json || is_unused(lock)) {
         json_array_append(listing->all, lock);
     } else {
-        show_lock(&listing->table, lock, listing->list);
+        show_lock(&listing->table, lock, listing->list, listing->in_table);
     }
 }
 
@@ -286,7 +352,7 @@ static void add_last_rows(struct listing *listing, const json_t *durable)
     for (size_t i = 0; i < json_array_size(listing->all); i++) {
         const json_t *lock = json_array_get(listing->all, i);
         if (json_object_get(names, tn__tool_text(lock, "name", "")) == NULL) {
-            show_lock(&listing->table, lock, listing->list);
+            show_lock(&listing->table, lock, listing->list, NULL);
         }
     }
     for (size_t i = 0; i < json_array_size(durable); i++) {
@@ -295,9 +361,14 @@ static void add_last_rows(struct listing *listing, const json_t *durable)
     json_decref(names);
 }
 
-static int list_own_locks(struct listing *listing, const char *first_url)
+static int list_own_locks(struct listing *listing, const char *table, const char *prefix)
 {
     struct tn__tool *tool = listing->tool;
+    char first_url[TN_TOOL_URL_BYTES] = "/v1/leases?limit=1000";
+    add_query(first_url, "table", table);
+    add_query(first_url, "prefix", prefix);
+    json_decref(listing->collected);
+    listing->collected = NULL;
     char after[256] = "";
     bool asks = false; /* known after the first page */
     for (bool more = true; more;) {
@@ -314,7 +385,7 @@ static int list_own_locks(struct listing *listing, const char *first_url)
             return tn__tool_refused(tool, &answer);
         }
         if (listing->list->is_complete && listing->collected == NULL) {
-            listing->status = tn__holders_status(tool);
+            listing->status = listing->status != NULL ? listing->status : tn__holders_status(tool);
             asks = tn__holders_ask_all(tool, listing->status, url, &answer.json);
             listing->collected =
                 tn__holders_collect(tool, listing->status, answer.json,
@@ -352,9 +423,6 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     const char *table = tn__flag_text(&tool->options, "table");
     struct listing listing = {.tool = tool, .list = list, .all = json_array()};
     json_t *durable = json_array();
-    char url[TN_TOOL_URL_BYTES] = "/v1/leases?limit=1000";
-    add_query(url, "table", table);
-    add_query(url, "prefix", prefix);
     const struct tn__column columns[] = {{"NAME", .piped_bytes = 32},
                                          {"STATE", .piped_bytes = 6},
                                          {list->member, .piped_bytes = 16},
@@ -365,7 +433,12 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     if (!tool->json) {
         tn__table_init(&listing.table, columns);
     }
-    int status = wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, url);
+    int status =
+        wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, table, prefix);
+    for (size_t i = 0; status == TN_CMD_DONE && other_table(tool, listing.status, i) != NULL; i++) {
+        listing.in_table = other_table(tool, listing.status, i);
+        status = list_own_locks(&listing, listing.in_table, prefix);
+    }
     if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
         status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
     }
