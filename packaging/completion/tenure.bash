@@ -21,7 +21,10 @@ _tenure() {
         esac
     done
     case $command in
-    lock) options+=" --wait --at-least --detach --durable --shared --limit --ttl --label --priority --margin --table" ;;
+    lock)
+        options+=" --wait --at-least --detach --durable --shared --limit --ttl --label --priority --margin --table"
+        options+=" --conflict-exit-code --linger --kill-mode --notify-standby"
+        ;;
     unlock) options+=" --force --durable --table" ;;
     who) options+=" --table --durable" ;;
     locks) options+=" --durable --table --prefix --watch --duration" ;;
@@ -60,6 +63,10 @@ _tenure() {
     case $previous in
     --derived-tls)
         mapfile -t COMPREPLY < <(compgen -W "allow prefer require" -- "$word")
+        return
+        ;;
+    --kill-mode)
+        mapfile -t COMPREPLY < <(compgen -W "group mixed" -- "$word")
         return
         ;;
     --data-dir | --out)

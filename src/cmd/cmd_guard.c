@@ -88,8 +88,11 @@ bool tn__guard_start(struct tn__guard *guard, const struct tn__guard_lease *leas
                      tn_time kill_at)
 {
     tn_assert(term_at <= kill_at);
-    struct tn__guard_order order = {
-        .kind = TN_GUARD_START, .term_at = term_at, .kill_at = kill_at, .lease = *lease};
+    struct tn__guard_order order = {.kind = TN_GUARD_START,
+                                    .term_at = term_at,
+                                    .kill_at = kill_at,
+                                    .lease = *lease,
+                                    .options = guard->options};
     return give(guard, &order);
 }
 
@@ -104,6 +107,12 @@ bool tn__guard_extend(struct tn__guard *guard, tn_time term_at, tn_time kill_at)
 bool tn__guard_end(struct tn__guard *guard, tn_time kill_at)
 {
     struct tn__guard_order order = {.kind = TN_GUARD_END, .kill_at = kill_at};
+    return give(guard, &order);
+}
+
+bool tn__guard_limit_linger(const struct tn__guard *guard)
+{
+    struct tn__guard_order order = {.kind = TN_GUARD_LIMIT_LINGER};
     return give(guard, &order);
 }
 

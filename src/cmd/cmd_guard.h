@@ -13,7 +13,8 @@
  *   G1 term_at and kill_at, by a timer that goes on while the machine sleeps;
  *   G2 the end of the order pipe: the tool has died, so SIGTERM at once, and SIGKILL at kill_at or
  *      half a margin later, whichever comes first;
- *   G3 the end of the command: what it has left running gets SIGTERM, then SIGKILL as in G2.
+ *   G3 the end of the command: the processes that it has left behind get `linger_ns` to end, while
+ *      G1 and G2 still apply. Then they get SIGTERM, and SIGKILL at most two seconds later.
  * It reports when nothing is left. If the guardian itself dies:
  *   G4 the kernel kills the command (PR_SET_PDEATHSIG). The tool, which then is the nearest reaper,
  *      kills the group and all other descendants.
@@ -52,7 +53,18 @@
 
 #define TN_GUARD_ENDPOINT_BYTES 288
 
+/* G3: the default of --linger, and its bound after tn__guard_limit_linger(). */
+#define TN_GUARD_LINGER_NS (5 * TN_SECOND)
+
+/* No option changes G1 or G2. */
+struct tn__guard_options {
+    tn_time linger_ns;         /* G3; TN_TIME_NEVER: no limit */
+    bool signals_only_command; /* tn__guard_signal() leaves out the rest of the group */
+};
+
 struct tn__guard {
+    struct tn__guard_options
+        options;       /* zeros after open(); the caller may set them until start() */
     pid_t pid;         /* the guardian */
     pid_t group;       /* the command, and its group unless that is shared; 0: not started */
     int orders;        /* written by the tool */
@@ -120,7 +132,11 @@ bool tn__guard_extend(struct tn__guard *guard, tn_time term_at, tn_time kill_at)
 /* End the command: SIGTERM now, SIGKILL at kill_at, or at the former time if that is sooner. */
 bool tn__guard_end(struct tn__guard *guard, tn_time kill_at);
 
-/* Pass a signal to the command's group. Safe in a signal handler. */
+/* The tool was asked to end: G3 waits for TN_GUARD_LINGER_NS more at most. Safe in a signal
+ * handler. */
+bool tn__guard_limit_linger(const struct tn__guard *guard);
+
+/* Pass a signal to the command's group, unless the command has ended. Safe in a signal handler. */
 bool tn__guard_signal(const struct tn__guard *guard, int number);
 
 /* The next report, without waiting; poll(2) `reports` to wait. */

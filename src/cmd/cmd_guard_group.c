@@ -19,23 +19,36 @@ struct pid_list {
     size_t capacity;
 };
 
-pid_t tn__guard_parent_of(pid_t pid)
+bool tn__guard_read_process(pid_t pid, struct tn__process *process)
 {
     char path[64];
     char line[512];
     (void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        return 0;
+        return false;
     }
     line[fread(line, 1, sizeof(line) - 1, file)] = '\0';
     (void)fclose(file);
     /* "PID (NAME) STATE PARENT", and the name may contain any character. */
-    const char *at = strrchr(line, ')');
-    return at == NULL || strlen(at) < 5 ? 0 : (pid_t)strtol(at + 4, NULL, 10);
+    const char *name = strchr(line, '(');
+    const char *end = strrchr(line, ')');
+    if (name == NULL || end == NULL || strlen(end) < 5) {
+        return false;
+    }
+    (void)snprintf(process->name, sizeof(process->name), "%.*s", (int)(end - name - 1), name + 1);
+    process->is_zombie = end[2] == 'Z';
+    process->parent = (pid_t)strtol(end + 4, NULL, 10);
+    return true;
 }
 
-static bool descends_from(pid_t pid, pid_t ancestor)
+pid_t tn__guard_parent_of(pid_t pid)
+{
+    struct tn__process process;
+    return tn__guard_read_process(pid, &process) ? process.parent : 0;
+}
+
+bool tn__guard_descends_from(pid_t pid, pid_t ancestor)
 {
     pid_t at = pid;
     for (unsigned step = 0; step < ANCESTORS_MAX; step++) {
@@ -81,7 +94,7 @@ static void signal_shared(const struct tn__guard_group *group, int number)
     for (const struct dirent *entry; folder != NULL && (entry = readdir(folder)) != NULL;) {
         pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
         if (pid > 0 && pid != group->command && getpgid(pid) == group->tool_group &&
-            descends_from(pid, group->guardian) && !append(&list, pid)) {
+            tn__guard_descends_from(pid, group->guardian) && !append(&list, pid)) {
             (void)kill(pid, number);
         }
     }
@@ -95,6 +108,12 @@ static void signal_shared(const struct tn__guard_group *group, int number)
         (void)kill(list.pids[i], number);
     }
     free(list.pids);
+}
+
+bool tn__guard_group_has(const struct tn__guard_group *group, pid_t pid)
+{
+    pid_t its_group = getpgid(pid);
+    return its_group == group->command || (group->is_shared && its_group == group->tool_group);
 }
 
 void tn__guard_group_signal(const struct tn__guard_group *group, int number)

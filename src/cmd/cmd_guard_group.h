@@ -21,6 +21,21 @@ struct tn__guard_group {
  * an orphan. */
 void tn__guard_group_signal(const struct tn__guard_group *group, int number);
 
+/* Does tn__guard_group_signal() reach this descendant of the guardian? */
+bool tn__guard_group_has(const struct tn__guard_group *group, pid_t pid);
+
+/* A part of /proc/PID/stat. */
+struct tn__process {
+    pid_t parent;
+    bool is_zombie;
+    char name[16];
+};
+
+/* False: the process is gone. */
+bool tn__guard_read_process(pid_t pid, struct tn__process *process);
+
+bool tn__guard_descends_from(pid_t pid, pid_t ancestor);
+
 /* The parent of a process. 0: the process is gone, or its parent is outside the PID namespace. */
 pid_t tn__guard_parent_of(pid_t pid);
 

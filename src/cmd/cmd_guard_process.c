@@ -1,8 +1,18 @@
 /* The guardian's own side: the rules G1 to G7 of cmd_guard.h, as one poll loop.
  *
- * State: the command is not started, running, ending (SIGTERM was sent), being killed (kill_at
- * came) or gone (its end is known, others may be left). Time only moves it forward; an extension
- * counts only while running. */
+ *   IDLE --start--> RUNNING -----the command ends----> LINGERING
+ *                      | the lock ends                     | the lock ends, or linger_until
+ *                      v                                   v
+ *                 TERMINATING ---the command ends--> TERMINATING_LEFTOVERS
+ *                      | kill_at                           | kill_at
+ *                      +------------> KILLING <------------+
+ *
+ * "The lock ends" is term_at, an order to end, or the death of the tool. Each state leads to DONE
+ * when the command has ended, and no other child is left.
+ *
+ * Invariants
+ *   1  Only an extension makes term_at and kill_at later, and only in RUNNING and LINGERING.
+ *   2  Before DONE, the guardian makes no call that can block while it has a child. */
 #define _GNU_SOURCE
 #include "cmd/cmd_guard_process.h"
 
@@ -19,7 +29,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "cmd/cmd_guard_group.h"
+#include "cmd/cmd_guard_leftovers.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
@@ -34,7 +46,18 @@
 #define STATUS_NOT_FOUND 127
 #define STATUS_NOT_EXECUTABLE 126
 
+enum state { IDLE = 0, RUNNING, LINGERING, TERMINATING, TERMINATING_LEFTOVERS, KILLING, DONE };
+
+/* The result of a search for children. */
+enum search {
+    FOUND_NONE,
+    FOUND_RUNNING, /* so SIGCHLD will come */
+    SEARCH_AGAIN,
+};
+
 struct guardian {
+    enum state state;
+    struct tn__guard_options options;
     int orders; /* -1 once the tool is gone */
     int reports;
     int timer;
@@ -46,8 +69,8 @@ struct guardian {
     pid_t command;
     tn_time term_at;
     tn_time kill_at;
-    bool ending;
-    bool gone;
+    tn_time linger_until;           /* valid in LINGERING */
+    struct tn__leftovers leftovers; /* empty unless LINGERING has ended with SIGTERM */
     int status;
     uint32_t cause;
 };
@@ -89,12 +112,17 @@ static void set_variables(const struct tn__guard_lease *lease)
     }
 }
 
+static struct tn__guard_group group_of(const struct guardian *guardian)
+{
+    return (struct tn__guard_group){.guardian = getpid(),
+                                    .command = guardian->command,
+                                    .is_shared = guardian->shares_group,
+                                    .tool_group = guardian->tool_group};
+}
+
 static void signal_group(const struct guardian *guardian, int number)
 {
-    const struct tn__guard_group group = {.guardian = getpid(),
-                                          .command = guardian->command,
-                                          .is_shared = guardian->shares_group,
-                                          .tool_group = guardian->tool_group};
+    const struct tn__guard_group group = group_of(guardian);
     tn__guard_group_signal(&group, number);
 }
 
@@ -138,6 +166,7 @@ static void start(struct guardian *guardian, const struct tn__guard_order *order
 {
     guardian->term_at = order->term_at;
     guardian->kill_at = order->kill_at;
+    guardian->options = order->options;
     pid_t parent = getpid();
     pid_t child = fork();
     if (child == 0) {
@@ -147,10 +176,11 @@ static void start(struct guardian *guardian, const struct tn__guard_order *order
         fprintf(stderr, "%stenure: no process for the command: %s\n",
                 tn__journal_stderr(TN_LEVEL_ERROR), strerror(errno));
         guardian->status = STATUS_NOT_EXECUTABLE << 8;
-        guardian->gone = true;
+        guardian->state = DONE;
         return;
     }
     guardian->command = child;
+    guardian->state = RUNNING;
     if (guardian->shares_group) {
         leave_shared_group(guardian);
     } else {
@@ -159,18 +189,59 @@ static void start(struct guardian *guardian, const struct tn__guard_order *order
     report(guardian, TN_GUARD_STARTED);
 }
 
+/* Is the state one before SIGTERM? */
+static bool may_work(const struct guardian *guardian)
+{
+    return guardian->state == RUNNING || guardian->state == LINGERING;
+}
+
+static void terminate_group(const struct guardian *guardian)
+{
+    signal_group(guardian, SIGTERM);
+    signal_group(guardian, SIGCONT);
+}
+
+/* G3. The group has had its SIGTERM, and many programs take a second one as an order to abort. */
+static void terminate_leftovers(struct guardian *guardian, const struct tn__leftovers *leftovers)
+{
+    const struct tn__guard_group group = group_of(guardian);
+    for (size_t i = 0; i < leftovers->count; i++) {
+        pid_t pid = leftovers->items[i].pid;
+        if (!tn__guard_group_has(&group, pid)) {
+            kill(pid, SIGTERM);
+            kill(pid, SIGCONT);
+        }
+    }
+    guardian->kill_at = tn__smaller(guardian->kill_at, tn__clock_now() + LEFT_BEHIND_NS);
+    guardian->state = TERMINATING_LEFTOVERS;
+}
+
 /* SIGTERM now; SIGKILL at `kill_at`, which can only come nearer. */
 static void end(struct guardian *guardian, tn_time kill_at, uint32_t cause)
 {
-    if (guardian->command == 0) {
+    guardian->kill_at = tn__smaller(guardian->kill_at, kill_at);
+    if (guardian->state == RUNNING) {
+        guardian->cause = cause;
+        terminate_group(guardian);
+        guardian->state = TERMINATING;
+    } else if (guardian->state == LINGERING) {
+        guardian->cause = cause;
+        tn__leftovers_find(&guardian->leftovers);
+        terminate_group(guardian);
+        terminate_leftovers(guardian, &guardian->leftovers);
+    }
+}
+
+/* Leftovers get no signal this way, as it could end them without a message. */
+static void pass_signal(const struct guardian *guardian, int number)
+{
+    if (guardian->state != RUNNING && guardian->state != TERMINATING) {
         return;
     }
-    guardian->kill_at = kill_at < guardian->kill_at ? kill_at : guardian->kill_at;
-    if (!guardian->ending) {
-        guardian->ending = true;
-        guardian->cause = guardian->gone ? guardian->cause : cause;
-        signal_group(guardian, SIGTERM);
-        signal_group(guardian, SIGCONT);
+    if (guardian->options.signals_only_command) {
+        kill(guardian->command, number);
+    } else {
+        signal_group(guardian, number);
     }
 }
 
@@ -178,12 +249,12 @@ static void obey(struct guardian *guardian, const struct tn__guard_order *order)
 {
     switch (order->kind) {
     case TN_GUARD_START:
-        if (guardian->command == 0) {
+        if (guardian->state == IDLE) {
             start(guardian, order);
         }
         break;
     case TN_GUARD_EXTEND:
-        if (!guardian->ending && !guardian->gone) {
+        if (may_work(guardian)) {
             guardian->term_at = order->term_at;
             guardian->kill_at = order->kill_at;
         }
@@ -192,9 +263,12 @@ static void obey(struct guardian *guardian, const struct tn__guard_order *order)
         end(guardian, order->kill_at, TN_GUARD_ORDERED);
         break;
     case TN_GUARD_SIGNAL:
-        if (guardian->command != 0 && !guardian->gone) {
-            signal_group(guardian, order->number);
-        }
+        pass_signal(guardian, order->number);
+        break;
+    case TN_GUARD_LIMIT_LINGER:
+        guardian->options.linger_ns = tn__smaller(guardian->options.linger_ns, TN_GUARD_LINGER_NS);
+        guardian->linger_until =
+            tn__smaller(guardian->linger_until, tn__clock_now() + TN_GUARD_LINGER_NS);
         break;
     default:
         tn_assert(false); /* the tool gives no other order */
@@ -214,18 +288,19 @@ static void read_orders(struct guardian *guardian)
         end(guardian, tn__clock_now() + half, TN_GUARD_ORPHANED);
         close(guardian->orders);
         guardian->orders = -1;
+        guardian->state = guardian->state == IDLE ? DONE : guardian->state;
     }
 }
 
-/* Send a signal (or 0: none) to each child but `except`, and reap those that have ended. True if
- * there was any, or if /proc cannot be read. A child that has ended counts: this process has
- * inherited its children, and the search may have passed them. */
-static bool children(pid_t except, int number)
+/* Send a signal (or 0: none) to each child but `except`, add it to `named` (or NULL), and reap those
+ * that have ended. A child that has ended calls for another search: this process has inherited its
+ * children, and the search may have passed them. */
+static enum search children(pid_t except, int number, struct tn__leftovers *named)
 {
     DIR *folder = opendir("/proc");
-    bool found = false;
+    enum search result = FOUND_NONE;
     if (folder == NULL) {
-        return true;
+        return SEARCH_AGAIN;
     }
     struct dirent *entry;
     pid_t self = getpid();
@@ -237,19 +312,26 @@ static bool children(pid_t except, int number)
         if (number != 0) {
             kill(pid, number);
         }
-        waitpid(pid, NULL, WNOHANG);
-        found = true;
+        if (named != NULL) {
+            tn__leftovers_add(named, pid);
+        }
+        bool runs = waitpid(pid, NULL, WNOHANG) == 0;
+        result = runs || result == FOUND_RUNNING ? FOUND_RUNNING : SEARCH_AGAIN;
     }
     closedir(folder);
-    return found;
+    return result;
 }
 
-/* See what became of the children. The command is looked at without being reaped. */
-static void look_at_children(struct guardian *guardian)
+bool tn__guard_kill_children(pid_t except)
+{
+    return children(except, SIGKILL, NULL) != FOUND_NONE;
+}
+
+/* See what became of the children. True: the command has ended. It is not reaped. */
+static bool look_at_children(struct guardian *guardian)
 {
     siginfo_t info = {0};
-    while (guardian->command != 0 &&
-           waitid(P_PID, (id_t)guardian->command, &info, WSTOPPED | WCONTINUED | WNOHANG) == 0 &&
+    while (waitid(P_PID, (id_t)guardian->command, &info, WSTOPPED | WCONTINUED | WNOHANG) == 0 &&
            info.si_pid != 0) {
         if (info.si_code == CLD_STOPPED) {
             report(guardian, TN_GUARD_STOPPED);
@@ -259,69 +341,109 @@ static void look_at_children(struct guardian *guardian)
     for (;;) {
         info.si_pid = 0;
         if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0) {
-            return;
+            return false;
         }
-        if (info.si_pid != guardian->command) {
-            waitpid(info.si_pid, NULL, 0);
-            continue;
-        }
-        if (!guardian->gone) { /* G3 */
-            guardian->gone = true;
+        if (info.si_pid == guardian->command) {
             guardian->status = info.si_code == CLD_EXITED ? info.si_status << 8 : info.si_status;
-            end(guardian, tn__clock_now() + LEFT_BEHIND_NS, guardian->cause);
-            children(guardian->command, SIGTERM); /* processes that have left the group */
+            return true;
         }
-        return;
+        waitpid(info.si_pid, NULL, 0);
     }
 }
 
-/* The next time to act; sets the timer to it. Nothing is due while nothing runs. */
-static void set_timer(const struct guardian *guardian, tn_time now)
+/* G3: the command has ended, and other children may be left. */
+static void follow_command(struct guardian *guardian, tn_time now)
 {
-    tn_time due = guardian->ending ? guardian->kill_at : guardian->term_at;
-    if (guardian->command == 0) {
-        due = 0; /* disarmed */
-    } else if (now >= guardian->kill_at) {
-        due = now + KILL_AGAIN_NS;
-    } else if (guardian->gone && due > now + KILL_AGAIN_NS) {
-        due = now + KILL_AGAIN_NS; /* processes that left the group end without a signal */
-    } else {
-        due = due > 0 ? due : 1;
+    if (guardian->state == RUNNING) {
+        guardian->linger_until =
+            now + tn__smaller(guardian->options.linger_ns, TN_TIME_NEVER - now);
+        guardian->state = LINGERING;
+    } else if (guardian->state == TERMINATING) {
+        struct tn__leftovers found = {0}; /* not named: the tool reports the lost lock */
+        tn__leftovers_find(&found);
+        terminate_leftovers(guardian, &found);
+        tn__leftovers_free(&found);
     }
+}
+
+/* Make the transitions that are due. Returns the time to act again. */
+static tn_time follow_time(struct guardian *guardian, tn_time now)
+{
+    if (now >= guardian->term_at) { /* G1 */
+        end(guardian, guardian->kill_at, TN_GUARD_DEADLINE);
+    } else if (guardian->state == LINGERING && now >= guardian->linger_until) {
+        end(guardian, guardian->kill_at, TN_GUARD_ITSELF);
+    }
+    switch (guardian->state) {
+    case RUNNING:
+        return guardian->term_at;
+    case LINGERING:
+        return tn__smaller(guardian->term_at, guardian->linger_until);
+    case KILLING:
+        return now + KILL_AGAIN_NS;
+    default:
+        guardian->state = now >= guardian->kill_at ? KILLING : guardian->state;
+        return guardian->kill_at;
+    }
+}
+
+static void set_timer(const struct guardian *guardian, tn_time due)
+{
+    due = due > 0 ? due : 1; /* 0 would disarm it */
     struct itimerspec spec = {
         .it_value = {.tv_sec = (time_t)(due / TN_SECOND), .tv_nsec = (long)(due % TN_SECOND)}};
     timerfd_settime(guardian->timer, TFD_TIMER_ABSTIME, &spec, NULL);
 }
 
-bool tn__guard_kill_children(pid_t except)
+/* Act on the children and on the time, while there is a command. */
+static void act(struct guardian *guardian)
 {
-    return children(except, SIGKILL);
+    bool has_ended = look_at_children(guardian);
+    enum search others = FOUND_RUNNING;
+    if (guardian->state == KILLING) {
+        signal_group(guardian, SIGKILL);
+        others = children(guardian->command, SIGKILL,
+                          guardian->leftovers.count > 0 ? &guardian->leftovers : NULL);
+    } else if (has_ended) {
+        others = children(guardian->command, 0, NULL);
+    }
+    if (has_ended && others == FOUND_NONE) {
+        /* The search may not see all processes (hidepid), but this signal reaches the group. */
+        kill(-guardian->command, SIGTERM);
+        waitpid(guardian->command, NULL, 0);
+        guardian->state = DONE;
+        return;
+    }
+    tn_time now = tn__clock_now();
+    if (has_ended) {
+        follow_command(guardian, now);
+    }
+    tn_time due = follow_time(guardian, now);
+    set_timer(guardian, others == SEARCH_AGAIN ? tn__smaller(due, now + KILL_AGAIN_NS) : due);
 }
 
-/* Act on the time. True when nothing is left. */
-static bool act(struct guardian *guardian)
+static void guard(struct guardian *guardian)
 {
-    tn_time now = tn__clock_now();
-    if (guardian->command == 0) {
-        return guardian->gone || guardian->orders < 0;
+    while (guardian->state != DONE) {
+        struct pollfd fds[3] = {{.fd = guardian->orders, .events = POLLIN},
+                                {.fd = guardian->timer, .events = POLLIN},
+                                {.fd = guardian->wakes, .events = POLLIN}};
+        poll(fds, 3, -1);
+        char drained[64];
+        while (read(guardian->wakes, drained, sizeof(drained)) > 0) {
+        }
+        ssize_t expired = read(guardian->timer, drained, sizeof(uint64_t));
+        tn_maybe(expired > 0);
+        if (guardian->orders >= 0) {
+            read_orders(guardian);
+        }
+        if (guardian->command != 0) {
+            act(guardian);
+        }
     }
-    if (!guardian->ending && now >= guardian->term_at) { /* G1 */
-        end(guardian, guardian->kill_at, TN_GUARD_DEADLINE);
-    }
-    bool others = false;
-    if (now >= guardian->kill_at) {
-        signal_group(guardian, SIGKILL);
-        others = tn__guard_kill_children(guardian->command);
-    } else if (guardian->gone) {
-        others = children(guardian->command, 0);
-    }
-    look_at_children(guardian);
-    if (guardian->gone && !others && !children(guardian->command, 0)) {
-        waitpid(guardian->command, NULL, 0);
-        return true;
-    }
-    set_timer(guardian, now);
-    return false;
+    tn__leftovers_print(&guardian->leftovers,
+                        guardian->cause == TN_GUARD_ITSELF ? ". See --linger" : "");
+    tn__leftovers_free(&guardian->leftovers);
 }
 
 /* Copies of the words, in memory of their own. */
@@ -439,21 +561,7 @@ _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, con
     sigdelset(&blocked, SIGABRT);
     sigdelset(&blocked, SIGSEGV);
     sigprocmask(SIG_SETMASK, &blocked, NULL);
-    while (!act(&guardian)) {
-        struct pollfd fds[3] = {{.fd = guardian.orders, .events = POLLIN},
-                                {.fd = guardian.timer, .events = POLLIN},
-                                {.fd = guardian.wakes, .events = POLLIN}};
-        poll(fds, 3, -1);
-        char drained[64];
-        while (read(guardian.wakes, drained, sizeof(drained)) > 0) {
-        }
-        ssize_t expired = read(guardian.timer, drained, sizeof(uint64_t));
-        tn_maybe(expired > 0);
-        if (guardian.orders >= 0) {
-            read_orders(&guardian);
-        }
-        look_at_children(&guardian);
-    }
+    guard(&guardian);
     report(&guardian, TN_GUARD_GONE);
     if (release != NULL) {
         release_after_tool(&guardian, release);

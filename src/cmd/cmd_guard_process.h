@@ -10,7 +10,13 @@
     "this system refuses PR_SET_CHILD_SUBREAPER, so processes that it leaves behind could "        \
     "outlive the lock. Under qemu-user or gVisor, use a later version of that"
 
-enum tn__guard_order_kind { TN_GUARD_START = 1, TN_GUARD_EXTEND, TN_GUARD_END, TN_GUARD_SIGNAL };
+enum tn__guard_order_kind {
+    TN_GUARD_START = 1,
+    TN_GUARD_EXTEND,
+    TN_GUARD_END,
+    TN_GUARD_SIGNAL,
+    TN_GUARD_LIMIT_LINGER,
+};
 
 /* One order: below PIPE_BUF, so that it arrives whole. */
 struct tn__guard_order {
@@ -18,7 +24,8 @@ struct tn__guard_order {
     int32_t number; /* SIGNAL */
     tn_time term_at;
     tn_time kill_at;
-    struct tn__guard_lease lease; /* START */
+    struct tn__guard_lease lease;     /* START */
+    struct tn__guard_options options; /* START */
 };
 
 /* Run as the guardian until nothing is left to guard; does not return. `mask` is what the command

@@ -85,6 +85,9 @@ static void forward(int number, const siginfo_t *info)
     if (!forward_to->shares_group || !is_from_terminal(number, info)) {
         tn__guard_signal(forward_to, number);
     }
+    if (asks_to_end(number)) {
+        tn__guard_limit_linger(forward_to);
+    }
     if (forward_to->shares_group && number == SIGTSTP) {
         suspend(); /* the shell waits for this process to stop */
     }

@@ -496,6 +496,21 @@ static const struct tn__flag option_table[] = {
             "other machines do\nnot run the same job again. If another client has\nthe lock, "
             "print nothing [0]",
             .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_LOCK)),
+    TN_FLAG(NUMBER, "conflict-exit-code",
+            "the status if another client has the lock\n[3 with --wait 0, else 124]", .most = 255,
+            .commands = ON(TN_TOOL_LOCK)),
+    TN_FLAG(TEXT, "linger",
+            "how long processes that the command leaves behind\nmay run under the lock, or "
+            "infinity [5s]",
+            .argument = "DURATION", .commands = ON(TN_TOOL_LOCK)),
+    TN_FLAG(CHOICE, "kill-mode",
+            "pass signals to the command's process group, or\nwith mixed to the command alone. A "
+            "lost lock\nalways ends all processes",
+            .choices = "group|mixed", .fallback = "group", .commands = ON(TN_TOOL_LOCK)),
+    TN_FLAG(SWITCH, "notify-standby",
+            "for Type=notify: report to systemd that the unit\nhas started, if it must wait for "
+            "the lock",
+            .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(SWITCH, "detach",
             "print the id of the lock and leave it locked\nuntil --ttl is over or tenure unlock ID",
             .commands = ON(TN_TOOL_LOCK)),
@@ -531,7 +546,9 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_UNLOCK)),
     TN_FLAG(TEXT, "to", "the member that gets the lock", .argument = "MEMBER",
             .commands = ON(TN_TOOL_HAND_OVER)),
-    TN_FLAG(TEXT, "table", "the table of locks, each with a lease time of its\nown [the first]",
+    TN_FLAG(TEXT, "table",
+            "the table of locks, each with a lease time of its\nown [the first; who and locks show "
+            "all]",
             .argument = "TABLE", .commands = NAMED),
     TN_FLAG(SWITCH, "watch", "print the state of a lock, or of all, and then each\nchange",
             .commands = ON(TN_TOOL_LOCKS)),

@@ -39,6 +39,17 @@ static bool show_lock(const struct tn__keeper *keeper)
     return fflush(stdout) == 0 && ferror(stdout) == 0;
 }
 
+int tn__lock_complain(struct tn__keeper *keeper)
+{
+    const struct tn__flags *options = &keeper->tool->options;
+    bool is_conflict =
+        keeper->taken && (keeper->status == TN_TOOL_LOCKED || keeper->status == TN_TOOL_TIMEOUT);
+    if (is_conflict && tn__flag_given(options, "conflict-exit-code")) {
+        keeper->status = (int)tn__flag_number(options, "conflict-exit-code");
+    }
+    return tn__keeper_complain(keeper);
+}
+
 void tn__lock_report_end(const struct tn__keeper *keeper)
 {
     char left[24];
@@ -84,7 +95,7 @@ static int keep_until_signal(struct tn__keeper *keeper, tn_time until)
 {
     struct tn__tool *tool = keeper->tool;
     if (!tn__keeper_lock(keeper, until)) {
-        return tn__keeper_complain(keeper);
+        return tn__lock_complain(keeper);
     }
     show_lock(keeper);
     bool locked = tn__lock_keep(keeper, TN_TIME_NEVER);
@@ -105,7 +116,7 @@ static int lock_detached(struct tn__keeper *keeper, tn_time until)
 {
     keeper->detached = true;
     if (!tn__keeper_lock(keeper, until)) {
-        return tn__keeper_complain(keeper);
+        return tn__lock_complain(keeper);
     }
     tn__will_cancel(keeper); /* the script may use the lock as soon as it has read the id */
     if (show_lock(keeper)) {
@@ -143,6 +154,11 @@ static const char *find_conflict(const struct tn__flags *options)
     }
     if (options->rest_count == 0 && tn__flag_given(options, "at-least")) {
         return "--at-least is for a command: write it behind --";
+    }
+    if (options->rest_count == 0 && (tn__flag_source(options, "linger") == TN_FROM_FLAG ||
+                                     tn__flag_source(options, "kill-mode") == TN_FROM_FLAG ||
+                                     tn__flag_source(options, "notify-standby") == TN_FROM_FLAG)) {
+        return "--linger, --kill-mode and --notify-standby are for a command: write it after --";
     }
     struct tn__durable_mode mode = tn__durable_mode_of(options);
     if (mode.kind == TN_DURABLE_LIMITED && tn__flag_switch(options, "shared")) {

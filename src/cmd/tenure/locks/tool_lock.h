@@ -7,6 +7,9 @@
 /* Lock, waiting until `until`, and run the tool's command under the lock. Returns the status. */
 int tn__lock_run(struct tn__keeper *keeper, tn_time until);
 
+/* Print why there is no lock. Returns the status, which --conflict-exit-code may choose. */
+int tn__lock_complain(struct tn__keeper *keeper);
+
 /* The lock as --json prints it. The caller owns the object. */
 json_t *tn__lock_describe(const struct tn__keeper *keeper);
 

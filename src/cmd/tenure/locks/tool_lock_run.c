@@ -8,6 +8,7 @@
  *      |                                                    |   ^
  *      +-- signal --> end, status 128 + number              +---+ locked again after a fault
  *
+ * RUNNING includes the time that --linger gives to the processes that the command leaves behind.
  * If this process is killed, the guardian releases the lock (tool_will.h).
  *
  * The guardian is forked before any connection is opened. So the command inherits what this program
@@ -22,6 +23,7 @@
 #include <unistd.h>
 
 #include "cmd/cmd_guard.h"
+#include "cmd/cmd_notify.h"
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/calls/tool_waiting.h"
@@ -31,6 +33,9 @@
 
 /* Beside the guardian's own times: a stopped guardian must not be the command's escape. */
 #define SECOND_GUARD_NS (20 * TN_MILLISECOND)
+
+/* --notify-standby: a wait of this length makes the unit a standby. */
+#define STANDBY_NS (2 * TN_SECOND)
 
 struct run {
     struct tn__keeper *keeper;
@@ -215,10 +220,50 @@ static int run_command(struct run *run)
     return status;
 }
 
+/* With Type=notify, the command reports when it is ready. A standby has no command yet, so its start
+ * would time out, or would block the machine's boot. */
+static bool await_lock(struct tn__keeper *keeper, tn_time until)
+{
+    tn_time standby_at = tn__clock_now() + STANDBY_NS;
+    if (!tn__flag_switch(&keeper->tool->options, "notify-standby") || until <= standby_at) {
+        return tn__keeper_lock(keeper, until);
+    }
+    bool is_locked = tn__keeper_lock(keeper, standby_at);
+    if (!is_locked && keeper->status == TN_TOOL_TIMEOUT) {
+        tn__notify_send("READY=1\nSTATUS=standby: waiting for the lock");
+        is_locked = tn__keeper_lock(keeper, until);
+        tn__notify_send("STATUS=");
+    }
+    return is_locked;
+}
+
+/* False after a complaint. */
+static bool read_guard_options(const struct tn__tool *tool, struct tn__guard_options *options)
+{
+    char why[TN_FLAG_WHY_BYTES];
+    const char *linger = tn__flag_text(&tool->options, "linger");
+    options->signals_only_command =
+        strcmp(tn__flag_text(&tool->options, "kill-mode"), "mixed") == 0;
+    if (linger == NULL) {
+        options->linger_ns = TN_GUARD_LINGER_NS;
+    } else if (strcmp(linger, "infinity") == 0) {
+        options->linger_ns = TN_TIME_NEVER;
+    } else if (!tn__flag_parse_duration(linger, &options->linger_ns, why)) {
+        tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--linger: %s. For no limit, write infinity",
+                      why);
+        return false;
+    }
+    return true;
+}
+
 int tn__lock_run(struct tn__keeper *keeper, tn_time until)
 {
     struct tn__tool *tool = keeper->tool;
     struct run run = {.keeper = keeper};
+    struct tn__guard_options options;
+    if (!read_guard_options(tool, &options)) {
+        return TN_CMD_USAGE;
+    }
     const char *obstacle = tn__guard_obstacle();
     if (obstacle != NULL) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "proc", "the command is not started, because %s",
@@ -228,7 +273,8 @@ int tn__lock_run(struct tn__keeper *keeper, tn_time until)
     run.terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (tn__outer_write(keeper->outer, keeper->name) &&
         tn__will_open(keeper, &run.guard, tool->options.rest, run.terminal >= 0)) {
-        status = tn__keeper_lock(keeper, until) ? run_command(&run) : tn__keeper_complain(keeper);
+        run.guard.options = options;
+        status = await_lock(keeper, until) ? run_command(&run) : tn__lock_complain(keeper);
         tn__keeper_close(keeper);
         tn__guard_close(&run.guard);
     } else {
