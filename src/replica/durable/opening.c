@@ -267,6 +267,9 @@ int tn__opening_start(struct tn__opening *opening, struct tn__executor **executo
 {
     int error = start_executor(opening, opening->recovered.committed, executor);
     opening->log_end = tn__larger(opening->found->highest, opening->recovered.committed);
+    if (opening->recovered.damaged != 0) { /* G10: also a log that was deleted when it left */
+        opening->log_end = tn__larger(opening->log_end, opening->recovered.damaged_upto);
+    }
     if (error == TN_OK && (*executor)->covered_most > opening->log_end && is_only_member(opening)) {
         return refuse_machine(opening, TN_OPENING_AHEAD_ALONE, *executor,
                               tn__foreign_state_machine(*executor));

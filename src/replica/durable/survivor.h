@@ -41,9 +41,9 @@ int tn__survivor_mark_groups(const struct tn__recovery *recovery, const struct t
 int tn__survivor_is_older(const struct tn__recovery_group *group, const struct tn__roster *roster,
                           const struct tn__checkpoint_place *place, bool *is_older);
 
-/* Execute the log up to `last` with an executor that no replica gets, on this thread. `pause` lets time pass before a
- * retry, and may be NULL. Errors: those of source->read, TN_ERROR_NO_MEMORY, TN_ERROR_VERSION (it
- * has halted), TN_ERROR_IO (a machine is stuck). */
+/* Execute the log up to `last` with an executor that no replica gets, on this thread. `pause` lets
+ * time pass before a retry, and may be NULL. Errors: those of source->read, TN_ERROR_NO_MEMORY,
+ * TN_ERROR_VERSION (it has halted), TN_ERROR_IO (a machine is stuck). */
 int tn__survivor_execute(struct tn__executor *executor, const struct tn__recovery_source *source,
                          uint64_t last, void (*pause)(tn_time ns));
 
