@@ -160,7 +160,7 @@ enum tn__client_answer_kind {
     TN__CLIENT_GRANTED = 1,
     TN__CLIENT_LEAVING,  /* C6: it will not be renewed again; `verdict` says why */
     TN__CLIENT_LOST,     /* it is over: `verdict` */
-    TN__CLIENT_RELEASED, /* it was released by a call */
+    TN__CLIENT_RELEASED, /* by a call. The verdict is NO_HOLDING if it was still a wait */
     TN__CLIENT_FAILED,   /* the wait ended without the name: `verdict` */
 };
 
@@ -258,7 +258,7 @@ enum tn__client_verdict tn__lease_clients_renew(struct tn__lease_clients *client
                                                 tn_time ttl_ns, tn_time now,
                                                 struct tn__client_answer *renewed);
 
-/* A holder has stopped. OK, NO_HOLDING. */
+/* A holder has stopped, or a waiter gives up. OK, NO_HOLDING. */
 enum tn__client_verdict tn__lease_clients_release(struct tn__lease_clients *clients,
                                                   struct tn__lock_id lock, uint64_t client,
                                                   tn_time now,

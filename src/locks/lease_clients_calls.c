@@ -245,8 +245,10 @@ enum tn__client_verdict tn__lease_clients_renew(struct tn__lease_clients *client
     struct tn__clients_turn turn = {.clients = clients, .now = now};
     uint32_t slot = tn__clients_find(clients, lock, client);
     struct tn__client *holder = slot == TN__NO_CLIENT ? NULL : tn__clients_client(clients, slot);
-    if (holder == NULL || holder->since == 0 || is_over(&turn, holder) ||
-        clients->refuses_renewals) {
+    if (holder != NULL && holder->since == 0) { /* a waiter probes its member */
+        return TN__CLIENT_NO_HOLDING;
+    }
+    if (holder == NULL || is_over(&turn, holder) || clients->refuses_renewals) {
         clients->status.no_holding++;
         return TN__CLIENT_NO_HOLDING;
     }
@@ -266,9 +268,15 @@ enum tn__client_verdict tn__lease_clients_release(struct tn__lease_clients *clie
     struct tn__clients_turn turn = tn__clients_begin(clients, now, output);
     uint32_t slot = tn__clients_find(clients, lock, client);
     struct tn__client *holder = slot == TN__NO_CLIENT ? NULL : tn__clients_client(clients, slot);
-    if (holder == NULL || holder->since == 0) {
+    if (holder == NULL) {
         clients->status.no_holding++;
         return TN__CLIENT_NO_HOLDING;
+    }
+    if (holder->since == 0) {
+        tn__clients_answer(&turn, holder, TN__CLIENT_RELEASED, TN__CLIENT_NO_HOLDING);
+        clients->status.cancelled++;
+        tn__clients_end_waiting(&turn, slot);
+        return TN__CLIENT_OK;
     }
     if (holder->lost == 0) {
         tn__clients_answer(&turn, holder, TN__CLIENT_RELEASED, TN__CLIENT_OK);

@@ -14,13 +14,27 @@ static void C1_the_next_client_follows_a_release(void **state)
     notice(stage, TN_NOTICE_REOPENED, 20, LEASE, 0);
     assert_int_equal(tells(stage, TN__CLIENT_GRANTED, second)->token, 20);
     release(stage, first, TN__CLIENT_NO_HOLDING);
-    release(stage, third, TN__CLIENT_NO_HOLDING); /* it waits: there is nothing to release yet */
     release(stage, second, TN__CLIENT_OK);
     notice(stage, TN_NOTICE_REOPENED, 30, LEASE, 0);
     tells(stage, TN__CLIENT_GRANTED, third);
     release(stage, third, TN__CLIENT_OK);
     asks(stage, "r");
     assert_int_equal(tn__lease_clients_deadline(stage->clients), TN_TIME_NEVER);
+}
+
+static void a_release_ends_a_wait(void **state)
+{
+    struct stage *stage = *state;
+    struct tn__lock_id first = holder(stage, (struct wish){0}, 10);
+    struct tn__lock_id second = waiter(stage, (struct wish){0});
+    struct tn__lock_id third = waiter(stage, (struct wish){0});
+    release(stage, second, TN__CLIENT_OK);
+    tells(stage, TN__CLIENT_RELEASED, second);
+    asks(stage, "");
+    release(stage, second, TN__CLIENT_NO_HOLDING);
+    release(stage, first, TN__CLIENT_OK);
+    notice(stage, TN_NOTICE_REOPENED, 20, LEASE, 0);
+    tells(stage, TN__CLIENT_GRANTED, third);
 }
 
 static void C1_a_holding_without_renewal_ends_with_its_time(void **state)
@@ -618,6 +632,7 @@ static void C9_a_node_that_never_owns_the_name_forgets_the_lock(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        STORY(a_release_ends_a_wait),
         STORY(C9_a_lock_is_given_away_with_the_time_that_its_client_was_told),
         STORY(C9_a_lock_without_the_id_of_a_request_stays),
         STORY(Q4_a_lock_that_outlasts_the_lease_time_is_not_taken_over),

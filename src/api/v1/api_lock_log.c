@@ -49,7 +49,7 @@ void tn__api_log_answer(const struct tn__api *api, const struct tn__client_answe
         what = answer->renewals == 0 ? "granted to" : NULL;
         break;
     case TN__CLIENT_RELEASED:
-        what = "released by";
+        what = answer->verdict == TN__CLIENT_OK ? "released by" : NULL; /* or a wait has ended */
         break;
     case TN__CLIENT_LEAVING:
         what = answer->verdict == TN__CLIENT_FORCED  ? "ended by an operator, held by"

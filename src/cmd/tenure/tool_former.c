@@ -177,7 +177,7 @@ static int keep(struct tn__keeper *keeper)
     }
     show_grant(tool, tn__lock_describe(keeper));
     bool locked = tn__lock_keep(keeper, TN_TIME_NEVER);
-    const char *error = keeper->state == TN_KEEPER_ENDING ? "ending" : "lost";
+    const char *error = keeper->client.state == TN_GRANT_ENDING ? "ending" : "lost";
     tn__keeper_release(keeper);
     if (!locked) {
         return tn__tool_fail(tool, TN_TOOL_LOST, error, "the lock \"%s\" could not be kept: %s",

@@ -15,25 +15,10 @@ static void make_current(struct tn__tool *tool, const struct tn__http *node)
     tool->current = (uint32_t)(node - tool->nodes);
 }
 
-struct tn__http *tn__tool_after(struct tn__tool *tool, const struct tn__http *node)
-{
-    return &tool->nodes[(size_t)(node - tool->nodes + 1) % tool->nodes_count];
-}
-
 struct tn__http *tn__tool_pass_over(struct tn__tool *tool)
 {
-    struct tn__http *next = tn__tool_after(tool, &tool->nodes[tool->current]);
-    make_current(tool, next);
-    return next;
-}
-
-void tn__tool_pass_over_to(struct tn__tool *tool, const char *url)
-{
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        if (strcmp(tn__tool_after(tool, &tool->nodes[i])->endpoint, url) == 0) {
-            tool->current = i;
-        }
-    }
+    tool->current = (tool->current + 1) % tool->nodes_count;
+    return &tool->nodes[tool->current];
 }
 
 enum tn__answer_verdict tn__tool_round(struct tn__tool *tool, const struct tn__tool_round *round)

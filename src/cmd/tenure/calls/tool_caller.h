@@ -34,12 +34,6 @@ enum tn__answer_verdict tn__tool_round(struct tn__tool *tool, const struct tn__t
  * current one. */
 struct tn__http *tn__tool_pass_over(struct tn__tool *tool);
 
-/* The endpoint that follows `node`. */
-struct tn__http *tn__tool_after(struct tn__tool *tool, const struct tn__http *node);
-
-/* Make the next tn__tool_pass_over() lead to this URL, if it is one of the endpoints. */
-void tn__tool_pass_over_to(struct tn__tool *tool, const char *url);
-
 struct tn__tool_request {
     const char *method;
     const char *path;

@@ -1,29 +1,26 @@
-/* lock --durable: a lock that is a key of the key-value store. See tool_keeper.h.
- *
- * The client has a lease, whose id it chooses, and a key with that lease. locks/durable_queue.h has
- * the names of the keys, and the rules by which they hold the lock. `etcdctl lock NAME` takes part.
- *
- * Each step can be repeated at any server. So when a server fails, this program asks the next one,
- * and loses neither the lock nor its place among the waiting programs.
- *
- * Time. A lease ends no sooner than its TTL after a renewal has reached the server, which is later
- * than the sending of the request. Twice the drift that the cluster states is taken off, because
- * the server's clock may be fast while this one is slow. */
-#include "cmd/tenure/locks/tool_durable.h"
-
-#include <inttypes.h>
+/* The requests and the watch of a durable lock, in the JSON form of etcd's API: see
+ * tool_exchange.h. */
+#define _GNU_SOURCE
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
+#include "base/numbers.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_store.h"
-#include "cmd/tenure/locks/tool_will.h"
-#include "os/clock.h"
-#include "os/entropy.h"
+#include "cmd/tenure/locks/tool_exchange.h"
 
 #define TTL_NS_DEFAULT (10 * TN_SECOND)
-#define DRIFT_PPM_OF_ETCD 500 /* etcd states none */
-#define RELEASE_NS (2 * TN_SECOND)
+
+/* More watchers would not fit into a request. */
+#define WATCHERS_MAX 1000U
+
+/* An idle watch sends nothing, so TCP keep-alives have to detect a dead connection. */
+#define KEEPALIVE_SECONDS 5
+#define KEEPALIVE_PROBES 3
 
 /* ---- Options --------------------------------------------------------------------------------- */
 
@@ -48,277 +45,307 @@ bool tn__durable_is_wanted(const struct tn__flags *options)
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-json_t *tn__durable_key(const struct tn__keeper *keeper)
+static json_t *own_key(const struct tn__keeper *keeper)
 {
     char key[TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES];
     size_t length = (size_t)snprintf(key, sizeof(key), "%s", keeper->name);
-    length += tn__durable_suffix(key + length, keeper->mode, keeper->lease);
+    length += tn__durable_suffix(key + length, keeper->client.options.mode, keeper->client.lease);
     return tn__tool_encode(key, length);
 }
 
-/* Send a request to the current server. With --user, log in before the first request, because a
- * server would take the name in the certificate for the user, and again if the server demands it.
- * If a login is refused, that refusal is the answer. As tn__tool_call_node() otherwise. */
-static int call(struct tn__keeper *keeper, const char *path, json_t *body, tn_time until,
-                struct tn__tool_answer *answer)
+/* The key of one of the blockers, in base64. */
+static const char *blocker_key(const struct tn__keeper *keeper, size_t index)
 {
-    struct tn__tool *tool = keeper->tool;
-    struct tn__http *node = keeper->calls;
-    int result = TN_OK;
-    for (int attempt = 0;; attempt++) {
-        if (tool->user != NULL && !keeper->has_logged_in) {
-            result = tn__tool_login_at(tool, node, until, answer);
-            if (result != TN_OK || answer->status != 200) {
-                break;
-            }
-            json_decref(answer->json);
-            keeper->has_logged_in = true;
-        }
-        result = tn__tool_call_node(node, "POST", path, json_incref(body), until, answer);
+    size_t position = keeper->client.durable.turn.blocker + index;
+    return tn__tool_text(json_array_get(keeper->queue.pairs, position), "key", "");
+}
+
+/* With --user, log in before the first request, because a server would take the name in the
+ * certificate for the user. False: the failure of the login is the answer. */
+static bool log_in(struct tn__exchange *exchange)
+{
+    struct tn__keeper *keeper = exchange->keeper;
+    if (keeper->tool->user == NULL || keeper->has_logged_in) {
+        return true;
+    }
+    json_decref(exchange->answer.json);
+    int result = tn__tool_login_at(keeper->tool, exchange->node, exchange->action->deadline,
+                                   &exchange->answer);
+    keeper->has_logged_in = tn__exchange_result(exchange, result) && exchange->answer.status == 200;
+    return keeper->has_logged_in;
+}
+
+/* Takes `body`, and logs in again if the server demands it. NULL: the request has failed. */
+static const json_t *call(struct tn__exchange *exchange, const char *path, json_t *body)
+{
+    const struct tn__tool_answer *answer = &exchange->answer;
+    for (int attempt = 0; attempt < 2 && log_in(exchange); attempt++) {
+        bool is_answered = tn__exchange_call(exchange, path, json_incref(body));
         enum tn__answer_reason reason = tn__reason_of(answer->json);
         bool needs_login = reason == TN_REFUSED_NO_USER || reason == TN_REFUSED_OLD_TOKEN;
-        if (!needs_login || tool->user == NULL || attempt > 0) {
+        if (!is_answered || !needs_login || exchange->keeper->tool->user == NULL) {
             break;
         }
-        json_decref(answer->json);
-        keeper->has_logged_in = false;
+        exchange->keeper->has_logged_in = false;
     }
     json_decref(body);
-    return result;
+    if (exchange->event.kind == TN_LOCK_GOT_OK && tn__is_refusal(answer->status, answer->json)) {
+        tn__exchange_refusal(exchange);
+    }
+    return exchange->event.kind == TN_LOCK_GOT_OK ? answer->json : NULL;
 }
 
-enum tn__keeper_outcome tn__durable_request(struct tn__keeper *keeper, const char *path,
-                                            json_t *body, tn_time until,
-                                            struct tn__tool_answer *answer)
+/* etcd does not know the path, and a proxy may forbid it. */
+static void read_status(struct tn__exchange *exchange)
 {
-    int result = call(keeper, path, body, until, answer);
-    if (result == TN_ERROR_CANCELLED && keeper->state == TN_KEEPER_LOCKED) {
-        return TN_WAIT_REFUSED; /* the command has ended */
+    const struct tn__tool_answer *answer = &exchange->answer;
+    bool is_object = tn__exchange_call(exchange, "/v1/status", NULL);
+    if (!is_object && (answer->status == 0 || answer->status >= 500)) {
+        return;
     }
-    if (result != TN_OK) {
-        return tn__keeper_broken(keeper, result, keeper->calls->why);
-    }
-    if (!tn__is_refusal(answer->status, answer->json)) {
-        return TN_WAIT_GRANTED;
-    }
-    enum tn__keeper_outcome outcome =
-        tn__keeper_refused(keeper, keeper->calls, answer->status, answer->json);
-    json_decref(answer->json);
-    answer->json = NULL;
-    tn__http_disconnect(keeper->calls); /* a load balancer may choose another member */
-    return outcome;
-}
-
-/* ---- The lease ------------------------------------------------------------------------------- */
-
-/* All members of a cluster have the same drift bound. etcd does not know the path, and a proxy may
- * forbid it. */
-static enum tn__keeper_outcome learn_drift(struct tn__keeper *keeper, tn_time until)
-{
-    struct tn__tool_answer answer;
-    struct tn__http *node = keeper->calls;
-    int result = tn__tool_call_node(node, "GET", "/v1/status", NULL, until, &answer);
-    if (result != TN_OK && (answer.status == 0 || answer.status >= 500)) {
-        return tn__keeper_broken(keeper, result, node->why);
-    }
-    enum tn__keeper_outcome outcome = TN_WAIT_GRANTED;
-    int64_t drift = tn__tool_number(answer.json, "drift_ppm", -1);
-    const char *not_ready = tn__tool_text(answer.json, "not_ready", NULL);
-    bool is_closed = answer.status == 403 || answer.status == 404;
+    int64_t drift = tn__tool_number(answer->json, "drift_ppm", -1);
+    const char *not_ready = tn__tool_text(answer->json, "not_ready", NULL);
+    bool is_closed = answer->status == 403 || answer->status == 404;
     if (drift < 0 && not_ready != NULL) { /* it is no member yet */
-        outcome = tn__keeper_decide(keeper, TN_WAIT_ELSEWHERE, TN_CMD_FAILED, "store",
-                                    "\"%s\" can't be locked through %.100s: %.300s", keeper->name,
-                                    node->endpoint, not_ready);
-    } else if (result == TN_OK && answer.status != 200 && !is_closed) {
-        outcome = tn__keeper_refused(keeper, node, answer.status, answer.json);
+        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "store",
+                          "\"%s\" can't be locked through %.100s: %.300s", exchange->keeper->name,
+                          exchange->node->endpoint, not_ready);
+    } else if (is_object && answer->status != 200 && !is_closed) {
+        tn__exchange_refusal(exchange);
     } else {
-        tn__keeper_take_tables(keeper, answer.json);
-        keeper->server = drift < 0 ? TN_SERVER_ETCD : TN_SERVER_TENURED;
-        keeper->drift_ppm = drift < 0                  ? DRIFT_PPM_OF_ETCD
-                            : drift > TN_DRIFT_PPM_MAX ? TN_DRIFT_PPM_MAX
-                                                       : (uint32_t)drift;
+        exchange->event.kind = TN_LOCK_GOT_OK;
+        exchange->event.is_tenured = drift >= 0;
+        exchange->event.drift_ppm = (uint32_t)tn__smaller((uint64_t)drift, TN_DRIFT_PPM_MAX);
+        tn__exchange_tables(exchange);
     }
-    json_decref(answer.json);
-    return outcome;
 }
 
-static void take_ttl(struct tn__keeper *keeper, const json_t *from, tn_time sent)
+static void request_lease(struct tn__exchange *exchange)
 {
-    tn_time ttl = (tn_time)tn__tool_integer(from, "TTL") * TN_SECOND;
-    tn_time valid = ttl - ttl / 1000000 * 2 * keeper->drift_ppm;
-    keeper->lease_ns = valid;
-    keeper->renew_at = sent + valid / 3;
-    keeper->deadline = sent + valid > keeper->deadline ? sent + valid : keeper->deadline;
+    const struct tn__flags *options = &exchange->keeper->tool->options;
+    json_t *body = json_pack("{s:I}", "ID", (json_int_t)exchange->keeper->client.lease);
+    const json_t *lease = NULL;
+    if (exchange->action->operation == TN_LOCK_OP_GRANT_LEASE) {
+        tn_time ttl =
+            tn__flag_given(options, "ttl") ? tn__flag_duration(options, "ttl") : TTL_NS_DEFAULT;
+        json_object_set_new(body, "TTL",
+                            json_integer((json_int_t)((ttl + TN_SECOND - 1) / TN_SECOND)));
+        lease = call(exchange, "/v3/lease/grant", body);
+    } else if (exchange->action->operation == TN_LOCK_OP_KEEP_ALIVE) {
+        lease = json_object_get(call(exchange, "/v3/lease/keepalive", body), "result");
+    } else if (call(exchange, "/v3/lease/revoke", body) == NULL && exchange->answer.status == 404) {
+        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
+    }
+    int64_t seconds = tn__tool_integer(lease, "TTL");
+    exchange->event.ttl_ns = seconds > 0 ? (tn_time)seconds * TN_SECOND : 0;
 }
 
-/* Renew the lease. GRANTED: it goes on, or has ended: then keeper->lease is 0. */
-static enum tn__keeper_outcome renew_lease(struct tn__keeper *keeper, tn_time until)
+static const json_t *range_in(const json_t *transaction)
 {
-    struct tn__tool_answer answer;
-    enum tn__keeper_outcome outcome =
-        tn__durable_request(keeper, "/v3/lease/keepalive",
-                            json_pack("{s:I}", "ID", (json_int_t)keeper->lease), until, &answer);
-    if (outcome == TN_WAIT_GRANTED) {
-        const json_t *result = json_object_get(answer.json, "result");
-        if (tn__tool_integer(result, "TTL") > 0) {
-            take_ttl(keeper, result, answer.sent);
-        } else {
-            keeper->lease = 0;
-        }
-        json_decref(answer.json);
-    }
-    return outcome;
+    const json_t *first = json_array_get(json_object_get(transaction, "responses"), 0);
+    return json_object_get(first, "response_range");
 }
 
-static enum tn__keeper_outcome begin_lease(struct tn__keeper *keeper, tn_time until)
+static int64_t revision_of(const json_t *answer)
 {
-    const struct tn__flags *options = &keeper->tool->options;
-    tn_time ttl =
-        tn__flag_given(options, "ttl") ? tn__flag_duration(options, "ttl") : TTL_NS_DEFAULT;
-    struct tn__tool_answer answer;
-    uint64_t id = 0;
-    if (tn__entropy_draw(&id, sizeof(id)) != TN_OK) {
-        return tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_CMD_FAILED, "random",
-                                 "the system gives no random numbers");
-    }
-    keeper->lease = (int64_t)(id >> 1 | 1ULL << 62); /* 19 digits, by which `unlock` knows it */
-    keeper->deadline = 0;
-    tn__will_update(keeper);
-    enum tn__keeper_outcome outcome = tn__durable_request(
-        keeper, "/v3/lease/grant",
-        json_pack("{s:I, s:I}", "TTL", (json_int_t)((ttl + TN_SECOND - 1) / TN_SECOND), "ID",
-                  (json_int_t)keeper->lease),
-        until, &answer);
-    if (outcome == TN_WAIT_GRANTED) {
-        take_ttl(keeper, answer.json, answer.sent);
-        json_decref(answer.json);
-    }
-    return outcome;
+    return tn__tool_integer(json_object_get(answer, "header"), "revision");
 }
 
-/* ---- The key --------------------------------------------------------------------------------- */
-
-/* Put the key, unless it is there. keeper->token gets the revision that has created it. */
-static enum tn__keeper_outcome put_key(struct tn__keeper *keeper, tn_time until)
+static json_t *compare_creation(const struct tn__keeper *keeper, uint64_t revision)
 {
+    return json_pack("[{s:o, s:s, s:s, s:I}]", "key", own_key(keeper), "target", "CREATE", "result",
+                     "EQUAL", "create_revision", (json_int_t)revision);
+}
+
+static void put_key(struct tn__exchange *exchange)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
     const char *label = tn__flag_text(&keeper->tool->options, "label");
     label = label != NULL ? label : "";
-    struct tn__tool_answer answer;
-    json_t *body = json_pack(
-        "{s:[{s:o, s:s, s:s, s:i}], s:[{s:{s:o, s:o, s:I}}], s:[{s:{s:o}}]}", "compare", "key",
-        tn__durable_key(keeper), "target", "CREATE", "result", "EQUAL", "create_revision", 0,
-        "success", "request_put", "key", tn__durable_key(keeper), "value",
-        tn__tool_encode(label, strlen(label)), "lease", (json_int_t)keeper->lease, "failure",
-        "request_range", "key", tn__durable_key(keeper));
-    enum tn__keeper_outcome outcome =
-        tn__durable_request(keeper, "/v3/kv/txn", body, until, &answer);
-    if (outcome == TN_WAIT_GRANTED) {
-        const json_t *first = json_array_get(json_object_get(answer.json, "responses"), 0);
-        const json_t *range = json_object_get(first, "response_range");
-        const json_t *pair = json_array_get(json_object_get(range, "kvs"), 0);
-        uint64_t token =
-            (uint64_t)(pair != NULL
-                           ? tn__tool_integer(pair, "create_revision")
-                           : tn__tool_integer(json_object_get(answer.json, "header"), "revision"));
-        keeper->horizon = token == keeper->token ? keeper->horizon : 0;
-        keeper->token = token;
-        json_decref(answer.json);
-    }
-    return outcome;
+    json_t *body = json_pack("{s:o, s:[{s:{s:o, s:o, s:I}}], s:[{s:{s:o}}]}", "compare",
+                             compare_creation(keeper, 0), "success", "request_put", "key",
+                             own_key(keeper), "value", tn__tool_encode(label, strlen(label)),
+                             "lease", (json_int_t)keeper->client.lease, "failure", "request_range",
+                             "key", own_key(keeper));
+    const json_t *answer = call(exchange, "/v3/kv/txn", body);
+    const json_t *pair = json_array_get(json_object_get(range_in(answer), "kvs"), 0);
+    exchange->event.token =
+        (uint64_t)(pair != NULL ? tn__tool_integer(pair, "create_revision") : revision_of(answer));
 }
 
-/* ---- The keeper's parts ---------------------------------------------------------------------- */
-
-/* Have a lease and its key. */
-static enum tn__keeper_outcome claim(struct tn__keeper *keeper, tn_time answer_by)
+static void read_key(struct tn__exchange *exchange, json_t *key)
 {
-    enum tn__keeper_outcome outcome =
-        keeper->server != TN_SERVER_UNKNOWN ? TN_WAIT_GRANTED : learn_drift(keeper, answer_by);
-    if (outcome == TN_WAIT_GRANTED && keeper->lease != 0) {
-        outcome = renew_lease(keeper, answer_by);
-    }
-    if (outcome == TN_WAIT_GRANTED && keeper->lease == 0) {
-        outcome = begin_lease(keeper, answer_by);
-    }
-    return outcome == TN_WAIT_GRANTED ? put_key(keeper, answer_by) : outcome;
+    const json_t *answer = call(exchange, "/v3/kv/range", json_pack("{s:o}", "key", key));
+    exchange->event.version =
+        tn__tool_integer(json_array_get(json_object_get(answer, "kvs"), 0), "version");
 }
 
-enum tn__keeper_outcome tn__durable_ask(struct tn__keeper *keeper, tn_time wait, tn_time answer_by)
+/* Was this program started under the durable lock of this name and token? */
+static bool is_outer(const struct tn__keeper *keeper, int64_t token)
 {
-    tn_time begun = tn__clock_now();
-    keeper->calls = &keeper->tool->nodes[keeper->tool->current];
-    enum tn__keeper_outcome outcome = claim(keeper, answer_by);
-    if (outcome == TN_WAIT_GRANTED) {
-        outcome =
-            tn__durable_await_turn(keeper, begun + wait, answer_by > begun ? answer_by - begun : 0);
+    for (size_t i = 0; i < json_array_size(keeper->outer); i++) {
+        const json_t *lock = json_array_get(keeper->outer, i);
+        if (strcmp(tn__tool_text(lock, "name", ""), keeper->name) == 0 &&
+            *tn__tool_text(lock, "table", "") == '\0' && tn__tool_integer(lock, "token") == token) {
+            return true;
+        }
     }
-    if (outcome == TN_WAIT_GRANTED) {
-        keeper->state = TN_KEEPER_LOCKED;
-        keeper->dismissed = false;
-        keeper->why[0] = '\0';
-        keeper->locked = tn__clock_now();
-        snprintf(keeper->id, sizeof(keeper->id), "%" PRId64, keeper->lease);
-    }
-    return outcome == TN_WAIT_LOCKED && wait > 0 ? TN_WAIT_TIMED_OUT : outcome;
+    return false;
 }
 
-enum tn__keeper_outcome tn__durable_refresh(struct tn__keeper *keeper, tn_time until,
-                                            enum tn__keeper_state *state)
+static void read_queue(struct tn__exchange *exchange)
 {
-    struct tn__tool_answer answer;
-    enum tn__keeper_outcome outcome = renew_lease(keeper, until);
-    *state = keeper->lease != 0 ? TN_KEEPER_LOCKED : TN_KEEPER_LOST;
-    if (outcome != TN_WAIT_GRANTED || *state == TN_KEEPER_LOST) {
-        return outcome;
+    struct tn__keeper *keeper = exchange->keeper;
+    struct tn__tool_queue *queue = &keeper->queue;
+    json_t *range = tn__queue_request(keeper->name);
+    json_object_update_new(
+        range, json_pack("{s:I, s:I}", "limit", (json_int_t)exchange->action->keys_max,
+                         "max_create_revision", (json_int_t)exchange->action->revision_max));
+    json_t *body =
+        json_pack("{s:o, s:[{s:o}]}", "compare", compare_creation(keeper, keeper->client.token),
+                  "success", "request_range", range);
+    const json_t *answer = call(exchange, "/v3/kv/txn", body);
+    if (answer == NULL) {
+        return;
     }
-    outcome = tn__durable_request(
-        keeper, "/v3/kv/range", json_pack("{s:o}", "key", tn__durable_key(keeper)), until, &answer);
-    if (outcome == TN_WAIT_GRANTED) {
-        const json_t *pair = json_array_get(json_object_get(answer.json, "kvs"), 0);
-        *state = pair == NULL                            ? TN_KEEPER_LOST
-                 : tn__tool_integer(pair, "version") > 1 ? TN_KEEPER_ENDING
-                                                         : TN_KEEPER_LOCKED;
-        json_decref(answer.json);
+    tn__queue_close(queue);
+    free(keeper->keys);
+    bool is_whole = tn__queue_open(queue, keeper->name, range_in(answer));
+    keeper->keys = calloc(queue->count + 1, sizeof(*keeper->keys));
+    if (!is_whole || keeper->keys == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
+        return;
     }
-    return outcome;
+    for (size_t i = 0; i < queue->count; i++) {
+        struct tn__lock_key *key = &keeper->keys[i];
+        key->token = tn__queue_token(queue, i);
+        key->has_lease = tn__tool_integer(json_array_get(queue->pairs, i), "lease") != 0;
+        key->is_outer = is_outer(keeper, key->token);
+    }
+    keeper->revision = revision_of(answer);
+    exchange->event.queue = (struct tn__lock_queue){queue->count, keeper->keys, queue->modes};
+    if (!tn__tool_flag(answer, "succeeded")) {
+        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
+    }
 }
 
-/* After a failure the next server is asked the next time. */
-enum tn__keeper_state tn__durable_renew(struct tn__keeper *keeper, int wake, tn_time until)
+/* ---- The watch ------------------------------------------------------------------------------- */
+
+/* Takes ownership of `range`. */
+static bool add_watcher(FILE *body, const struct tn__keeper *keeper, json_t *range)
 {
-    struct tn__tool *tool = keeper->tool;
-    enum tn__keeper_state state;
-    keeper->calls->wake = wake;
-    enum tn__keeper_outcome outcome = tn__durable_refresh(keeper, until, &state);
-    keeper->calls->wake = -1;
-    if (outcome == TN_WAIT_ELSEWHERE) {
-        keeper->calls = tn__tool_pass_over(tool);
-    }
-    return state;
+    int result = json_object_update_new(range, json_pack("{s:I, s:[s]}", "start_revision",
+                                                         (json_int_t)keeper->revision + 1,
+                                                         "filters", "NOPUT"));
+    json_t *request = json_pack("{s:o}", "create_request", range);
+    bool is_added = result == 0 && json_dumpf(request, body, JSON_COMPACT) == 0;
+    json_decref(request);
+    return is_added;
 }
 
-static enum tn__answer_verdict attempt_revoke(void *context, struct tn__http *node,
-                                              tn_time deadline)
+/* Build the watch request, with one watcher for each key. etcd's JSON gateway may drop all but the
+ * first request of a body. So at etcd, one watcher covers the whole queue, and the other keys are
+ * ignored. NULL: out of memory. */
+static char *watch_body(const struct tn__keeper *keeper)
 {
-    struct tn__keeper *keeper = context;
-    struct tn__tool_answer answer;
-    keeper->calls = node;
-    int result = call(keeper, "/v3/lease/revoke",
-                      json_pack("{s:I}", "ID", (json_int_t)keeper->lease), deadline, &answer);
-    bool is_over = result == TN_OK && (answer.status == 200 || answer.status == 404 ||
-                                       !tn__keeper_may_retry(node, answer.status, answer.json));
-    json_decref(answer.json);
-    return is_over ? TN_ANSWER_FINAL : TN_ANSWER_ASK_ANOTHER;
+    const struct tn__lock_durable *durable = &keeper->client.durable;
+    char *text = NULL;
+    size_t bytes = 0;
+    FILE *body = open_memstream(&text, &bytes);
+    bool is_whole = body != NULL;
+    if (durable->turn.watched > (durable->is_tenured ? WATCHERS_MAX : 1)) {
+        is_whole = is_whole && add_watcher(body, keeper, tn__queue_range(keeper->name));
+    } else {
+        for (size_t i = 0; is_whole && i < durable->turn.watched; i++) {
+            is_whole = add_watcher(body, keeper, json_pack("{s:s}", "key", blocker_key(keeper, i)));
+        }
+    }
+    if ((body != NULL && fclose(body) != 0) || !is_whole) {
+        free(text);
+        return NULL;
+    }
+    return text;
 }
 
-void tn__durable_release(struct tn__keeper *keeper)
+/* A Unix socket refuses these options, and needs none. */
+static void keep_alive(int socket)
 {
-    const struct tn__tool_round round = {.attempt = attempt_revoke,
-                                         .context = keeper,
-                                         .is_repeatable = true,
-                                         .end = tn__clock_now() + RELEASE_NS};
-    while (keeper->lease != 0 && tn__tool_round(keeper->tool, &round) != TN_ANSWER_FINAL &&
-           tn__keeper_await_retry(round.end)) {
+    const int on = 1;
+    const int seconds = KEEPALIVE_SECONDS;
+    const int probes = KEEPALIVE_PROBES;
+    (void)setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof(seconds));
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof(seconds));
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
+}
+
+static void open_watch(struct tn__exchange *exchange)
+{
+    if (!tn__exchange_open(exchange, "/v3/watch", watch_body(exchange->keeper))) {
+        return;
     }
-    keeper->lease = 0; /* without an answer it ends by itself */
+    if (exchange->answer.status == 200) {
+        keep_alive(exchange->node->socket);
+    } else {
+        tn__exchange_refusal(exchange);
+    }
+}
+
+static bool has_blocker(const struct tn__keeper *keeper, const json_t *events)
+{
+    for (size_t i = 0; i < json_array_size(events); i++) {
+        const char *key =
+            tn__tool_text(json_object_get(json_array_get(events, i), "kv"), "key", "");
+        for (size_t j = 0; j < keeper->client.durable.turn.watched; j++) {
+            if (strcmp(blocker_key(keeper, j), key) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A cancelled watcher is no final refusal: if the cause lasts, the next read of the queue fails. */
+void tn__exchange_watch_line(struct tn__exchange *exchange)
+{
+    const json_t *line = exchange->answer.json;
+    const json_t *result = json_object_get(line, "result");
+    if (has_blocker(exchange->keeper, json_object_get(result, "events")) ||
+        tn__tool_integer(result, "compact_revision") != 0) {
+        exchange->event.kind = TN_LOCK_GOT_DELETED;
+    } else if (result == NULL || tn__tool_flag(result, "canceled")) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "store",
+                          "%.100s has ended the watch of \"%s\": %.300s", exchange->node->endpoint,
+                          exchange->keeper->name,
+                          result == NULL
+                              ? tn__refusal_message(line)
+                              : tn__tool_text(result, "cancel_reason", "it gives no reason"));
+    }
+}
+
+void tn__exchange_durable(struct tn__exchange *exchange)
+{
+    switch (exchange->action->operation) {
+    case TN_LOCK_OP_STATUS:
+        read_status(exchange);
+        break;
+    case TN_LOCK_OP_PUT_KEY:
+        put_key(exchange);
+        break;
+    case TN_LOCK_OP_READ_KEY:
+        read_key(exchange, own_key(exchange->keeper));
+        break;
+    case TN_LOCK_OP_READ_BLOCKER:
+        read_key(exchange, json_string(blocker_key(exchange->keeper, 0)));
+        break;
+    case TN_LOCK_OP_READ_QUEUE:
+        read_queue(exchange);
+        break;
+    case TN_LOCK_OP_OPEN_WATCH:
+        open_watch(exchange);
+        break;
+    default:
+        request_lease(exchange);
+        break;
+    }
 }

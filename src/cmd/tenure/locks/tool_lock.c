@@ -15,13 +15,14 @@
 json_t *tn__lock_describe(const struct tn__keeper *keeper)
 {
     tn_time now = tn__clock_now();
-    tn_time left = keeper->deadline > now ? (keeper->deadline - now) / TN_MILLISECOND : 0;
+    tn_time left =
+        keeper->client.deadline > now ? (keeper->client.deadline - now) / TN_MILLISECOND : 0;
     char token[24];
-    snprintf(token, sizeof(token), "%llu", (unsigned long long)keeper->token);
+    snprintf(token, sizeof(token), "%llu", (unsigned long long)keeper->client.token);
     return json_pack("{s:s, s:s, s:s, s:I, s:s, s:I, s:s}", "name", keeper->name, "table",
-                     keeper->table, "holding", keeper->id, "token", (json_int_t)keeper->token,
-                     "token_text", token, "valid_ms", (json_int_t)left, "endpoint",
-                     keeper->calls->endpoint);
+                     keeper->table, "holding", keeper->client.id, "token",
+                     (json_int_t)keeper->client.token, "token_text", token, "valid_ms",
+                     (json_int_t)left, "endpoint", keeper->calls->endpoint);
 }
 
 /* Print the lock: all of it as JSON, the id alone of a detached one, which a script wants. False:
@@ -31,10 +32,10 @@ static bool show_lock(const struct tn__keeper *keeper)
     if (keeper->tool->json) {
         tn__tool_print(tn__lock_describe(keeper));
     } else if (keeper->detached) {
-        tn__cmd_print(stdout, "%s\n", keeper->id);
+        tn__cmd_print(stdout, "%s\n", keeper->client.id);
     } else {
         tn__cmd_print(stdout, "locked \"%s\", token %llu; Ctrl-C unlocks it\n", keeper->name,
-                      (unsigned long long)keeper->token);
+                      (unsigned long long)keeper->client.token);
     }
     return fflush(stdout) == 0 && ferror(stdout) == 0;
 }
@@ -56,7 +57,7 @@ void tn__lock_report_end(const struct tn__keeper *keeper)
     tn_time now = tn__clock_now();
     tn_time end = tn__keeper_term_at(keeper);
     bool command = keeper->tool->options.rest_count > 0;
-    if (keeper->state == TN_KEEPER_LOST) {
+    if (keeper->client.state == TN_GRANT_LOST) {
         tn__cmd_print(stderr, "%stenure: the lock \"%s\" is lost: %s%s\n",
                       tn__journal_stderr(TN_LEVEL_ERROR), keeper->name, keeper->why,
                       command ? ". The command is ended now" : "");
@@ -71,18 +72,18 @@ void tn__lock_report_end(const struct tn__keeper *keeper)
 
 bool tn__lock_keep(struct tn__keeper *keeper, tn_time until)
 {
-    bool told = keeper->state != TN_KEEPER_LOCKED;
+    bool told = keeper->client.state != TN_GRANT_LOCKED;
     for (;;) {
         tn_time next = tn__keeper_tend(keeper, keeper->wake);
         tn_time now = tn__clock_now();
         if (tn__signals_noted() != 0 || now >= until) {
             return true;
         }
-        if (keeper->state == TN_KEEPER_LOST || now >= tn__keeper_term_at(keeper) ||
-            (keeper->state == TN_KEEPER_ENDING && until != TN_TIME_NEVER)) {
+        if (keeper->client.state == TN_GRANT_LOST || now >= tn__keeper_term_at(keeper) ||
+            (keeper->client.state == TN_GRANT_ENDING && until != TN_TIME_NEVER)) {
             return false;
         }
-        if (keeper->state == TN_KEEPER_ENDING && !told) {
+        if (keeper->client.state == TN_GRANT_ENDING && !told) {
             told = true;
             tn__lock_report_end(keeper);
         }

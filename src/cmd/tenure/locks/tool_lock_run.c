@@ -52,7 +52,7 @@ struct run {
 
 static tn_time kill_at(const struct run *run)
 {
-    return run->keeper->deadline - run->keeper->margin / 2;
+    return run->keeper->client.deadline - run->keeper->client.margin / 2;
 }
 
 static void read_reports(struct run *run)
@@ -80,16 +80,16 @@ static void read_reports(struct run *run)
 static void tell_guardian(struct run *run)
 {
     const struct tn__keeper *keeper = run->keeper;
-    if (keeper->state != TN_KEEPER_LOCKED && !run->told_end) {
+    if (keeper->client.state != TN_GRANT_LOCKED && !run->told_end) {
         run->told_end = true;
         tn__lock_report_end(keeper);
-        if (keeper->state == TN_KEEPER_LOST) {
-            tn__guard_end(&run->guard, tn__clock_now() + keeper->margin / 2);
+        if (keeper->client.state == TN_GRANT_LOST) {
+            tn__guard_end(&run->guard, tn__clock_now() + keeper->client.margin / 2);
         }
     }
-    if (keeper->state != TN_KEEPER_LOST && keeper->deadline > run->told_deadline &&
+    if (keeper->client.state != TN_GRANT_LOST && keeper->client.deadline > run->told_deadline &&
         tn__guard_extend(&run->guard, tn__keeper_term_at(keeper), kill_at(run))) {
-        run->told_deadline = keeper->deadline;
+        run->told_deadline = keeper->client.deadline;
     }
 }
 
@@ -116,12 +116,12 @@ static void loop(struct run *run)
 static bool start_command(struct run *run)
 {
     const struct tn__keeper *keeper = run->keeper;
-    struct tn__guard_lease lease = {.token = keeper->token,
+    struct tn__guard_lease lease = {.token = keeper->client.token,
                                     .has_former_names = keeper->tool->sets_former_variables};
     snprintf(lease.endpoint, sizeof(lease.endpoint), "%s", keeper->calls->endpoint);
     snprintf(lease.table, sizeof(lease.table), "%s", keeper->table);
     run->had_terminal = run->terminal >= 0 && tcgetpgrp(run->terminal) == getpgrp();
-    run->told_deadline = keeper->deadline;
+    run->told_deadline = keeper->client.deadline;
     tn__signals_hold();
     bool started = tn__signals_noted() == 0 &&
                    tn__guard_start(&run->guard, &lease, tn__keeper_term_at(keeper), kill_at(run));
@@ -149,7 +149,7 @@ static int conclude(struct run *run)
     int status = WIFSIGNALED(number) ? 128 + WTERMSIG(number) : WEXITSTATUS(number);
     if (tool->json) {
         tn__tool_print(json_pack("{s:s, s:s, s:I, s:i, s:i}", "name", keeper->name, "table",
-                                 keeper->table, "token", (json_int_t)keeper->token, "status",
+                                 keeper->table, "token", (json_int_t)keeper->client.token, "status",
                                  status, "signal", WIFSIGNALED(number) ? WTERMSIG(number) : 0));
     }
     return status;
@@ -170,7 +170,7 @@ static void give_terminal_back(const struct run *run)
 static void keep_for(struct tn__keeper *keeper, tn_time until)
 {
     while (tn__clock_now() < until && tn__signals_noted() == 0) {
-        if (tn__lock_keep(keeper, until) || keeper->dismissed) {
+        if (tn__lock_keep(keeper, until) || keeper->client.dismissed) {
             return;
         }
         /* Ask another member before the old time is over: it is granted when that ends. */
@@ -184,7 +184,7 @@ static void keep_for(struct tn__keeper *keeper, tn_time until)
 static int run_command(struct run *run)
 {
     struct tn__keeper *keeper = run->keeper;
-    tn_time until = keeper->locked + tn__flag_duration(&keeper->tool->options, "at-least");
+    tn_time until = keeper->client.locked + tn__flag_duration(&keeper->tool->options, "at-least");
     keeper->keep_until = until;
     tn__will_update(keeper);
     if (!start_command(run)) {

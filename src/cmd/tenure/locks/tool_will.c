@@ -6,7 +6,6 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <time.h>
 
@@ -15,13 +14,8 @@
 
 /* The fields of the keeper that a release needs. */
 struct version {
-    enum tn__keeper_state state;
-    uint32_t endpoint; /* an index of tool->nodes */
-    int64_t lease;
-    tn_time deadline;
+    struct tn__lock_claim claim;
     tn_time keep_until;
-    char id[TN_KEEPER_ID_BYTES];
-    char request_id[TN_KEEPER_REQUEST_ID_BYTES];
     char login_token[TN_HTTP_TOKEN_BYTES_MAX + 1];
 };
 
@@ -40,14 +34,8 @@ void tn__will_update(const struct tn__keeper *keeper)
         return;
     }
     struct version *next = &will->versions[atomic_load(&will->valid) == &will->versions[0]];
-    next->state = keeper->state;
-    next->endpoint =
-        keeper->state == TN_KEEPER_NONE ? tool->current : (uint32_t)(keeper->calls - tool->nodes);
-    next->lease = keeper->lease;
-    next->deadline = keeper->deadline;
+    next->claim = tn__lock_client_claim(&keeper->client);
     next->keep_until = keeper->keep_until;
-    memcpy(next->id, keeper->id, sizeof(next->id));
-    memcpy(next->request_id, keeper->request_id, sizeof(next->request_id));
     (void)snprintf(next->login_token, sizeof(next->login_token), "%s",
                    tool->tls.login != NULL ? tool->tls.login->token : "");
     atomic_store(&will->valid, next);
@@ -73,7 +61,7 @@ static bool await_at_least(const struct version *last)
     for (tn_time now; (now = tn__clock_now()) < last->keep_until;) {
         const struct timespec left = {.tv_sec = (time_t)((last->keep_until - now) / TN_SECOND),
                                       .tv_nsec = (long)((last->keep_until - now) % TN_SECOND)};
-        if (last->keep_until >= last->deadline || sigtimedwait(&ending, NULL, &left) > 0) {
+        if (last->keep_until >= last->claim.deadline || sigtimedwait(&ending, NULL, &left) > 0) {
             return false;
         }
     }
@@ -86,20 +74,13 @@ static void execute(void *context)
     struct tn__keeper *keeper = context;
     struct tn__tool *tool = keeper->tool;
     const struct version *last = atomic_load(&keeper->will->valid);
-    if (last == NULL || (last->lease == 0 && last->id[0] == '\0') || !await_at_least(last)) {
+    if (last == NULL || (last->claim.lease == 0 && last->claim.id[0] == '\0') ||
+        !await_at_least(last)) {
         return;
     }
     keeper->will = NULL;
     keeper->wake = -1;
-    /* The server may have granted the lock to a waiter that was killed before it read the
-     * answer. */
-    keeper->state = last->state == TN_KEEPER_LOCKED ? TN_KEEPER_LOCKED : TN_KEEPER_ENDING;
-    keeper->lease = last->lease;
-    keeper->deadline = last->deadline;
-    memcpy(keeper->id, last->id, sizeof(keeper->id));
-    memcpy(keeper->request_id, last->request_id, sizeof(keeper->request_id));
-    tool->current = last->endpoint;
-    keeper->calls = &tool->nodes[tool->current];
+    tn__lock_client_inherit(&keeper->client, &last->claim);
     keeper->has_logged_in = last->login_token[0] != '\0';
     tn__tool_resume_login(tool, last->login_token);
     tn__keeper_release(keeper);

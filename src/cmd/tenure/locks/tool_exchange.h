@@ -1,0 +1,66 @@
+/* One action of the lock's client as HTTP and JSON, for the keeper's files only.
+ *
+ *   tool_keeper.c         the loop of actions and events
+ *   tool_keeper_words.c   reasons and warnings as sentences and statuses
+ *   tool_exchange.c       what all requests share, and the probes
+ *   tool_plain.c          the requests and the session of a plain lock
+ *   tool_durable.c        the requests and the watch of a durable lock
+ *   tool_other_kind.c     the requests of the check for the other kind */
+#ifndef TN_CMD_TOOL_EXCHANGE_H
+#define TN_CMD_TOOL_EXCHANGE_H
+
+#include "cmd/tenure/locks/tool_keeper.h"
+
+struct tn__exchange {
+    struct tn__keeper *keeper;
+    const struct tn__lock_action *action;
+    struct tn__http *node;
+    struct tn__lock_event event;   /* the outcome, which points into the next two */
+    struct tn__tool_answer answer; /* or a line of the stream */
+    char text[TN_TOOL_MESSAGE_BYTES];
+};
+
+/* Make the event a failure. */
+__attribute__((format(printf, 4, 5))) void tn__exchange_fail(struct tn__exchange *exchange,
+                                                             enum tn__lock_event_kind kind,
+                                                             const char *error, const char *format,
+                                                             ...);
+
+/* Make the event from the result of a function of cmd_http.h. True: that is TN_OK. */
+bool tn__exchange_result(struct tn__exchange *exchange, int result);
+
+/* Make the event from the refusal in `answer`. */
+void tn__exchange_refusal(struct tn__exchange *exchange);
+
+/* Send a POST with `body`, which is taken over, or a GET for NULL. True: `answer` has an object. */
+bool tn__exchange_call(struct tn__exchange *exchange, const char *path, json_t *body);
+
+/* The same for a GET of `prefix`, followed by the lock's name, and by `table` unless it is NULL. */
+bool tn__exchange_get(struct tn__exchange *exchange, const char *prefix, const char *table);
+
+/* Send a POST whose answer is a stream if its status is 200. Frees `body`. True: it has a status. */
+bool tn__exchange_open(struct tn__exchange *exchange, const char *path, char *body);
+
+/* The client's request id as JSON. */
+json_t *tn__exchange_request_id(const struct tn__exchange *exchange);
+
+/* A field of the answer that has milliseconds. */
+tn_time tn__exchange_time(const struct tn__exchange *exchange, const char *field);
+
+/* Take the election timeout and the default table from an answer of /v1/status. */
+void tn__exchange_tables(struct tn__exchange *exchange);
+
+/* Each carries out one group of enum tn__lock_operation. */
+void tn__exchange_probe(struct tn__exchange *exchange);
+void tn__exchange_plain(struct tn__exchange *exchange);
+void tn__exchange_durable(struct tn__exchange *exchange);
+void tn__exchange_check(struct tn__exchange *exchange);
+
+/* Make the event from the line in `answer`. */
+void tn__exchange_session_line(struct tn__exchange *exchange);
+void tn__exchange_watch_line(struct tn__exchange *exchange);
+
+/* Set `why`, `error`, `status` and `taken` from the client's reason, and print its warnings. */
+void tn__keeper_report(struct tn__keeper *keeper);
+
+#endif

@@ -1,0 +1,220 @@
+/* The reasons and warnings of a lock's client as sentences and statuses: see tool_keeper.h. */
+#define _GNU_SOURCE
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/cmd_signals.h"
+#include "cmd/tenure/calls/tool_store.h"
+#include "cmd/tenure/locks/tool_exchange.h"
+#include "os/journal.h"
+
+/* The status of a try that the members could not decide: EX_TEMPFAIL of sysexits.h. */
+#define STATUS_UNDECIDED 75
+
+enum subject { NO_SUBJECT, NAME, ENDPOINT };
+
+/* Each reason's word for programs, and its sentence after the subject. NULL: it has figures, or
+ * comes from the failed request. */
+static const struct {
+    const char *error;
+    enum subject subject;
+    const char *sentence;
+} words[] = {
+    [TN_LOCK_WHY_NONE] = {"", NO_SUBJECT, ""},
+    [TN_LOCK_WHY_UNREACHABLE] = {"unreachable", NO_SUBJECT, NULL},
+    [TN_LOCK_WHY_NO_ANSWER] = {"timeout", NO_SUBJECT, NULL},
+    [TN_LOCK_WHY_REFUSED] = {NULL, NO_SUBJECT, NULL},
+    [TN_LOCK_WHY_NOT_READY] = {"unreachable", ENDPOINT, "is not ready to grant locks"},
+    [TN_LOCK_WHY_NO_DECISION] = {"timeout", ENDPOINT,
+                                 "did not answer in time. Members that have just started do not "
+                                 "vote for one lease time"},
+    [TN_LOCK_WHY_HELD] = {"held", NAME,
+                          "is locked by another client. To wait for it, leave out --wait 0"},
+    [TN_LOCK_WHY_BLOCKED] = {"held", NAME,
+                             "is blocked by a key below it. To wait for it, leave out --wait 0"},
+    [TN_LOCK_WHY_WAIT_OVER] = {"timeout", NAME, "was locked all the time"},
+    [TN_LOCK_WHY_HELD_ALL_TIME] = {"timeout", NAME, NULL},
+    [TN_LOCK_WHY_NO_HOLDER] = {"timeout", NAME, NULL},
+    [TN_LOCK_WHY_OTHER_KIND] = {"timeout", NAME, "is locked by another client"},
+    [TN_LOCK_WHY_DEADLOCK] = {"held", NAME,
+                              "is locked already by the command that this one runs under, and "
+                              "stays so until this one has ended"},
+    [TN_LOCK_WHY_OTHER_LIMIT] = {"limit_differs", NAME, NULL},
+    [TN_LOCK_WHY_PLACE_LOST] = {"store", NO_SUBJECT, NULL},
+    [TN_LOCK_WHY_MARGIN] = {"margin", NO_SUBJECT, NULL},
+    [TN_LOCK_WHY_GIVEN_UP] = {"interrupted", NO_SUBJECT, NULL},
+    [TN_LOCK_WHY_UNKNOWN_ID] = {"lost", ENDPOINT,
+                                "does not know it any more: perhaps its member was restarted"},
+    [TN_LOCK_WHY_NOT_RETURNED] = {"lost", NO_SUBJECT,
+                                  "its server does not answer any more, and no other one has "
+                                  "returned the lock in time"},
+    [TN_LOCK_WHY_STOPPING] = {"lost", NO_SUBJECT, "its server is stopping"},
+    [TN_LOCK_WHY_EXPIRED] = {"lost", NO_SUBJECT, "it was not renewed in time"},
+    [TN_LOCK_WHY_LEASE_ENDED] = {"lost", NO_SUBJECT, "its lease has ended"},
+    [TN_LOCK_WHY_OPERATOR] = {"lost", NO_SUBJECT, "an operator has ended it"},
+    [TN_LOCK_WHY_HANDED_OVER] = {"lost", NO_SUBJECT,
+                                 "an operator has handed it over to another member"},
+    [TN_LOCK_WHY_FORCED] = {"lost", NO_SUBJECT, "an operator has ended it with unlock --force"},
+    [TN_LOCK_WHY_UNLOCKED] = {"lost", NO_SUBJECT, "it was unlocked by its id"},
+    [TN_LOCK_WHY_KEY_DELETED] = {"lost", NO_SUBJECT, "its key was deleted"},
+};
+
+static void add_sentence(const struct tn__keeper *keeper, struct tn__text *text)
+{
+    const struct tn__lock_client *client = &keeper->client;
+    enum tn__lock_why why = client->reason.why;
+    char modes[2][TN_QUEUE_MODE_BYTES];
+    char time[24];
+    tn__flag_print_duration(time, sizeof(time),
+                            why == TN_LOCK_WHY_MARGIN
+                                ? client->margin
+                                : tn__flag_duration(&keeper->tool->options, "wait"));
+    switch (why) {
+    case TN_LOCK_WHY_HELD_ALL_TIME:
+        tn__text_add(text, "was locked by another client for all of the %s", time);
+        break;
+    case TN_LOCK_WHY_NO_HOLDER:
+        tn__text_add(text,
+                     "could not be locked within %s, though no client is known to have it: "
+                     "perhaps too few members answer",
+                     time);
+        break;
+    case TN_LOCK_WHY_OTHER_LIMIT:
+        tn__text_add(
+            text,
+            "is in use with --%s, and this client asks for --%s: give all clients of a name the "
+            "same option",
+            tn__queue_mode_text(modes[0], keeper->queue.modes[client->durable.turn.blocker]),
+            tn__queue_mode_text(modes[1], client->options.mode));
+        break;
+    case TN_LOCK_WHY_PLACE_LOST:
+        tn__text_add(text, "the key of this client for \"%s\" was deleted, or its lease has ended",
+                     keeper->name);
+        break;
+    case TN_LOCK_WHY_MARGIN:
+        tn__text_add(text,
+                     "a margin of %s leaves no time to run: choose a smaller --margin, or a table "
+                     "with a longer lease",
+                     time);
+        break;
+    case TN_LOCK_WHY_GIVEN_UP:
+        tn__text_add(text, "ended by signal %d (%s) before \"%s\" was locked", tn__signals_noted(),
+                     strsignal(tn__signals_noted()), keeper->name);
+        break;
+    default:
+        tn__text_add(text, "%s",
+                     words[why].sentence != NULL ? words[why].sentence : client->reason.text);
+        break;
+    }
+}
+
+static int status_of(const char *error)
+{
+    static const struct {
+        const char *error;
+        int status;
+    } statuses[] = {
+        {"held", TN_TOOL_LOCKED},        {"reserved", TN_TOOL_LOCKED}, {"timeout", TN_TOOL_TIMEOUT},
+        {"bad_request", TN_CMD_USAGE},   {"usage", TN_CMD_USAGE},      {"margin", TN_CMD_USAGE},
+        {"undecided", STATUS_UNDECIDED},
+    };
+    for (size_t i = 0; i < sizeof(statuses) / sizeof(statuses[0]); i++) {
+        if (strcmp(statuses[i].error, error) == 0) {
+            return statuses[i].status;
+        }
+    }
+    return TN_CMD_FAILED;
+}
+
+static void word_reason(struct tn__keeper *keeper)
+{
+    const struct tn__lock_reason *reason = &keeper->client.reason;
+    enum tn__lock_why why = reason->why;
+    const char *error = words[why].error != NULL ? words[why].error : reason->error;
+    struct tn__text text;
+    tn__text_init(&text, keeper->why, sizeof(keeper->why));
+    if (words[why].subject == NAME) {
+        tn__text_add(&text, "\"%s\" ", keeper->name);
+    } else if (words[why].subject == ENDPOINT) {
+        tn__text_add(&text, "%s ", keeper->tool->nodes[reason->endpoint].endpoint);
+    }
+    add_sentence(keeper, &text);
+    (void)snprintf(keeper->error, sizeof(keeper->error), "%s", reason->is_late ? "timeout" : error);
+    keeper->status =
+        why == TN_LOCK_WHY_GIVEN_UP ? 128 + tn__signals_noted() : status_of(keeper->error);
+    keeper->taken = why == TN_LOCK_WHY_HELD || why == TN_LOCK_WHY_BLOCKED ||
+                    why == TN_LOCK_WHY_HELD_ALL_TIME || why == TN_LOCK_WHY_OTHER_KIND;
+}
+
+void tn__keeper_report(struct tn__keeper *keeper)
+{
+    const struct tn__lock_client *client = &keeper->client;
+    uint32_t warnings = client->action.warnings;
+    const char *level = warnings != 0 ? tn__journal_stderr(TN_LEVEL_WARNING) : "";
+    word_reason(keeper);
+    if ((warnings & TN_LOCK_WARN_RETRY) != 0 && strcmp(keeper->warned, keeper->why) != 0) {
+        tn__cmd_print(stderr, "%stenure: %s; trying again%s\n", level, keeper->why,
+                      tn__tool_timeout_advice(keeper->status == TN_TOOL_TIMEOUT));
+        memcpy(keeper->warned, keeper->why, sizeof(keeper->warned));
+    }
+    if ((warnings & TN_LOCK_WARN_FOREIGN_KEY) != 0) {
+        const json_t *pair = json_array_get(keeper->queue.pairs, client->durable.turn.blocker);
+        struct tn__tool_bytes key = tn__tool_decode(pair, "key");
+        tn__cmd_print(stderr,
+                      "tenure: the key \"%.1200s\" is no lock, but blocks \"%s\" as each key below "
+                      "it does: move that key, or give the lock another name\n",
+                      key.at == NULL ? "" : key.at, keeper->name);
+        free(key.at);
+    }
+    if ((warnings & TN_LOCK_WARN_TWO_KINDS) != 0) {
+        tn__cmd_print(stderr,
+                      "%stenure: \"%s\" is in use %s. The two kinds of lock exclude each other, "
+                      "but their tokens can't be compared, and one kind may wait for ever. Give "
+                      "--durable to all clients of this name\n",
+                      level, keeper->name,
+                      client->options.is_durable ? "without --durable" : "as a durable lock");
+    }
+    if ((warnings & TN_LOCK_WARN_UNCHECKED) != 0) {
+        tn__cmd_print(stderr,
+                      "%stenure: \"%s\" is locked, but may also have a holder %s --durable: the "
+                      "check for one got no answer (%s)\n",
+                      level, keeper->name, client->options.is_durable ? "without" : "with",
+                      client->check.failure.text);
+    }
+}
+
+/* Without a wait, only --timeout limits the time. */
+static const char *timeout_advice(const struct tn__keeper *keeper)
+{
+    bool is_late = strcmp(keeper->error, "timeout") == 0;
+    return is_late && tn__flag_duration(&keeper->tool->options, "wait") > 0
+               ? ". To wait longer, raise --wait"
+               : tn__tool_timeout_advice(is_late);
+}
+
+int tn__keeper_complain(const struct tn__keeper *keeper)
+{
+    char message[sizeof(keeper->why) + 64];
+    bool expected = keeper->taken && tn__flag_given(&keeper->tool->options, "at-least");
+    snprintf(message, sizeof(message), "%s%s", keeper->why, timeout_advice(keeper));
+    if (!expected) {
+        bool is_conflict = keeper->status == TN_TOOL_LOCKED ||
+                           (keeper->taken && keeper->status != TN_TOOL_TIMEOUT);
+        enum tn_level level = is_conflict ? TN_LEVEL_INFO : TN_LEVEL_ERROR;
+        tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(level), message);
+    }
+    return tn__tool_end(keeper->tool, keeper->status, keeper->error, message, NULL);
+}
+
+struct tn__keeper_fault tn__keeper_fault(const struct tn__keeper *keeper)
+{
+    struct tn__keeper_fault fault;
+    struct tn__text text;
+    tn__text_init(&text, fault.text, sizeof(fault.text));
+    tn__text_add(&text, "%s", *keeper->why == '\0' ? "no renewal came in time" : keeper->why);
+    if (!keeper->client.dismissed) {
+        tn__tool_add_short_lease(keeper->tool, &text);
+    }
+    return fault;
+}

@@ -1,0 +1,191 @@
+/* The requests and the session of a plain lock (api.md): see tool_exchange.h. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/cmd_outer.h"
+#include "cmd/tenure/locks/tool_exchange.h"
+
+static bool has_text(const struct tn__exchange *exchange, const char *field, const char *text)
+{
+    return strcmp(tn__tool_text(exchange->answer.json, field, ""), text) == 0;
+}
+
+static void decode_grant(struct tn__exchange *exchange)
+{
+    struct tn__keeper *keeper = exchange->keeper;
+    const json_t *grant = exchange->answer.json;
+    const char *table = tn__flag_text(&keeper->tool->options, "table");
+    exchange->event.kind = TN_LOCK_GOT_GRANTED;
+    exchange->event.id = tn__tool_text(grant, "holding", "");
+    exchange->event.token = (uint64_t)tn__tool_number(grant, "token", 0);
+    exchange->event.valid_ns = tn__exchange_time(exchange, "valid_ms");
+    exchange->event.ttl_ns = tn__exchange_time(exchange, "ttl_ms");
+    (void)snprintf(keeper->table, sizeof(keeper->table), "%s",
+                   tn__tool_text(grant, "table", table == NULL ? "" : table));
+}
+
+/* The error of an acquire, as an answer or as the last line of a session. */
+static void decode_failure(struct tn__exchange *exchange)
+{
+    if (has_text(exchange, "error", "held")) {
+        exchange->event.kind = TN_LOCK_GOT_HELD;
+    } else if (has_text(exchange, "error", "timeout")) {
+        exchange->event.kind = TN_LOCK_GOT_WAIT_OVER;
+    } else if (has_text(exchange, "error", "undecided")) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "undecided", "%s",
+                          tn__refusal_message(exchange->answer.json));
+    } else {
+        tn__exchange_refusal(exchange);
+    }
+}
+
+static void decode_end(struct tn__exchange *exchange, enum tn__lock_event_kind kind)
+{
+    tn__exchange_fail(exchange, kind, "", "its server has lost it: %.150s",
+                      tn__tool_text(exchange->answer.json, "reason", ""));
+    exchange->event.why = has_text(exchange, "event", "released")       ? TN_LOCK_WHY_UNLOCKED
+                          : has_text(exchange, "reason", "stopping")    ? TN_LOCK_WHY_STOPPING
+                          : has_text(exchange, "reason", "handed_over") ? TN_LOCK_WHY_HANDED_OVER
+                          : has_text(exchange, "reason", "forced")      ? TN_LOCK_WHY_FORCED
+                          : has_text(exchange, "reason", "expired")     ? TN_LOCK_WHY_EXPIRED
+                                                                        : TN_LOCK_WHY_REFUSED;
+}
+
+void tn__exchange_session_line(struct tn__exchange *exchange)
+{
+    const struct tn__tool *tool = exchange->keeper->tool;
+    struct tn__lock_event *event = &exchange->event;
+    if (has_text(exchange, "reason", "moved")) {
+        event->kind = TN_LOCK_GOT_MOVED;
+        while (event->successor < tool->nodes_count &&
+               !has_text(exchange, "url", tool->nodes[event->successor].endpoint)) {
+            event->successor++;
+        }
+    } else if (has_text(exchange, "event", "queued")) {
+        event->kind = TN_LOCK_GOT_QUEUED;
+        event->id = tn__tool_text(exchange->answer.json, "holding", "");
+        event->valid_ns = tn__exchange_time(exchange, "remaining_ms");
+    } else if (has_text(exchange, "event", "granted")) {
+        decode_grant(exchange);
+    } else if (has_text(exchange, "event", "failed")) {
+        decode_failure(exchange);
+    } else if (has_text(exchange, "event", "alive")) {
+        event->kind = TN_LOCK_GOT_ALIVE;
+    } else if (has_text(exchange, "event", "ending")) {
+        decode_end(exchange, TN_LOCK_GOT_ENDING);
+    } else if (has_text(exchange, "event", "lost") || has_text(exchange, "event", "released")) {
+        decode_end(exchange, TN_LOCK_GOT_LOST);
+    }
+}
+
+/* NULL: a text is not UTF-8. */
+static json_t *acquire_body(const struct tn__exchange *exchange, bool is_session)
+{
+    const struct tn__flags *options = &exchange->keeper->tool->options;
+    json_t *body =
+        json_pack("{s:s, s:b, s:I, s:o}", "name", exchange->keeper->name, "session", is_session,
+                  "wait_ms", (json_int_t)(exchange->action->wait_ns / TN_MILLISECOND), "request_id",
+                  tn__exchange_request_id(exchange));
+    static const char *const texts[] = {"table", "label"};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        const char *text = tn__flag_text(options, texts[i]);
+        if (text != NULL && json_object_set_new(body, texts[i], json_string(text)) != 0) {
+            json_decref(body);
+            return NULL;
+        }
+    }
+    if (tn__flag_given(options, "ttl")) {
+        tn_time ttl = tn__flag_duration(options, "ttl") / TN_MILLISECOND;
+        json_object_set_new(body, "ttl_ms", json_integer((json_int_t)ttl));
+    }
+    if (tn__flag_given(options, "priority")) {
+        json_object_set_new(body, "priority",
+                            json_integer((json_int_t)tn__flag_number(options, "priority")));
+    }
+    return body;
+}
+
+static void acquire(struct tn__exchange *exchange, bool is_session)
+{
+    json_t *body = acquire_body(exchange, is_session);
+    if (body == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "usage",
+                          "--label and --table must be UTF-8");
+        return;
+    }
+    bool is_answered =
+        is_session ? tn__exchange_open(exchange, "/v1/acquire", json_dumps(body, JSON_COMPACT))
+                   : tn__exchange_call(exchange, "/v1/acquire", json_incref(body));
+    json_decref(body);
+    if (is_answered && exchange->answer.status != 200) {
+        decode_failure(exchange);
+    } else if (is_answered && !is_session) {
+        decode_grant(exchange);
+    }
+}
+
+static void renew(struct tn__exchange *exchange)
+{
+    const struct tn__tool_answer *answer = &exchange->answer;
+    json_t *body = json_pack("{s:s}", "holding", exchange->action->id);
+    if (!tn__exchange_call(exchange, "/v1/renew", body)) {
+        return;
+    }
+    if (answer->status == 200) {
+        exchange->event.valid_ns = tn__exchange_time(exchange, "valid_ms");
+    } else if (answer->status == 404) {
+        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
+    } else if (has_text(exchange, "error", "ending")) {
+        exchange->event.kind = TN_LOCK_GOT_ENDING;
+    } else {
+        exchange->event.is_owner_silent = has_text(exchange, "error", "unreachable");
+        tn__exchange_fail(exchange,
+                          answer->status >= 500 ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED, "",
+                          "%.100s: %.300s", exchange->node->endpoint,
+                          tn__tool_text(answer->json, "message", "refuses to renew"));
+    }
+}
+
+static void release(struct tn__exchange *exchange)
+{
+    json_t *body = json_pack("{s:s}", "holding", exchange->action->id);
+    if (tn__exchange_call(exchange, "/v1/release", body) && exchange->answer.status != 200) {
+        tn__exchange_refusal(exchange);
+    }
+}
+
+/* An outer lock is compared with the table's name and the token that the server has, because the
+ * first table may go unnamed, and another cluster may know the same name. */
+static void ask_who(struct tn__exchange *exchange)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
+    if (!tn__exchange_get(exchange, "/v1/who?", tn__flag_text(&keeper->tool->options, "table"))) {
+        return;
+    }
+    const json_t *who = exchange->answer.json;
+    const char *token = tn__tool_text(who, "token_text", "");
+    const json_t *lock =
+        tn__outer_find(keeper->outer, keeper->name, tn__tool_text(who, "table", NULL));
+    exchange->event.is_in_use = strcmp(tn__tool_text(who, "state", "free"), "free") != 0;
+    exchange->event.is_outer =
+        strcmp(tn__tool_text(lock, "endpoint", ""), exchange->node->endpoint) == 0 ||
+        (*token != '\0' && strcmp(tn__tool_text(lock, "token", ""), token) == 0);
+}
+
+void tn__exchange_plain(struct tn__exchange *exchange)
+{
+    switch (exchange->action->operation) {
+    case TN_LOCK_OP_RENEW:
+        renew(exchange);
+        break;
+    case TN_LOCK_OP_RELEASE:
+        release(exchange);
+        break;
+    case TN_LOCK_OP_WHO:
+        ask_who(exchange);
+        break;
+    default:
+        acquire(exchange, exchange->action->operation == TN_LOCK_OP_OPEN_SESSION);
+        break;
+    }
+}

@@ -1,0 +1,303 @@
+/* Keeping a lock: see lock_client.h.
+ *
+ * A durable lock is renewed at any endpoint. A plain lock is renewed at `home`, but a member that
+ * stops gives its locks to another one, where they get new ids. So after a failed renewal or a
+ * broken session the client *follows* its lock: it repeats the acquire at the next endpoint. Unless
+ * the id is known to have ended, such attempts alternate with renewals. */
+#include "locks/client/lock_client_internal.h"
+
+#define HOLD_MARGIN_NS_MIN (100 * TN_MILLISECOND)
+#define HOLD_RETRY_NS_MIN (20 * TN_MILLISECOND)
+#define HOLD_RETRY_NS_MAX TN_SECOND
+
+/* Renewals of one grant, and grants of one wait, that may leave too little time. */
+#define HOLD_ATTEMPTS_MAX 3U
+#define HOLD_GRANTS_MAX 10U
+
+/* The state only moves on, and the first reason for it stays. */
+static void end_grant(struct tn__lock_client *client, enum tn__grant_state state,
+                      enum tn__lock_why why, const struct tn__lock_event *event)
+{
+    if (client->state < state) {
+        client->state = state;
+        client->dismissed = why >= TN_LOCK_WHY_OPERATOR;
+        tn__lock_fill_reason(client, &client->reason, why, event);
+    }
+}
+
+static void take_holder_event(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_session *session = &client->session;
+    if (event->kind == TN_LOCK_GOT_MOVED) {
+        bool is_known = event->successor < client->options.endpoints->count;
+        session->successor = is_known ? event->successor + 1 : 0;
+        session->has_moved = session->must_follow = true;
+        client->renewal.due = client->now;
+    } else if (event->kind == TN_LOCK_GOT_ENDING || event->kind == TN_LOCK_GOT_LOST) {
+        /* A server that stops leaves the lock to run out by itself. */
+        bool is_lost = event->kind == TN_LOCK_GOT_LOST && event->why != TN_LOCK_WHY_STOPPING;
+        end_grant(client, is_lost ? TN_GRANT_LOST : TN_GRANT_ENDING, event->why, event);
+    } else if (!tn__lock_is_answer(event)) {
+        session->must_follow |= event->kind != TN_LOCK_GOT_END; /* that opens a new session */
+        client->action.closes_stream = true;
+    }
+}
+
+/* ---- Following a plain lock ------------------------------------------------------------------ */
+
+static void on_follow_event(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_session *session = &client->session;
+    if (!event->is_of_stream) {
+        session->sent = event->sent;
+    }
+    if (!tn__lock_ends_acquire(event)) {
+        tn__lock_listen(client, client->last_call.deadline, on_follow_event);
+    } else if (event->kind == TN_LOCK_GOT_GRANTED) {
+        /* After the old time this may be a new lock, and another client may have held it. */
+        if (client->now < client->deadline || event->token == client->token) {
+            client->deadline = tn__larger(client->deadline, session->sent + event->valid_ns);
+        } else if (client->phase != TN_LOCK_PHASE_RELEASING) {
+            end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_EXPIRED, NULL);
+        }
+        client->lease_ns = event->ttl_ns;
+        client->home = client->options.endpoints->current;
+        tn__lock_copy_id(client->id, event->id);
+        session->has_moved = false;
+        session->done(client, TN_LOCK_SUCCEEDED);
+    } else {
+        bool may_retry = !tn__lock_is_answer(event) || event->kind == TN_LOCK_GOT_UNAVAILABLE;
+        client->action.closes_stream = true;
+        session->done(client, may_retry ? TN_LOCK_RETRY : TN_LOCK_FAILED);
+    }
+}
+
+void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn__lock_done *done)
+{
+    client->session.done = done;
+    client->action.closes_stream = true;
+    tn__lock_call(client,
+                  client->options.is_detached ? TN_LOCK_OP_ACQUIRE : TN_LOCK_OP_OPEN_SESSION,
+                  deadline, on_follow_event);
+}
+
+/* ---- One renewal ----------------------------------------------------------------------------- */
+
+static void end_lock_renewal(struct tn__lock_client *client)
+{
+    if (client->state == TN_GRANT_LOCKED && client->deadline > client->renewal.former_deadline) {
+        client->reason.why = TN_LOCK_WHY_NONE;
+    }
+    client->renewal.then(client);
+}
+
+/* The endpoint `home` serves, so an earlier fault is over. */
+static void settle_at_home(struct tn__lock_client *client)
+{
+    client->options.endpoints->current = client->home;
+    client->asked = 0;
+    if (client->state == TN_GRANT_LOCKED) {
+        client->reason.why = TN_LOCK_WHY_NONE;
+    }
+}
+
+static void after_holder_follow(struct tn__lock_client *client, enum tn__lock_outcome outcome)
+{
+    client->session.must_follow = client->session.has_moved;
+    if (outcome == TN_LOCK_SUCCEEDED) {
+        settle_at_home(client);
+    } else {
+        tn__lock_note(client, TN_LOCK_WHY_NOT_RETURNED, NULL);
+    }
+    end_lock_renewal(client);
+}
+
+static void after_holder_refresh(struct tn__lock_client *client, enum tn__lock_outcome outcome)
+{
+    enum tn__lock_why loss = client->durable.loss;
+    if (loss != TN_LOCK_WHY_NONE) {
+        end_grant(client, loss == TN_LOCK_WHY_FORCED ? TN_GRANT_ENDING : TN_GRANT_LOST, loss, NULL);
+    } else if (outcome == TN_LOCK_SUCCEEDED) {
+        settle_at_home(client);
+    } else if (outcome == TN_LOCK_RETRY) {
+        (void)tn__lock_pass_over(client);
+        client->home = client->options.endpoints->current;
+    }
+    end_lock_renewal(client);
+}
+
+static void on_news_of_unknown_id(struct tn__lock_client *client,
+                                  const struct tn__lock_event *event)
+{
+    if (event->is_of_stream) {
+        take_holder_event(client, event);
+        tn__lock_listen(client, client->now, on_news_of_unknown_id);
+    } else {
+        end_lock_renewal(client);
+    }
+}
+
+static void on_plain_renewal(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_session *session = &client->session;
+    if (event->kind == TN_LOCK_GOT_NOT_FOUND) {
+        tn__lock_note(client, TN_LOCK_WHY_UNKNOWN_ID, NULL);
+        session->has_moved = session->must_follow = true;
+        tn__lock_listen(client, client->now, on_news_of_unknown_id); /* it may have the reason */
+        return;
+    }
+    if (event->kind == TN_LOCK_GOT_OK) {
+        /* An answer without more time is no failure: the member renews its lease soon. */
+        client->deadline = tn__larger(client->deadline, event->sent + event->valid_ns);
+        settle_at_home(client);
+    } else if (event->kind == TN_LOCK_GOT_ENDING) {
+        end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_OPERATOR, NULL);
+    } else {
+        session->must_follow = tn__lock_note_failure(client, event) == TN_LOCK_RETRY;
+    }
+    end_lock_renewal(client);
+}
+
+static void renew_lock(struct tn__lock_client *client, tn_time timeout_ns, tn__lock_step *then)
+{
+    struct tn__lock_session *session = &client->session;
+    tn_time deadline = client->now + timeout_ns;
+    client->renewal.begun_at = client->now;
+    client->renewal.former_deadline = client->deadline;
+    client->renewal.then = then;
+    if (client->options.is_durable) {
+        tn__lock_durable_refresh(client, deadline, after_holder_refresh);
+    } else if (session->must_follow) {
+        (void)tn__lock_pass_over(client);
+        if (session->successor != 0) {
+            client->options.endpoints->current = session->successor - 1;
+            session->successor = 0;
+        }
+        tn__lock_follow(client, deadline, after_holder_follow);
+    } else {
+        struct tn__lock_action *renew =
+            tn__lock_call(client, TN_LOCK_OP_RENEW, deadline, on_plain_renewal);
+        renew->endpoint = client->home;
+        tn__lock_copy_id(renew->id, client->id);
+    }
+}
+
+/* A renewal gets half of the time, so that a dead connection leaves time for a new one. The first
+ * attempt so gets more than an eighth of the lease time, which a distant member needs. */
+static bool renew_lock_if_due(struct tn__lock_client *client, tn__lock_step *then)
+{
+    tn_time left = tn__lock_left(client, tn__lock_client_term_at(client));
+    bool is_due =
+        client->state == TN_GRANT_LOCKED && client->now >= client->renewal.due && left > 0;
+    if (is_due) {
+        renew_lock(client, left / 2, then);
+    }
+    return is_due;
+}
+
+static void on_news_during_check(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->is_of_stream) {
+        take_holder_event(client, event);
+        tn__lock_listen(client, client->now, on_news_during_check);
+    } else if (!renew_lock_if_due(client, client->renewal.then)) {
+        client->renewal.then(client);
+    }
+}
+
+void tn__lock_refresh(struct tn__lock_client *client, tn__lock_step *then)
+{
+    client->renewal.due =
+        client->deadline - tn__smaller(client->deadline, client->lease_ns / 3 * 2);
+    client->renewal.then = then;
+    tn__lock_listen(client, client->now, on_news_during_check);
+}
+
+/* ---- Holding --------------------------------------------------------------------------------- */
+
+static tn__lock_handler on_holder_event;
+
+static void hold_lock(struct tn__lock_client *client)
+{
+    bool renews = client->state == TN_GRANT_LOCKED && !client->options.is_detached &&
+                  tn__larger(client->now, client->renewal.due) < tn__lock_client_term_at(client);
+    client->phase = TN_LOCK_PHASE_HOLDING;
+    tn__lock_listen(client, renews ? client->renewal.due : TN_TIME_NEVER, on_holder_event);
+    client->action.kind = TN_LOCK_DO_HOLD;
+}
+
+/* Renew after a third of the usable time. Do it sooner after a failure, and while little time is
+ * left, because the answer or the member's own renewal was late. The wait counts from the start of
+ * the last attempt, so a slow attempt is followed at once. */
+static void plan_lock_renewal(struct tn__lock_client *client)
+{
+    tn_time begun_at = client->renewal.begun_at;
+    tn_time term_at = tn__lock_client_term_at(client);
+    tn_time left = term_at - tn__smaller(begun_at, term_at);
+    bool is_urgent =
+        client->reason.why != TN_LOCK_WHY_NONE || term_at < client->now + client->margin / 2 * 3;
+    tn_time wait = is_urgent ? tn__smaller(left / 8, HOLD_RETRY_NS_MAX) : left / 3;
+    client->renewal.due = begun_at + tn__larger(wait, HOLD_RETRY_NS_MIN);
+    hold_lock(client);
+}
+
+static void on_holder_event(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->is_of_stream) {
+        take_holder_event(client, event);
+    }
+    if (event->kind != TN_LOCK_GOT_TIMEOUT || !renew_lock_if_due(client, plan_lock_renewal)) {
+        hold_lock(client);
+    }
+}
+
+/* ---- Enough time to begin -------------------------------------------------------------------- */
+
+/* Too little time once is bad luck. Always too little is a margin that does not fit the lease. */
+static void after_short_grant(struct tn__lock_client *client)
+{
+    if (client->margin < client->lease_ns && ++client->wait.grants_count < HOLD_GRANTS_MAX) {
+        tn__lock_wait_begin(client);
+    } else {
+        tn__lock_note(client, TN_LOCK_WHY_MARGIN, NULL);
+        tn__lock_withdraw(client);
+    }
+}
+
+static tn__lock_step renew_new_grant;
+
+static void choose_lock_margin(struct tn__lock_client *client)
+{
+    tn_time left = tn__lock_left(client, client->deadline);
+    tn_time given = client->options.margin_ns;
+    tn_time usual = tn__larger(tn__smaller(left, client->lease_ns) / 4, HOLD_MARGIN_NS_MIN);
+    client->margin = given != 0 ? given : usual;
+    if (given >= client->lease_ns) {
+        tn__lock_release(client, after_short_grant);
+    } else if (client->state != TN_GRANT_LOST && left > client->margin + client->margin / 4) {
+        plan_lock_renewal(client);
+    } else {
+        renew_new_grant(client);
+    }
+}
+
+/* A grant after a long wait may have little time left, so it is renewed at once. */
+static void renew_new_grant(struct tn__lock_client *client)
+{
+    if (client->state != TN_GRANT_LOCKED || client->renewal.attempts_count++ == HOLD_ATTEMPTS_MAX) {
+        tn__lock_release(client, after_short_grant);
+        return;
+    }
+    tn_time left = tn__lock_left(client, client->deadline);
+    renew_lock(client, tn__larger(left / 4, HOLD_RETRY_NS_MIN), choose_lock_margin);
+}
+
+void tn__lock_hold_begin(struct tn__lock_client *client)
+{
+    client->renewal.attempts_count = 0;
+    if (client->options.is_detached && client->state == TN_GRANT_LOCKED) {
+        hold_lock(client);
+    } else {
+        renew_new_grant(client);
+    }
+}

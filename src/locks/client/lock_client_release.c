@@ -1,0 +1,176 @@
+/* The release of a lock or of a wait: see lock_client.h. If no member answers in time, the lock
+ * expires. */
+#include "locks/client/lock_client_internal.h"
+
+#define LOCK_RELEASE_NS (2 * TN_SECOND)
+#define LOCK_RELEASE_PAUSE_NS (50 * TN_MILLISECOND)
+
+/* A user who has pressed Ctrl-C waits for the release of a wait. */
+#define LOCK_WITHDRAW_NS_MIN (500 * TN_MILLISECOND)
+
+static bool is_release_final(const struct tn__lock_event *event)
+{
+    return tn__lock_is_answer(event) && event->kind != TN_LOCK_GOT_UNAVAILABLE;
+}
+
+static void end_lock_release(struct tn__lock_client *client)
+{
+    client->state = TN_GRANT_NONE;
+    client->lease = 0; /* rule 5 */
+    client->id[0] = '\0';
+    client->action.closes_stream = true;
+    client->release.then(client);
+}
+
+static void retry_lock_release(struct tn__lock_client *client, tn__lock_handler *handler)
+{
+    if (client->now + LOCK_RELEASE_PAUSE_NS < client->release.end) {
+        tn__lock_sleep(client, client->now + LOCK_RELEASE_PAUSE_NS, handler);
+    } else {
+        end_lock_release(client);
+    }
+}
+
+/* ---- A durable lock -------------------------------------------------------------------------- */
+
+static tn__lock_handler on_lease_revoked;
+
+static void revoke_lock_lease(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    (void)event;
+    tn__lock_call(client, TN_LOCK_OP_REVOKE,
+                  client->now + tn__lock_share(client, client->release.end), on_lease_revoked);
+}
+
+static void on_lease_revoked(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (is_release_final(event)) {
+        end_lock_release(client);
+    } else if (tn__lock_pass_over(client)) {
+        revoke_lock_lease(client, event);
+    } else {
+        retry_lock_release(client, revoke_lock_lease);
+    }
+}
+
+/* ---- A plain lock ---------------------------------------------------------------------------- */
+
+static tn__lock_handler release_lock_again;
+
+static void release_lock_id(struct tn__lock_client *client, tn__lock_handler *handler)
+{
+    struct tn__lock_action *release =
+        tn__lock_call(client, TN_LOCK_OP_RELEASE, client->release.end, handler);
+    release->endpoint = client->home;
+    tn__lock_copy_id(release->id, client->id);
+}
+
+static void on_later_release(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (is_release_final(event)) {
+        end_lock_release(client);
+    } else {
+        client->action.disconnects |= 1U << client->home;
+        retry_lock_release(client, release_lock_again);
+    }
+}
+
+static void after_release_follow(struct tn__lock_client *client, enum tn__lock_outcome outcome)
+{
+    client->release.is_refused |= outcome == TN_LOCK_FAILED;
+    if (outcome == TN_LOCK_SUCCEEDED) {
+        release_lock_id(client, on_later_release);
+    } else if (tn__lock_pass_over(client)) {
+        release_lock_again(client, NULL);
+    } else if (client->release.is_refused) {
+        end_lock_release(client);
+    } else {
+        retry_lock_release(client, release_lock_again);
+    }
+}
+
+/* A lock that could still be renewed may have moved, and have another id. */
+static void release_lock_again(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    (void)event;
+    tn_time share = tn__lock_share(client, tn__smaller(client->release.end, client->deadline));
+    if (client->state != TN_GRANT_LOCKED) {
+        release_lock_id(client, on_later_release);
+    } else if (share > 0) {
+        tn__lock_follow(client, client->now + share, after_release_follow);
+    } else {
+        end_lock_release(client);
+    }
+}
+
+static void on_first_release(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    client->release.end = client->now + LOCK_RELEASE_NS;
+    if (event->kind == TN_LOCK_GOT_OK || client->state != TN_GRANT_LOCKED) {
+        on_later_release(client, event);
+        return;
+    }
+    (void)tn__lock_pass_over(client);
+    client->asked = 0; /* the round ends with the endpoint that has failed */
+    release_lock_again(client, event);
+}
+
+void tn__lock_release(struct tn__lock_client *client, tn__lock_step *then)
+{
+    client->phase = TN_LOCK_PHASE_RELEASING;
+    client->release = (struct tn__lock_release){.end = client->now + LOCK_RELEASE_NS, .then = then};
+    client->asked = 0;
+    if (client->lease != 0) {
+        revoke_lock_lease(client, NULL);
+    } else if (!client->options.is_durable &&
+               (client->state == TN_GRANT_LOCKED || client->state == TN_GRANT_ENDING)) {
+        release_lock_id(client, on_first_release);
+    } else {
+        end_lock_release(client);
+    }
+}
+
+/* ---- A wait (rule 4) ------------------------------------------------------------------------- */
+
+static tn__lock_handler on_wait_released;
+
+static void release_newest_wait(struct tn__lock_client *client)
+{
+    const struct tn__lock_session *session = &client->session;
+    tn_time left = tn__lock_left(client, client->release.end);
+    if (session->waits_count == 0 || left == 0) {
+        tn__lock_finish(client);
+        return;
+    }
+    struct tn__lock_action *release =
+        tn__lock_call(client, TN_LOCK_OP_RELEASE, client->now + left / 2, on_wait_released);
+    tn__lock_copy_id(release->id, session->waits[session->waits_count - 1]);
+}
+
+/* A wait gets one attempt more than there are endpoints, because one may be a load balancer. */
+static void on_wait_released(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (is_release_final(event) ||
+        ++client->release.failures_count > client->options.endpoints->count) {
+        client->session.waits_count--;
+        client->release.failures_count = 0;
+    } else {
+        (void)tn__lock_pass_over(client);
+    }
+    release_newest_wait(client);
+}
+
+void tn__lock_withdraw(struct tn__lock_client *client)
+{
+    client->action.closes_stream = true;
+    /* A program that has waited to lengthen an earlier grant keeps that one. */
+    if (client->lease != 0 && client->state == TN_GRANT_NONE) {
+        tn__lock_release(client, tn__lock_finish);
+        return;
+    }
+    tn_time span = tn__smaller(LOCK_WITHDRAW_NS_MIN + 8 * client->session.trip_ns, LOCK_RELEASE_NS);
+    client->phase = TN_LOCK_PHASE_RELEASING;
+    client->release = (struct tn__lock_release){.end = client->now + span};
+    client->asked = 0;
+    release_newest_wait(client);
+}
