@@ -23,11 +23,13 @@ struct program {
     _Atomic uint64_t count;
     _Atomic int result; /* of digest() */
     _Atomic int pins;
+    _Atomic int digest_calls;
     _Atomic bool was_told; /* that its state differs */
 };
 
 static struct cluster cluster;
 static struct program programs[MEMBERS];
+static uint64_t covered_slot; /* of a machine that is opened now; 0: it stores nothing */
 
 #define AWAIT(condition)                                                                           \
     for (tn_time since = 0; !(condition);) {                                                       \
@@ -62,7 +64,15 @@ static int digest(void *data, uint32_t group, void *pinned, uint64_t *value)
     struct program *program = data;
     (void)group;
     *value = pinned != NULL ? *(uint64_t *)pinned : program->count;
+    program->digest_calls += 1;
     return program->result;
+}
+
+static uint64_t covered(void *data, uint32_t group)
+{
+    (void)data;
+    (void)group;
+    return covered_slot;
 }
 
 static void on_comparison(struct tn_group *group, const struct tn_comparison *found, void *data)
@@ -78,6 +88,7 @@ static void open_group(uint32_t member, bool has_digest)
     const struct tn_state_machine machine = {.id = 1,
                                              .data = program,
                                              .execute = execute,
+                                             .covered = covered_slot != 0 ? covered : NULL,
                                              .pin = member == 0 ? pin : NULL,
                                              .unpin = member == 0 ? unpin : NULL,
                                              .digest = has_digest ? digest : NULL};
@@ -173,11 +184,31 @@ static void C5_values_are_executed_between_the_steps_of_a_digest(void **state)
     cluster_end(&cluster);
 }
 
+/* The member gets a copy of a state that is later than the comparison which it has missed. */
+static void C5_a_machine_that_is_ahead_gives_no_digest(void **state)
+{
+    (void)state;
+    struct tn_group_status status;
+    start();
+    cluster_stop(&cluster, 2);
+    assert_int_equal(compare(0, 2).verdict, TN_COMPARISON_EQUAL);
+    add_one(0);
+    assert_int_equal(tn_group_status(programs[0].group, &status), TN_OK);
+    covered_slot = status.executed;
+    cluster_start(&cluster, 2);
+    open_group(2, true);
+    add_one(2);
+    assert_int_equal(programs[2].digest_calls, 0);
+    cluster_end(&cluster);
+    covered_slot = 0;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(C5_a_difference_is_reported_and_stops_nothing),
         cmocka_unit_test(C5_values_are_executed_between_the_steps_of_a_digest),
+        cmocka_unit_test(C5_a_machine_that_is_ahead_gives_no_digest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
