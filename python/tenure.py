@@ -48,7 +48,7 @@ import urllib.parse
 import weakref
 from typing import Any, Callable, Iterator, NamedTuple
 
-__all__ = ["Client", "DurableLock", "Error", "Lock", "LockLost", "LockTaken"]
+__all__ = ["Client", "DurableLock", "Error", "Holder", "Lock", "LockLost", "LockTaken"]
 
 _log = logging.getLogger("tenure")
 
@@ -250,31 +250,91 @@ class _Settings(NamedTuple):
     """What a server states in /v1/status. The defaults are for etcd, which has no such path."""
     drift: float = _DRIFT
     election_timeout: float = 1.0
-    default_table: str | None = None  # None: the server has only durable locks
+    tables: tuple[str, ...] = ()  # the default one first. Empty: the server has only durable locks
+
+
+class _Tls:
+    """The certificate files of a client. A new connection reads them again if one has changed."""
+
+    def __init__(self, ca: str | None = None, certificate: str | None = None,
+                 key: str | None = None) -> None:
+        # The program may change its directory. Links stay unresolved, as a renewal replaces them.
+        self._files = [path if not path or os.path.isabs(path) else
+                       os.path.join(os.getcwd(), os.fsdecode(path))
+                       for path in (ca, certificate, key)]
+        self._loaded = self._versions(), self._load(None)
+        self._warned_of: list[tuple] = []
+
+    def context(self) -> ssl.SSLContext:
+        """The former files stay in use while the new ones are missing, or do not match."""
+        loaded, context = self._loaded
+        versions: list[tuple] = []
+        try:
+            versions = self._versions()
+            if len(versions) == len(loaded) and versions != loaded:
+                context = self._load(lambda: "")  # a thread must not prompt for a key's password
+                self._loaded = versions, context
+        except OSError as error:
+            if versions != self._warned_of:
+                _log.warning("the changed files %s can't be used, so the former ones stay in use: "
+                             "%s", [path for path in self._files if path], error)
+            self._warned_of = versions
+        return context
+
+    def _versions(self) -> list[tuple]:
+        stats = [os.stat(path) for path in self._files if path and os.path.isfile(path)]
+        return [(one.st_ino, one.st_size, one.st_ctime_ns) for one in stats]
+
+    def _load(self, password: Callable[[], str] | None) -> ssl.SSLContext:
+        ca, certificate, key = self._files
+        context = ssl.create_default_context(cafile=ca)
+        if ca is not None:
+            # Python 3.13 refuses a CA without the extension keyUsage, as `openssl req -x509` makes
+            # it. The servers, the tool and earlier versions of Python accept it.
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+            # An intermediate CA in the file is trusted without its root, as by etcd's clients.
+            # Python has a name for OpenSSL's flag from 3.10 on.
+            context.verify_flags |= getattr(ssl, "VERIFY_X509_PARTIAL_CHAIN", 0x80000)
+        if certificate is not None:
+            context.load_cert_chain(certificate, key, password)
+        return context
+
+
+class _TlsConnection(http.client.HTTPConnection):
+    """Unlike HTTPSConnection, it gets the present certificates each time that it connects."""
+    default_port = http.client.HTTPS_PORT
+
+    def __init__(self, host: str, port: int, timeout: float, tls: _Tls) -> None:
+        super().__init__(host, port, timeout)
+        self._tls = tls
+
+    def connect(self) -> None:
+        context = self._tls.context()
+        super().connect()
+        self.sock = context.wrap_socket(self.sock, server_hostname=self.host)
 
 
 class _Server:
     """One server: how to connect to it."""
 
-    def __init__(self, endpoint, context):
+    def __init__(self, endpoint, tls):
         url = urllib.parse.urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
         if url.scheme not in ("", "http", "https") or not url.hostname or not url.port:
             raise ValueError(f'"{endpoint}" is not an endpoint: write HOST:PORT')
-        if url.scheme == "https" and context is None:
-            context = ssl.create_default_context()
+        if url.scheme == "https" and tls is None:
+            tls = _Tls()
         self.endpoint = endpoint
         self._address = (url.hostname, url.port)
-        self._context = None if url.scheme == "http" else context
+        self._tls = None if url.scheme == "http" else tls
         self.settings = (_Settings(), -math.inf)  # as the server has stated them, and when
         self._fit_at = -math.inf
 
     def connect(self, timeout):
         """A connection that is not made yet. Proxies in the environment are not used."""
-        if self._context is None:
+        if self._tls is None:
             connection = http.client.HTTPConnection(*self._address, timeout=timeout)
         else:
-            connection = http.client.HTTPSConnection(*self._address, timeout=timeout,
-                                                     context=self._context)
+            connection = _TlsConnection(*self._address, timeout, self._tls)
         _connections.add(connection)
         return connection
 
@@ -322,6 +382,53 @@ class _Server:
             return False
 
 
+class _Endpoints:
+    """Chooses the server for each request of a Client, in all its threads.
+
+    The servers are used in the user's order. One that has failed goes to the end, until it answers
+    again. So a dead server costs its timeout once, and again only if all others fail, too."""
+
+    def __init__(self, servers: list[_Server]) -> None:
+        self._servers = servers
+        self._failed_at: dict[_Server, float] = {}
+
+    def has_failed(self, server: _Server) -> None:
+        self._failed_at[server] = now()
+
+    def has_answered(self, server: _Server) -> None:
+        self._failed_at.pop(server, None)
+
+    def each(self, but: _Server | None = None) -> Iterator[_Server]:
+        """Each server once. The next one is chosen when it is needed, as a wait can last days."""
+        left = [server for server in self._servers if server is not but]
+        while left:
+            best = min(left, key=lambda server: self._failed_at.get(server, -math.inf))
+            left.remove(best)
+            yield best
+
+    def after_failure(self, server: _Server) -> _Server:
+        self.has_failed(server)
+        return next(self.each(but=server), server)
+
+    def ask(self, request: Callable[[_Server], Any]) -> Any:
+        """The result of the first server that serves the request. If none does, this raises
+        _Transient with the most useful reason."""
+        failure = None
+        for server in self.each():
+            try:
+                result = request(server)
+                self.has_answered(server)
+                return result
+            except _Transient as error:
+                if failure is None or error.code != "witness":  # a server's reason says more
+                    failure = error
+            except (OSError, http.client.HTTPException) as error:
+                if failure is None or failure.code == "witness":
+                    failure = _Transient("unreachable", f"{server.endpoint}: {error!r}")
+            self.has_failed(server)
+        raise failure
+
+
 def _decode(text: bytes, status: int) -> dict:
     """An answer, or a line of a stream, as a dictionary. An error of the server is raised. This
     is the one place that decides whether a wait goes on after it (_Transient), or ends."""
@@ -365,7 +472,7 @@ def _stated_settings(response: http.client.HTTPResponse) -> _Settings:
     drift, tables = max(_DRIFT, status.get("drift_ppm", 0) / 1e6), status.get("tables")
     if not tables:
         return _Settings(drift)
-    return _Settings(drift, tables[-1]["proposer_ms"] / 1000, tables[0]["name"])
+    return _Settings(drift, tables[-1]["proposer_ms"] / 1000, tuple(one["name"] for one in tables))
 
 
 def _check_answer(response: http.client.HTTPResponse) -> dict:
@@ -449,12 +556,52 @@ class _Login:
             raise
 
 
+def _variable(option: str) -> str | None:
+    """The tool treats an empty variable as unset."""
+    return os.environ.get(f"TENURE_{option}") or None
+
+
+def _timeout_of_environment(text: str) -> float:
+    units = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 86400}
+    part = rf"([0-9]+(?:\.[0-9]+)?)({'|'.join(units)})"
+    seconds = sum(float(number) * units[unit] for number, unit in re.findall(part, text))
+    if not re.fullmatch(f"(?:{part})+", text) or seconds == 0:
+        raise ValueError(f"TENURE_TIMEOUT={text}: write a time above 0 with its unit, such as 5s")
+    return seconds
+
+
+def _password_of_environment(user: str) -> str:
+    path = _variable("PASSWORD_FILE")
+    if path is None:
+        raise ValueError(f'the user "{user}" needs a password: set TENURE_PASSWORD_FILE, or '
+                         f"TENURE_USER={user}:PASSWORD")
+    with contextlib.nullcontext(sys.stdin) if path == "-" else open(path, encoding="utf-8") as file:
+        password = file.readline().rstrip("\r\n")
+    if not password:
+        raise ValueError(f"TENURE_PASSWORD_FILE={path}: write the password into its first line")
+    return password
+
+
+def _with_query(path: str, **fields: str | None) -> str:
+    query = urllib.parse.urlencode({field: text for field, text in fields.items() if text},
+                                   quote_via=urllib.parse.quote)
+    return f"{path}?{query}" if query else path
+
+
+class Holder(NamedTuple):
+    """A client that has a lock: see Client.who()."""
+    label: str  # empty if it has none, or if its member does not answer
+    token: int
+    table: str | None  # None: the lock is durable
+
+
 class Client:
     """Locks through the servers at `endpoints`: "HOST:PORT", several with commas.
 
     `ca`, a file with CA certificates (PEM), turns TLS on: then only servers with a certificate of
-    these CAs are trusted. `certificate` and `key` are the files of this client. `timeout` is the
-    longest time in seconds for each step of a call, such as making the connection.
+    these CAs are trusted. `certificate` and `key` are the files of this client. New connections
+    use renewed files. `timeout` is the longest time in seconds for each step of a call, such as
+    making the connection.
 
     With `user` and `password` the client logs in, and again when its login has ended. A client may
     be used by all threads, and by children of fork().
@@ -469,21 +616,33 @@ class Client:
                             '"db1:2379,db2:2379"')
         _check_seconds("timeout", timeout)
         self._login = None if user is None else _Login(user, password)
-        context = None
-        if ca is not None or certificate is not None:
-            context = ssl.create_default_context(cafile=ca)
-        if ca is not None:
-            # Python 3.13 refuses a CA without the extension keyUsage, as `openssl req -x509` makes
-            # it. The servers, the tool and earlier versions of Python accept it.
-            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-            # An intermediate CA in the file is trusted without its root, as by etcd's clients.
-            # Python has a name for OpenSSL's flag from 3.10 on.
-            context.verify_flags |= getattr(ssl, "VERIFY_X509_PARTIAL_CHAIN", 0x80000)
+        tls = None if ca is None and certificate is None else _Tls(ca, certificate, key)
         self._has_certificate = certificate is not None
-        if certificate is not None:
-            context.load_cert_chain(certificate, key)
         self.timeout = timeout
-        self.servers = [_Server(endpoint.strip(), context) for endpoint in endpoints.split(",")]
+        self.servers = [_Server(endpoint.strip(), tls) for endpoint in endpoints.split(",")]
+        self._endpoints = _Endpoints(self.servers)
+
+    @classmethod
+    def from_environment(cls, **options: Any) -> Client:
+        """A client with the variables of the command `tenure`: TENURE_ENDPOINTS, TENURE_CA (or
+        TENURE_CACERT), TENURE_CERT, TENURE_KEY, TENURE_USER, TENURE_PASSWORD_FILE and
+        TENURE_TIMEOUT. The options are those of Client(), and each replaces its variable."""
+        found = {"endpoints": _variable("ENDPOINTS"), "ca": _variable("CA") or _variable("CACERT"),
+                 "certificate": _variable("CERT"), "key": _variable("KEY")}
+        if "user" not in options and (user := _variable("USER")):
+            found["user"], colon, password = user.partition(":")
+            found["password"] = password if colon else None
+        options = {**{name: value for name, value in found.items() if value is not None}, **options}
+        if options.get("user") is not None and "password" not in options:
+            options["password"] = _password_of_environment(options["user"])
+        if "timeout" not in options and (timeout := _variable("TIMEOUT")):
+            options["timeout"] = _timeout_of_environment(timeout)
+        if "certificate" not in options and _variable("KEY"):
+            raise ValueError("TENURE_KEY needs TENURE_CERT, too")
+        if "certificate" not in options and _variable("CLUSTER_KEY_FILE"):
+            raise ValueError("Python can't use TENURE_CLUSTER_KEY_FILE: run `tenure cert`, and set "
+                             "the variables that it prints")
+        return cls(**options)
 
     def lock(self, name, *, wait=None, table=None, ttl=None, label=None, on_lost=None):
         """A lock, for `with` or `async with`, or for acquire() and release().
@@ -534,6 +693,39 @@ class Client:
         kind = "shared" if shared else _WRITER if limit is None else f"limit{limit}"
         return DurableLock(name, functools.partial(_DurableClaim, self, name, wait, on_lost, kind,
                                                    math.ceil(ttl), label or ""))
+
+    def who(self, name: str, *, table: str | None = None) -> list[Holder]:
+        """The holders of a name, in all tables and of its durable lock, or only in `table`. The
+        list is empty if the name is free. It may be out of date at once, so it gives no right to
+        act."""
+        if not isinstance(name, str) or not name:
+            raise ValueError(f"name={name!r}: a lock needs a name, as a str")
+        try:
+            return self._endpoints.ask(functools.partial(self._read_holders, name, table))
+        except _Transient as error:
+            raise Error(error.code, str(error)) from None
+
+    def _read_holders(self, name: str, table: str | None, server: _Server) -> list[Holder]:
+        if server.is_unfit(self.timeout):  # it would call each name free
+            raise _Transient("no_quorum", f"{server.endpoint} has no quorum, or no vote")
+        with contextlib.closing(server.connect(self.timeout)) as connection:
+            def get(path: str, read: Callable = _answer, **fields: str) -> Any:
+                return self._post(connection, _with_query(path, **fields), None, read=read)[0]
+
+            holders = []
+            for one in [table] if table else get("/v1/status", _stated_settings).tables:
+                who = get("/v1/who", _check_answer, name=name, table=one, ask="1")
+                who = who or get("/v1/who", name=name, table=one)  # 0.4.0 refuses `ask`
+                label = who.get("holder", {}).get("label", "")
+                if who["state"] != "free" and label != _CHECK_LABEL:
+                    holders.append(Holder(label, who.get("token", 0), one))
+            # A read of keys would open the store of a cluster that does not use it.
+            if not table and get("/v1/durable", _check_answer, name=name).get("in_use", True):
+                prefix = name.encode() + b"/"
+                keys, _ = self._post(connection, "/v3/kv/range", {
+                    **_keys_below(prefix), "sort_target": "CREATE", "sort_order": "ASCEND"})
+                holders += _durable_holders(prefix, keys.get("kvs", []))
+            return holders
 
     def _post(self, connection: http.client.HTTPConnection, path: str,
               body: dict | list[dict] | None, patience: float | None = None,
@@ -717,9 +909,10 @@ class Holding:
                                f"for {seconds:g} s: take shorter steps, or a longer lease time")
 
     def acquire(self):
-        """Wait for the lock. Raises LockTaken if another client has it when the wait is over, and
-        Error if no server can grant it, or if release() has given the wait up."""
+        """Wait for the lock, and return True. Raises LockTaken if another client has it when the
+        wait is over, and Error if no server can grant it, or if release() has given the wait up."""
         self._acquire(in_block=False)
+        return True
 
     def release(self):
         """Let others have the lock. Stop all work that needs it before. If the lock is not held,
@@ -1041,6 +1234,8 @@ class _ServerClaim(_Claim):
     """A claim at the servers of a Client. It is renewed when a third of its time is over, or
     earlier if the program's steps need more time than would then be left."""
 
+    TIME_OVER = "its time is over, as this program was paused or too busy to renew it"
+
     def __init__(self, client: Client, name: str, wait: float | None,
                  on_lost: Callable[[Holding], Any] | None) -> None:
         if client.timeout is None:  # without a limit, no other server would be tried
@@ -1053,7 +1248,9 @@ class _ServerClaim(_Claim):
         self._outer_tables = _outer_tables(name)
         self._settings = _Settings()
         self._margin = 0.0  # on_lost runs so many seconds before the end
-        self._server = client.servers[0]
+        self._ttl: float = 0  # seconds; a renewal grants no more
+        self._endpoints = client._endpoints
+        self._server = next(self._endpoints.each())
         self._connection = self._server.connect(client.timeout)  # to _server, kept between calls
 
     def start(self, lock: Holding) -> None:
@@ -1107,9 +1304,11 @@ class _ServerClaim(_Claim):
     def _take(self) -> None:
         pause = 0.2
         while True:
-            failure = self._ask_all()
-            if failure is None:
-                return
+            try:
+                return self._endpoints.ask(self._ask_at)
+            except _Transient as error:
+                failure = Error(error.code, str(error))
+            self._stop_if_released()
             if now() >= self._wait_until or failure.code == "witness":  # no endpoint is a server
                 raise failure
             _log.warning('waiting for the lock "%s": %s', self.name, failure)
@@ -1117,30 +1316,21 @@ class _ServerClaim(_Claim):
             self.released.wait(min(pause, self._wait_until - now()))
             pause = min(2 * pause, 5.0)
 
-    def _ask_all(self) -> Error | None:
-        """Ask one server after the other. Returns None when the lock is held, else the reason."""
-        failure = None
-        for server in self._client.servers:
-            self._stop_if_released()
-            self._use(server)
-            try:
-                self._ask()
-                if now() < self._until:
-                    return None
-                failure = Error("slow", f"{server.endpoint}: the answer came too late")
-            except _Transient as error:
-                if failure is None or error.code != "witness":  # a server's reason says more
-                    failure = Error(error.code, str(error))
-            except (OSError, http.client.HTTPException) as error:
-                if failure is None or failure.code == "witness":
-                    failure = Error("unreachable", f"{server.endpoint}: {error!r}")
+    def _ask_at(self, server: _Server) -> None:
         self._stop_if_released()
-        return failure
+        self._use(server)
+        try:
+            self._ask()
+        except (OSError, http.client.HTTPException, _Transient):
+            self._stop_if_released()  # release() has cut the connection: the server has not failed
+            raise
+        if now() >= self._until:
+            raise _Transient("slow", f"{server.endpoint}: the answer came too late")
 
     def _check_server(self, timeout: float) -> None:
         """A member without a majority or a vote lets a request wait until it has them. So the
         request goes there only if no other server serves."""
-        others = [server for server in self._client.servers if server is not self._server]
+        others = list(self._endpoints.each(but=self._server))
         if others and self._server.is_unfit(timeout) and any(
                 server.serves(min(timeout, 1.0)) for server in others):
             raise _Transient("no_quorum", f"{self._server.endpoint} is not ready to grant locks")
@@ -1162,17 +1352,28 @@ class _ServerClaim(_Claim):
                 break
         return True
 
+    def _renewal_pause(self, left: float) -> float:
+        """A step may take half of the TTL, so the renewal is due while 0.6 of it are left. A third
+        of `left` is too long for that if a member has granted only two thirds of the TTL."""
+        return min(left / 3, max(left - 0.6 * self._ttl, left / 8))
+
+    def _note_failure(self, error: Exception) -> None:
+        """The reason for a loss is a server's last refusal, or else the first failure. Later
+        attempts have so little time that they may fail at any step."""
+        if isinstance(error, Error):
+            if self.held() or error.code == "ending":
+                self._trouble = str(error)
+        elif self._trouble == self.TIME_OVER and self.held():
+            self._trouble = f"{self._server.endpoint} does not answer: {str(error) or repr(error)}"
+
     def _keep(self) -> None:
-        pause = self.remaining() / 3
-        refusal = ""  # the last attempts have little time, so their timeout is not the reason
+        pause = self._renewal_pause(self.remaining())
         while self._await_renewal(pause) and self.held():
             before, began, has_failed = self._until, now(), False
             try:
                 self._renew()
-                self._trouble, refusal = self.TIME_OVER, ""
             except Exception as error:  # whatever it is, the time that was granted stays valid
-                refusal = str(error) if isinstance(error, Error) else refusal
-                self._trouble = refusal or str(error) or repr(error)
+                self._note_failure(error)
                 if getattr(error, "code", "") == "ending":  # by an operator
                     while self.held():
                         self.released.wait(min(self.remaining(), 1.0))
@@ -1181,7 +1382,7 @@ class _ServerClaim(_Claim):
                 has_failed = self._until <= before
             # The pause counts from `began`, so an attempt that has timed out is followed at once.
             left = self._until - began
-            pause = max(min(left / 8, 1.0) if has_failed else left / 3, 0.02)
+            pause = max(min(left / 8, 1.0) if has_failed else self._renewal_pause(left), 0.02)
             pause = max(0.0, min(began + pause - now(), self.remaining()))
         if not self.released.is_set:
             _log.warning("%s", self.loss())
@@ -1190,6 +1391,9 @@ class _ServerClaim(_Claim):
         """What is lost stays lost, because another client may have had the lock since."""
         if self.held():
             self._until = max(self._until, until)
+            self._endpoints.has_answered(self._server)
+            self._trouble = (self.TIME_OVER if self.remaining() > self._margin else
+                             f"{self._server.endpoint} grants no more time, as without a quorum")
 
     def _step(self) -> float:
         """The time limit for a step of a call, so that others can be asked before the end."""
@@ -1218,7 +1422,7 @@ class _ServerClaim(_Claim):
                 connection.sock.settimeout(timeout)
             try:
                 return self._client._post(connection, path, body, read=read)
-            except _Transient:
+            except (_Transient, socket.timeout):
                 connection.close()
                 raise
             except (OSError, http.client.HTTPException):
@@ -1338,9 +1542,8 @@ class _KindCheck:
             self._connection.close()
 
     def _fail_over(self) -> None:
-        servers = self._claim._client.servers
         self._close()
-        self._server = servers[(servers.index(self._server) + 1) % len(servers)]
+        self._server = self._claim._endpoints.after_failure(self._server)
         self._connection = self._server.connect(self._claim._client.timeout)
         if self._unasked > 0:  # each server gets a whole election timeout
             self._unasked -= 1
@@ -1358,9 +1561,7 @@ class _KindCheck:
             raise
 
     def _ask_about_name(self, path: str, **more: str) -> dict:
-        query = {"name": self._claim.name, "table": self._claim.table, **more}
-        return self._call(path + "?" + urllib.parse.urlencode(
-            {field: text for field, text in query.items() if text}, quote_via=urllib.parse.quote))
+        return self._call(_with_query(path, name=self._claim.name, table=self._claim.table, **more))
 
     def _read_keys(self) -> bool:
         return self._ask_about_name("/v1/durable").get("in_use", False)
@@ -1437,7 +1638,8 @@ class _LockClaim(_ServerClaim):
             grant, sent = self._try_at_last(str(error))
         self._id, self.token = grant["holding"], grant["token"]
         self._until = sent + grant["valid_ms"] / 1000
-        self._margin = min(self._until - now(), grant["ttl_ms"] / 1000) / 4
+        self._ttl = grant["ttl_ms"] / 1000
+        self._margin = min(self._until - now(), self._ttl) / 4
 
     def _wait_at_server(self) -> tuple[dict, float]:
         """If the server is silent, ask again on a new connection, which takes over the place in the
@@ -1506,14 +1708,17 @@ class _LockClaim(_ServerClaim):
     def _follow(self, timeout: Callable[[], float]) -> bool:
         """Ask all servers for the lock, by the id of its request. Returns whether one has it. The
         token that the program has stays valid, because the old time is not over."""
-        for server in self._client.servers:
+        self._endpoints.has_failed(self._server)
+        for server in self._endpoints.each():
             connection = server.connect(timeout())
             try:
                 grant, sent = self._client._post(connection, "/v1/acquire",
                                                  {**self._body, "wait_ms": 0})
                 holding, until = grant["holding"], sent + grant["valid_ms"] / 1000
-            except (OSError, http.client.HTTPException, Error, KeyError):
+            except (OSError, http.client.HTTPException, Error, KeyError) as error:
                 connection.close()
+                if not isinstance(error, Error):
+                    self._endpoints.has_failed(server)
                 continue
             self._connection.close()
             self._server, self._connection, self._id = server, connection, holding
@@ -1555,6 +1760,31 @@ def _base64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
+def _keys_below(prefix: bytes) -> dict:
+    return {"key": _base64(prefix), "range_end": _base64(prefix[:-1] + b"0")}
+
+
+def _kind_of(prefix: bytes, pair: dict) -> str:
+    lease = int(pair.get("lease", 0))
+    form = _KEY_FORM.fullmatch(base64.b64decode(pair["key"]), len(prefix))
+    is_valid = (form is not None and lease != 0 and form[3] == b"%x" % lease and
+                int(form[2] or 0) <= _LIMIT_MAX)
+    return form[1].decode() if is_valid else _WRITER
+
+
+def _durable_holders(prefix: bytes, pairs: list[dict]) -> list[Holder]:
+    """The holders among the keys of a durable lock, which are given oldest first. A key without a
+    lease blocks the lock, but has no client."""
+    if not pairs or not int(pairs[0].get("lease", 0)):
+        return []
+    kind = _kind_of(prefix, pairs[0])
+    limit = 1 if kind == _WRITER else None if kind == "shared" else int(kind[len("limit"):])
+    return [Holder(base64.b64decode(pair.get("value", "")).decode(errors="replace"),
+                   int(pair["create_revision"]), None)
+            for pair in itertools.takewhile(lambda one: _kind_of(prefix, one) == kind,
+                                            pairs[:limit])]
+
+
 class _DurableClaim(_ServerClaim):
     """A claim in the key-value store: a lease L, and one key with it, whose value is the label.
 
@@ -1590,16 +1820,6 @@ class _DurableClaim(_ServerClaim):
 
     def _key(self) -> str:
         return _base64(self._prefix + f"{self._kind}-{self._lease:x}".lstrip("-").encode())
-
-    def _all_keys(self) -> dict:
-        return {"key": _base64(self._prefix), "range_end": _base64(self._prefix[:-1] + b"0")}
-
-    def _kind_of(self, pair: dict) -> str:
-        lease = int(pair.get("lease", 0))
-        form = _KEY_FORM.fullmatch(base64.b64decode(pair["key"]), len(self._prefix))
-        is_valid = (form is not None and lease != 0 and form[3] == b"%x" % lease and
-                    int(form[2] or 0) <= _LIMIT_MAX)
-        return form[1].decode() if is_valid else _WRITER
 
     def _ask(self) -> None:
         self._until = 0.0  # the lease may have ended since a failure
@@ -1689,7 +1909,7 @@ class _DurableClaim(_ServerClaim):
     def _read_last(self, count: int, up_to: int) -> tuple[list[dict], int]:
         """The last `count` keys (0: all) that were created up to a revision, the latest first.
         With keys_only etcd 3.7 omits the lease, which only a writer can do without."""
-        return self._read({**self._all_keys(), "max_create_revision": str(up_to),
+        return self._read({**_keys_below(self._prefix), "max_create_revision": str(up_to),
                            "sort_target": "CREATE", "sort_order": "DESCEND", "limit": str(count),
                            "keys_only": self._kind == _WRITER})
 
@@ -1707,7 +1927,7 @@ class _DurableClaim(_ServerClaim):
         else:
             earlier, revision = self._read_last(limit, self.token - 1)
         nearest = earlier[:limit or None]
-        writers = [pair for pair in nearest if self._kind_of(pair) == _WRITER]
+        writers = [pair for pair in nearest if _kind_of(self._prefix, pair) == _WRITER]
         return writers[:1] or (nearest if len(nearest) == limit else []), revision
 
     def _read_nearest_writer(self, writers: list[int]) -> tuple[list[dict], int]:
@@ -1721,7 +1941,7 @@ class _DurableClaim(_ServerClaim):
             if not pairs:
                 return pairs, revision
             if writers and writers[-1] == created:  # one transaction may have created several keys
-                is_writer = self._kind_of(pairs[0]) == _WRITER
+                is_writer = _kind_of(self._prefix, pairs[0]) == _WRITER
                 return (pairs, revision) if is_writer else self._read_last(0, created)
         return self._read()
 
@@ -1729,7 +1949,7 @@ class _DurableClaim(_ServerClaim):
         """Their create_revisions, in rising order. All other keys must be of this client's kind."""
         writers = []
         for pair in earlier[::-1]:
-            kind = self._kind_of(pair)
+            kind = _kind_of(self._prefix, pair)
             if kind == _WRITER:
                 writers.append(int(pair["create_revision"]))
             elif kind != self._kind:
@@ -1742,7 +1962,8 @@ class _DurableClaim(_ServerClaim):
     def _await_deletion(self, keys: set[str], revision: int) -> None:
         """Return when one of the keys is deleted after `revision`, or the wait is over. The watch
         stays open across renewals, once the server has confirmed each of its watchers."""
-        ranges = [{"key": key} for key in keys] if len(keys) <= _WATCHED_MAX else [self._all_keys()]
+        ranges = ([{"key": key} for key in keys] if len(keys) <= _WATCHED_MAX else
+                  [_keys_below(self._prefix)])
         unconfirmed = len(ranges)
         connection = self._server.connect(self._waiting_step())
         connection.response_class = _StreamResponse
@@ -1797,8 +2018,8 @@ class _DurableClaim(_ServerClaim):
             raise _Transient("unreachable", f"{self._server.endpoint}: {error!r}") from None
 
     def _finds_other_kind(self) -> bool:
-        default_table = self._settings.default_table
-        return (default_table is not None and not self._outer_tables & {"", None, default_table} and
+        tables = self._settings.tables
+        return (bool(tables) and not self._outer_tables & {"", None, tables[0]} and
                 _KindCheck(self).finds_own_lock())
 
     def _extend_before_use(self, timeout: float) -> None:
@@ -1817,8 +2038,7 @@ class _DurableClaim(_ServerClaim):
         self._extend(until)
 
     def _fail_over(self) -> None:
-        servers = self._client.servers
-        self._use(servers[(servers.index(self._server) + 1) % len(servers)])
+        self._use(self._endpoints.after_failure(self._server))
 
     def _revoke(self) -> None:
         timeout, count = self._client.timeout, len(self._client.servers)

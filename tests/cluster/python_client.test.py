@@ -9,6 +9,7 @@ import signal
 import sys
 import tempfile
 import threading
+import time
 import unittest
 import urllib.request
 
@@ -152,6 +153,63 @@ def a_long_step_makes_the_renewal_early(name, _kind):
         assert "held for only" in str(failure_of(lock.check, 600)) and lock.held()
 
 
+def the_first_step_may_take_half_of_the_lease_time(name, _kind):
+    """A member grants as little as two thirds of its lease time."""
+    fake = Answers(lambda body: (200, granted(valid_ms=13400, ttl_ms=20000)))
+    with tenure.Client(fake.endpoint).lock(name) as lock:
+        time.sleep(3.5)
+        lock.check(10)
+
+
+def acquire_returns_true(name, kind):
+    client = tenure.Client(kind.endpoint)
+    assert client.lock(name).acquire() is True
+    assert client.durable_lock(f"{name}-durable").acquire() is True
+
+
+def who_lists_the_holders_of_each_kind(name, kind):
+    client = tenure.Client(kind.endpoint)
+    name += " ü&?"
+    for take, table in ((client.lock, "names"), (client.lead, "leader"),
+                        (client.durable_lock, None)):
+        with take(name, label="é") as lock:
+            assert client.who(name) == [("é", lock.token, table)], client.who(name)
+            assert bool(client.who(name, table="leader")) == (table == "leader")
+        assert client.who(name) == [], client.who(name)
+    for options, count in (({}, 1), ({"limit": 2}, 2), ({"shared": True}, 3)):
+        locks = [client.durable_lock(f"{name}{count}", **options) for _ in range(3)]
+        for lock in locks:
+            Call(lock.acquire)
+        assert wait_for(lambda: sum(lock.held() for lock in locks) == count)
+        assert [one.token for one in client.who(f"{name}{count}")] == \
+            sorted(lock.token for lock in locks if lock.held())
+    assert failure_of(lambda: client.who(name, table="none")).code == "not_found"
+    cut_off = FakeServer(None, health=(503, "[-]majority"))
+    assert failure_of(tenure.Client(cut_off.endpoint).who, name).code == "no_quorum"
+
+
+def the_variables_of_the_tool_are_read(name, _kind):
+    fake = Answers(lambda body: (200, granted()))
+    fake.other = 200, {"token": "t"}
+    (SCRATCH / "password").write_text("in file\r\nanother\n")
+
+    def client_with(options, **variables):
+        os.environ.clear()
+        os.environ.update(variables, TENURE_ENDPOINTS=fake.endpoint, TENURE_CA="")
+        return tenure.Client.from_environment(**options)
+
+    for user, options, password in (("ann:a:b", {}, "a:b"), ("ann", {}, "in file"),
+                                    ("ann:a", {"password": "given"}, "given")):
+        with client_with(options, TENURE_USER=user,
+                         TENURE_PASSWORD_FILE=f"{SCRATCH}/password").lock(name):
+            assert fake.bodies("/v3/auth/authenticate")[-1] == {"name": "ann", "password": password}
+    assert client_with({}, TENURE_TIMEOUT="1m1.5s500ms").timeout == 62
+    assert client_with({"timeout": 1}, TENURE_TIMEOUT="2s").timeout == 1
+    for variable in ("TENURE_TIMEOUT", "TENURE_USER", "TENURE_KEY", "TENURE_CLUSTER_KEY_FILE"):
+        with unittest.TestCase().assertRaisesRegex(ValueError, variable):
+            client_with({}, **{variable: "5"})
+
+
 def a_loss_reports_the_refusal_and_not_a_later_timeout(name, _kind):
     over = threading.Event()
 
@@ -189,6 +247,7 @@ def main():
     python_uses.run(suite, [
         *python_lock_uses.OF_CLIENTS, a_child_does_not_keep_the_wait_of_a_dead_parent,
         the_end_of_the_program_releases_its_lock, an_error_can_be_sent_to_another_process,
+        acquire_returns_true, who_lists_the_holders_of_each_kind,
         wrong_types_get_advice, daemon_threads_end_quietly_and_keep_their_locks],
         "lock", Locks(server.endpoints))
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # for the fake server
@@ -196,6 +255,7 @@ def main():
         a_grant_on_its_way_is_given_back, only_held_is_reported_as_held,
         an_unknown_503_leads_to_the_next_server, a_wait_too_short_for_a_vote_gets_a_free_lock,
         a_loss_reports_the_refusal_and_not_a_later_timeout,
+        the_first_step_may_take_half_of_the_lease_time, the_variables_of_the_tool_are_read,
         on_lost_may_be_a_coroutine_function, a_long_step_makes_the_renewal_early],
         "fake server", Locks(server.endpoints))
 

@@ -159,7 +159,7 @@ def the_drift_of_the_cluster_is_taken_off(name, target):
 
 def a_server_that_cannot_serve_does_not_end_a_wait(name, target):
     relay = Relay(target)
-    client = tenure.Client(f"{relay.client.servers[0].endpoint},{target}")
+    endpoints = f"{relay.client.servers[0].endpoint},{target}"  # a new Client begins at the relay
     for path in ("lease/grant", "kv/txn"):
         for status, answer in (
                 (400, {"code": 9, "message": "etcdserver: rpc not supported for learner"}),
@@ -168,10 +168,10 @@ def a_server_that_cannot_serve_does_not_end_a_wait(name, target):
                 (503, {"error": "witness", "message": "use a full member"}),
                 (503, {"error": "joining", "message": "no member yet"})):
             relay.refusals[f"/v3/{path}"] = [(status, answer)]
-            with client.durable_lock(name, wait=0):
+            with tenure.Client(endpoints).durable_lock(name, wait=0):
                 assert not relay.refusals[f"/v3/{path}"]
     relay.refusals["/v3/kv/txn"] = [(403, {"code": 7, "message": "etcdserver: permission denied"})]
-    assert failure_of(client.durable_lock(name).acquire).code == "forbidden"
+    assert failure_of(tenure.Client(endpoints).durable_lock(name).acquire).code == "forbidden"
 
 
 def main():
