@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/pkg/transport"
@@ -16,9 +17,14 @@ import (
 
 // connect uses the variables that `tenure cert` prints.
 func connect() (*clientv3.Client, error) {
-	config := clientv3.Config{Endpoints: []string{"127.0.0.1:2379"}}
+	config := clientv3.Config{
+		Endpoints: []string{"127.0.0.1:2379"},
+		// Without these, the client keeps sending requests to a machine that is off.
+		DialKeepAliveTime:    10 * time.Second, // gRPC allows no less
+		DialKeepAliveTimeout: 2 * time.Second,
+	}
 	if endpoints := os.Getenv("TENURE_ENDPOINTS"); endpoints != "" {
-		config.Endpoints = strings.Split(endpoints, ",")
+		config.Endpoints = strings.Split(strings.ReplaceAll(endpoints, " ", ""), ",")
 	}
 	if ca := os.Getenv("TENURE_CA"); ca != "" {
 		files := transport.TLSInfo{

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -12,37 +11,46 @@ import (
 
 // report takes a lock, works, and saves the text unless it has lost the lock meanwhile.
 func report(client *clientv3.Client, text string) error {
-	ctx := context.Background()
-	session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+	session, mutex, err := lock(client)
+	for shouldRetry(err) {
+		session, mutex, err = lock(client)
+	}
 	if err != nil {
 		return err
 	}
 	defer session.Close() // releases the lock
 
-	mutex := concurrency.NewMutex(session, "/app/report-lock")
-	if err := mutex.Lock(ctx); err != nil {
-		return err
-	}
-	// The fencing token is the revision that created the lock's key.
-	key, err := client.Get(ctx, mutex.Key())
-	if err != nil {
-		return err
-	}
-	if len(key.Kvs) == 0 {
-		return errors.New("the session expired during the wait")
-	}
-	fmt.Println("locked, token", key.Kvs[0].CreateRevision)
-
 	time.Sleep(2 * time.Second) // the work
 
 	write := clientv3.OpPut("/app/report", text)
-	result, err := client.Txn(ctx).If(mutex.IsOwner()).Then(write).Commit()
+	_, err = renewAndCommit(session, mutex.IsOwner(), write)
+	for err != errLost && shouldRetry(err) {
+		_, err = renewAndCommit(session, mutex.IsOwner(), write)
+	}
 	if err != nil {
 		return err
 	}
-	if !result.Succeeded {
-		return errors.New("refused: the lock is lost")
-	}
 	fmt.Println("saved")
 	return nil
+}
+
+// lock waits for the lock with a new session.
+func lock(client *clientv3.Client) (*concurrency.Session, *concurrency.Mutex, error) {
+	session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+	if err != nil {
+		return nil, nil, err
+	}
+	mutex := concurrency.NewMutex(session, "/app/report-lock")
+	if err := mutex.Lock(clientv3.WithRequireLeader(context.Background())); err != nil {
+		session.Close()
+		return nil, nil, err
+	}
+	// The fencing token is the revision that created the lock's key.
+	result, err := renewAndCommit(session, mutex.IsOwner(), clientv3.OpGet(mutex.Key()))
+	if err != nil {
+		session.Close()
+		return nil, nil, err
+	}
+	fmt.Println("locked, token", result.Responses[0].GetResponseRange().Kvs[0].CreateRevision)
+	return session, mutex, nil
 }

@@ -4,9 +4,9 @@ import java.io.IOException;
 final class Leader {
     public static void main(String[] arguments) throws Exception {
         while (true) {
-            Lock lock = Lock.acquire("/app/election", "leader");
+            Lock lock = Lock.acquire("/app/election", 3);
             System.out.println("leading, token " + lock.token);
-            try (lock) {
+            try {
                 while (true) {
                     lock.renew(300);
                     lock.save("/app/worker", arguments[0]); // one step of the leader's work
@@ -14,6 +14,7 @@ final class Leader {
                 }
             } catch (IOException error) {
                 System.out.println("no longer leading: " + error.getMessage());
+                lock.close();
             }
         }
     }

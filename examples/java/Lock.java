@@ -1,7 +1,4 @@
-import com.google.gson.Gson;
-import com.google.gson.JsonObject;
 import java.io.IOException;
-import java.math.BigInteger;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -10,106 +7,228 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
+import java.util.StringJoiner;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
-/** Locks and fenced writes over tenure's HTTP API, for Java 11 or later: docs/guides/java.md. */
+/**
+ * etcd's lock and fenced writes over the JSON API, for Java 11 or later. See docs/guides/java.md.
+ *
+ * Each client of the lock NAME has a lease, and the key NAME/LEASE, which ends with the lease.
+ * The client with the oldest key holds the lock. Each request may be repeated at any member.
+ */
 final class Lock implements AutoCloseable {
-    private static final String[] SERVERS =
-        System.getenv().getOrDefault("TENURE_ENDPOINTS", "http://127.0.0.1:2379").split(",");
     private static final HttpClient HTTP =
         HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
-    private static final Gson GSON = new Gson();
+    private static final URI[] SERVERS = readEndpoints();
+    private static volatile int current; // the server in use, until it fails
 
-    /** The fencing token. It has 64 bits without a sign, which is too much for a long. */
-    final BigInteger token;
-    private final String server;
-    private final String holding;
+    /** The fencing token: the revision that has created the key. */
+    long token;
+    private final String name;
+    private final int ttlSeconds;
+    private long lease;
+    private String key;
+    private long validUntil; // the lease does not end before this value of nowMs()
 
-    private Lock(String server, JsonObject grant) {
-        this.server = server;
-        holding = grant.get("holding").getAsString();
-        token = grant.get("token_text").getAsBigInteger();
+    private Lock(String name, int ttlSeconds) {
+        if (ttlSeconds < 1) {
+            throw new IllegalArgumentException("the TTL is " + ttlSeconds + ": give at least 1");
+        }
+        this.name = name;
+        this.ttlSeconds = ttlSeconds;
+        validUntil = endOfNewLease();
     }
 
-    /** Waits for the lock. Tries the next server if one fails. */
-    static Lock acquire(String name, String table) throws IOException, InterruptedException {
-        var request = Map.of("name", name, "table", table, "wait_ms", 5000);
-        for (int turn = 0; ; turn++) {
-            String server = SERVERS[turn % SERVERS.length];
+    /** Waits for the lock. The lock ends ttlSeconds after its last renewal. */
+    static Lock acquire(String name, int ttlSeconds) throws IOException, InterruptedException {
+        while (true) {
+            Lock lock = new Lock(name, ttlSeconds);
             try {
-                return new Lock(server, post(server + "/v1/acquire", request, 8000));
+                lock.enqueue();
+                while (!lock.isFirst()) {
+                    Thread.sleep(250);
+                    lock.renew(0);
+                }
+                return lock;
+            } catch (Refusal | InterruptedException error) {
+                lock.close();
+                throw error;
             } catch (IOException error) {
-                int status = error instanceof Refusal ? ((Refusal) error).status : 503;
-                if (status < 500) {
-                    throw error; // the request is wrong, or not allowed
-                }
-                if (status != 504) { // 504: wait_ms has passed
-                    System.err.println(server + ": " + error);
-                    Thread.sleep(500);
-                }
+                lock.close();
+                System.err.println("still waiting: " + error.getMessage());
+                Thread.sleep(500);
             }
         }
     }
 
     /** Call this before each step of work. Throws unless the lock lasts for stepMs from now. */
     void renew(long stepMs) throws IOException, InterruptedException {
-        long sent = System.nanoTime(); // valid_ms counts from here
-        JsonObject grant = post(server + "/v1/renew", Map.of("holding", holding), 2000);
-        long passedMs = (System.nanoTime() - sent) / 1_000_000;
-        if (passedMs + stepMs >= grant.get("valid_ms").getAsLong()) {
+        long end = endOfNewLease(); // counted from before the request is sent
+        if (number(call("/v3/lease/keepalive", Map.of("ID", lease)), "TTL") <= 0) {
+            throw new IOException("the lease has expired");
+        }
+        validUntil = end;
+        ifKeyIsUnchanged(List.of());
+        if (nowMs() + stepMs >= end) {
             throw new IOException("the lock would end during this step");
         }
+    }
+
+    /** Writes a key of tenure's store. Throws if the lock is lost. */
+    void save(String target, String text) throws IOException, InterruptedException {
+        String before = call("/v3/kv/range", Map.of("key", base64(target)));
+        // A request that has timed out may still arrive. It must not undo a later write.
+        var isFirstTry = hasRevision(base64(target), number(before, "mod_revision"));
+        var put = Map.of("request_put", Map.of("key", base64(target), "value", base64(text)));
+        var write = Map.of("compare", List.of(isFirstTry), "success", List.of(put));
+        ifKeyIsUnchanged(List.of(Map.of("request_txn", write)));
     }
 
     /** Releases the lock. A lock that cannot be released expires. */
     @Override
     public void close() throws InterruptedException {
+        if (key == null) {
+            return;
+        }
         try {
-            post(server + "/v1/release", Map.of("holding", holding), 2000);
+            call("/v3/kv/deleterange", Map.of("key", key));
         } catch (IOException error) {
             System.err.println("not released: " + error.getMessage());
         }
     }
 
-    /** Writes a key of tenure's store. Throws if a later owner of the lock has written it. */
-    void save(String key, String text) throws IOException, InterruptedException {
-        String padded = String.format(Locale.ROOT, "%020d", token); // the store compares bytes
-        var isLate = Map.of("key", base64(key + ".token"), "target", "VALUE", "result", "GREATER",
-                            "value", base64(padded));
-        var request = Map.of("compare", List.of(isLate),
-                             "failure", List.of(put(key + ".token", padded), put(key, text)));
-        if (post(server + "/v3/kv/txn", request, 5000).has("succeeded")) { // false is left out
-            throw new IOException("refused: a later owner has written");
+    /** One percent is taken off, because the members' clocks may run faster than this one. */
+    private long endOfNewLease() {
+        return nowMs() + ttlSeconds * 990L;
+    }
+
+    private void enqueue() throws IOException, InterruptedException {
+        lease = number(call("/v3/lease/grant", Map.of("TTL", ttlSeconds)), "ID");
+        key = base64(name + "/" + Long.toHexString(lease));
+        var put = Map.of("request_put", Map.of("key", key, "lease", lease));
+        var get = Map.of("request_range", Map.of("key", key));
+        var request = Map.of("compare", List.of(hasRevision(key, 0)),
+                             "success", List.of(put, get),
+                             "failure", List.of(get));
+        token = number(call("/v3/kv/txn", request), "create_revision");
+    }
+
+    private boolean isFirst() throws IOException, InterruptedException {
+        var oldest = Map.of("key", base64(name + "/"),
+                            "range_end", base64(name + "0"), // "0" is the character after "/"
+                            "sort_target", "CREATE",
+                            "sort_order", "ASCEND",
+                            "limit", 1);
+        return number(call("/v3/kv/range", oldest), "create_revision") == token;
+    }
+
+    /** The store checks the lock's key and runs the operations in one step. */
+    private void ifKeyIsUnchanged(List<?> operations) throws IOException, InterruptedException {
+        var request = Map.of("compare", List.of(hasRevision(key, token)), "success", operations);
+        if (!call("/v3/kv/txn", request).contains("\"succeeded\"")) { // false is left out
+            throw new IOException("refused: the lock is lost");
         }
     }
 
-    private static Object put(String key, String value) {
-        return Map.of("request_put", Map.of("key", base64(key), "value", base64(value)));
+    /** The condition that a key was last written at this revision. 0: the key does not exist. */
+    private static Object hasRevision(String key, long revision) {
+        return Map.of("key", key, "target", "MOD", "mod_revision", revision);
+    }
+
+    /** Tries one server after the other, while the lease leaves time for an answer. */
+    private String call(String path, Object body) throws IOException, InterruptedException {
+        long timeoutMs = ttlSeconds * 250L;
+        while (true) {
+            int index = current;
+            try {
+                return post(SERVERS[index].resolve(path), body, timeoutMs);
+            } catch (Refusal error) {
+                throw error;
+            } catch (IOException error) {
+                current = (index + 1) % SERVERS.length;
+                Thread.sleep(50);
+                if (nowMs() + timeoutMs >= validUntil) {
+                    throw new IOException(SERVERS[index] + ": " + error, error);
+                }
+            }
+        }
+    }
+
+    private static String post(URI url, Object body, long timeoutMs)
+        throws IOException, InterruptedException {
+        var request = HttpRequest.newBuilder(url)
+                          .timeout(Duration.ofMillis(timeoutMs))
+                          .POST(HttpRequest.BodyPublishers.ofString(toJson(body)));
+        HttpResponse<String> response;
+        try { // the request's own timeout covers only the headers of the response
+            response = HTTP.sendAsync(request.build(), HttpResponse.BodyHandlers.ofString())
+                           .get(timeoutMs, TimeUnit.MILLISECONDS);
+        } catch (ExecutionException | TimeoutException error) {
+            throw new IOException(error);
+        }
+        String answer = response.body().strip();
+        if (List.of(400, 401, 403).contains(response.statusCode())) {
+            throw new Refusal(answer);
+        }
+        if (response.statusCode() != 200 || answer.contains("\"error\"")) {
+            throw new IOException(answer);
+        }
+        return answer;
+    }
+
+    private static URI[] readEndpoints() {
+        String endpoints = System.getenv().getOrDefault("TENURE_ENDPOINTS", "");
+        boolean hasTls = System.getProperty("javax.net.ssl.keyStore") != null
+                         || !System.getenv().getOrDefault("TENURE_CA", "").isEmpty();
+        String scheme = hasTls ? "https://" : "http://";
+        return Stream.of((endpoints.isEmpty() ? "127.0.0.1:2379" : endpoints).split(","))
+            .map(String::strip)
+            .map(endpoint -> URI.create(endpoint.contains("://") ? endpoint : scheme + endpoint))
+            .toArray(URI[]::new);
+    }
+
+    /** Keys and values are in base64, so nothing needs escaping. Numbers are sent as strings. */
+    private static String toJson(Object value) {
+        if (value instanceof Map) {
+            var fields = new StringJoiner(",", "{", "}");
+            for (var field : ((Map<?, ?>) value).entrySet()) {
+                fields.add(toJson(field.getKey()) + ":" + toJson(field.getValue()));
+            }
+            return fields.toString();
+        }
+        if (value instanceof List) {
+            var items = new StringJoiner(",", "[", "]");
+            for (var item : (List<?>) value) {
+                items.add(toJson(item));
+            }
+            return items.toString();
+        }
+        return "\"" + value + "\"";
+    }
+
+    /** The first field with this name in an answer. The server leaves out a field that is 0. */
+    private static long number(String json, String field) {
+        var match = Pattern.compile("\"" + field + "\":\\s*\"(-?\\d+)\"").matcher(json);
+        return match.find() ? Long.parseLong(match.group(1)) : 0;
     }
 
     private static String base64(String text) {
         return Base64.getEncoder().encodeToString(text.getBytes(StandardCharsets.UTF_8));
     }
 
-    private static JsonObject post(String url, Object body, long timeoutMs)
-        throws IOException, InterruptedException {
-        var request = HttpRequest.newBuilder(URI.create(url))
-                          .timeout(Duration.ofMillis(timeoutMs))
-                          .POST(HttpRequest.BodyPublishers.ofString(GSON.toJson(body)));
-        var response = HTTP.send(request.build(), HttpResponse.BodyHandlers.ofString());
-        if (response.statusCode() != 200) {
-            throw new Refusal(response.statusCode(), response.body().strip());
-        }
-        return GSON.fromJson(response.body(), JsonObject.class);
+    private static long nowMs() {
+        return System.nanoTime() / 1_000_000;
     }
 
+    /** The request is wrong or not allowed, so a repetition does not help. */
     private static final class Refusal extends IOException {
-        final int status;
-
-        Refusal(int status, String message) {
+        Refusal(String message) {
             super(message);
-            this.status = status;
         }
     }
 }

@@ -1,8 +1,8 @@
-// node report.mjs TEXT: takes a lock, works, and saves the text under its fencing token.
+// node report.mjs TEXT: takes a lock, works, and saves the text unless the lock is lost.
 import {setTimeout as sleep} from "node:timers/promises";
 import {Lock} from "./tenure.mjs";
 
-const lock = await Lock.acquire("/app/report-lock", "names");
+const lock = await Lock.acquire("/app/report-lock", 10);
 try {
     await lock.renew(2000);
     console.log(`locked, token ${lock.token}`);

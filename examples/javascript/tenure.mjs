@@ -1,5 +1,8 @@
-// Locks and fenced writes over tenure's HTTP API, for Node.js 18 or later.
+// etcd's lock and fenced writes over the JSON API, for Node.js 18 or later.
 // See docs/guides/javascript.md.
+//
+// Each client of the lock NAME has a lease, and the key NAME/LEASE, which ends with the lease.
+// The client with the oldest key holds the lock. Each request may be repeated at any member.
 import {readFileSync} from "node:fs";
 import http from "node:http";
 import https from "node:https";
@@ -7,12 +10,23 @@ import {json} from "node:stream/consumers";
 import {setTimeout as sleep} from "node:timers/promises";
 
 // The variables that `tenure cert` prints.
-const endpoints = process.env.TENURE_ENDPOINTS ?? "http://127.0.0.1:2379";
-const servers = endpoints.split(",").map(url => new URL(url));
 const [ca, cert, key] = ["TENURE_CA", "TENURE_CERT", "TENURE_KEY"]
     .map(name => process.env[name] && readFileSync(process.env[name]));
+const servers = (process.env.TENURE_ENDPOINTS || "127.0.0.1:2379").split(",").map(toUrl);
+let current = 0; // the server in use, until it fails
 
-// Returns the body of the response. Throws an error with `status` if the server refuses.
+function toUrl(endpoint) {
+    const scheme = ca || cert ? "https" : "http";
+    return new URL(endpoint.includes("://") ? endpoint : `${scheme}://${endpoint.trim()}`);
+}
+
+function base64(text) {
+    return Buffer.from(text).toString("base64");
+}
+
+// The request is wrong or not allowed, so a repetition does not help.
+class Refusal extends Error {}
+
 async function post(server, path, body, timeoutMs) {
     const options = {method: "POST", ca, cert, key, signal: AbortSignal.timeout(timeoutMs)};
     const response = await new Promise((resolve, reject) => {
@@ -22,61 +36,131 @@ async function post(server, path, body, timeoutMs) {
         request.end(JSON.stringify(body));
     });
     const answer = await json(response);
-    if (response.statusCode !== 200) {
-        throw Object.assign(new Error(answer.message), {status: response.statusCode});
-    }
+    if ([400, 401, 403].includes(response.statusCode)) throw new Refusal(JSON.stringify(answer));
+    if (response.statusCode !== 200 || answer.error) throw new Error(JSON.stringify(answer));
     return answer;
 }
 
 export class Lock {
-    // Waits for the lock. Tries the next server if one fails.
-    static async acquire(name, table) {
-        for (let turn = 0; ; turn++) {
-            const server = servers[turn % servers.length];
+    token; // the fencing token: the revision that has created the key
+    #name;
+    #ttlSeconds;
+    #lease;
+    #key;
+    #validUntil; // the lease does not end before this value of performance.now()
+
+    // Waits for the lock. The lock ends ttlSeconds after its last renewal.
+    static async acquire(name, ttlSeconds) {
+        for (;;) {
+            const lock = new Lock(name, ttlSeconds);
             try {
-                const grant = await post(server, "/v1/acquire", {name, table, wait_ms: 5000}, 8000);
-                return new Lock(server, grant);
-            } catch (error) {
-                if (error.status < 500) throw error; // the request is wrong, or not allowed
-                if (error.status !== 504) { // 504: wait_ms has passed
-                    console.error(`${server.host}: ${error.message}`);
-                    await sleep(500);
+                await lock.#enqueue();
+                while (!await lock.#isFirst()) {
+                    await sleep(250);
+                    await lock.renew(0);
                 }
+                return lock;
+            } catch (error) {
+                await lock.release();
+                if (error instanceof Refusal) throw error;
+                console.error(`still waiting: ${error.message}`);
+                await sleep(500);
             }
         }
     }
 
-    constructor(server, grant) {
-        this.server = server;
-        this.holding = grant.holding;
-        this.token = BigInt(grant.token_text); // a Number would lose digits
+    constructor(name, ttlSeconds) {
+        if (!Number.isInteger(ttlSeconds) || ttlSeconds < 1) {
+            throw new RangeError(`the TTL is ${ttlSeconds}: give whole seconds, such as 10`);
+        }
+        this.#name = name;
+        this.#ttlSeconds = ttlSeconds;
+        this.#validUntil = this.#endOfNewLease();
     }
 
     // Call this before each step of work. Throws unless the lock lasts for stepMs from now.
     async renew(stepMs) {
-        const sent = performance.now(); // valid_ms counts from here
-        const grant = await post(this.server, "/v1/renew", {holding: this.holding}, 2000);
-        if (performance.now() + stepMs > sent + grant.valid_ms) {
+        const end = this.#endOfNewLease(); // counted from before the request is sent
+        const answer = await this.#call("/v3/lease/keepalive", {ID: this.#lease});
+        if (!(answer.result.TTL > 0)) throw new Error("the lease has expired");
+        this.#validUntil = end;
+        await this.#ifKeyIsUnchanged([]);
+        if (performance.now() + stepMs >= end) {
             throw new Error("the lock would end during this step");
         }
     }
 
+    // Writes a key of tenure's store. Throws if the lock is lost.
+    async save(name, text) {
+        const key = base64(name);
+        const before = await this.#call("/v3/kv/range", {key, keys_only: true});
+        // A request that has timed out may still arrive. It must not undo a later write.
+        const isFirstTry = {key, target: "MOD", mod_revision: before.kvs?.[0].mod_revision ?? 0};
+        const put = {request_put: {key, value: base64(text)}};
+        await this.#ifKeyIsUnchanged([{request_txn: {compare: [isFirstTry], success: [put]}}]);
+    }
+
     // A lock that cannot be released expires.
     async release() {
-        await post(this.server, "/v1/release", {holding: this.holding}, 2000)
+        if (!this.#key) return;
+        await this.#call("/v3/kv/deleterange", {key: this.#key})
             .catch(error => console.error(`not released: ${error.message}`));
     }
 
-    // Writes a key of tenure's store. Throws if a later owner of the lock has written it.
-    async save(name, text) {
-        const base64 = value => Buffer.from(value).toString("base64");
-        const put = (key, value) => ({request_put: {key: base64(key), value: base64(value)}});
-        const token = this.token.toString().padStart(20, "0"); // the store compares bytes
-        const answer = await post(this.server, "/v3/kv/txn", {
-            compare: [{key: base64(`${name}.token`), target: "VALUE", result: "GREATER",
-                       value: base64(token)}],
-            failure: [put(`${name}.token`, token), put(name, text)],
-        }, 5000);
-        if (answer.succeeded) throw new Error("refused: a later owner has written");
+    // One percent is taken off, because the members' clocks may run faster than this one.
+    #endOfNewLease() {
+        return performance.now() + this.#ttlSeconds * 990;
+    }
+
+    async #enqueue() {
+        const lease = await this.#call("/v3/lease/grant", {TTL: this.#ttlSeconds});
+        this.#lease = lease.ID;
+        this.#key = base64(`${this.#name}/${BigInt(lease.ID).toString(16)}`);
+        const put = {request_put: {key: this.#key, lease: this.#lease}};
+        const get = {request_range: {key: this.#key}};
+        const answer = await this.#call("/v3/kv/txn", {
+            compare: [{key: this.#key, target: "CREATE", create_revision: 0}],
+            success: [put, get],
+            failure: [get],
+        });
+        this.token = BigInt(answer.responses.at(-1).response_range.kvs[0].create_revision);
+    }
+
+    async #isFirst() {
+        const oldest = await this.#call("/v3/kv/range", {
+            key: base64(`${this.#name}/`),
+            range_end: base64(`${this.#name}0`), // "0" is the character after "/"
+            sort_target: "CREATE",
+            sort_order: "ASCEND",
+            limit: 1,
+        });
+        return oldest.kvs?.[0].key === this.#key;
+    }
+
+    // The store checks the lock's key and runs the operations in one step.
+    async #ifKeyIsUnchanged(operations) {
+        const answer = await this.#call("/v3/kv/txn", {
+            compare: [{key: this.#key, target: "MOD", mod_revision: String(this.token)}],
+            success: operations,
+        });
+        if (!answer.succeeded) throw new Error("refused: the lock is lost");
+    }
+
+    // Tries one server after the other, while the lease leaves time for an answer.
+    async #call(path, body) {
+        const timeoutMs = this.#ttlSeconds * 250;
+        for (;;) {
+            const index = current;
+            try {
+                return await post(servers[index], path, body, timeoutMs);
+            } catch (error) {
+                if (error instanceof Refusal) throw error;
+                current = (index + 1) % servers.length;
+                await sleep(50);
+                if (performance.now() + timeoutMs >= this.#validUntil) {
+                    throw new Error(`${servers[index].host}: ${error.message}`);
+                }
+            }
+        }
     }
 }

@@ -3,12 +3,14 @@
 # quiet
 # timeout: 900
 import dataclasses
+import json
 import pathlib
 import re
 import shutil
 import signal
 import sys
 import textwrap
+import threading
 
 from pages import Page, page, replaced
 from setup_world import SetupWorld
@@ -17,6 +19,7 @@ from world import cluster, eventually, expect, hosts, tap
 GO = page("guides/go.md")
 JAVA = page("guides/java.md")
 JAVASCRIPT = page("guides/javascript.md")
+PYTHON = page("guides/python.md")
 
 
 @dataclasses.dataclass
@@ -39,7 +42,7 @@ LANGUAGES = [
              [GO.block("NewMutex"), GO.block("IsOwner"), GO.block("NewElection")],
              GO.block("example report"), GO.block("example leader"), GO.block("tenure cert"),
              GO.block("TENURE_ENDPOINTS"), build=GO.block("go build")),
-    Language("java", JAVA, ("javac", "/usr/share/java/gson.jar"),
+    Language("java", JAVA, ("javac",),
              [JAVA.block("/app/report-lock"), JAVA.block("/app/election")],
              JAVA.block("java Report"), JAVA.block("java Leader"), JAVA.block("tenure cert"),
              JAVA.block("TENURE_ENDPOINTS"), build=JAVA.block("javac"),
@@ -47,7 +50,7 @@ LANGUAGES = [
     Language("javascript", JAVASCRIPT, ("node",),
              [JAVASCRIPT.block("/app/report-lock"), JAVASCRIPT.block("/app/election")],
              JAVASCRIPT.block("node report"), JAVASCRIPT.block("node leader"),
-             JAVASCRIPT.block("tenure cert"), JAVASCRIPT.block("TENURE_ENDPOINTS")),
+             JAVASCRIPT.block("tenure cert"), JAVASCRIPT.block("export TENURE_ENDPOINTS")),
 ]
 
 
@@ -66,6 +69,11 @@ class Program:
 
     def tokens(self):
         return [int(token) for token in re.findall(r"token (\d+)\n", self.output())]
+
+    def leadership(self):
+        """The token with which the program says that it leads, or None."""
+        lines = re.findall(r"^leading, token (\d+)\n|^no longer leading", self.output(), re.M)
+        return lines[-1] or None if lines and self.process.poll() is None else None
 
     def await_token(self):
         expect(cluster.wait_for(self.tokens, 120), f"{self.name} gets the lock", self.output())
@@ -146,6 +154,84 @@ def another_leads_after_a_pause_a_crash_and_the_loss_of_a_server(world, language
     world.await_ready()
 
 
+def a_job_outlives_a_member_that_stops_answering(world, language):
+    job = Program(world, language, language.report, "outlives")
+    job.await_token()
+    world.members[0].server.send_signal(signal.SIGSTOP)
+    try:
+        expect(job.process.wait(120) == 0, "the job ends well", job.output())
+    finally:
+        world.members[0].server.send_signal(signal.SIGCONT)
+    expect(stored(world, "/app/report") == "outlives" and len(job.tokens()) == 1,
+           "it has saved under its first lock", job.output())
+    world.await_ready()
+
+
+class Election:
+    """A candidate in each language. A thread records any two that lead at the same time."""
+
+    def __init__(self, world):
+        world.client.write("python/candidate.py", "import tenure\n"
+                           f"{PYTHON.block('run_for_election')}run_for_election()\n")
+        shutil.copy(cluster.SOURCE / "python/tenure.py", world.client.path("python"))
+        shutil.copytree(world.client.path("go/app"), world.client.path("python/app"))
+        python = dataclasses.replace(LANGUAGES[0], name="python",
+                                     leader="python3 -u candidate.py one")
+        self.candidates = []
+        for language in (*LANGUAGES, python):
+            bare = dataclasses.replace(language,
+                                       variables=replaced(language.variables, "https://", ""))
+            self.candidates.append(Program(world, bare, bare.leader, f"in-{bare.name}"))
+        self.overlaps = set()
+        self.is_over = threading.Event()
+        threading.Thread(target=self.observe, daemon=True).start()
+
+    def leaders(self):
+        return {(one, token) for one in self.candidates[:] if (token := one.leadership())}
+
+    def observe(self):
+        while not self.is_over.wait(0.02):
+            # A leadership that is in both reads has lasted for the whole time between them.
+            if len(leaders := self.leaders() & self.leaders()) > 1:
+                self.overlaps |= {(one.name, token) for one, token in leaders}
+
+    def await_leader(self, world):
+        """All candidates are in one queue, and the first one leads."""
+        def leader():
+            expect(all(one.process.poll() is None for one in self.candidates), "all run",
+                   [one.output() for one in self.candidates])
+            host = next(one for one in world.members if one.server.poll() is None)
+            queue = json.loads(world.sh(host, "tenure who /app/election --json")).get("durable", {})
+            tokens = [one["token_text"] for one in queue.get("holders", [])]
+            expect(len(queue.get("waiters", [])) == len(self.candidates) - 1, "all wait", queue)
+            return next((one for one, token in self.leaders() if tokens == [token]), None)
+
+        expect(not self.overlaps, "no two lead at once", self.overlaps)
+        return eventually("one candidate leads", leader)
+
+
+@PYTHON.tests("A leader election")
+def four_languages_have_one_leader_through_a_rolling_restart_and_crashes(world):
+    election = Election(world)
+    election.await_leader(world)
+    for host in world.members:
+        world.stop(host)
+        election.await_leader(world)
+        world.start(host)
+        world.await_ready()
+    for host in world.members:  # each language leads once
+        host.server.kill()
+        host.server.wait()
+        leader = election.await_leader(world)
+        leader.process.kill()
+        election.candidates.remove(leader)
+        election.await_leader(world)
+        world.start(host)
+        world.await_ready()
+    election.await_leader(world).process.kill()
+    election.is_over.set()
+
+
 def a_refusal_ends_the_program(world, language):
     world.sh(world.members[0], replaced(language.certify, "app --write /app/",
                                         "other --write /other/"))
@@ -170,6 +256,7 @@ def main():
     world.background(world.client, "exec tenured", "/var/log/tenured.log")
     eventually("the single server is ready",
                lambda: world.sh(world.client, "curl -sf localhost:2379/readyz"))
+    working = []
     for language in LANGUAGES:
         if sys.argv[1:] and language.name not in sys.argv:
             continue
@@ -179,9 +266,17 @@ def main():
         for step in (the_guide_shows_the_code_of_the_examples, it_prints_what_the_guide_shows,
                      the_write_of_a_paused_owner_is_refused,
                      another_leads_after_a_pause_a_crash_and_the_loss_of_a_server,
-                     a_refusal_ends_the_program):
+                     a_job_outlives_a_member_that_stops_answering):
             if not world.passes(suite, step, language, prefix=f"{language.name}: "):
                 break
+        else:
+            working.append(language)
+    if working == LANGUAGES:
+        world.passes(suite, four_languages_have_one_leader_through_a_rolling_restart_and_crashes)
+    else:
+        suite.skip("four_languages", "it needs the examples of all languages")
+    for language in working:
+        world.passes(suite, a_refusal_ends_the_program, language, prefix=f"{language.name}: ")
     return suite.finish()
 
 

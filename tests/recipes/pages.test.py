@@ -30,6 +30,7 @@ BLOCKS_WITHOUT_RECIPE = {
                      "int main(", "cc elect.c"],  # tests/install/election.test.py
     "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
+    "guides/javascript.md": ["new Etcd3"],  # Debian does not have the package
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
@@ -68,6 +69,8 @@ TITLES_WITHOUT_RECIPE = {
         "Move a lock to another member",  # tests/cluster/access.test.py
         "Durable locks",  # tests/cluster/durable.test.py
     ],
+    "guides/java.md": ["With a library"],  # no procedure
+    "guides/javascript.md": ["With the package etcd3"],  # Debian does not have the package
     "guides/python.md": [
         "A lost lock", "A server that is stopped", "TLS",  # tests/cluster/python.test.py
     ],
