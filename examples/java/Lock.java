@@ -1,17 +1,11 @@
 import java.io.IOException;
+import java.net.HttpURLConnection;
 import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -22,8 +16,6 @@ import java.util.stream.Stream;
  * The client with the oldest key holds the lock. Each request may be repeated at any member.
  */
 final class Lock implements AutoCloseable {
-    private static final HttpClient HTTP =
-        HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
     private static final URI[] SERVERS = readEndpoints();
     private static volatile int current; // the server in use, until it fails
 
@@ -142,7 +134,7 @@ final class Lock implements AutoCloseable {
 
     /** Tries one server after the other, while the lease leaves time for an answer. */
     private String call(String path, Object body) throws IOException, InterruptedException {
-        long timeoutMs = ttlSeconds * 250L;
+        int timeoutMs = ttlSeconds * 250;
         while (true) {
             int index = current;
             try {
@@ -159,23 +151,26 @@ final class Lock implements AutoCloseable {
         }
     }
 
-    private static String post(URI url, Object body, long timeoutMs)
-        throws IOException, InterruptedException {
-        var request = HttpRequest.newBuilder(url)
-                          .timeout(Duration.ofMillis(timeoutMs))
-                          .POST(HttpRequest.BodyPublishers.ofString(toJson(body)));
-        HttpResponse<String> response;
-        try { // the request's own timeout covers only the headers of the response
-            response = HTTP.sendAsync(request.build(), HttpResponse.BodyHandlers.ofString())
-                           .get(timeoutMs, TimeUnit.MILLISECONDS);
-        } catch (ExecutionException | TimeoutException error) {
-            throw new IOException(error);
+    private static String post(URI url, Object body, int timeoutMs) throws IOException {
+        var connection = (HttpURLConnection) url.toURL().openConnection();
+        connection.setConnectTimeout(timeoutMs);
+        connection.setReadTimeout(timeoutMs);
+        connection.setRequestProperty("Content-Type", "application/json");
+        connection.setDoOutput(true);
+        connection.getOutputStream().write(toJson(body).getBytes(StandardCharsets.UTF_8));
+
+        int status = connection.getResponseCode();
+        String answer = "status " + status;
+        try (var input = status == 200 ? connection.getInputStream()
+                                       : connection.getErrorStream()) {
+            if (input != null) {
+                answer = new String(input.readAllBytes(), StandardCharsets.UTF_8).strip();
+            }
         }
-        String answer = response.body().strip();
-        if (List.of(400, 401, 403).contains(response.statusCode())) {
+        if (List.of(400, 401, 403).contains(status)) {
             throw new Refusal(answer);
         }
-        if (response.statusCode() != 200 || answer.contains("\"error\"")) {
+        if (status != 200 || answer.contains("\"error\"")) {
             throw new IOException(answer);
         }
         return answer;

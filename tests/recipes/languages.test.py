@@ -143,7 +143,8 @@ def another_leads_after_a_pause_a_crash_and_the_loss_of_a_server(world, language
     await_work(two)
     expect(two.await_token() > one.await_token(), "the token rises", two.output())
     one.process.send_signal(signal.SIGCONT)
-    eventually("the former leader stops", lambda: "no longer leading" in one.output())
+    expect(cluster.wait_for(lambda: "no longer leading" in one.output(), 120),
+           "the former leader stops", (one.process.poll(), one.output()))
     two.process.kill()
     await_work(one)
     world.stop(world.members[0])
