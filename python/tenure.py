@@ -55,22 +55,29 @@ _log = logging.getLogger("tenure")
 # A clock that is never set, and that continues while the machine is suspended.
 _CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
-# A server that is silent for so many seconds of a wait is asked whether it can grant locks.
-_SILENCE = 10.0
+# A waiter probes a silent member after a quarter of the lease time, within these bounds.
+_PROBE_MIN = 0.75
+_SILENCE = 10.0  # a session has a line at least so often
+_PROBE_GAP = 0.05  # between the probes of all waiters, so that they don't delay the renewals
+_SESSION_TRIES = 3  # after so many sessions without a first line, a proxy may be buffering them
 _WAIT_MAX = 86400.0
 
 _LIMIT_MAX = 2 ** 32 - 1  # of the holders of a durable lock
 _WRITER = ""  # the other kinds of durable locks are "shared" and "limitN"
 _KEY_FORM = re.compile(rb"(shared|limit([1-9][0-9]{0,9}))-(.*)")  # of those, after the name
 _WATCHED_MAX = 256  # a waiter with more keys to watch watches the whole queue
+_COMPARES_MAX = 128  # in one transaction, by default
 
 # The error of a clock's rate that is allowed for, unless the cluster states a larger one.
 _DRIFT = 0.0005
 _SETTINGS_SECONDS = 60.0  # for so long a server's settings are used
 _FIT_SECONDS = 1.0  # for so long a server that could grant locks is not probed again
+_FIT_PROBES = ("/readyz/majority", "/readyz/non_learner")
 
 # A caller that gives up a wait stays so many seconds for the server to confirm it.
 _GIVE_UP_SECONDS = 1.0
+_WITHDRAW_SECONDS = 0.5  # for the requests that end one wait
+_FORMER_WAITS_MAX = 4  # so many waits at members that a client has left are ended, too
 
 # A release that gets no answer, or status 503, is repeated for so many seconds.
 _RELEASE_SECONDS = 2.0
@@ -85,6 +92,7 @@ _CHECK_LABEL = "check of a durable lock"
 
 # After these errors, and each with status 503, another server or a later request can succeed.
 _PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stopping", "undecided"}
+_ENDS_A_WAIT = {"forbidden", "held", "reserved", "timeout"}  # of a session, which has no status
 _FOR_LOCKS = {b"[-]node", b"[-]latest-data", b"[-]majority", b"[-]data-dir"}  # checks of /readyz
 
 # Errors of the store have gRPC's numbers. All others get the code "store".
@@ -328,6 +336,7 @@ class _Server:
         self._tls = None if url.scheme == "http" else tls
         self.settings = (_Settings(), -math.inf)  # as the server has stated them, and when
         self._fit_at = -math.inf
+        self._last_probe = -math.inf
 
     def connect(self, timeout):
         """A connection that is not made yet. Proxies in the environment are not used."""
@@ -369,9 +378,24 @@ class _Server:
             return False
         # After one of these errors, the request that follows meets the same fault.
         with contextlib.suppress(ConnectionError, http.client.HTTPException):
-            if self._fails(("/readyz/majority", "/readyz/non_learner"), timeout):
+            if self._fails(_FIT_PROBES, timeout):
                 return True
             self._fit_at = now()
+        return False
+
+    def reserve_probe(self) -> float:
+        """The time for a probe that waiters can't share."""
+        self._last_probe = max(now(), self._last_probe + _PROBE_GAP)
+        return self._last_probe
+
+    def has_quorum(self, timeout: float) -> bool:
+        """For the probes of waiters, which share a recent answer."""
+        if abs(now() - self._fit_at) < _PROBE_MIN / 2:
+            return True
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            if not self._fails(_FIT_PROBES, timeout):
+                self._fit_at = now()
+                return True
         return False
 
     def serves(self, timeout: float) -> bool:
@@ -1304,6 +1328,7 @@ class _ServerClaim(_Claim):
     def _take(self) -> None:
         pause = 0.2
         while True:
+            began = now()
             try:
                 return self._endpoints.ask(self._ask_at)
             except _Transient as error:
@@ -1313,6 +1338,7 @@ class _ServerClaim(_Claim):
                 raise failure
             _log.warning('waiting for the lock "%s": %s', self.name, failure)
             self._connection.close()  # the server may be short of connections
+            pause = max(0.2, pause - (now() - began))  # a long wait was no failed attempt
             self.released.wait(min(pause, self._wait_until - now()))
             pause = min(2 * pause, 5.0)
 
@@ -1424,6 +1450,7 @@ class _ServerClaim(_Claim):
                 return self._client._post(connection, path, body, read=read)
             except (_Transient, socket.timeout):
                 connection.close()
+                self._endpoints.has_failed(self._server)
                 raise
             except (OSError, http.client.HTTPException):
                 connection.close()
@@ -1449,7 +1476,8 @@ class _ServerClaim(_Claim):
     @contextlib.contextmanager
     def _interruptible(self, connection: http.client.HTTPConnection) -> Iterator[None]:
         """Connect, and let release() end the calls on this connection."""
-        connection.connect()
+        if connection.sock is None:
+            connection.connect()
         sock, mutex = connection.sock, threading.RLock()
         keeps_open = sock.makefile("rb", 0)  # so that no other file gets the descriptor's number
 
@@ -1610,9 +1638,82 @@ class _KindCheck:
         return False
 
 
+class _Session:
+    """One request that waits for a lock with a stream of events. Its first line has the id of the
+    wait, by which any member can end it. Closing the connection is not enough behind a proxy."""
+
+    def __init__(self, claim: _LockClaim, former: http.client.HTTPConnection) -> None:
+        self.id: str | None = None
+        self._claim = claim
+        self._former = former  # it keeps the place in the queue until this request has taken it
+        self._period = _PROBE_MIN
+        self._begun = self._line_at = self._probe_at = now()
+        self._reserved: float | None = None  # the time for the probe that is due
+
+    def read(self, response: _StreamResponse) -> dict:
+        """Returns the grant. Raises socket.timeout if the request is to be repeated."""
+        if response.status != 200:
+            _answer(response)
+        while line := response.readline():
+            event = self._decode(line)
+            self._line_at = now()
+            if now() >= self._begun + _WAIT_MAX / 2:  # a repetition extends the wait
+                raise socket.timeout("timed out")
+            if event.get("event") == "granted":
+                return event
+            if event.get("event") == "queued":
+                self.id = event["holding"]
+                self._claim._waits = [*self._other_waits()[-_FORMER_WAITS_MAX:], self.id]
+                self._former.close()
+                self._period = min(max(event.get("remaining_ms", 0) / 4000, _PROBE_MIN), _SILENCE)
+                response.stream.when_idle = self._when_idle
+        raise ConnectionAbortedError("the member has ended the wait")
+
+    def _other_waits(self) -> list[str]:
+        return [one for one in self._claim._waits if one != self.id]
+
+    def _decode(self, line: bytes) -> dict:
+        try:
+            return _decode(line, 200)
+        except Error as error:
+            if error.code not in _ENDS_A_WAIT:
+                raise _Transient(error.code, str(error)) from None
+            self._claim._waits = self._other_waits()
+            raise
+
+    def _when_idle(self) -> float:
+        dead_at = self._line_at + 1.5 * _SILENCE
+        if now() >= dead_at:
+            raise socket.timeout("timed out")
+        is_single = len(self._claim._client.servers) == 1
+        if self._reserved is None and now() >= self._probe_at + self._period:
+            self._reserved = self._claim._server.reserve_probe() if is_single else now()
+        if self._reserved is not None and now() >= self._reserved:
+            self._probe_at, self._reserved = now(), None
+            self._claim._leave_if_unfit(self._period)
+            if is_single and not self._is_still_queued():
+                raise socket.timeout("timed out")
+        return min(self._reserved or self._probe_at + self._period, dead_at) - now()
+
+    def _is_still_queued(self) -> bool:
+        """A single endpoint may be a load balancer. Any member passes a renewal on to the member
+        of the wait, which answers 404. Silence may be that of another member."""
+        with contextlib.closing(self._claim._server.connect(self._period)) as connection:
+            try:
+                self._claim._client._post(connection, "/v1/renew", {"holding": self.id})
+                return False
+            except _Transient as error:
+                return error.code in ("busy", "limit")  # no connection is left for the probe
+            except (OSError, http.client.HTTPException, Error):
+                return True
+
+
 class _LockClaim(_ServerClaim):
     """A claim by the calls below /v1/. If its server does not answer or is stopped, it asks the
-    others: a server that stops gives its locks to another one."""
+    others: a server that stops gives its locks to another one.
+
+    All its requests have one request_id, so a repetition takes over the wait or the lock. The id
+    of a wait becomes that of its lock. So it is released only when the request_id is given up."""
 
     def __init__(self, client: Client, body: dict, wait: float | None,
                  on_lost: Callable[[Holding], Any] | None) -> None:
@@ -1621,6 +1722,7 @@ class _LockClaim(_ServerClaim):
         self._body = {**body, "request_id": secrets.token_hex(16)}
         self._id: str | None = None  # of the lock at _server
         self._unanswered: _Server | None = None  # it may have granted the lock
+        self._waits: list[str] = []  # the ids of the last waits, which may still be queued
 
     def _ask(self) -> None:
         self._id = None
@@ -1642,34 +1744,75 @@ class _LockClaim(_ServerClaim):
         self._margin = min(self._until - now(), self._ttl) / 4
 
     def _wait_at_server(self) -> tuple[dict, float]:
-        """If the server is silent, ask again on a new connection, which takes over the place in the
-        queue. So a server that has vanished is noticed. The connection of the grant is kept for
-        the renewals, because waiters may have taken all others that the server allows."""
-        former = connection = None
+        """A free lock takes one request, whose connection is kept for the renewals. Otherwise wait
+        in a session. After silence, ask again on a new connection, which takes over the place in
+        the queue."""
+        if not self._tries_once and (grant := self._try_first()) is not None:
+            return grant
+        former, timeout = self._server.connect(0), self._client.timeout
+        silent = 0  # requests in a row that have got no first line
         try:
             while True:
-                if former is not None:
-                    former.close()
-                former, connection = connection, self._server.connect(self._client.timeout)
                 wait = min(max(0.001, self._wait_until - now()), _WAIT_MAX)
-                with self._interruptible(connection):
-                    try:
-                        grant = self._acquire(connection, 0 if self._tries_once else wait, _SILENCE)
-                        self._connection, connection = connection, self._connection
-                        return grant
-                    except socket.timeout:
-                        if not self._server.is_healthy(self._client.timeout):
-                            raise
+                session = _Session(self, former)
+                is_plain = self._tries_once or silent >= _SESSION_TRIES
+                try:
+                    if is_plain:
+                        return self._acquire(0 if self._tries_once else wait, timeout)
+                    return self._wait_in_session(wait, session)
+                except socket.timeout:
+                    self._leave_if_unfit(_PROBE_MIN)
+                    if (is_plain or now() >= self._wait_until) and \
+                            not self._server.is_healthy(timeout):
+                        raise
+                silent = 0 if session.id else silent - 1 if is_plain else silent + 1
+                former.close()
+                former, self._connection = self._connection, self._server.connect(timeout)
+        except Exception:
+            self._connection.close()
+            raise
         finally:
-            for one in (former, connection):
-                if one is not None:
-                    one.close()
+            former.close()
+
+    def _try_first(self) -> tuple[dict, float] | None:
+        try:
+            return self._acquire(0, _PROBE_MIN)
+        except socket.timeout:
+            self._leave_if_unfit(_PROBE_MIN)
+            self._use(self._server)
+        except Error as error:
+            if error.code not in ("held", "no_quorum", "undecided"):
+                raise
+        return None
+
+    def _wait_in_session(self, wait: float, session: _Session) -> tuple[dict, float]:
+        """The request is repeated after the grant. That detaches the lock from the stream, and its
+        time no longer allows for the drift of the whole wait. Else the first grant counts."""
+        stream = self._connection
+        stream.response_class = _StreamResponse
+        grant = self._acquire(wait, _PROBE_MIN, session.read, session=True)
+        self._connection = self._server.connect(self._client.timeout)
+        with contextlib.closing(stream), \
+                contextlib.suppress(OSError, http.client.HTTPException, Error):
+            grant = self._call("/v1/acquire", {**self._body, "wait_ms": 0}, _PROBE_MIN)
+        return grant
+
+    def _leave_if_unfit(self, timeout: float) -> None:
+        """A waiter gives up its place only for a server that has answered a probe."""
+        if len(self._client.servers) == 1 or self._server.has_quorum(timeout):
+            return
+        for server in self._endpoints.each(but=self._server):
+            self._stop_if_released()
+            if server.has_quorum(timeout):
+                raise _Transient("unreachable",
+                                 f"{self._server.endpoint} does not answer, or has no quorum")
+            self._endpoints.has_failed(server)
 
     def _try_at_last(self, message: str) -> tuple[dict, float]:
         """The error "timeout" does not show that the lock has a holder: the wait may have been too
         short for a vote. A single try shows it."""
         try:
-            return self._acquire(self._connection, 0, self._client.timeout)
+            return self._acquire(0, self._client.timeout)
         except socket.timeout:
             raise _Transient("timeout", f'the members have not decided about "{self.name}" in '
                                         "time: try again") from None
@@ -1678,13 +1821,14 @@ class _LockClaim(_ServerClaim):
                 raise self._taken(message) from None
             raise
 
-    def _acquire(self, connection: http.client.HTTPConnection, wait: float,
-                 patience: float) -> tuple[dict, float]:
+    def _acquire(self, wait: float, patience: float, read: Callable = _answer,
+                 **more: bool) -> tuple[dict, float]:
         self._stop_if_released()
-        self._unanswered = self._server
+        body = {**self._body, "wait_ms": int(wait * 1000), **more}
         try:
-            grant = self._client._post(connection, "/v1/acquire",
-                                       {**self._body, "wait_ms": int(wait * 1000)}, patience)
+            with self._interruptible(self._connection):
+                self._unanswered = self._server
+                grant = self._client._post(self._connection, "/v1/acquire", body, patience, read)
         except Error:
             self._unanswered = None
             raise
@@ -1738,10 +1882,29 @@ class _LockClaim(_ServerClaim):
                 raise _Transient("unreachable", f"no server returns the lock: {error!r}") from None
             self._call("/v1/release", {"holding": self._id}, timeout)
 
+    def _withdraw(self, wait_id: str) -> bool:
+        """End a wait, or the lock that it has just got. Returns whether a member has done so."""
+        end = now() + _WITHDRAW_SECONDS
+        server = next(self._endpoints.each())
+        for attempts_left in (2, 1):
+            with contextlib.closing(server.connect(max(0.1, (end - now()) / attempts_left))) as one:
+                try:
+                    self._client._post(one, "/v1/release", {"holding": wait_id})
+                    return True
+                except (OSError, http.client.HTTPException, _Transient) as error:
+                    _log.debug('the wait for the lock "%s" is not ended: %r', self.name, error)
+                except Error:  # it has ended already, or the member is of release 0.5.0 or older
+                    break
+            server = next(self._endpoints.each(but=server), server)
+        return False
+
     def _give_back(self) -> None:
-        """A grant may have been on its way when the wait was given up. The same request returns
-        that lock, or else ends the wait."""
+        """A grant may have been on its way when a request without an id was given up. The same
+        request returns that lock, or else ends the wait."""
+        waits = [one for one in reversed(self._waits) if one != self._id]
         try:
+            if self._id is None and waits and self._withdraw(waits.pop(0)):
+                self._unanswered = None
             if self._unanswered is not None and self.released.is_set:
                 self._use(self._unanswered)
                 grant, _ = self._call("/v1/acquire", {**self._body, "wait_ms": 0},
@@ -1752,8 +1915,11 @@ class _LockClaim(_ServerClaim):
         except (OSError, http.client.HTTPException, Error) as error:
             _log.debug('the lock "%s" is not released, and ends by itself: %r', self.name, error)
         finally:
-            self._id = None
+            self._id, self._waits = None, []
             self._connection.close()
+        for wait_id in waits:  # at the members that this claim has left
+            self._withdraw(wait_id)
+            self._body["request_id"] = secrets.token_hex(16)
 
 
 def _base64(data: bytes) -> str:
@@ -1978,6 +2144,9 @@ class _DurableClaim(_ServerClaim):
         def when_idle() -> float:
             if now() >= self._renewal_time() and not unconfirmed:
                 self._renew_place()
+                # Behind a load balancer, the watch may be at another member, which has failed.
+                if len(self._client.servers) == 1 and not self._all_exist(list(keys)):
+                    raise socket.timeout()
             if now() >= min(self._renewal_time(), self._wait_until):
                 raise socket.timeout()
             return pause()
@@ -2008,11 +2177,19 @@ class _DurableClaim(_ServerClaim):
                 raise
             poll()  # if connections are scarce, keep the first one: later waiters depend on it
 
+    def _all_exist(self, keys: list[str]) -> bool:
+        exist = [{"key": key, "target": "VERSION", "result": "GREATER", "version": 0}
+                 for key in keys]
+        return all(self._call("/v3/kv/txn", {"compare": exist[first:first + _COMPARES_MAX]},
+                              self._waiting_step())[0].get("succeeded")
+                   for first in range(0, len(exist), _COMPARES_MAX))
+
     def _renew_place(self) -> None:
         """For a waiter. After a timeout the next server is asked, so it must not look like that of
         the watch."""
+        timeout = min(self._waiting_step(), max((self._until - now()) / 2, _PROBE_MIN))
         try:
-            self._until = self._renew_lease(self._waiting_step())
+            self._until = self._renew_lease(timeout)
             self._read()
         except socket.timeout as error:
             raise _Transient("unreachable", f"{self._server.endpoint}: {error!r}") from None

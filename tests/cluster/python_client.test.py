@@ -124,6 +124,7 @@ def an_unknown_503_leads_to_the_next_server(name, kind):
 
 def a_wait_too_short_for_a_vote_gets_a_free_lock(name, _kind):
     fake = Answers(lambda body: (504, {"error": "timeout"}) if body["wait_ms"] else
+                   (409, {"error": "held"}) if fake.count("/v1/acquire") == 1 else
                    (200, granted()))
     with tenure.Client(fake.endpoint).lock(name, wait=0.001):
         pass
@@ -159,6 +160,16 @@ def the_first_step_may_take_half_of_the_lease_time(name, _kind):
     with tenure.Client(fake.endpoint).lock(name) as lock:
         time.sleep(3.5)
         lock.check(10)
+
+
+def a_wait_works_behind_a_proxy_that_buffers_streams(name, _kind):
+    def answer(body):
+        if body.get("session"):
+            threading.Event().wait()
+        return (200, granted()) if body["wait_ms"] else (409, {"error": "held", "message": "no"})
+
+    with tenure.Client(Answers(answer).endpoint).lock(name):
+        pass
 
 
 def acquire_returns_true(name, kind):
@@ -255,6 +266,7 @@ def main():
         a_grant_on_its_way_is_given_back, only_held_is_reported_as_held,
         an_unknown_503_leads_to_the_next_server, a_wait_too_short_for_a_vote_gets_a_free_lock,
         a_loss_reports_the_refusal_and_not_a_later_timeout,
+        a_wait_works_behind_a_proxy_that_buffers_streams,
         the_first_step_may_take_half_of_the_lease_time, the_variables_of_the_tool_are_read,
         on_lost_may_be_a_coroutine_function, a_long_step_makes_the_renewal_early],
         "fake server", Locks(server.endpoints))
