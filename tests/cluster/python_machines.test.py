@@ -210,7 +210,8 @@ def comparisons(members):
     c.machine.digest = lambda: {**c.machine.counts, "flipped": 1}
     a.group.compare()
     suite.check("a_difference_is_reported", wait_for(
-        lambda: c.found and c.found[-1].differs_here and c.found[-1].verdict == "minority"), c.found)
+        lambda: c.found and c.found[-1].differs_here and c.found[-1].verdict == "minority"),
+        c.found)
     suite.check("and_stops_nothing", c.group.propose(b"after", cluster.PATIENCE) == b"1")
 
 

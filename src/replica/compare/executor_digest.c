@@ -56,7 +56,7 @@ static int call_digest(struct tn__executor *executor, uint32_t place)
     return result;
 }
 
-static void begin_digest(struct tn__executor *executor)
+static void begin_own_digest(struct tn__executor *executor)
 {
     struct tn__executor_digest *digest = &executor->digest;
     int error = TN_OK;
@@ -140,7 +140,7 @@ bool tn__executor_compare(struct tn__executor *executor, uint64_t slot, const ui
     }
     (void)tn__digests_merge(&digest->digests, &entry);
     if (entry.slot == slot && can_give_digest(executor, &entry)) {
-        begin_digest(executor);
+        begin_own_digest(executor);
     }
     if (executor->options.halts_if_different &&
         (tn__digests_outvote(&digest->digests, self) || tn__digests_outvote(&entry, self))) {
