@@ -35,12 +35,12 @@ static void Each_mark_is_reached(void **state)
         bool is_log = ++seed % 3 == 0;
         const struct tn__simulation_request request = {
             .swarm = {.seed = seed,
-                      .workload = is_log ? TN_WORKLOAD_LOG : TN_WORKLOAD_MEMBERS,
+                      .workload = is_log ? TN_WORKLOAD_LOG : TN_WORKLOAD_RECOVERY,
                       .aims = true}};
         struct tn__simulation_result result;
         tn__simulation_run(&request, &result);
         if (result.violations.count != 0) {
-            fail_msg("--workload %s --seed %u: %s", is_log ? "log" : "members", seed,
+            fail_msg("--workload %s --seed %u: %s", is_log ? "log" : "recovery", seed,
                      result.violations.list[0].text);
         }
         tn__coverage_add(&coverage, &result);
