@@ -1,6 +1,6 @@
 /* Random seeds reach each coverage mark (base/mark.h). The test ends as soon as they have.
  *
- * timeout: 3600 */
+ * timeout: 7200 */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 
 #include "sim/coverage.h"
 
-#define SEEDS_MAX 3000U
+#define SEEDS_MAX 9000U
 
 static uint32_t count_unreached(const struct tn__coverage *coverage, bool prints)
 {

@@ -117,6 +117,7 @@ static bool awaits_truncation(const struct tn__checkpoints *checkpoints)
 void tn__checkpoints_stop_waiting(struct tn__checkpoints *checkpoints)
 {
     if (state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && awaits_truncation(checkpoints)) {
+        tn_mark("checkpoint: it is cancelled for a received one");
         checkpoints->job_error = TN_ERROR_CANCELLED;
         atomic_store(&checkpoints->awaits_machines, false);
     }
