@@ -108,6 +108,7 @@ ROWS = {
                          "! grep '[ab] is down' $K"),
     "groups": Row("sound groups found $N a,b; bad groups $N", "a, b"),
     "groups found": Row("bad groups found $N a,b", "a, b"),
+    "compare": Row("bad compare", "equal at"),
     "groups dissolve": Row("sound groups found $N a,b; bad groups dissolve $N --yes", "dissolved"),
     "bench": Row("bad bench put --count 30 --clients 3 --json", '"failed":0'),
     "python lock": Row("python_lock lock", "held"),

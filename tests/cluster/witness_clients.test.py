@@ -61,7 +61,7 @@ REFUSED = [
     ("alarm list", SAME), ("alarm disarm", SAME), (f"backup {SCRATCH}/backup", ""),
     *((f"bench {load} {BENCH}", "a second, with 4 clients")
       for load in ("put", "range", "keep-alive", "watch", "lock", "txn")),
-    ("bench kubernetes --duration 1s --factor 0.01", ""), ("compact", ""),
+    ("bench kubernetes --duration 1s --factor 0.01", ""), ("compact", ""), ("compare", "equal at"),
     (f"migrate --to 127.0.0.1:{TARGET} --from", ""),
     (f"migrate --from 127.0.0.1:{TARGET} --to", SAME),
     ("groups found 7 n9", SAME), ("groups add 7 n9", SAME), ("groups remove 7 n9", SAME),
