@@ -85,9 +85,6 @@ static struct tn__judged_origin judge_origin(struct tn__log_judge *judge,
     counts[TN_CHANGE_SURVIVOR_GAP] +=
         found->entries_count > 0 && found->entries[found->entries_count - 1].slot > origin.kept_max;
     origin.kept_min = tn__larger(origin.kept_min, found->printed);
-    if (found->printed >= found->covered) { /* else the machine may bridge a loss in the log */
-        origin.kept_max = tn__smaller(origin.kept_max, found->printed);
-    }
     return origin;
 }
 
@@ -263,6 +260,10 @@ static void rewind_group(struct tn__log_judge *judge, const struct tn__sight *si
     struct tn__judged_origin origin = {0};
     if (found->key == group->key) {
         origin = judge_origin(judge, found);
+        /* A start may save more of a damaged log than `tenure recover` has counted. */
+        if ((judge->harmed >> sight->process & 1U) == 0) {
+            origin.kept_max = tn__smaller(origin.kept_max, found->printed);
+        }
     }
     if (origin.decided > group->replayed) {
         BROKEN("inv.P9", "the survivor has " SLOT ", which was not committed", origin.decided);
