@@ -199,8 +199,10 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
         BROKEN("inv.P4", "a log is called damaged, and its disk has not lied");
     }
     uint32_t at = 0;
-    for (uint64_t s = 1; s < group->slots_count || at < sight->entries_count;
-         s = tn__judged_next_slot(group, s)) {
+    /* A damaged survivor may have entries after a skip whose checkpoint it has lost. */
+    uint64_t end = sight->entries_count > 0 ? sight->entries[sight->entries_count - 1].slot + 1 : 0;
+    end = tn__world_first_slot(end) > tn__world_first_slot(group->replayed) ? 0 : end;
+    for (uint64_t s = 1; s < group->slots_count || s < end; s = tn__judged_next_slot(group, s)) {
         while (at < sight->entries_count && sight->entries[at].slot < s) {
             at++; /* that slot was skipped */
         }

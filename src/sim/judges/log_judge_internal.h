@@ -237,6 +237,9 @@ struct tn__judged_value tn__judged_value_of(struct tn__log_judge *judge,
 /* The process has read a group from its disk. */
 void tn__judge_opening(struct tn__log_judge *judge, const struct tn__sight *sight);
 
+/* K8, for a sight with `recovered` and `entries`. */
+void tn__judge_covered_slots(struct tn__log_judge *judge, const struct tn__sight *sight);
+
 /* The process has started, and has not opened the groups that it had deleted. */
 void tn__judge_closed_groups(struct tn__log_judge *judge, const struct tn__sight *sight);
 

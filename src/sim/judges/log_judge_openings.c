@@ -21,7 +21,7 @@ static void judge_served_slots(struct tn__log_judge *judge, const struct tn__sig
 
 /* K8: a sound log has the chosen value of each slot that the machine has stored. Files from another
  * member (K6) may be ahead of it. */
-static void judge_covered_slots(struct tn__log_judge *judge, const struct tn__sight *sight)
+void tn__judge_covered_slots(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__world_directory *data = &judge->world->processes[sight->process].data;
     uint64_t last = sight->recovered->committed;
@@ -71,7 +71,7 @@ static void judge_doubt(struct tn__log_judge *judge, const struct tn__sight *sig
 void tn__judge_opening(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     judge_served_slots(judge, sight);
-    judge_covered_slots(judge, sight);
+    tn__judge_covered_slots(judge, sight);
     judge->lost_promises[sight->process] |= has_lost_promise(judge, sight) ? 1U << sight->group : 0;
     judge_doubt(judge, sight, sight->group, sight->recovered);
 }

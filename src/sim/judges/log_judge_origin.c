@@ -257,7 +257,8 @@ static void rewind_group(struct tn__log_judge *judge, const struct tn__sight *si
                          struct tn__judged_group *group)
 {
     const struct tn__world_origin *found = &sight->origins[tn__world_index_of(group->key)];
-    struct tn__judged_origin origin = {0};
+    /* The survivor may still have a database or a checkpoint of a group that it has deleted. */
+    struct tn__judged_origin origin = {.decided = group->replayed};
     if (found->key == group->key) {
         origin = judge_origin(judge, found);
         /* A start may save more of a damaged log than `tenure recover` has counted. */
@@ -319,17 +320,30 @@ static void reopen_operations(struct tn__log_judge *judge, const struct tn__sigh
     }
 }
 
+/* K8. The next opening hides a machine that is ahead, by its checkpoint. */
+static void judge_machine(struct tn__log_judge *judge, struct tn__sight sight,
+                          const struct tn__world_origin *found)
+{
+    const struct tn_log_recovered recovered = {
+        .committed = found->committed,
+        .damaged = tn__judged_group_of(judge, sight.key)->nodes[sight.process].has_left};
+    sight.recovered = &recovered;
+    sight.entries = found->entries;
+    sight.entries_count = found->entries_count;
+    tn__judge_covered_slots(judge, &sight);
+}
+
 void tn__judge_new_cluster(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__world *world = judge->world;
-    struct tn__sight of_group[TN_WORLD_GROUPS_MAX];
     uint32_t groups_count = world->options.groups_count;
     for (uint32_t g = 0; g < groups_count; g++) {
-        of_group[g] =
-            (struct tn__sight){.process = sight->process, .group = g, .key = world->keys[g]};
+        const struct tn__sight of_group = {
+            .process = sight->process, .group = g, .key = world->keys[g]};
         forget_keys_after(judge, world->keys[g]);
         /* An opening after the last recovery may have crashed when it had written this. */
-        tn__judge_skip(judge, &of_group[g], sight->origins[g].checkpoint);
+        tn__judge_skip(judge, &of_group, sight->origins[g].checkpoint);
+        judge_machine(judge, of_group, &sight->origins[g]);
     }
     tn_assert(sight->roster->version < TN__JUDGED_ROSTERS_MAX);
     judge->first = judge->roster = *sight->roster;
@@ -343,7 +357,10 @@ void tn__judge_new_cluster(struct tn__log_judge *judge, const struct tn__sight *
     }
     reopen_operations(judge, sight);
     for (uint32_t g = 0; g < groups_count; g++) {
-        replay_decided(judge, &of_group[g]);
+        for (struct tn__sight of_key = {.process = sight->process, .group = g, .key = g};
+             of_key.key <= world->keys[g]; of_key.key += TN_GROUP_KEY_STEP) {
+            replay_decided(judge, &of_key);
+        }
     }
     for (uint32_t g = 0; g < groups_count; g++) {
         judge->world->counts.changes[TN_CHANGE_NOT_RECOVERED] +=
