@@ -135,9 +135,10 @@ bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
     if (faults->op.truth == NULL) {
         return false;
     }
-    if (faults->op.recovery.state == TN_RECOVERY_LOST) {
+    if (faults->op.recovery.state != TN_RECOVERY_NONE) {
         /* When all are stopped, the recovery comes before the next start. */
-        return faults->op.stopped == (1U << faults->nodes_count) - 1;
+        return faults->op.recovery.state == TN_RECOVERY_LOST &&
+               faults->op.stopped == (1U << faults->nodes_count) - 1;
     }
     uint32_t gone = find_failed(faults) | tn__truth_bit(faults->world->processes[process].id);
     return keeps_majority(faults, gone) && keeps_copies(faults, gone);

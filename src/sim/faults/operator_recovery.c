@@ -102,6 +102,7 @@ static void stop_all(struct tn__faults *faults)
         faults->reporters[i].restart_word = 0;
         op->recovery.former[i] = world->processes[i].data;
     }
+    op->recovery.state = TN_RECOVERY_ALONE;
     tn__world_run(world, world->now + TN_SECOND);
     for (uint32_t i = 0; i < TN_OPERATOR_CALLS; i++) {
         op->calls[i].state = TN_OPERATOR_CALL_FREE;
@@ -132,7 +133,6 @@ static bool start_alone(struct tn__faults *faults, uint32_t process)
 {
     struct tn__world *world = faults->world;
     tn_time until = world->now + START_NS;
-    faults->op.recovery.state = TN_RECOVERY_ALONE;
     faults->op.stopped = 0;
     faults->hurt &= 1U << process;
     world->processes[process].refused_groups = 0;

@@ -330,7 +330,9 @@ static void judge_machine(struct tn__log_judge *judge, struct tn__sight sight,
     sight.recovered = &recovered;
     sight.entries = found->entries;
     sight.entries_count = found->entries_count;
-    tn__judge_covered_slots(judge, &sight);
+    if (found->covered != 0) {
+        tn__judge_covered_slots(judge, &sight);
+    }
 }
 
 void tn__judge_new_cluster(struct tn__log_judge *judge, const struct tn__sight *sight)
