@@ -3,8 +3,8 @@
  *   digest_bench MEBIBYTES VALUE_BYTES
  *
  * It fills a store to that size, compacts half of the history, and computes its digest. Each step
- * counts with its least processor time of three rounds, as a virtual machine may be paused: {"keys", "steps", "total_ms",
- * "longest_ms"} */
+ * counts with its least processor time of three rounds, as a virtual machine may be paused:
+ * {"keys", "steps", "total_ms", "longest_ms"} */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>

@@ -164,10 +164,10 @@ struct tn_group_options {
  * groups are open); TN_ERROR_NOT_FOUND (no such lease table); TN_ERROR_NO_MEMORY; TN_ERROR_CLOSED;
  * TN_ERROR_WITNESS; TN_ERROR_WRONG_CONFIGURATION (`members`, in a cluster with fixed members);
  * TN_ERROR_WRONG_THREAD; TN_ERROR_DAMAGED (a single node's log ends before the slot that a machine
- * has covered, or its state is of another log: see covered() and backup.h); TN_ERROR_OUT_OF_DATE (a machine has
- * lost what it covered, and the log is gone); TN_ERROR_CONFLICT (covered() is wrong after
- * load_files()). After a recovery also: those of save() and pin_files(); TN_ERROR_IO (a machine has
- * asked for retries for 10 s); TN_ERROR_VERSION (the group would halt). */
+ * has covered, or its state is of another log: see covered() and backup.h); TN_ERROR_OUT_OF_DATE (a
+ * machine has lost what it covered, and the log is gone); TN_ERROR_CONFLICT (covered() is wrong
+ * after load_files()). After a recovery also: those of save() and pin_files(); TN_ERROR_IO (a
+ * machine has asked for retries for 10 s); TN_ERROR_VERSION (the group would halt). */
 TN_SIZED int tn_group_open(struct tn_node *node, const struct tn_group_options *options,
                            struct tn_group **group, char *why, size_t why_size);
 

@@ -226,11 +226,11 @@ struct tn_state_machine {
      * misses later damage. Return TN_OK, or an error to stay out of this comparison.
      *
      * It runs on the applier thread between two runs. Without pin(), `pinned` is NULL, and no value
-     * is executed until it returns. With pin(), it gets a pinned state of its own, even while save()
-     * has one. It may then hash a part, and return TN_DIGEST_MORE. The group executes the values
-     * that wait, and calls it again with the same `pinned` and `*digest`. unpin() follows on the
-     * applier thread, or when the group closes, also if the digest was not finished. A machine with
-     * files may have pin() for this purpose alone. [NULL: the machine is not compared] */
+     * is executed until it returns. With pin(), it gets a pinned state of its own, even while
+     * save() has one. It may then hash a part, and return TN_DIGEST_MORE. The group executes the
+     * values that wait, and calls it again with the same `pinned` and `*digest`. unpin() follows on
+     * the applier thread, or when the group closes, also if the digest was not finished. A machine
+     * with files may have pin() for this purpose alone. [NULL: the machine is not compared] */
     int (*digest)(void *data, uint32_t group, void *pinned, uint64_t *digest);
 };
 

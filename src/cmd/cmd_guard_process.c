@@ -292,9 +292,9 @@ static void read_orders(struct guardian *guardian)
     }
 }
 
-/* Send a signal (or 0: none) to each child but `except`, add it to `named` (or NULL), and reap those
- * that have ended. A child that has ended calls for another search: this process has inherited its
- * children, and the search may have passed them. */
+/* Send a signal (or 0: none) to each child but `except`, add it to `named` (or NULL), and reap
+ * those that have ended. A child that has ended calls for another search: this process has
+ * inherited its children, and the search may have passed them. */
 static enum search children(pid_t except, int number, struct tn__leftovers *named)
 {
     DIR *folder = opendir("/proc");

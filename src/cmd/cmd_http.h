@@ -88,8 +88,8 @@ struct tn__http_answer {
     size_t body_bytes;
 };
 
-/* Called before and after each wait for the head of an answer, or for more of its body. A wait for a
- * line of a stream is not included. */
+/* Called before and after each wait for the head of an answer, or for more of its body. A wait for
+ * a line of a stream is not included. */
 struct tn__http_observer {
     void (*on_wait)(const struct tn__http *http);
     void (*on_end)(void);

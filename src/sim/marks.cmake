@@ -1,5 +1,5 @@
 # Coverage marks (src/base/mark.h). The sources that have marks are compiled a second time, for
-# tenure-sim and for the tests in tests/sim. The linker prefers these objects to those of the archive.
+# tenure-sim and for the tests in tests/sim. The linker prefers these objects to the archive.
 # The sources are found when CMake runs, so run it again after a file has got its first mark.
 file(GLOB_RECURSE tn_candidates ${PROJECT_SOURCE_DIR}/src/*.c)
 set(tn_marked_sources)

@@ -1,5 +1,5 @@
-/* tenure.hpp at a real node, and in the simulator. cmocka's failures leave by longjmp(), so a failed
- * test leaks what it has open. */
+/* tenure.hpp at a real node, and in the simulator. cmocka's failures leave by longjmp(), so a
+ * failed test leaks what it has open. */
 #include <tenure/tenure.hpp>
 
 #include <atomic>

@@ -38,7 +38,8 @@ bool tn__exchange_call(struct tn__exchange *exchange, const char *path, json_t *
 /* The same for a GET of `prefix`, followed by the lock's name, and by `table` unless it is NULL. */
 bool tn__exchange_get(struct tn__exchange *exchange, const char *prefix, const char *table);
 
-/* Send a POST whose answer is a stream if its status is 200. Frees `body`. True: it has a status. */
+/* Send a POST whose answer is a stream if its status is 200. Frees `body`. True: it has a
+ * status. */
 bool tn__exchange_open(struct tn__exchange *exchange, const char *path, char *body);
 
 /* The client's request id as JSON. */

@@ -220,8 +220,8 @@ static int run_command(struct run *run)
     return status;
 }
 
-/* With Type=notify, the command reports when it is ready. A standby has no command yet, so its start
- * would time out, or would block the machine's boot. */
+/* With Type=notify, the command reports when it is ready. A standby has no command yet, so its
+ * start would time out, or would block the machine's boot. */
 static bool await_lock(struct tn__keeper *keeper, tn_time until)
 {
     tn_time standby_at = tn__clock_now() + STANDBY_NS;
