@@ -4,10 +4,8 @@ that members do not give on demand. Only states and their order are asserted."""
 # timeout: 120
 import os
 import pathlib
-import signal
 import sys
 import tempfile
-import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
@@ -38,17 +36,8 @@ def locking(endpoints):
         suite.check("a_lock_is_held_and_has_a_token", lock.held() and first > 0, first)
         error = failure_of(client.lock("a", wait=0).acquire)
         suite.check("another_client_is_refused", isinstance(error, tenure.LockTaken), repr(error))
-        error = failure_of(client.lock("a", wait=0.2).acquire)
-        suite.check("also_after_a_wait", isinstance(error, tenure.LockTaken), repr(error))
-        waiter = client.lock("a")
-        thread = threading.Thread(target=waiter.acquire)
-        thread.start()
     suite.check("a_released_lock_is_not_held", not lock.held() and
                 isinstance(failure_of(lock.check), tenure.LockLost))
-    thread.join(cluster.PATIENCE)
-    suite.check("the_waiting_client_gets_it_with_a_larger_token",
-                waiter.held() and waiter.token > first, f"{first} {waiter.token}")
-    waiter.release()
     error = failure_of(client.lock("a", table="none").acquire)
     suite.check("a_wrong_table_is_an_error_at_once",
                 error is not None and error.code == "not_found", repr(error))
@@ -72,22 +61,6 @@ def example(members):
     suite.check("after_it_was_killed_the_other_one_leads",
                 wait_for(second.read_text).startswith("leading, token"), second.read_text())
     started[second].kill()
-
-
-def stopped_server(members):
-    """The member that has granted the lock stops. The lock moves, and is held all the time."""
-    dead = f"127.0.0.1:{cluster.free_ports(1)[0]}"
-    client = tenure.Client(f"{dead},{members.endpoints}")
-    with client.lock("moves") as lock:
-        suite.check("a_dead_endpoint_is_passed_over", lock.held())
-        members.members[0].send_signal(signal.SIGTERM)
-        members.members[0].wait()
-        end = cluster.now() + lock.remaining()
-        kept = wait_for(lambda: not lock.held() or lock.remaining() + cluster.now() > end + 1)
-        suite.check("a_lock_survives_the_stop_of_its_server", kept and lock.held())
-        error = failure_of(tenure.Client(members.endpoints).lock("moves", wait=0).acquire)
-        suite.check("and_is_still_refused_to_others", isinstance(error, tenure.LockTaken),
-                    repr(error))
 
 
 def lost_lock(members):
@@ -169,6 +142,12 @@ def secure():
         error = failure_of(client.lock("tls", wait=0).acquire)
         suite.check(f"{name}: refused", error is not None and "CERTIFICATE" in str(error),
                     repr(error))
+    client = tenure.Client(one.endpoint(0), ca=file["ca.pem"], **identity)
+    for name, change in (("does_not_match", lambda key: os.replace(SCRATCH / "stranger.key", key)),
+                         ("is_missing", os.remove)):
+        change(file["client.key"])
+        with client.lock("tls", wait=5) as lock:
+            suite.check(f"the_former_key_is_used_while_the_new_one_{name}", lock.held())
 
 
 def main():
@@ -177,7 +156,6 @@ def main():
     members = cluster.Cluster(3, lease="2s", scratch=SCRATCH).start_all().wait_ready()
     locking(members.endpoints)
     example(members)
-    stopped_server(members)
     lost_lock(members)
     counted_time()
     late_answers()

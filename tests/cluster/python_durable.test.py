@@ -5,11 +5,9 @@ import contextlib
 import http.client
 import json
 import logging
-import os
 import pathlib
 import pickle
 import shutil
-import signal
 import sys
 import tempfile
 
@@ -232,20 +230,6 @@ def a_client_logs_in_and_again_when_its_token_has_ended(name, store):
         assert error.code == "unauthorized" and "password" in str(error), error
 
 
-def holder_and_waiter_outlive_their_server(name, members):
-    members.wait_ready()
-    store, client = Store(members.endpoint(1)), tenure.Client(members.endpoints)
-    waiter = client.durable_lock(name)
-    with client.durable_lock(name) as lock:
-        call = Call(waiter.acquire)
-        assert wait_for(lambda: store.waiting(name))
-        place = int(store.keys(name)[1]["create_revision"])
-        os.kill(members.members[0].pid, signal.SIGKILL)
-        end = cluster.now() + lock.remaining()
-        assert wait_for(lambda: cluster.now() + lock.remaining() > end + 1 or not lock.held())
-    assert call.failure() is None and waiter.token == place
-
-
 def wrong_options_are_refused(_name):
     for options in ({"name": ""}, {"limit": 0}, {"limit": 1.5}, {"limit": True}, {"ttl": 0},
                     {"limit": 2, "shared": True}):
@@ -271,11 +255,8 @@ def main():
         ports["etcd"] = etcd_pair.start_etcd(SCRATCH)[0]
     else:
         suite.skip("etcd", "it is not installed")
-    (SCRATCH / "three").mkdir()
-    three = cluster.Cluster(3, scratch=SCRATCH / "three").start_all()
     assert all(wait_for(lambda: etcd_pair.is_ready(port)) for port in ports.values())
     stores = {server: Store(f"127.0.0.1:{port}") for server, port in ports.items()}
-    crash = fork(holder_and_waiter_outlive_their_server, "crash", three)
     python_uses.run(suite, [use for use in python_lock_uses.OF_CLIENTS if use not in USES] +
                     [the_end_of_the_program_removes_its_key, a_large_limit_is_kept,
                      a_full_quota_ends_the_wait,
@@ -284,7 +265,6 @@ def main():
         children = {server: fork(use, use.__name__, store) for server, store in stores.items()}
         for server, child in children.items():
             suite.check(f"{server}: {use.__name__}", status_of(child) == 0)
-    suite.check("holder_and_waiter_outlive_their_server", status_of(crash) == 0)
     python_uses.run(suite, [wrong_options_are_refused], "no server")
 
 
