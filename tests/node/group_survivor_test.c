@@ -399,7 +399,7 @@ static void G4_a_damaged_log_does_not_let_former_files_pass(void **state)
     assert_null(members[1].group);
     cluster_stop(&cluster, 1);
     snprintf(command, sizeof(command), "rm '%s'/*.wal", cluster.nodes[1].data_dir);
-    assert_int_equal(system(command), 0);
+    assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): its own folder */
     start(1);
     cluster_await_log(&cluster, 1, "Move that state aside");
     assert_string_equal(members[1].durable.letters, "abYZ");

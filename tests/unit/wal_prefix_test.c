@@ -289,7 +289,7 @@ static void G4_votes_that_other_members_may_count_are_not_cut(void **state)
 static void G4_damage_cuts_no_write_of_the_new_cluster(void **state)
 {
     (void)state;
-    for (tn_node_id node = SURVIVOR; node <= LOST_LEADER; node++) {
+    for (tn_node_id node = SURVIVOR; node <= (tn_node_id)LOST_LEADER; node++) {
         begin(1);
         leader = node;
         accept_log("1111", 1);

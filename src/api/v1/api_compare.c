@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "api/v1/api_compare.h"
 
+#include "api/port/api.h"
 #include "node/group/group_name.h"
 #include "node/group/node_group_compare.h"
 

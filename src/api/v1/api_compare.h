@@ -2,7 +2,11 @@
 #ifndef TN_API_API_COMPARE_H
 #define TN_API_API_COMPARE_H
 
-#include "api/port/api.h"
+#include <jansson.h>
+
+struct tn__api;
+struct tn__api_call;
+struct tn_comparison;
 
 void tn__api_compare(struct tn__api_call *call);
 
