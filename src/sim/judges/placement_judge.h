@@ -1,5 +1,6 @@
 /* Checks the invariants of groups with members of their own (replica/members/placement.h).
  *
+ *   G4.groups   After a recovery, a group is on the survivor alone, or is dissolved.
  *   G8.values   A member that was never in a group stores none of its values.
  *   G8.answer   When a change is acknowledged, its added members vote, and its removed ones do
  *               not. The voters have stored the change.

@@ -34,7 +34,9 @@
  *   cluster   a member keeps its id; a Status response matches the member's actual state;
  *             MoveLeader succeeds only once the target leads
  *   opened    a member serves no state older than it had before its restart, or than the cluster
- *             had when the member was added */
+ *             had when the member was added
+ *   G4.revision, G4.history   a new cluster neither shows nor keeps a revision that a client has
+ *             got from a lost one */
 #ifndef TN_SIM_SERVICE_JUDGE_H
 #define TN_SIM_SERVICE_JUDGE_H
 
