@@ -405,6 +405,18 @@ static void G4_a_damaged_log_does_not_let_former_files_pass(void **state)
     assert_string_equal(members[1].durable.letters, "abYZ");
 }
 
+static void G4_a_former_state_is_refused_in_a_group_that_the_survivor_never_had(void **state)
+{
+    (void)state;
+    kind = SAVES;
+    cluster_make_founded(&cluster);
+    start_node(0);
+    recover();
+    start(0);
+    add("cdef");
+    expect_refusal((struct database){members[0].durable.slot - 2, "ab"});
+}
+
 static void G4_copies_of_the_survivors_state_are_accepted(void **state)
 {
     (void)state;
@@ -429,7 +441,7 @@ static void G4_a_whole_log_is_replayed(void **state)
     recover();
     start(0);
     add("c");
-    start(1);
+    expect_refusal((struct database){members[0].durable.slot, "abY"});
     assert_string_equal(read_at(1), "abc");
 }
 
@@ -468,6 +480,8 @@ int main(void)
         cmocka_unit_test_teardown(G4_a_later_state_of_the_former_cluster_is_refused_and_kept, end),
         cmocka_unit_test_teardown(G4_another_value_in_the_same_slot_is_refused, end),
         cmocka_unit_test_teardown(G4_a_damaged_log_does_not_let_former_files_pass, end),
+        cmocka_unit_test_teardown(
+            G4_a_former_state_is_refused_in_a_group_that_the_survivor_never_had, end),
         cmocka_unit_test_teardown(G4_copies_of_the_survivors_state_are_accepted, end),
         cmocka_unit_test_teardown(G4_a_whole_log_is_replayed, end),
         cmocka_unit_test_teardown(G4_a_state_that_is_ahead_is_copied_by_hand, end),

@@ -428,6 +428,9 @@ static bool execute_entry(struct tn__executor *executor, struct tn__executor_ite
     struct call call = {.slot = entry->slot, .caller = item->caller};
     struct outcome outcome = {0};
     uint32_t level = executor->state.level;
+    if (call.slot == 1 && executor->options.is_unverified) { /* G4: see foreign_state.h */
+        tn__executor_halt(executor, TN_HALT_AHEAD);
+    }
     if (call.caller != NULL) { /* a call of this opening, so its slot was not committed before */
         tn__executor_log_ends(executor, call.slot - 1);
     }

@@ -109,7 +109,7 @@ struct tn__executor_options {
     tn_node_id node;
     bool waits_for_machines; /* halt at what is for a machine that is not here */
     bool is_witness;         /* it has no machines, and gets no entries */
-    bool is_new;             /* this member had stored nothing of the group at the opening */
+    bool is_unverified;      /* a machine's own state may be a former cluster's (foreign_state.h) */
     bool halts_if_different; /* C5: it is the key-value store */
     uint64_t restart_word;
     /* The executor begins behind its slot, and takes its contents over if tn__executor_new()

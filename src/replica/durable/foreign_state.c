@@ -24,10 +24,10 @@ static int saves_same_bytes(const struct tn_state_machine *machine, uint32_t gro
     return error;
 }
 
-static bool is_of_other_epoch(uint64_t covered, const struct tn_checkpoint *from)
+static bool may_be_of_former_cluster(uint64_t covered, const struct tn_checkpoint *from)
 {
     uint64_t epoch = tn__checkpoint_head(from)->slot / TN_RESTORE_SKIPPED_SLOTS;
-    return covered != 0 && covered / TN_RESTORE_SKIPPED_SLOTS != epoch;
+    return covered != 0 && (epoch == 0 || covered / TN_RESTORE_SKIPPED_SLOTS != epoch);
 }
 
 static void halt_at_foreign_state(struct tn__executor *executor, uint32_t place)
@@ -44,7 +44,7 @@ static int check_saved_state(struct tn__executor *executor, struct tn_checkpoint
                              uint32_t place)
 {
     const struct tn_state_machine *machine = &executor->machines[place];
-    if (!is_of_other_epoch(executor->covered[place], from)) {
+    if (!may_be_of_former_cluster(executor->covered[place], from)) {
         return TN_OK;
     }
     bool is_same = false;
@@ -60,7 +60,7 @@ static int check_saved_state(struct tn__executor *executor, struct tn_checkpoint
 int tn__foreign_state_check(struct tn__executor *executor)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
-    if (!executor->options.is_new || executor->state.slot != 0 || executor->covered_most == 0) {
+    if (!executor->options.is_unverified || executor->state.slot != 0) {
         return TN_OK;
     }
     char name[TN_CHECKPOINT_NAME_BYTES];
@@ -76,7 +76,7 @@ int tn__foreign_state_check(struct tn__executor *executor)
     /* The opening has refused such files, unless the log was damaged. */
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
         if (executor->machines[i].load_files != NULL &&
-            is_of_other_epoch(executor->covered[i], from)) {
+            may_be_of_former_cluster(executor->covered[i], from)) {
             halt_at_foreign_state(executor, i);
         }
     }
@@ -109,14 +109,35 @@ int tn__foreign_state_mark(const struct tn__executor *executor)
                                 executor->covered_most);
 }
 
-int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_foreign)
+static int match_or_remove_mark(const struct tn__executor *executor, enum tn__group_mark mark,
+                                bool *matches)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
     uint64_t slot = 0;
-    int error = tn__group_mark_read(&options->place, TN_GROUP_MARK_FOREIGN, options->key, &slot);
-    *is_foreign = slot != 0 && slot == executor->covered_most;
-    if (error == TN_OK && !*is_foreign) {
-        return tn__group_mark_remove(&options->place, TN_GROUP_MARK_FOREIGN, options->key);
+    int error = tn__group_mark_read(&options->place, mark, options->key, &slot);
+    *matches = slot != 0 && slot == executor->covered_most;
+    if (error == TN_OK && !*matches) {
+        return tn__group_mark_remove(&options->place, mark, options->key);
     }
     return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
+int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_foreign)
+{
+    return match_or_remove_mark(executor, TN_GROUP_MARK_FOREIGN, is_foreign);
+}
+
+int tn__foreign_state_suspect(struct tn__executor *executor, bool is_new)
+{
+    const struct tn__checkpoints_options *options = &executor->checkpoints.options;
+    if (!is_new || executor->covered_most == 0) {
+        return match_or_remove_mark(executor, TN_GROUP_MARK_UNVERIFIED,
+                                    &executor->options.is_unverified);
+    }
+    executor->options.is_unverified = true;
+    /* The name of an earlier mark may never have reached the disk. */
+    int error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_UNVERIFIED, options->key);
+    return error == TN_OK ? tn__group_mark_write(&options->place, TN_GROUP_MARK_UNVERIFIED,
+                                                 options->key, executor->covered_most)
+                          : error;
 }

@@ -7,6 +7,8 @@
  *   - A read shows that the machine is ahead of the cluster's log (tn__executor_log_ends()).
  *   - A new member compares its machines with its first checkpoint. Each recovery and restore
  *     begins a new *epoch* of TN_RESTORE_SKIPPED_SLOTS slots, so a slot shows its cluster.
+ *     A group that the new cluster runs in epoch 0 uses the former cluster's slots again. There a
+ *     slot proves nothing, so a new member with a state is also refused if it gets slot 1.
  *
  * The last two halt the executor. Later the log may pass the machine's slot. So a mark records
  * that slot, and the opening refuses the machine while it has it. */
@@ -14,6 +16,11 @@
 #define TN_REPLICA_FOREIGN_STATE_H
 
 #include "replica/apply/executor.h"
+
+/* Set `is_unverified`, at an opening in a recovered or restored cluster. `is_new`: the member has
+ * nothing of the group. A mark keeps that fact, because the log may store slots before the executor
+ * halts. Errors: those of the files. */
+int tn__foreign_state_suspect(struct tn__executor *executor, bool is_new);
 
 /* Halt the executor of a new member if the checkpoint that it has copied shows a foreign state.
  * Call it before that becomes the group's. Errors: as tn__checkpoint_open(). */

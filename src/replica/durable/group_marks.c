@@ -16,7 +16,8 @@ static struct group_mark_name name_group_mark(enum tn__group_mark mark, uint32_t
     if (mark == TN_GROUP_MARK_RECOVERED) { /* so it is removed with a deleted group's checkpoint */
         tn__checkpoint_name(name.text, key, ".recovered");
     } else {
-        snprintf(name.text, sizeof(name.text), "%08x.ahead", (unsigned)(key & TN_GROUP_ID_MAX));
+        snprintf(name.text, sizeof(name.text), "%08x.%s", (unsigned)(key & TN_GROUP_ID_MAX),
+                 mark == TN_GROUP_MARK_FOREIGN ? "ahead" : "unverified");
     }
     return name;
 }

@@ -147,7 +147,7 @@ static bool is_only_member(const struct tn__opening *opening)
                                    : opening->log.nodes_count == 1;
 }
 
-static bool has_own_state(const struct tn__executor_options *options)
+static bool has_covered_machine(const struct tn__executor_options *options)
 {
     for (uint32_t i = 0; i < options->machines_count; i++) {
         if (options->machines[i].covered != NULL) {
@@ -202,7 +202,7 @@ static bool has_stray_files(const struct tn__opening *opening, const struct tn__
 }
 
 /* Refuse a state that is not of this log, before a load overwrites it. */
-static int check_own_states(struct tn__opening *opening, const struct tn__executor *executor)
+static int check_own_states(struct tn__opening *opening, struct tn__executor *executor)
 {
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
         if (has_stray_files(opening, executor, i)) {
@@ -210,9 +210,17 @@ static int check_own_states(struct tn__opening *opening, const struct tn__execut
             return refuse_machine(opening, TN_OPENING_STRAY_FILES, executor, i);
         }
     }
+    if (!has_covered_machine(&executor->options)) {
+        return TN_OK;
+    }
     bool is_foreign = false;
-    int error =
-        has_own_state(&executor->options) ? tn__foreign_state_recall(executor, &is_foreign) : TN_OK;
+    int error = tn__foreign_state_recall(executor, &is_foreign);
+    if (error == TN_OK && opening->roster != NULL && opening->roster->founded > 1) {
+        /* A damaged log without a trace of the group may be that of a new member, too. */
+        bool is_new = executor->options.committed == 0 && !tn__recovery_has_begun(opening->found) &&
+                      !opening->is_checkpoint_damaged;
+        error = tn__foreign_state_suspect(executor, is_new);
+    }
     return is_foreign ? refuse_machine(opening, TN_OPENING_FOREIGN_STATE, executor,
                                        tn__foreign_state_machine(executor))
                       : error;
@@ -251,9 +259,6 @@ static int start_executor(struct tn__opening *opening, uint64_t committed,
     }
     options->state = state;
     options->committed = committed;
-    /* A damaged log without a trace of the group counts, too: it may be that of a new member. */
-    options->is_new = committed == 0 && opening->found->recovered.committed == 0 &&
-                      !opening->is_checkpoint_damaged;
     options->checkpoints.slot = from != NULL ? tn__checkpoint_head(from)->slot : 0;
     options->checkpoints.bytes = from != NULL ? tn__checkpoint_bytes(from) : 0;
     int error = tn__replica_executor(executor, options);
@@ -418,7 +423,7 @@ int tn__opening_resume(struct tn__opening *opening, struct tn__executor **execut
         opening->refusal = TN_OPENING_NOT_ALONE;
         return TN_ERROR_INVALID;
     }
-    return is_due && has_own_state(&opening->executor)
+    return is_due && has_covered_machine(&opening->executor)
                ? resume_survivor(opening, executor, why, why_size)
                : TN_OK;
 }
