@@ -52,7 +52,7 @@ STEPS = {
     "status-page": "make build && tools/setup.sh ci && tests/cluster/console_million.py",
     "seeds": f"{SEEDS} --seeds 2000 --events 8000",
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
-       for workload in ("lease", "log", "store")},
+       for workload in ("lease", "log", "store", "jobs")},
     "seeds-recovery": f"{SEEDS} --seeds 2000 --workload recovery",
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
     "seeds-slow": f"{SEEDS} --seeds 2000 --slow",

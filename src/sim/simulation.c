@@ -170,7 +170,7 @@ static void await_steadiness(struct tn__simulation *simulation)
 static void try_locks(struct tn__simulation *simulation)
 {
     const struct tn__swarm *swarm = &simulation->swarm;
-    if (has_failed(simulation) || swarm->locks.count == 0) {
+    if (has_failed(simulation) || swarm->locks.count == 0 || swarm->has_jobs) {
         return;
     }
     const struct tn__lock_trials_options options = {
@@ -394,6 +394,7 @@ static void run_episodes(struct tn__simulation *simulation,
 static void heal(struct tn__simulation *simulation)
 {
     tn__lock_clients_stop(simulation->locks);
+    tn__jobs_stop(simulation->jobs);
     tn__faults_heal(simulation->faults);
     tn__members_truth_heal(simulation->truth);
     simulation->healed_at = simulation->world->now;
@@ -430,6 +431,7 @@ static void run_calm(struct tn__simulation *simulation)
         tn__simulation_try_store(simulation);
     }
     try_leaders(simulation);
+    tn__jobs_try(simulation->jobs, simulation->service);
 }
 
 static void restart_all(struct tn__simulation *simulation)
@@ -472,6 +474,7 @@ static void fill_result(struct tn__simulation *simulation, struct tn__simulation
         result->committed += tn__log_judge_committed(simulation->logs, g);
     }
     result->counts = simulation->world->counts;
+    result->jobs = tn__jobs_counts(simulation->jobs);
     result->faults_on = simulation->swarm.faults.faults;
     result->scopes = tn__swarm_scopes(&simulation->swarm);
     result->violations = simulation->world->violations;
@@ -506,6 +509,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.digests = tn__digest_judge_new(world);
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
+    simulation.jobs = tn__jobs_new(simulation.locks, &simulation.swarm);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
     tn__faults_operate(simulation.faults, simulation.truth);
@@ -521,6 +525,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     tn__world_check(world);
     tn__log_judge_histories(simulation.logs);
     fill_result(&simulation, result);
+    tn__jobs_free(simulation.jobs);
     tn__world_free(world);
     free(simulation.digests);
     free(simulation.leases);

@@ -19,6 +19,7 @@
 #ifndef TN_SIM_SIMULATION_H
 #define TN_SIM_SIMULATION_H
 
+#include "sim/jobs/jobs.h"
 #include "sim/judges/lease_judge.h"
 #include "sim/judges/service_judge.h"
 #include "sim/swarm.h"
@@ -56,6 +57,7 @@ struct tn__simulation_result {
     uint32_t scopes; /* of tn__swarm_scopes() */
     struct tn__world_counts counts;
     struct tn__world_counts counts_under_faults; /* as they were at the healing */
+    struct tn__jobs_counts jobs;
     struct tn__violations violations;
 };
 

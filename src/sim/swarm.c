@@ -8,11 +8,13 @@
 #include "base/random.h"
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
+#define JOBS_DRIFT_PPM_MAX 10000U
 
 /* Events under faults. */
 #define EVENTS 20000U
 #define EVENTS_WITH_CHANGES 10000U
 #define EVENTS_WITH_STORE 8000U
+#define EVENTS_WITH_JOBS 12000U
 #define EVENTS_OF_A_CLUSTER 3000U /* in a run with recoveries */
 
 /* The longest distance. A lease time is at least ten round trips. */
@@ -607,7 +609,7 @@ static void pick_comparisons(uint64_t *random, struct tn__swarm *swarm)
     }
 }
 
-void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+static void draw_options(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
     uint64_t random = request->seed;
     *swarm = (struct tn__swarm){0};
@@ -671,6 +673,39 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
         pick_comparisons(&random, swarm);
     }
     swarm->faults.faults &= ~request->without;
+}
+
+/* A job's margin is at least 100 ms, so it needs the lease times and clocks of real clusters. It
+ * has no login. */
+static bool suits_jobs(const struct tn__swarm *swarm)
+{
+    tn_time lease = swarm->world.lease.tables[0].proposer_ns;
+    return lease >= TN_SECOND / 2 && lease <= 10 * TN_SECOND &&
+           swarm->world.lease.drift_ppm <= JOBS_DRIFT_PPM_MAX && swarm->callers.has_auth == 0;
+}
+
+static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+{
+    uint64_t random = request->seed;
+    struct tn__swarm_request base = *request;
+    base.workload = tn__random_below(&random, 2) == 0 ? TN_WORKLOAD_LEASE : TN_WORKLOAD_STORE;
+    if (tn__random_below(&random, 4) != 0) { /* the trials need a member to spare */
+        base.without |= TN_LASTING_FAULTS | BIT(LOG_LOST);
+    }
+    do {
+        base.seed = tn__random_next(&random);
+        draw_options(&base, swarm);
+    } while (!suits_jobs(swarm));
+    swarm->has_jobs = true;
+    swarm->events = EVENTS_WITH_JOBS;
+    swarm->locks.count = 2;
+    swarm->locks.think_ns = swarm->world.lease.tables[0].proposer_ns / 4;
+    swarm->world.service.quota_bytes = 100000ULL * swarm->callers.value_bytes_max;
+}
+
+void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+{
+    (request->workload == TN_WORKLOAD_JOBS ? draw_with_jobs : draw_options)(request, swarm);
 }
 
 uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)

@@ -19,6 +19,7 @@ enum tn__workload {
     TN_WORKLOAD_STORE,    /* etcd's server, on a key-value store */
     TN_WORKLOAD_MEMBERS,  /* logs or that server, with members that change, and witnesses */
     TN_WORKLOAD_RECOVERY, /* the same, and each seed loses a majority */
+    TN_WORKLOAD_JOBS,     /* leases or etcd's server, with the client of `tenure lock` */
 };
 
 /* What happens to a cluster with etcd's server after the faults, one thing alone. */
@@ -44,6 +45,7 @@ struct tn__swarm {
     bool is_slow;             /* a world with distances, bandwidths, or one of TN_SLOW_FAULTS */
     uint32_t losses_count;    /* how often a majority is lost for good under faults (G4) */
     bool has_calm_loss;       /* that also happens once after the healing */
+    bool has_jobs;            /* jobs/jobs.h */
     bool spares_last_crash;   /* the run ends without a crash of all nodes */
 };
 

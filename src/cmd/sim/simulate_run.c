@@ -25,8 +25,9 @@ static const struct tn__flag option_table[] = {
             .argument = "LIST"),
     TN_FLAG(CHOICE, "workload",
             "what is run: leases, logs, any of all,\netcd's server on a key-value store,\n"
-            "members with witnesses and moving groups, or\nthe recovery of such a cluster",
-            .fallback = "node", .choices = "node|lease|log|store|members|recovery"),
+            "members with witnesses and moving groups,\nthe recovery of such a cluster, or\n"
+            "jobs under tenure lock",
+            .fallback = "node", .choices = "node|lease|log|store|members|recovery|jobs"),
     TN_FLAG(SWITCH, "slow",
             "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),
@@ -73,6 +74,7 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
                               : strcmp(workload, "log") == 0      ? TN_WORKLOAD_LOG
                               : strcmp(workload, "members") == 0  ? TN_WORKLOAD_MEMBERS
                               : strcmp(workload, "recovery") == 0 ? TN_WORKLOAD_RECOVERY
+                              : strcmp(workload, "jobs") == 0     ? TN_WORKLOAD_JOBS
                               : strcmp(workload, "store") == 0    ? TN_WORKLOAD_STORE
                                                                   : TN_WORKLOAD_NODE;
     request->swarm.is_slow = tn__flag_switch(flags, "slow");

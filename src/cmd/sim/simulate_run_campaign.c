@@ -257,6 +257,7 @@ static void print_command(const struct tn__run_campaign *campaign, uint64_t seed
         [TN_WORKLOAD_STORE] = " --workload store",
         [TN_WORKLOAD_MEMBERS] = " --workload members",
         [TN_WORKLOAD_RECOVERY] = " --workload recovery",
+        [TN_WORKLOAD_JOBS] = " --workload jobs",
     };
     const struct tn__simulation_request *request = &campaign->request;
     printf("again: tenure-sim run%s --seed %" PRIu64, workloads[request->swarm.workload], seed);

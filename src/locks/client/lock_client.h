@@ -22,7 +22,7 @@
  *   5  A request id or a lease is not used again after a release, which may arrive late.
  *   6  The last renewals have little time, so their timeouts are not the reason for a loss.
  *
- * Pure, and allocates nothing. Relies on the host for times of one clock that counts suspensions. */
+ * Pure, and allocates nothing. The host's clock must count suspensions. */
 #ifndef TN_LOCKS_LOCK_CLIENT_H
 #define TN_LOCKS_LOCK_CLIENT_H
 

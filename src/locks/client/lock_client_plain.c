@@ -6,7 +6,7 @@
  *   several endpoints   Does the member have a majority? If it has none or is silent, the client
  *                       moves to the first other endpoint that has one.
  *   one endpoint        It may be a load balancer. The client renews the id of its wait, which any
- *                       member passes on to the right one. "Not found" shows that this one is alive.
+ *                       member passes on to the right one. "Not found" shows that it is alive.
  *
  * A detached lock must outlive the session. So its client repeats the acquire without one. */
 #include <string.h>

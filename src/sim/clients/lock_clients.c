@@ -12,13 +12,13 @@
 _Static_assert(TN_LOCK_SCRIPTED >= TN_LOCK_NAMES_MAX, "no random client uses the name of scripts");
 
 static uint32_t number_of(const struct tn__lock_clients *clients,
-                          const struct tn__lock_client *client)
+                          const struct tn__hostile_client *client)
 {
     return (uint32_t)(client - clients->clients);
 }
 
 static uint64_t cookie_of(const struct tn__lock_clients *clients,
-                          const struct tn__lock_client *client)
+                          const struct tn__hostile_client *client)
 {
     return (uint64_t)client->calls * TN_LOCK_CLIENTS_MAX + number_of(clients, client);
 }
@@ -38,7 +38,7 @@ static struct tn__lock_port *home_of(struct tn__lock_clients *clients, struct tn
 /* ---- Judges ---------------------------------------------------------------------------------- */
 
 /* lock.C1: a client may act for so long from `sent`, on its own clock. */
-static void take_time(struct tn__lock_clients *clients, struct tn__lock_client *client,
+static void take_time(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                       tn_time sent, tn_time valid_ns, uint32_t clocks)
 {
     tn_time early = clocks * clients->options.granularity;
@@ -49,7 +49,7 @@ static void take_time(struct tn__lock_clients *clients, struct tn__lock_client *
     client->until = until > client->until ? until : client->until;
     tn_time now = clients->world->now;
     for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX && client->until > now; i++) {
-        const struct tn__lock_client *other = &clients->clients[i];
+        const struct tn__hostile_client *other = &clients->clients[i];
         if (other != client && other->name == client->name && other->until > now) {
             tn__world_object(clients->world, client->process, "lock.C1",
                              "a client gets a lock while another may act on it");
@@ -98,7 +98,7 @@ static void judge_unknown_id(struct tn__lock_clients *clients, const struct tn__
 
 /* ---- What clients are told ------------------------------------------------------------------- */
 
-static void tell_script(struct tn__lock_clients *clients, const struct tn__lock_client *client,
+static void tell_script(struct tn__lock_clients *clients, const struct tn__hostile_client *client,
                         const struct tn__client_answer *answer)
 {
     if (client->name == TN_LOCK_SCRIPTED && clients->listener.answered != NULL) {
@@ -109,7 +109,7 @@ static void tell_script(struct tn__lock_clients *clients, const struct tn__lock_
 void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__client_answer *answer,
                           uint32_t clocks)
 {
-    struct tn__lock_client *client = &clients->clients[answer->cookie % TN_LOCK_CLIENTS_MAX];
+    struct tn__hostile_client *client = &clients->clients[answer->cookie % TN_LOCK_CLIENTS_MAX];
     if (answer->cookie != cookie_of(clients, client) || client->state == TN_LOCK_IDLE) {
         return; /* it has given up that wait, or that lock */
     }
@@ -138,7 +138,7 @@ void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
                            const struct tn__client_answer *answer, uint32_t clocks)
 {
     struct tn__lock_call *call = &clients->calls[cookie % TN_LOCK_CALLS_KEPT];
-    struct tn__lock_client *client = &clients->clients[call->client];
+    struct tn__hostile_client *client = &clients->clients[call->client];
     if (call->number != cookie) {
         return;
     }
@@ -163,8 +163,8 @@ void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
 
 /* The client asks this process for the name, by its present request: to wait so long for it, or for
  * the lock that it has. A connection of an earlier acquire stays open. */
-static void ask(struct tn__lock_clients *clients, struct tn__lock_client *client, uint32_t process,
-                tn_time wait, tn_time ttl)
+static void ask(struct tn__lock_clients *clients, struct tn__hostile_client *client,
+                uint32_t process, tn_time wait, tn_time ttl)
 {
     struct tn__lock_port *port = &clients->ports[process];
     uint32_t number = number_of(clients, client);
@@ -210,7 +210,7 @@ static void ask(struct tn__lock_clients *clients, struct tn__lock_client *client
     tn__lock_port_carry_out(port, &output);
 }
 
-static void begin_request(struct tn__lock_clients *clients, struct tn__lock_client *client,
+static void begin_request(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                           uint32_t name, uint8_t priority)
 {
     client->name = name;
@@ -220,7 +220,7 @@ static void begin_request(struct tn__lock_clients *clients, struct tn__lock_clie
 }
 
 static struct tn__forward_caller begin_call(struct tn__lock_clients *clients,
-                                            const struct tn__lock_client *client,
+                                            const struct tn__hostile_client *client,
                                             struct tn__lock_id lock)
 {
     uint32_t number = ++clients->calls_count;
@@ -235,7 +235,7 @@ static struct tn__forward_caller begin_call(struct tn__lock_clients *clients,
 }
 
 /* Renew or release at this process. */
-static void call_by_id(struct tn__lock_clients *clients, struct tn__lock_client *client,
+static void call_by_id(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                        uint32_t process, enum tn__forward_operation operation)
 {
     struct tn__lock_port *port = &clients->ports[process];
@@ -266,7 +266,7 @@ static void call_by_id(struct tn__lock_clients *clients, struct tn__lock_client 
 }
 
 /* An operator ends the lock of the client's name by force, through another member. */
-static void end_by_force(struct tn__lock_clients *clients, const struct tn__lock_client *client,
+static void end_by_force(struct tn__lock_clients *clients, const struct tn__hostile_client *client,
                          uint32_t process)
 {
     struct tn__lock_port *port = &clients->ports[process];
@@ -281,13 +281,13 @@ static void end_by_force(struct tn__lock_clients *clients, const struct tn__lock
 }
 
 static bool has_connection(const struct tn__lock_clients *clients,
-                           const struct tn__lock_client *client)
+                           const struct tn__hostile_client *client)
 {
     return clients->world->processes[client->process].restart_word == client->word;
 }
 
 /* The client closes the connection of its acquire. A holder acts on until its time is over. */
-static void vanish(struct tn__lock_clients *clients, struct tn__lock_client *client)
+static void vanish(struct tn__lock_clients *clients, struct tn__hostile_client *client)
 {
     struct tn__lock_port *port = &clients->ports[client->process];
     const struct tn__forward_caller caller = {.cookie = cookie_of(clients, client),
@@ -345,7 +345,7 @@ static void move_locks(struct tn__lock_clients *clients, struct tn__lock_port *h
 
 /* ---- What clients do at random --------------------------------------------------------------- */
 
-static void act_as_holder(struct tn__lock_clients *clients, struct tn__lock_client *client,
+static void act_as_holder(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                           uint32_t process)
 {
     struct tn__lock_port *home = home_of(clients, client->lock);
@@ -370,7 +370,7 @@ static void act_as_holder(struct tn__lock_clients *clients, struct tn__lock_clie
     }
 }
 
-static void ask_at_random(struct tn__lock_clients *clients, struct tn__lock_client *client,
+static void ask_at_random(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                           uint32_t process)
 {
     tn_time lease = clients->world->options.lease.tables[0].proposer_ns;
@@ -380,7 +380,7 @@ static void ask_at_random(struct tn__lock_clients *clients, struct tn__lock_clie
         is_long ? 0 : TN__CLIENT_TTL_NS_MIN + tn__lock_below(clients, 2 * lease));
 }
 
-static void do_next(struct tn__lock_clients *clients, struct tn__lock_client *client)
+static void do_next(struct tn__lock_clients *clients, struct tn__hostile_client *client)
 {
     const struct tn__world *world = clients->world;
     if (client->state == TN_LOCK_WAITING && !has_connection(clients, client)) {
@@ -482,7 +482,7 @@ void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t number,
     uint32_t process = request->process;
     tn_assert(clients->is_stopped && clients->listener.answered != NULL &&
               number < TN_LOCK_CLIENTS_MAX);
-    struct tn__lock_client *client = &clients->clients[number];
+    struct tn__hostile_client *client = &clients->clients[number];
     if (!request->is_repeated) {
         begin_request(clients, client, TN_LOCK_SCRIPTED, request->priority);
     }
@@ -493,7 +493,7 @@ void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t number,
 
 void tn__lock_clients_leave(struct tn__lock_clients *clients, uint32_t number)
 {
-    struct tn__lock_client *client = &clients->clients[number];
+    struct tn__hostile_client *client = &clients->clients[number];
     if (client->state == TN_LOCK_WAITING) {
         vanish(clients, client);
     } else {

@@ -15,15 +15,15 @@
 #define TN_LOCK_CALLS_KEPT 1024U
 #define TN_LOCK_GIFTS_KEPT 16U
 
-enum tn__lock_client_state {
+enum tn__hostile_state {
     TN_LOCK_IDLE = 0,
     TN_LOCK_WAITING,
     TN_LOCK_HOLDING,
     TN_LOCK_MOVING, /* its id has ended, perhaps by a move: it repeats its acquire */
 };
 
-struct tn__lock_client {
-    enum tn__lock_client_state state;
+struct tn__hostile_client {
+    enum tn__hostile_state state;
     uint32_t process; /* that has the connection of its last acquire */
     uint32_t name;
     uint8_t priority;
@@ -79,20 +79,39 @@ struct tn__lock_gift {
     struct tn_event header; /* of its frame, for the lease machine */
 };
 
+/* Other users of the ports (sim/jobs). Their cookies have this bit. */
+#define TN_LOCK_GUEST_COOKIE (1U << 31)
+
+struct tn__lock_guests {
+    void *context; /* NULL: there are none */
+    void (*answered)(void *context, const struct tn__forward_caller *caller,
+                     const struct tn__client_answer *answer);
+    bool (*identify)(void *context, uint64_t cookie, struct tn__forward_identity *identity);
+    void (*closed)(void *context, uint32_t process);
+};
+
 struct tn__lock_clients {
     struct tn__world *world;
     struct tn__lock_clients_options options;
     uint64_t random;
     struct tn__lock_grant grants[TN_LOCK_SCRIPTED + 1];
-    struct tn__lock_client clients[TN_LOCK_CLIENTS_MAX];
+    struct tn__hostile_client clients[TN_LOCK_CLIENTS_MAX];
     struct tn__lock_port ports[TN_MEMBERS_MAX];
     struct tn__lock_gift gifts[TN_LOCK_GIFTS_KEPT];
     struct tn__lock_call calls[TN_LOCK_CALLS_KEPT];
-    uint32_t gifts_count; /* ever given; the newest ones are kept */
-    uint32_t calls_count; /* likewise */
+    uint32_t gifts_count;  /* ever given; the newest ones are kept */
+    uint32_t calls_count;  /* likewise */
+    uint32_t forced_count; /* requests of operators that have reached an owner */
+    struct tn__lock_guests guests;
     bool is_stopped;
     struct tn__lock_listener listener; /* of scripted clients */
 };
+
+/* The key of the client whose name is this letter. */
+static inline uint64_t tn__lock_client_key(char name)
+{
+    return (uint64_t)name - 'A' + 1;
+}
 
 static inline uint64_t tn__lock_below(struct tn__lock_clients *clients, uint64_t bound)
 {
@@ -136,6 +155,6 @@ void tn__lock_port_give(struct tn__lock_port *port, uint32_t successor, bool ret
 void tn__lock_port_open(struct tn__lock_port *port);
 void tn__lock_port_close(struct tn__lock_port *port);
 
-struct tn__forward_identity tn__lock_identity(const struct tn__lock_client *client);
+struct tn__forward_identity tn__lock_identity(const struct tn__hostile_client *client);
 
 #endif

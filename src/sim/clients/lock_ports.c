@@ -21,6 +21,11 @@ static struct tn__world_process *process_of(const struct tn__lock_port *port)
     return &port->clients->world->processes[port->process];
 }
 
+static bool is_of_guest(uint64_t cookie)
+{
+    return cookie / TN_LOCK_GUEST_COOKIE == 1;
+}
+
 bool tn__lock_port_serves(const struct tn__lock_port *port)
 {
     return port->queue != NULL && !process_of(port)->is_paused;
@@ -81,7 +86,14 @@ void tn__lock_port_carry_out(struct tn__lock_port *port,
         if (answer->kind == TN__CLIENT_GRANTED) {
             tn__lock_judge_grant(clients, port->process, answer);
         }
-        if (!tn__forward_takes_answer(port->forward, answer, (struct tn__span){0}, now)) {
+        if (tn__forward_takes_answer(port->forward, answer, (struct tn__span){0}, now)) {
+            continue;
+        }
+        if (is_of_guest(answer->cookie)) {
+            const struct tn__forward_caller caller = {.cookie = answer->cookie,
+                                                      .lock = answer->lock};
+            clients->guests.answered(clients->guests.context, &caller, answer);
+        } else {
             tn__lock_take_answer(clients, answer, 1);
         }
     }
@@ -134,7 +146,7 @@ void tn__lock_port_give(struct tn__lock_port *port, uint32_t successor, bool ret
 
 static struct tn__client_keys keys_of(struct tn__span client, struct tn__span request_id)
 {
-    struct tn__client_keys keys = {.client = (uint64_t)(client.at[0] - 'A' + 1)};
+    struct tn__client_keys keys = {.client = tn__lock_client_key((char)client.at[0])};
     if (request_id.count > 0) {
         memcpy(&keys.request, request_id.at, sizeof(keys.request));
     }
@@ -168,8 +180,10 @@ static void take_gift(void *context, uint64_t which)
         keys_of((struct tn__span){(const uint8_t *)lock->client, lock->client_bytes},
                 (struct tn__span){(const uint8_t *)lock->request, lock->request_bytes});
     keys.secret = (struct tn__lock_id){tn__random_next(&clients->random), 0};
-    tn_time *until = &clients->clients[keys.client - 1].until;
-    *until -= early < *until ? early : *until; /* its time is read from one coarse clock more */
+    if (keys.client <= TN_LOCK_CLIENTS_MAX) { /* its time is read from one coarse clock more */
+        tn_time *until = &clients->clients[keys.client - 1].until;
+        *until -= early < *until ? early : *until;
+    }
     struct tn__lease_clients_output output;
     tn__lease_clients_use_time(port->queue, 0, process_of(port)->replica->lease_ns[0]);
     (void)tn__lease_clients_take(port->queue, lock, &keys, gift->from, tn__lock_port_now(port),
@@ -213,7 +227,7 @@ static void carry_out(void *context, const struct tn__lease_clients_output *outp
     tn__lock_port_carry_out(context, output);
 }
 
-struct tn__forward_identity tn__lock_identity(const struct tn__lock_client *client)
+struct tn__forward_identity tn__lock_identity(const struct tn__hostile_client *client)
 {
     return (struct tn__forward_identity){.client = {(const uint8_t *)&client->own_name, 1},
                                          .is_certified = (client->own_name - 'A') % 2 != 0};
@@ -224,8 +238,12 @@ static bool identify(void *context, const struct tn__forward_caller *caller,
                      struct tn__forward_identity *identity)
 {
     const struct tn__lock_port *port = context;
+    if (is_of_guest(caller->cookie)) {
+        const struct tn__lock_guests *guests = &port->clients->guests;
+        return guests->identify(guests->context, caller->cookie, identity);
+    }
     bool is_acquire = !tn__lock_is_none(caller->lock);
-    const struct tn__lock_client *client =
+    const struct tn__hostile_client *client =
         &port->clients->clients[is_acquire ? caller->cookie % TN_LOCK_CLIENTS_MAX : caller->item];
     *identity = tn__lock_identity(client);
     return !is_acquire || caller->cookie != client->closed;
@@ -235,8 +253,11 @@ static void finish(void *context, const struct tn__forward_caller *caller,
                    const struct tn__forward_outcome *outcome)
 {
     struct tn__lock_clients *clients = ((const struct tn__lock_port *)context)->clients;
-    const struct tn__lock_client *client = &clients->clients[caller->cookie % TN_LOCK_CLIENTS_MAX];
-    if (tn__lock_is_none(caller->lock)) {
+    const struct tn__hostile_client *client =
+        &clients->clients[caller->cookie % TN_LOCK_CLIENTS_MAX];
+    if (is_of_guest(caller->cookie)) {
+        clients->guests.answered(clients->guests.context, caller, &outcome->answer);
+    } else if (tn__lock_is_none(caller->lock)) {
         tn__lock_take_outcome(clients, caller->cookie, &outcome->answer, 2);
     } else if (tn__lock_equal(client->lock, caller->lock)) {
         tn__lock_take_answer(clients, &outcome->answer, 2);
@@ -261,6 +282,7 @@ static void operate(void *context, const struct tn__forward_request *request,
 {
     struct tn__lock_port *port = context;
     struct tn__lease_clients_output output;
+    port->clients->forced_count++;
     tn__lock_judge_end(port->clients, port->process, request->connection);
     reply->verdict = (uint8_t)tn__lease_clients_hand_over(
         port->queue, 0, (const char *)request->name.at, (uint32_t)request->name.count, 0,
@@ -311,6 +333,9 @@ void tn__lock_port_open(struct tn__lock_port *port)
 
 void tn__lock_port_close(struct tn__lock_port *port)
 {
+    if (port->clients->guests.context != NULL) {
+        port->clients->guests.closed(port->clients->guests.context, port->process);
+    }
     free(port->queue);
     free(port->forward);
     port->queue = NULL;

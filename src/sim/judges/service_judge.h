@@ -123,6 +123,9 @@ bool tn__service_judge_is_settled(struct tn__service_judge *judge);
 /* Whether a live lease has a TTL of at most `ttl_max` seconds. */
 bool tn__service_judge_has_lease(const struct tn__service_judge *judge, int64_t ttl_max);
 
+/* Whether the lease with this id is live. */
+bool tn__service_judge_is_alive(const struct tn__service_judge *judge, int64_t lease);
+
 /* Check that each store has the model's keys and leases. Call this when all members have executed
  * the whole log. */
 void tn__service_judge_stores(struct tn__service_judge *judge);

@@ -315,6 +315,15 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
     }
 }
 
+bool tn__service_judge_is_alive(const struct tn__service_judge *judge, int64_t lease)
+{
+    bool is_alive = false;
+    for (uint32_t i = 0; i < judge->leases_count && !is_alive; i++) {
+        is_alive = judge->leases[i].ended == 0 && judge->leases[i].id == lease;
+    }
+    return is_alive;
+}
+
 bool tn__service_judge_has_lease(const struct tn__service_judge *judge, int64_t ttl_max)
 {
     bool has = false;

@@ -1,0 +1,292 @@
+/* One simulated job as the host of its client: see jobs.h. Its command ignores SIGTERM, and so runs
+ * until the guardian would kill it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "sim/jobs/jobs_internal.h"
+
+#define MILLION 1000000U
+
+/* A balancer ends the member's connection so long after the job's. */
+#define BALANCER_IDLE_NS (10 * TN_SECOND)
+
+static void carry_out(struct tn__job *job);
+
+static tn_time local_now(const struct tn__job *job)
+{
+    return (tn_time)((tn__u128)job->jobs->world->now * job->rate_ppm / MILLION);
+}
+
+static tn_time real_time(const struct tn__job *job, tn_time local)
+{
+    return local == TN_TIME_NEVER ? local
+                                  : (tn_time)((tn__u128)local * MILLION / job->rate_ppm) + 1;
+}
+
+/* ---- Connections ----------------------------------------------------------------------------- */
+
+static void hang_up(struct tn__job_request *request, bool is_hidden)
+{
+    if (request == NULL || request->is_closed) {
+        return;
+    }
+    const struct tn__job *job = request->job;
+    struct tn__world *world = job->jobs->world;
+    tn_time after = is_hidden || request->has_balancer ? BALANCER_IDLE_NS : 0;
+    request->is_closed = true;
+    if (request->call != NULL) {
+        tn__world_stream_leave(request->call, after);
+    } else if (!request->has_ended) {
+        tn_time at = tn__larger(world->now + job->delay_ns, request->answerable_at) + after;
+        tn__world_wake(world, at, tn__job_port_hang_up, request, 0);
+    }
+}
+
+static void close_stream(struct tn__job *job)
+{
+    hang_up(job->stream, false);
+    job->stream = NULL;
+    job->inbox = NULL;
+}
+
+/* The balancer skips members that are down. former_releases.md: below the level of forwarding, all
+ * requests of a lock must reach one member. */
+static void balance(struct tn__job *job)
+{
+    const struct tn__world *world = job->jobs->world;
+    const struct tn__lock_port *ports = job->jobs->locks->ports;
+    if (ports[job->balanced].queue != NULL && !tn__forward_is_on(ports[job->balanced].forward)) {
+        return;
+    }
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        job->balanced = (job->balanced + 1) % world->nodes_count;
+        if (ports[job->balanced].queue != NULL) {
+            return;
+        }
+    }
+}
+
+static void send_request(struct tn__job *job)
+{
+    struct tn__jobs *jobs = job->jobs;
+    const struct tn__lock_action *action = &job->client.action;
+    struct tn__job_request *request = tn__arena_take(&jobs->world->parcels, sizeof(*request));
+    bool is_new = action->uses_stream || (job->connected >> action->endpoint & 1U) == 0;
+    tn_time late_ns = is_new ? job->resolve_ns : 0;
+    if (is_new && job->plan.has_balancer) {
+        balance(job);
+    }
+    *request = (struct tn__job_request){
+        .job = job,
+        .older = jobs->newest,
+        .action = *action,
+        .cookie = TN_LOCK_GUEST_COOKIE | ++jobs->requests_count,
+        .process = job->plan.has_balancer ? job->balanced : action->endpoint,
+        .request_id = job->client.request_id[0],
+        .sent = local_now(job),
+        .answerable_at = jobs->world->now + late_ns + 2 * job->delay_ns,
+        .has_balancer = job->plan.has_balancer,
+    };
+    job->call = jobs->newest = request;
+    job->connected |= action->uses_stream ? 0 : 1U << action->endpoint;
+    if (action->operation == TN_LOCK_OP_OPEN_SESSION ||
+        action->operation == TN_LOCK_OP_OPEN_WATCH) {
+        tn_assert(job->stream == NULL);
+        job->stream = request;
+        job->streams_count++;
+    }
+    if (!tn__job_store_send(request, late_ns)) {
+        tn__world_wake(jobs->world, request->answerable_at - job->delay_ns, tn__job_port_serve,
+                       request, 0);
+    }
+}
+
+/* ---- Events ---------------------------------------------------------------------------------- */
+
+static void pass_event(struct tn__job *job, struct tn__lock_event event)
+{
+    struct tn__job_request *call = job->call;
+    if (call != NULL && (event.is_of_stream || event.kind < TN_LOCK_GOT_OK)) {
+        job->connected &= ~(1U << call->action.endpoint);
+        hang_up(call, false);
+    }
+    job->call = NULL;
+    event.now = local_now(job);
+    tn__lock_client_take(&job->client, &event);
+    carry_out(job);
+}
+
+/* The action's deadline has come, or an event of the stream waits for it. */
+static void wake(void *context, uint64_t unused)
+{
+    (void)unused;
+    struct tn__job *job = context;
+    struct tn__lock_event event = {.kind = TN_LOCK_GOT_TIMEOUT};
+    if (job->inbox != NULL && job->client.action.listens) {
+        event = job->inbox->event;
+        job->inbox = job->inbox->next;
+    } else if (job->call != NULL) {
+        job->timeouts_counts[job->call->process]++;
+        event.text = job->jobs->world->now <= job->call->answerable_at ? TN_JOBS_HASTY : NULL;
+    }
+    pass_event(job, event);
+}
+
+static void plan_wake(struct tn__job *job)
+{
+    const struct tn__lock_action *action = &job->client.action;
+    tn_time at = job->inbox != NULL && action->listens ? 0 : real_time(job, action->deadline);
+    tn__world_plan(job->jobs->world, &job->timer, job->is_active ? at : TN_TIME_NEVER, wake, job,
+                   0);
+}
+
+static void receive(void *context, uint64_t unused)
+{
+    (void)unused;
+    struct tn__job_message *message = context;
+    struct tn__job *job = message->request->job;
+    if (message->request == job->call) {
+        pass_event(job, message->event);
+    } else if (message->request == job->stream && !message->request->is_closed) {
+        struct tn__job_message **end = &job->inbox;
+        while (*end != NULL) {
+            end = &(*end)->next;
+        }
+        *end = message;
+        message->event.is_of_stream = true;
+        plan_wake(job);
+    }
+}
+
+void tn__job_reply(struct tn__job_request *request, struct tn__lock_event event)
+{
+    struct tn__world *world = request->job->jobs->world;
+    struct tn__job_message *message = tn__arena_take(&world->parcels, sizeof(*message));
+    *message = (struct tn__job_message){.request = request, .event = event};
+    (void)snprintf(message->id, sizeof(message->id), "%s", event.id != NULL ? event.id : "");
+    message->event.id = message->id;
+    message->event.sent = request->sent;
+    tn_time delay = request->call != NULL ? 0 : request->job->delay_ns; /* a stream has its own */
+    tn__world_wake(world, world->now + delay, receive, message, 0);
+}
+
+/* ---- The command ----------------------------------------------------------------------------- */
+
+static void stop_command(struct tn__job *job)
+{
+    if (job->is_running) {
+        tn__job_judge_alone(job);
+        job->is_running = false;
+        job->ends_at = job->jobs->world->now;
+    }
+    tn__world_plan(job->jobs->world, &job->end, TN_TIME_NEVER, NULL, NULL, 0);
+}
+
+static void end_command(void *context, uint64_t is_lost)
+{
+    struct tn__job *job = context;
+    if (is_lost != 0) {
+        job->jobs->counts.losses++;
+        tn__job_judge_loss(job);
+    }
+    stop_command(job);
+    while (job->client.action.kind != TN_LOCK_DO_HOLD) {
+        pass_event(job, (struct tn__lock_event){.kind = TN_LOCK_GOT_CANCELLED});
+    }
+    tn__lock_client_release(&job->client, local_now(job));
+    carry_out(job);
+}
+
+/* As the tool, the job passes a new deadline on only between two renewals. */
+static void guard_command(struct tn__job *job)
+{
+    struct tn__world *world = job->jobs->world;
+    const struct tn__lock_client *client = &job->client;
+    if (!job->has_run) {
+        job->has_run = job->is_running = true;
+        job->ends_at = tn__time_after(world->now, job->plan.work_ns);
+        job->jobs->counts.runs[job->plan.is_durable]++;
+    }
+    if (!job->is_running) {
+        return;
+    }
+    tn__job_judge_alone(job);
+    tn_time kill_at = real_time(job, client->deadline - client->margin / 2);
+    if (client->state == TN_GRANT_LOST) {
+        kill_at = tn__smaller(job->end.at, world->now + client->margin / 2);
+    }
+    tn__world_plan(world, &job->end, tn__smaller(kill_at, job->ends_at), end_command, job,
+                   kill_at < job->ends_at);
+}
+
+static void carry_out(struct tn__job *job)
+{
+    const struct tn__lock_action *action = &job->client.action;
+    job->is_active = action->kind != TN_LOCK_DO_NOTHING;
+    job->is_unchecked &= job->client.phase != TN_LOCK_PHASE_WAITING;
+    job->is_unchecked |= (action->warnings & TN_LOCK_WARN_UNCHECKED) != 0;
+    job->connected &= ~action->disconnects;
+    if (action->closes_stream) {
+        close_stream(job);
+    }
+    if (action->kind == TN_LOCK_DO_CALL) {
+        send_request(job);
+    } else if (action->kind == TN_LOCK_DO_HOLD) {
+        guard_command(job);
+    }
+    plan_wake(job);
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
+void tn__job_repeat(struct tn__job *job)
+{
+    struct tn__lock_client_options options = {.endpoints = &job->endpoints,
+                                              .timeout_ns = TN_JOBS_TIMEOUT_NS,
+                                              .mode = job->plan.mode,
+                                              .is_durable = job->plan.is_durable};
+    for (size_t i = 0; i < sizeof(options.random) / sizeof(options.random[0]); i++) {
+        options.random[i] = tn__random_next(&job->jobs->random);
+    }
+    tn_time now = local_now(job);
+    tn_time wait = job->plan.wait_ns;
+    tn_assert(!job->is_active);
+    job->has_run = false;
+    tn__lock_client_init(&job->client, &options);
+    tn__lock_client_start(&job->client, wait == TN_LOCK_ONCE ? wait : tn__time_after(now, wait),
+                          now);
+    carry_out(job);
+}
+
+void tn__job_start(struct tn__job *job, const struct tn__job_plan *plan)
+{
+    job->plan = *plan;
+    job->endpoints =
+        (struct tn__lock_endpoints){.count = plan->has_balancer ? 1 : job->jobs->world->nodes_count,
+                                    .current = plan->has_balancer ? 0 : plan->first};
+    job->balanced = plan->first;
+    job->connected = job->streams_count = 0;
+    memset(job->timeouts_counts, 0, sizeof(job->timeouts_counts));
+    tn__job_repeat(job);
+}
+
+void tn__job_cancel(struct tn__job *job)
+{
+    if (job->is_running) {
+        end_command(job, false);
+    } else if (job->is_active && job->client.phase != TN_LOCK_PHASE_RELEASING) {
+        pass_event(job, (struct tn__lock_event){.kind = TN_LOCK_GOT_CANCELLED});
+    }
+}
+
+void tn__job_kill(struct tn__job *job)
+{
+    stop_command(job);
+    hang_up(job->call, true);
+    hang_up(job->stream, true);
+    job->call = NULL;
+    job->is_active = false;
+    close_stream(job);
+    plan_wake(job);
+}

@@ -1,0 +1,78 @@
+/* The rules of jobs that hold under all faults: see jobs.h. */
+#include <string.h>
+
+#include "sim/jobs/jobs_internal.h"
+
+/* lock_command.md: if no endpoint answers the check, "the client warns, and uses its lock". */
+static bool may_run_together(const struct tn__job *one, const struct tn__job *other)
+{
+    if (one->plan.is_durable != other->plan.is_durable) {
+        return one->is_unchecked || other->is_unchecked;
+    }
+    return one->plan.mode.kind != TN_DURABLE_WRITER && one->plan.mode.kind == other->plan.mode.kind;
+}
+
+void tn__job_judge_alone(const struct tn__job *job)
+{
+    const struct tn__jobs *jobs = job->jobs;
+    uint32_t limited_count = 0;
+    bool is_alone = true;
+    for (const struct tn__job *other = jobs->all; other < jobs->all + TN_JOBS_COUNT; other++) {
+        is_alone &= other == job || !other->is_running || may_run_together(job, other);
+        limited_count += other->is_running && other->plan.mode.kind == TN_DURABLE_LIMITED;
+    }
+    /* The hostile clients make no check for a durable lock. */
+    for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX && !job->plan.is_durable; i++) {
+        const struct tn__hostile_client *other = &jobs->locks->clients[i];
+        is_alone &= (char)('x' + other->name) != *TN_JOBS_LOCK || other->until <= jobs->world->now;
+    }
+    if (!is_alone || (job->plan.mode.limit != 0 && limited_count > job->plan.mode.limit)) {
+        tn__world_object(jobs->world, TN_WORLD_NONE, "job.alone",
+                         "job %c runs while another client has its lock", job->name);
+    }
+}
+
+/* The renewal changes nothing, unless the rule is broken. */
+static bool can_be_renewed(const struct tn__job *job)
+{
+    struct tn__lock_id id = tn__job_parse_id(job->client.id);
+    bool can = false;
+    for (uint32_t i = 0; i < job->jobs->world->nodes_count; i++) {
+        const struct tn__lock_port *port = &job->jobs->locks->ports[i];
+        struct tn__client_answer renewed;
+        can |= port->queue != NULL &&
+               tn__lease_clients_renew(port->queue, id, tn__lock_client_key(job->name), 0,
+                                       tn__lock_port_now(port), &renewed) == TN__CLIENT_OK;
+    }
+    return can;
+}
+
+static bool is_reason_true(const struct tn__job *job)
+{
+    switch (job->client.reason.why) {
+    case TN_LOCK_WHY_NONE: /* "no renewal came in time" */
+    case TN_LOCK_WHY_NOT_RETURNED:
+    case TN_LOCK_WHY_UNREACHABLE: /* these two quote the failure */
+    case TN_LOCK_WHY_REFUSED:
+        return true;
+    case TN_LOCK_WHY_NO_ANSWER:
+        return strcmp(job->client.reason.text, TN_JOBS_HASTY) != 0;
+    case TN_LOCK_WHY_UNKNOWN_ID:
+    case TN_LOCK_WHY_EXPIRED:
+        return !can_be_renewed(job);
+    case TN_LOCK_WHY_OPERATOR:
+    case TN_LOCK_WHY_FORCED:
+        return !job->plan.is_durable && job->jobs->locks->forced_count > 0 && !can_be_renewed(job);
+    default: /* no client deletes a job's key or uses its id, and no lease ends early */
+        return false;
+    }
+}
+
+void tn__job_judge_loss(const struct tn__job *job)
+{
+    if (!is_reason_true(job)) {
+        tn__world_object(job->jobs->world, TN_WORLD_NONE, "job.reason",
+                         "job %c loses its lock for the false reason %d (%.40s)", job->name,
+                         (int)job->client.reason.why, job->client.reason.text);
+    }
+}

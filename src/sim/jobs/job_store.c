@@ -1,0 +1,195 @@
+/* The requests of jobs at etcd's simulated server, in place of its JSON form. */
+#include "sim/jobs/jobs_internal.h"
+
+#define KEY_BYTES (sizeof(TN_JOBS_LOCK) + TN_DURABLE_SUFFIX_BYTES)
+
+static const struct tn__etcd_range_response *range_in(const struct tn__etcd_txn_response *txn)
+{
+    return txn->responses.at[0].response_range;
+}
+
+/* ---- Answers --------------------------------------------------------------------------------- */
+
+static struct tn__lock_queue decode_queue(struct tn__world *world,
+                                          const struct tn__etcd_range_response *range)
+{
+    size_t count = range->kvs.count;
+    struct tn__lock_key *keys = tn__arena_take(&world->parcels, (count + 1) * sizeof(*keys));
+    struct tn__durable_mode *modes = tn__arena_take(&world->parcels, (count + 1) * sizeof(*modes));
+    for (size_t i = 0; i < count; i++) {
+        const struct tn__etcd_pair *pair = &range->kvs.at[count - 1 - i];
+        keys[i] = (struct tn__lock_key){.token = pair->create_revision, .has_lease = true};
+        modes[i] = tn__durable_parse((const char *)pair->key.at, pair->key.count, 1, pair->lease);
+    }
+    return (struct tn__lock_queue){count, keys, modes};
+}
+
+static struct tn__lock_event decode(const struct tn__job_request *request)
+{
+    const struct tn__etcd_lease_grant_response *grant = request->response;
+    const struct tn__etcd_lease_keep_alive_response *renewal = request->response;
+    const struct tn__etcd_txn_response *txn = request->response;
+    const struct tn__etcd_range_response *range = request->response;
+    struct tn__lock_event event = {.kind = TN_LOCK_GOT_OK};
+    switch (request->action.operation) {
+    case TN_LOCK_OP_GRANT_LEASE:
+        event.ttl_ns = (tn_time)grant->ttl * TN_SECOND;
+        break;
+    case TN_LOCK_OP_KEEP_ALIVE:
+        event.ttl_ns = (tn_time)renewal->ttl * TN_SECOND;
+        break;
+    case TN_LOCK_OP_REVOKE:
+        break;
+    case TN_LOCK_OP_PUT_KEY:
+        event.token = (uint64_t)(txn->succeeded ? txn->header->revision
+                                                : range_in(txn)->kvs.at[0].create_revision);
+        break;
+    case TN_LOCK_OP_READ_QUEUE:
+        if (!txn->succeeded) {
+            event.kind = TN_LOCK_GOT_NOT_FOUND;
+            break;
+        }
+        request->job->queue = txn;
+        event.queue = decode_queue(request->job->jobs->world, range_in(txn));
+        break;
+    default:
+        event.is_in_use = range->kvs.count > 0;
+        event.version = event.is_in_use ? range->kvs.at[0].version : 0;
+        break;
+    }
+    return event;
+}
+
+static void take_parcel(void *context, const struct tn__world_parcel *parcel)
+{
+    struct tn__job_request *request = context;
+    enum tn__lock_operation operation = request->action.operation;
+    struct tn__lock_event event = {.kind = TN_LOCK_GOT_CLOSED};
+    if (parcel->kind == TN_PARCEL_MESSAGE && operation != TN_LOCK_OP_OPEN_WATCH) {
+        request->response = parcel->message;
+        return;
+    }
+    if (parcel->kind == TN_PARCEL_MESSAGE) {
+        const struct tn__etcd_watch_response *watch = parcel->message;
+        event.kind = watch->events.count > 0 || watch->compact_revision != 0 ? TN_LOCK_GOT_DELETED
+                     : watch->canceled ? TN_LOCK_GOT_UNAVAILABLE
+                                       : TN_LOCK_GOT_OK;
+    } else if (parcel->kind == TN_PARCEL_END && parcel->code == 0) {
+        event = decode(request);
+    } else if (parcel->kind == TN_PARCEL_END) {
+        bool is_revoked = operation == TN_LOCK_OP_REVOKE &&
+                          tn__world_parcel_error(parcel) == TN_ETCD_ERROR_LEASE_NOT_FOUND;
+        event.kind = is_revoked ? TN_LOCK_GOT_NOT_FOUND : TN_LOCK_GOT_UNAVAILABLE;
+        event.text = parcel->text;
+    }
+    tn__job_reply(request, event);
+}
+
+/* ---- Requests -------------------------------------------------------------------------------- */
+
+static void send_only(const struct tn__job_request *request, const void *message)
+{
+    tn__world_stream_send(request->call, request->call->route->request, message);
+    tn__world_stream_close(request->call);
+}
+
+static struct tn__span blocker_key(const struct tn__job *job, size_t index)
+{
+    const struct tn__etcd_range_response *range = range_in(job->queue);
+    return range->kvs.at[range->kvs.count - 1 - job->client.durable.turn.blocker - index].key;
+}
+
+static void send_watchers(const struct tn__job_request *request)
+{
+    const struct tn__job *job = request->job;
+    uint32_t filter = TN_ETCD_NOPUT;
+    for (size_t i = 0; i < job->client.durable.turn.watched; i++) {
+        struct tn__etcd_watch_create_request watcher = {.key = blocker_key(job, i),
+                                                        .start_revision =
+                                                            job->queue->header->revision + 1,
+                                                        .filters = {&filter, 1}};
+        tn__world_stream_send(request->call, &tn__etcd_watch_request_type,
+                              &(struct tn__etcd_watch_request){1, .create_request = &watcher});
+    }
+}
+
+static void send_about_keys(const struct tn__job_request *request)
+{
+    const struct tn__lock_client *client = &request->job->client;
+    char text[KEY_BYTES] = TN_JOBS_LOCK;
+    (void)tn__durable_suffix(text + 1, client->options.mode, client->lease);
+    struct tn__etcd_range_request own = {.key = tn__span_of(text)};
+    struct tn__etcd_put_request put = {.key = own.key, .lease = client->lease};
+    struct tn__etcd_range_request queue = {.key = tn__span_of(TN_JOBS_LOCK "/"),
+                                           .range_end = tn__span_of(TN_JOBS_LOCK "0"),
+                                           .limit = (int64_t)request->action.keys_max,
+                                           .sort_order = TN_ETCD_SORT_DESCEND,
+                                           .sort_target = TN_ETCD_SORT_CREATE,
+                                           .max_create_revision = request->action.revision_max};
+    struct tn__etcd_compare created = {.result = TN_ETCD_EQUAL,
+                                       .target = TN_ETCD_COMPARE_CREATE,
+                                       .key = own.key,
+                                       .which = 4 + TN_ETCD_COMPARE_CREATE};
+    struct tn__etcd_request_op write = {TN_ETCD_OP_PUT, .request_put = &put};
+    struct tn__etcd_request_op read = {TN_ETCD_OP_RANGE, .request_range = &own};
+    switch (request->action.operation) {
+    case TN_LOCK_OP_PUT_KEY:
+        send_only(request, &(struct tn__etcd_txn_request){{&created, 1}, {&write, 1}, {&read, 1}});
+        break;
+    case TN_LOCK_OP_READ_QUEUE:
+        created.create_revision = (int64_t)client->token;
+        read.request_range = &queue;
+        send_only(request, &(struct tn__etcd_txn_request){{&created, 1}, {&read, 1}, {NULL, 0}});
+        break;
+    case TN_LOCK_OP_READ_BLOCKER:
+        send_only(request, &(struct tn__etcd_range_request){.key = blocker_key(request->job, 0)});
+        break;
+    default:
+        send_only(request, request->action.operation == TN_LOCK_OP_READ_KEY ? &own : &queue);
+        break;
+    }
+}
+
+bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns)
+{
+    static const char *const methods[TN_LOCK_OP_CHECK_STATUS + 1] = {
+        [TN_LOCK_OP_GRANT_LEASE] = "Lease/LeaseGrant",
+        [TN_LOCK_OP_KEEP_ALIVE] = "Lease/LeaseKeepAlive",
+        [TN_LOCK_OP_REVOKE] = "Lease/LeaseRevoke",
+        [TN_LOCK_OP_PUT_KEY] = "KV/Txn",
+        [TN_LOCK_OP_READ_KEY] = "KV/Range",
+        [TN_LOCK_OP_READ_QUEUE] = "KV/Txn",
+        [TN_LOCK_OP_OPEN_WATCH] = "Watch/Watch",
+        [TN_LOCK_OP_READ_BLOCKER] = "KV/Range",
+        [TN_LOCK_OP_CHECK_KEYS] = "KV/Range",
+    };
+    const struct tn__jobs *jobs = request->job->jobs;
+    enum tn__lock_operation operation = request->action.operation;
+    int64_t lease = request->job->client.lease;
+    if (methods[operation] == NULL || jobs->world->options.store == 0) {
+        return false;
+    }
+    const struct tn__world_stream_options options = {.process = request->process,
+                                                     .method = methods[operation],
+                                                     .delay_ns = request->job->delay_ns,
+                                                     .late_ns = late_ns,
+                                                     .share_bytes = TN_ETCD_ARENA_BYTES_MAX,
+                                                     .take = take_parcel,
+                                                     .context = request};
+    request->call = tn__world_stream_open(jobs->world, &options);
+    if (operation == TN_LOCK_OP_GRANT_LEASE) {
+        int64_t ttl = (int64_t)(jobs->ttl_ns / TN_SECOND);
+        send_only(request, &(struct tn__etcd_lease_grant_request){.ttl = ttl, .id = lease});
+    } else if (operation == TN_LOCK_OP_KEEP_ALIVE) {
+        tn__world_stream_send(request->call, &tn__etcd_lease_keep_alive_request_type,
+                              &(struct tn__etcd_lease_keep_alive_request){lease});
+        tn__world_stream_close(request->call);
+    } else if (operation == TN_LOCK_OP_REVOKE) {
+        send_only(request, &(struct tn__etcd_lease_revoke_request){lease});
+    } else if (operation == TN_LOCK_OP_OPEN_WATCH) {
+        send_watchers(request);
+    } else {
+        send_about_keys(request);
+    }
+    return true;
+}

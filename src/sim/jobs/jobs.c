@@ -1,0 +1,89 @@
+/* What jobs do at random: see jobs.h. */
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "sim/jobs/jobs_internal.h"
+
+static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
+{
+    static const struct tn__durable_mode modes[] = {{TN_DURABLE_WRITER, 0},
+                                                    {TN_DURABLE_WRITER, 0},
+                                                    {TN_DURABLE_READER, 0},
+                                                    {TN_DURABLE_LIMITED, 2}};
+    const tn_time waits[] = {TN_LOCK_ONCE, 2 * lease_ns, TN_TIME_NEVER, TN_TIME_NEVER};
+    struct tn__job_plan plan = {0};
+    plan.is_durable = jobs->world->options.store != 0 && tn__jobs_below(jobs, 3) != 0;
+    plan.mode = modes[plan.is_durable ? tn__jobs_below(jobs, 4) : 0];
+    plan.has_balancer = tn__jobs_below(jobs, 4) == 0;
+    plan.first = (uint32_t)tn__jobs_below(jobs, jobs->world->nodes_count);
+    plan.wait_ns = waits[tn__jobs_below(jobs, 4)];
+    plan.work_ns = tn__jobs_below(jobs, 3 * lease_ns);
+    return plan;
+}
+
+static void act(void *context, uint64_t unused)
+{
+    (void)unused;
+    struct tn__job *job = context;
+    struct tn__jobs *jobs = job->jobs;
+    tn_time lease_ns = jobs->world->options.lease.tables[0].proposer_ns;
+    uint64_t what = tn__jobs_below(jobs, 32);
+    if (jobs->is_stopped) {
+        return;
+    }
+    if (!job->is_active) {
+        const struct tn__job_plan plan = pick_plan(jobs, lease_ns);
+        tn__job_start(job, &plan);
+    } else if (what < 2) {
+        tn__job_cancel(job);
+    } else if (what < 3) {
+        tn__job_kill(job);
+    }
+    tn__world_wake(jobs->world, jobs->world->now + 1 + tn__jobs_below(jobs, lease_ns), act, job, 0);
+}
+
+struct tn__jobs *tn__jobs_new(struct tn__lock_clients *locks, const struct tn__swarm *swarm)
+{
+    if (!swarm->has_jobs) {
+        return NULL;
+    }
+    struct tn__jobs *jobs = calloc(1, sizeof(*jobs));
+    uint32_t rho = swarm->world.lease.drift_ppm;
+    tn_assert(jobs != NULL);
+    jobs->world = locks->world;
+    jobs->locks = locks;
+    jobs->random = ~swarm->locks.seed;
+    jobs->ttl_ns = (2 + tn__jobs_below(jobs, 2)) * TN_SECOND;
+    locks->guests = tn__job_port_guests(jobs);
+    for (uint32_t i = 0; i < TN_JOBS_COUNT; i++) {
+        struct tn__job *job = &jobs->all[i];
+        job->jobs = jobs;
+        job->name = (char)('A' + TN_LOCK_CLIENTS_MAX + i);
+        job->rate_ppm = 1000000 - rho + (uint32_t)tn__jobs_below(jobs, 2ULL * rho + 1);
+        job->delay_ns = 50 * TN_MICROSECOND + tn__jobs_below(jobs, TN_MILLISECOND);
+        job->resolve_ns = tn__jobs_below(jobs, 6 * TN_MILLISECOND);
+        tn__world_wake(jobs->world, jobs->world->now + 1, act, job, 0);
+    }
+    return jobs;
+}
+
+void tn__jobs_free(struct tn__jobs *jobs)
+{
+    if (jobs != NULL) {
+        jobs->locks->guests = (struct tn__lock_guests){0};
+    }
+    free(jobs);
+}
+
+void tn__jobs_stop(struct tn__jobs *jobs)
+{
+    for (uint32_t i = 0; jobs != NULL && i < TN_JOBS_COUNT; i++) {
+        jobs->is_stopped = true;
+        tn__job_cancel(&jobs->all[i]);
+    }
+}
+
+struct tn__jobs_counts tn__jobs_counts(const struct tn__jobs *jobs)
+{
+    return jobs != NULL ? jobs->counts : (struct tn__jobs_counts){0};
+}

@@ -1,0 +1,45 @@
+/* Jobs under a lock: the client of `tenure lock` (locks/client) in the simulated world.
+ *
+ * A job waits for one name, works for some time, and releases it. Its lock is plain, or durable if
+ * the world has a store. It has its own clock, and either all members as its endpoints, or one load
+ * balancer that passes a closed connection on late. Under faults, jobs are started, cancelled and
+ * killed at random. They share their name with the hostile clients of lock_clients.h.
+ *
+ * Judged all the time:
+ *   job.alone     the processes of two jobs run together only if their modes allow it, or if their
+ *                 kinds differ and one has warned that its check got no answer
+ *   job.reason    the reason for a lost lock is true
+ * Judged in trials, after the faults:
+ *   job.standby   a standby runs within a lease time and two seconds of the end of the holder's
+ *                 process, whichever member freezes
+ *   job.place     a standby does not leave a member that is well
+ *   job.memory    a frozen endpoint costs a program one timeout, however many locks it takes
+ *   job.gone      no member keeps the wait of a job that has given up
+ *   job.runs      a job gets a free lock */
+#ifndef TN_SIM_JOBS_H
+#define TN_SIM_JOBS_H
+
+#include "sim/judges/service_judge.h"
+#include "sim/swarm.h"
+
+struct tn__jobs; /* Opaque. */
+
+struct tn__jobs_counts {
+    uint64_t runs[2]; /* under a plain lock, and under a durable one */
+    uint64_t losses;
+    uint64_t takeovers; /* trials that have come to their end */
+};
+
+/* Of a new world. NULL: the swarm has no jobs. Each function below accepts that. */
+struct tn__jobs *tn__jobs_new(struct tn__lock_clients *locks, const struct tn__swarm *swarm);
+void tn__jobs_free(struct tn__jobs *jobs);
+
+/* Cancel all jobs, and start no more. */
+void tn__jobs_stop(struct tn__jobs *jobs);
+
+/* Run the trials, if the cluster can spare any one member. */
+void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store);
+
+struct tn__jobs_counts tn__jobs_counts(const struct tn__jobs *jobs);
+
+#endif

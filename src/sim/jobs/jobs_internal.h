@@ -1,0 +1,136 @@
+/* The inside of the simulated jobs, for their own files only.
+ *
+ *   jobs.c          what jobs do at random
+ *   job_host.c      one job: its process, its timers and its connections
+ *   job_ports.c     its requests at the ports of locks
+ *   job_store.c     its requests at etcd's server
+ *   job_judge.c     job.alone and job.reason
+ *   job_trials.c    the other rules */
+#ifndef TN_SIM_JOBS_INTERNAL_H
+#define TN_SIM_JOBS_INTERNAL_H
+
+#include "base/numbers.h"
+#include "locks/client/lock_client.h"
+#include "sim/clients/lock_clients_internal.h"
+#include "sim/jobs/jobs.h"
+#include "sim/world/world_service.h"
+
+#define TN_JOBS_COUNT 3U
+#define TN_JOBS_LOCK "y"
+#define TN_JOBS_TIMEOUT_NS (5 * TN_SECOND) /* the default of the tool */
+
+/* The text of a timeout that only shows that the request had no time for its round trip. */
+#define TN_JOBS_HASTY "too little time"
+
+struct tn__job_plan {
+    bool is_durable;
+    bool has_balancer;
+    struct tn__durable_mode mode;
+    uint32_t first;  /* the process that it asks first */
+    tn_time wait_ns; /* or TN_LOCK_ONCE, TN_TIME_NEVER */
+    tn_time work_ns; /* or TN_TIME_NEVER */
+};
+
+/* An event on its way to a job. */
+struct tn__job_message {
+    struct tn__job_request *request;
+    struct tn__job_message *next;
+    struct tn__lock_event event;
+    char id[TN_LOCK_ID_BYTES];
+};
+
+/* A request with its connection. Requests and messages stay until the world ends. */
+struct tn__job_request {
+    struct tn__job *job;
+    struct tn__job_request *older;
+    struct tn__lock_action action;
+    uint32_t cookie;
+    uint32_t process;
+    uint64_t request_id;
+    tn_time sent;            /* on the job's clock */
+    tn_time answerable_at;   /* real: no answer can arrive sooner */
+    bool has_balancer;       /* then the member sees only late that the job has closed it */
+    bool is_closed;          /* by the job */
+    bool has_ended;          /* by the member */
+    struct tn__lock_id lock; /* that the member has for this connection */
+    struct tn__world_stream *call;
+    const void *response; /* of `call` */
+};
+
+struct tn__job {
+    struct tn__jobs *jobs;
+    char name; /* as a client of the ports */
+    uint32_t rate_ppm;
+    tn_time delay_ns;   /* of each message */
+    tn_time resolve_ns; /* of the host name, for each new connection */
+    struct tn__job_plan plan;
+    struct tn__lock_endpoints endpoints;
+    struct tn__lock_client client;
+
+    bool is_active;    /* the program has not ended */
+    bool is_running;   /* its command runs */
+    bool has_run;      /* under this lock */
+    bool is_unchecked; /* it has warned of that */
+    tn_time ends_at;   /* real: its command ends by itself, or has ended */
+    struct tn__world_plan timer;
+    struct tn__world_plan end;
+
+    uint32_t connected; /* the set of endpoints */
+    uint32_t balanced;  /* the process of the balancer's newest connection */
+    struct tn__job_request *call;
+    struct tn__job_request *stream;
+    struct tn__job_message *inbox; /* events of the stream that have arrived, the oldest first */
+    const struct tn__etcd_txn_response *queue; /* the last one that was read */
+
+    uint32_t streams_count;                   /* that the program has opened */
+    uint32_t timeouts_counts[TN_MEMBERS_MAX]; /* by process */
+};
+
+struct tn__jobs {
+    struct tn__world *world;
+    struct tn__lock_clients *locks;
+    uint64_t random;
+    tn_time ttl_ns; /* of durable locks */
+    bool is_stopped;
+    uint32_t requests_count;
+    struct tn__job_request *newest;
+    struct tn__jobs_counts counts;
+    struct tn__job all[TN_JOBS_COUNT];
+};
+
+static inline uint64_t tn__jobs_below(struct tn__jobs *jobs, uint64_t bound)
+{
+    return tn__random_below(&jobs->random, bound);
+}
+
+/* ---- job_host.c ------------------------------------------------------------------------------ */
+
+/* Start a new program, or let one that has ended take its lock once more. */
+void tn__job_start(struct tn__job *job, const struct tn__job_plan *plan);
+void tn__job_repeat(struct tn__job *job);
+
+/* SIGTERM: the wait is given up, or the command ends at once. */
+void tn__job_cancel(struct tn__job *job);
+
+/* The job's machine fails, and closes no connection. */
+void tn__job_kill(struct tn__job *job);
+
+/* Send an event to the request's job. */
+void tn__job_reply(struct tn__job_request *request, struct tn__lock_event event);
+
+/* ---- job_ports.c, job_store.c ---------------------------------------------------------------- */
+
+/* The request, or the end of its connection, reaches a port. */
+tn__happening tn__job_port_serve, tn__job_port_hang_up;
+struct tn__lock_guests tn__job_port_guests(struct tn__jobs *jobs);
+struct tn__lock_id tn__job_parse_id(const char *text);
+
+/* False: the request is not for etcd's server. */
+bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns);
+
+/* ---- job_judge.c ----------------------------------------------------------------------------- */
+
+void tn__job_judge_alone(const struct tn__job *job);
+void tn__job_judge_loss(const struct tn__job *job);
+
+#endif

@@ -1,0 +1,39 @@
+/* Seeds with jobs under locks (sim/jobs/jobs.h). The patches client-* in tests/faults show that
+ * their rules can fail. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "sim/simulation.h"
+
+#define SEEDS 12U
+
+static void jobs_run_alone_and_standbys_take_over(void **state)
+{
+    (void)state;
+    struct tn__jobs_counts all = {0};
+    for (uint32_t seed = 1; seed <= SEEDS; seed++) {
+        const struct tn__simulation_request request = {
+            .swarm = {.seed = seed, .workload = TN_WORKLOAD_JOBS, .nodes = 3}, .events_max = 4000};
+        struct tn__simulation_result result;
+        tn__simulation_run(&request, &result);
+        if (result.violations.count != 0) {
+            fail_msg("seed %u breaks %s", seed, result.violations.list[0].rule);
+        }
+        all.runs[0] += result.jobs.runs[0];
+        all.runs[1] += result.jobs.runs[1];
+        all.losses += result.jobs.losses;
+        all.takeovers += result.jobs.takeovers;
+    }
+    assert_true(all.runs[0] >= SEEDS && all.runs[1] >= SEEDS);
+    assert_true(all.losses >= SEEDS / 4 && all.takeovers >= SEEDS / 4);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(jobs_run_alone_and_standbys_take_over)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

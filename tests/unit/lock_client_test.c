@@ -1,0 +1,158 @@
+/* The pure client of a lock, driven by scripts. sim/jobs_test.c runs it against whole clusters. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "locks/client/lock_client.h"
+
+#define LEASE (8 * TN_SECOND)
+
+static struct tn__lock_endpoints endpoints;
+static struct tn__lock_client client;
+static tn_time now;
+
+static void take(struct tn__lock_event event)
+{
+    event.sent = now;
+    now = event.kind == TN_LOCK_GOT_TIMEOUT ? client.action.deadline : now + TN_MILLISECOND;
+    event.now = now;
+    tn__lock_client_take(&client, &event);
+}
+
+static void expect_call(enum tn__lock_operation operation, uint32_t endpoint)
+{
+    assert_int_equal(client.action.kind, TN_LOCK_DO_CALL);
+    assert_int_equal(client.action.operation, operation);
+    assert_int_equal(client.action.endpoint, endpoint);
+}
+
+#define TAKE(...) take((struct tn__lock_event){.kind = TN_LOCK_GOT_##__VA_ARGS__})
+#define ANSWER(operation, endpoint, ...)                                                           \
+    (expect_call(TN_LOCK_OP_##operation, endpoint), TAKE(__VA_ARGS__))
+
+static void start(uint32_t count)
+{
+    const struct tn__lock_client_options options = {.endpoints = &endpoints,
+                                                    .timeout_ns = 5 * TN_SECOND};
+    endpoints = (struct tn__lock_endpoints){.count = count};
+    now = TN_SECOND;
+    tn__lock_client_init(&client, &options);
+    tn__lock_client_start(&client, TN_TIME_NEVER, now);
+}
+
+static void queue_at(uint32_t endpoint, const char *id)
+{
+    if (endpoints.count > 1) {
+        ANSWER(HAS_MAJORITY, endpoint, OK);
+        ANSWER(VOTES, endpoint, OK);
+    }
+    ANSWER(OPEN_SESSION, endpoint, OK);
+    TAKE(QUEUED, .is_of_stream = true, .id = id, .valid_ns = LEASE);
+}
+
+static void grant(uint64_t token)
+{
+    TAKE(GRANTED, .is_of_stream = true, .id = "a", .token = token, .valid_ns = LEASE,
+         .ttl_ns = LEASE);
+}
+
+static void hold(void)
+{
+    start(1);
+    queue_at(0, "a");
+    grant(7);
+    ANSWER(CHECK_KEYS, 0, OK);
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE);
+    assert_int_equal(client.action.kind, TN_LOCK_DO_HOLD);
+}
+
+static void a_silent_endpoint_is_asked_last_until_it_answers(void **state)
+{
+    (void)state;
+    struct tn__lock_endpoints three = {.count = 3};
+    uint32_t asked = 0;
+    tn__lock_endpoints_note(&three, 0, true);
+    assert_int_equal(tn__lock_endpoints_first(&three), 1);
+    assert_int_equal(tn__lock_endpoints_next(&three, 2, &asked), 1);
+    assert_int_equal(tn__lock_endpoints_next(&three, 1, &asked), 0);
+    assert_int_equal(tn__lock_endpoints_next(&three, 0, &asked), 1);
+    assert_int_equal(asked, 0);
+    tn__lock_endpoints_note(&three, 0, false);
+    assert_int_equal(tn__lock_endpoints_first(&three), 0);
+}
+
+static void a_waiter_stays_while_no_other_member_is_better(void **state)
+{
+    (void)state;
+    start(3);
+    queue_at(0, "a");
+    TAKE(TIMEOUT);
+    ANSWER(HAS_MAJORITY, 0, TIMEOUT);
+    ANSWER(HAS_MAJORITY, 1, UNAVAILABLE);
+    ANSWER(HAS_MAJORITY, 2, UNREACHABLE);
+    assert_true(client.action.listens && !client.action.closes_stream);
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_HAS_MAJORITY, 0);
+    grant(7); /* it cuts the probe short */
+    expect_call(TN_LOCK_OP_CHECK_KEYS, 0);
+}
+
+static void a_waiter_that_has_moved_releases_both_waits(void **state)
+{
+    (void)state;
+    start(3);
+    queue_at(0, "a");
+    TAKE(TIMEOUT);
+    ANSWER(HAS_MAJORITY, 0, TIMEOUT);
+    ANSWER(HAS_MAJORITY, 1, OK);
+    queue_at(1, "b");
+    TAKE(CANCELLED);
+    assert_string_equal(client.action.id, "b");
+    ANSWER(RELEASE, 1, OK);
+    assert_string_equal(client.action.id, "a");
+    ANSWER(RELEASE, 1, UNAVAILABLE);
+    ANSWER(RELEASE, 2, NOT_FOUND);
+    assert_int_equal(client.action.kind, TN_LOCK_DO_NOTHING);
+    assert_int_equal(client.reason.why, TN_LOCK_WHY_GIVEN_UP);
+}
+
+static void the_first_timeout_is_the_reason(void **state)
+{
+    (void)state;
+    hold();
+    TAKE(TIMEOUT);
+    ANSWER(RENEW, 0, TIMEOUT, .text = "the server");
+    while (client.action.deadline != TN_TIME_NEVER) {
+        TAKE(TIMEOUT, .text = "the name server");
+    }
+    assert_string_equal(client.reason.text, "the server");
+}
+
+static void a_new_lock_does_not_continue_one_that_has_expired(void **state)
+{
+    (void)state;
+    hold();
+    tn_time deadline = client.deadline;
+    TAKE(CLOSED, .is_of_stream = true);
+    TAKE(TIMEOUT);
+    now += LEASE; /* the program is stopped before it sends */
+    ANSWER(OPEN_SESSION, 0, OK);
+    grant(9);
+    assert_int_equal(client.state, TN_GRANT_ENDING);
+    assert_int_equal(client.deadline, deadline);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_silent_endpoint_is_asked_last_until_it_answers),
+        cmocka_unit_test(a_waiter_stays_while_no_other_member_is_better),
+        cmocka_unit_test(a_waiter_that_has_moved_releases_both_waits),
+        cmocka_unit_test(the_first_timeout_is_the_reason),
+        cmocka_unit_test(a_new_lock_does_not_continue_one_that_has_expired),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
