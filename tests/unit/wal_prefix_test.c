@@ -317,6 +317,51 @@ static void G4_a_value_that_damage_has_uncovered_ends_the_prefix(void **state)
     expect_scan(3, 3);
 }
 
+static int read_entry(void *context, uint32_t key, uint64_t slot, const struct tn_log_entry **entry,
+                      const void **bytes)
+{
+    struct tn__wal_position position;
+    int error = tn__wal_locate(wal, key, slot, &position);
+    return error == TN_OK ? tn__wal_slots_read(wal, context, &position, key, slot, entry, bytes)
+                          : error;
+}
+
+static int begin_with_accepted_loss(uint64_t covered)
+{
+    static struct tn__wal_slots cursor;
+    const struct tn__system_state empty = {
+        .configurations = {.count = 1, .list = {{.first_slot = 1, .voters = 1}}}};
+    const struct tn__recovery_source source = {.context = &cursor,
+                                               .read = read_entry,
+                                               .state = &empty,
+                                               .accepts_loss = true,
+                                               .covered = covered};
+    struct tn_log_recovered recovered;
+    memset(&cursor, 0, sizeof(cursor));
+    assert_int_equal(tn__recovery_first(recovery.groups[GROUP], FOUNDED), TN_FIRST_FOUNDERS);
+    int error = tn__recovery_begin(&recovery, recovery.groups[GROUP], &source, &recovered);
+    tn__wal_slots_end(&cursor);
+    return error;
+}
+
+static void G4_an_accepted_loss_executes_no_value_that_damage_has_uncovered(void **state)
+{
+    (void)state;
+    for (uint32_t has_gap = 0; has_gap <= 1; has_gap++) {
+        begin(1);
+        accept_log("111", 2);
+        accept_log("..2222", 5);
+        damage_slot(3);
+        if (has_gap) {
+            damage_slot(2);
+        }
+        stop(TN_SIM_DISK_LOSE_ALL);
+        assert_int_equal(start(), TN_OK);
+        assert_int_equal(begin_with_accepted_loss(2), TN_ERROR_DAMAGED);
+        assert_int_equal(begin_with_accepted_loss(has_gap ? 3 : 5), TN_OK);
+    }
+}
+
 static void G4_a_log_counts_only_with_its_checkpoint(void **state)
 {
     (void)state;
@@ -353,6 +398,7 @@ int main(void)
         cmocka_unit_test(G4_damage_cuts_no_write_of_the_new_cluster),
         cmocka_unit_test(G4_damage_ends_the_prefix_below_the_committed_index),
         cmocka_unit_test(G4_a_value_that_damage_has_uncovered_ends_the_prefix),
+        cmocka_unit_test(G4_an_accepted_loss_executes_no_value_that_damage_has_uncovered),
         cmocka_unit_test(G4_a_log_counts_only_with_its_checkpoint),
         cmocka_unit_test(G4_a_deleted_group_has_no_entries),
     };

@@ -360,6 +360,28 @@ static int join_log_to_checkpoint(const struct tn__recovery *recovery,
     return 0;
 }
 
+/* No checksum confirms the committed slots that the machines have yet to execute. Where a record is
+ * lost, an older value of its slot shows again. A log without a gap can fail its checksum only for
+ * that reason. After a gap, a survivor's entries must at least be a prefix (prefix.h). */
+static int check_unconfirmed_slots(const struct tn__recovery_group *group,
+                                   const struct tn__recovery_source *source,
+                                   const struct tn_log_recovered *recovered)
+{
+    if (source->covered >= recovered->committed) {
+        return 0;
+    }
+    if (source->covered < recovered->retained - 1 ||
+        recovered->retained <= source->state->slot + 1) {
+        return TN_ERROR_DAMAGED;
+    }
+    if (group->first != TN_FIRST_FOUNDERS) {
+        return 0;
+    }
+    struct tn__prefix prefix;
+    int error = tn__recovery_prefix(group, source, source->covered, &prefix);
+    return error == 0 && prefix.kept < recovered->committed ? TN_ERROR_DAMAGED : error;
+}
+
 /* A node without other members goes on with what it has. If its machines cover the gap, a new chain
  * of checksums begins behind it: no other member has the old one. */
 static int accept_loss(const struct tn__recovery_group *group,
@@ -371,12 +393,13 @@ static int accept_loss(const struct tn__recovery_group *group,
     if (is_there) {
         return 0;
     }
-    struct point point = {.slot = recovered->retained - 1};
-    if (source->covered < point.slot) {
-        return TN_ERROR_DAMAGED;
+    int error = check_unconfirmed_slots(group, source, recovered);
+    if (error != 0) {
+        return error;
     }
+    struct point point = {.slot = recovered->retained - 1};
     recovered->applied = point.slot;
-    int error = follow_chain(group, source, &point, recovered->committed, &is_there);
+    error = follow_chain(group, source, &point, recovered->committed, &is_there);
     recovered->checksum = point.checksum;
     return error == 0 && !is_there ? TN_ERROR_DAMAGED : error;
 }
