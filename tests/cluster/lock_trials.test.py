@@ -380,9 +380,6 @@ def main():
         members.repair()
         locks = [Lock(members, client, kind)
                  for client in selected(CLIENTS) for kind in ("plain", "durable")]
-        if trial is a_loss_names_the_lack_of_a_quorum and locks[0].title == "Tool, plain":
-            suite.skip(f"{locks.pop(0).title}: {trial.__name__}",
-                       'the tool reports only "no renewal came in time"')
         locks[0].tool("put", "store", "has a leader")
         try:
             run_in_step(trial, locks, members)

@@ -83,14 +83,16 @@ static int weight_of_reason(enum tn__lock_why why)
         return 0;
     case TN_LOCK_WHY_NOT_RETURNED:
         return 1;
+    case TN_LOCK_WHY_NO_MORE_TIME:
+        return 2;
     case TN_LOCK_WHY_UNREACHABLE:
     case TN_LOCK_WHY_NOT_READY:
-        return 2;
+        return 3;
     case TN_LOCK_WHY_NO_ANSWER:
     case TN_LOCK_WHY_NO_DECISION:
-        return 3;
-    default:
         return 4;
+    default:
+        return 5;
     }
 }
 
@@ -98,7 +100,7 @@ static int weight_of_reason(enum tn__lock_why why)
 static bool timeout_explains_loss(const struct tn__lock_client *client)
 {
     tn_time usable = client->lease_ns - tn__smaller(client->lease_ns, client->margin);
-    return weight_of_reason(client->reason.why) <= weight_of_reason(TN_LOCK_WHY_NOT_RETURNED) &&
+    return weight_of_reason(client->reason.why) <= weight_of_reason(TN_LOCK_WHY_NO_MORE_TIME) &&
            client->last_call.deadline >= client->called_at + usable / 16;
 }
 

@@ -83,10 +83,15 @@ void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn__lock_
 
 /* ---- One renewal ----------------------------------------------------------------------------- */
 
-static void end_lock_renewal(struct tn__lock_client *client)
+static void end_lock_renewal(struct tn__lock_client *client, bool has_succeeded)
 {
     if (client->state == TN_GRANT_LOCKED && client->deadline > client->renewal.former_deadline) {
         client->reason.why = TN_LOCK_WHY_NONE;
+    }
+    /* A member that renews its own lease in time grants two thirds of the lease time, or more. */
+    if (has_succeeded && client->state == TN_GRANT_LOCKED &&
+        client->deadline < client->renewal.begun_at + client->lease_ns / 2) {
+        tn__lock_note(client, TN_LOCK_WHY_NO_MORE_TIME, NULL);
     }
     client->renewal.then(client);
 }
@@ -109,7 +114,7 @@ static void after_holder_follow(struct tn__lock_client *client, enum tn__lock_ou
     } else {
         tn__lock_note(client, TN_LOCK_WHY_NOT_RETURNED, NULL);
     }
-    end_lock_renewal(client);
+    end_lock_renewal(client, outcome == TN_LOCK_SUCCEEDED);
 }
 
 static void after_holder_refresh(struct tn__lock_client *client, enum tn__lock_outcome outcome)
@@ -123,7 +128,7 @@ static void after_holder_refresh(struct tn__lock_client *client, enum tn__lock_o
         (void)tn__lock_pass_over(client);
         client->home = client->options.endpoints->current;
     }
-    end_lock_renewal(client);
+    end_lock_renewal(client, outcome == TN_LOCK_SUCCEEDED);
 }
 
 static void on_news_of_unknown_id(struct tn__lock_client *client,
@@ -133,7 +138,7 @@ static void on_news_of_unknown_id(struct tn__lock_client *client,
         take_holder_event(client, event);
         tn__lock_listen(client, client->now, on_news_of_unknown_id);
     } else {
-        end_lock_renewal(client);
+        end_lock_renewal(client, false);
     }
 }
 
@@ -155,7 +160,7 @@ static void on_plain_renewal(struct tn__lock_client *client, const struct tn__lo
     } else {
         session->must_follow = tn__lock_note_failure(client, event) == TN_LOCK_RETRY;
     }
-    end_lock_renewal(client);
+    end_lock_renewal(client, event->kind == TN_LOCK_GOT_OK);
 }
 
 static void renew_lock(struct tn__lock_client *client, tn_time timeout_ns, tn__lock_step *then)

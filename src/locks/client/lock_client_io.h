@@ -111,6 +111,7 @@ enum tn__lock_why {
     /* Why a lock ends. */
     TN_LOCK_WHY_UNKNOWN_ID,
     TN_LOCK_WHY_NOT_RETURNED, /* its session has ended, and no member has returned the lock */
+    TN_LOCK_WHY_NO_MORE_TIME, /* its member answers, but has not renewed its own lease */
     TN_LOCK_WHY_STOPPING,
     TN_LOCK_WHY_EXPIRED,
     TN_LOCK_WHY_LEASE_ENDED,

@@ -55,6 +55,8 @@ static bool is_reason_true(const struct tn__job *job)
     case TN_LOCK_WHY_UNREACHABLE: /* these two quote the failure */
     case TN_LOCK_WHY_REFUSED:
         return true;
+    case TN_LOCK_WHY_NO_MORE_TIME:
+        return !job->plan.is_durable;
     case TN_LOCK_WHY_NO_ANSWER:
         return strcmp(job->client.reason.text, TN_JOBS_HASTY) != 0;
     case TN_LOCK_WHY_UNKNOWN_ID:

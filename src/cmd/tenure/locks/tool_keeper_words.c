@@ -49,6 +49,8 @@ static const struct {
     [TN_LOCK_WHY_NOT_RETURNED] = {"lost", NO_SUBJECT,
                                   "its server does not answer any more, and no other one has "
                                   "returned the lock in time"},
+    [TN_LOCK_WHY_NO_MORE_TIME] = {"lost", ENDPOINT,
+                                  "grants no more time, because no quorum has confirmed the lock"},
     [TN_LOCK_WHY_STOPPING] = {"lost", NO_SUBJECT, "its server is stopping"},
     [TN_LOCK_WHY_EXPIRED] = {"lost", NO_SUBJECT, "it was not renewed in time"},
     [TN_LOCK_WHY_LEASE_ENDED] = {"lost", NO_SUBJECT, "its lease has ended"},
