@@ -88,7 +88,8 @@ struct tn__faults_unchosen {
     bool awaits_checkpoint; /* the cut lasts until the others have dropped its open slot */
     /* The last values that each process has stored, in a ring by slot. */
     struct tn__stored_value stored[TN_WORLD_NODES_MAX][TN_WORLD_GROUPS_MAX][TN__STORED_SLOTS];
-    /* By process: the newest record whose last entry has replaced another value. Segment 0: none. */
+    /* By process: the newest record whose last entry has replaced another value. Segment 0:
+     * none. */
     struct tn__wal_position replacing[TN_WORLD_NODES_MAX];
 };
 

@@ -4,7 +4,8 @@
  *   the product reaches a mark --> it is counted --picked--> its process is found --> the action
  *
  * A mark does not know its process. Only one process runs at a time. If a disk job or a start is
- * under way, the mark is of that disk's process. Otherwise it is of the process whose turn ends next.
+ * under way, the mark is of that disk's process. Otherwise it is of the process whose turn ends
+ * next.
  *
  * Invariants:
  *   1. A mark is reached in the middle of the product's code. So an action only arms a fault or

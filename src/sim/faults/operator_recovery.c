@@ -207,7 +207,8 @@ static bool recover(struct tn__faults *faults, uint32_t survivor)
     return start_alone(faults, survivor) || accept_loss(faults, survivor);
 }
 
-/* replace_member.md, of a damaged WAL: "At a single server, save what can be read, and restore that". */
+/* replace_member.md, of a damaged WAL: "At a single server, save what can be read, and restore
+ * that". */
 static void restore(struct tn__faults *faults, uint32_t survivor)
 {
     stop_all(faults);

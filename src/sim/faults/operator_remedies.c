@@ -4,8 +4,8 @@
  * among alternatives. The operator knows which machines it has stopped, and which are lost or
  * permanently faulty.
  *
- * If no obstacle is reported, the operator follows replace_member.md: it restarts a stopped member, and
- * replaces or removes a lost one. Quotations below are from the remedies and the manual. */
+ * If no obstacle is reported, the operator follows replace_member.md: it restarts a stopped member,
+ * and replaces or removes a lost one. Quotations below are from the remedies and the manual. */
 #include "base/feature_level.h"
 #include "replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"

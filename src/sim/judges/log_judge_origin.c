@@ -4,8 +4,8 @@
  *   committed at the survivor     leftovers: must stay | may stay   must not stay
  *
  * The judge forgets all slots after `decided`, and replays the others once more. So the ordinary
- * rules hold the new cluster to the state after them. The survivor then decides the leftovers alone:
- * by commits, or by a checkpoint that skips slots.
+ * rules hold the new cluster to the state after them. The survivor then decides the leftovers
+ * alone: by commits, or by a checkpoint that skips slots.
  *
  * The operations of clients that took effect after `decided` get an unknown outcome. */
 #include <stdlib.h>

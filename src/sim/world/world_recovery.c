@@ -210,7 +210,8 @@ static void begin_cluster(struct tn__world_process *founder, const struct tn__no
              .word = record->restored.revision != 0);
 }
 
-/* As tn__restore_alone(), and read the file again. `from.ceiling` is the last one known. Errors: those of the disk. */
+/* As tn__restore_alone(), and read the file again. `from.ceiling` is the last one known. Errors:
+ * those of the disk. */
 static int go_alone(struct tn__world *world, struct tn__node_file *file, struct tn__restored from)
 {
     uint8_t cluster_id[16] = {1};
