@@ -326,8 +326,12 @@ class _Server:
     """One server: how to connect to it."""
 
     def __init__(self, endpoint, tls):
-        url = urllib.parse.urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
-        if url.scheme not in ("", "http", "https") or not url.hostname or not url.port:
+        try:
+            url = urllib.parse.urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
+            is_valid = url.scheme in ("", "http", "https") and url.hostname and url.port
+        except ValueError:  # a bad port, or a bad address in brackets
+            is_valid = False
+        if not is_valid:
             raise ValueError(f'"{endpoint}" is not an endpoint: write HOST:PORT')
         if url.scheme == "https" and tls is None:
             tls = _Tls()

@@ -28,8 +28,11 @@ static const char how_to_migrate[] =
     "4. Start the members with new data directories, one of them with --restore BACKUP";
 
 static const char how_to_import[] =
-    "it was put here, so other members would lack it.\n"
-    "Move it away, run sqlite --import DATABASE BACKUP, and start with --restore BACKUP";
+    "it was left or put here, so other members may have different data.\n"
+    "To join a running cluster, move it aside and start again. Keep it, because it may have the "
+    "only copy of some writes.\n"
+    "To found a new cluster from it, move it aside, run sqlite --import DATABASE BACKUP, and start "
+    "with --restore BACKUP";
 
 static const char how_to_load_dump[] =
     "file is not a database. If it is a text dump, run sqlite3 NEW.db < DUMP, and import NEW.db";

@@ -355,7 +355,8 @@ static bool read_after_options(struct tn__flags *options, char **words, uint32_t
 static bool read_flags(struct tn__flags *options, int argc, char **argv)
 {
     options->arguments = argv + 1;
-    bool over = false; /* behind `--` */
+    bool over = false;              /* behind `--` */
+    const char *took_dashes = NULL; /* a flag that has taken `--` as its value */
     for (int at = 1; at < argc; at++) {
         char *word = argv[at];
         over = over || strcmp(word, "--") == 0;
@@ -368,8 +369,15 @@ static bool read_flags(struct tn__flags *options, int argc, char **argv)
         }
         bool is_flag = word[0] == '-' && word[1] != '\0' && (word[1] < '0' || word[1] > '9');
         bool fine = is_flag ? read_flag(options, argc, argv, &at) : read_argument(options, word);
+        if (!fine && !is_flag && took_dashes != NULL) {
+            options->complaint[0] = '\0'; /* the surplus word is only a consequence */
+            return tn__flags_refuse(options, "%s: needs a value before --", took_dashes);
+        }
         if (!fine) {
             return false;
+        }
+        if (strcmp(argv[at], "--") == 0) {
+            took_dashes = word;
         }
     }
     return true;

@@ -206,7 +206,7 @@ def the_variables_of_the_tool_are_read(name, _kind):
 
     def client_with(options, **variables):
         os.environ.clear()
-        os.environ.update(variables, TENURE_ENDPOINTS=fake.endpoint, TENURE_CA="")
+        os.environ.update({"TENURE_ENDPOINTS": fake.endpoint, "TENURE_CA": ""}, **variables)
         return tenure.Client.from_environment(**options)
 
     for user, options, password in (("ann:a:b", {}, "a:b"), ("ann", {}, "in file"),
@@ -219,6 +219,9 @@ def the_variables_of_the_tool_are_read(name, _kind):
     for variable in ("TENURE_TIMEOUT", "TENURE_USER", "TENURE_KEY", "TENURE_CLUSTER_KEY_FILE"):
         with unittest.TestCase().assertRaisesRegex(ValueError, variable):
             client_with({}, **{variable: "5"})
+    for endpoint in ("127.0.0.1:x", "127.0.0.1:65536", "[::1:7"):
+        with unittest.TestCase().assertRaisesRegex(ValueError, "is not an endpoint"):
+            client_with({}, TENURE_ENDPOINTS=endpoint)
 
 
 def a_loss_reports_the_refusal_and_not_a_later_timeout(name, _kind):

@@ -197,6 +197,8 @@ def backup(shells):
     shutil.copy(member.directory / "sqlite.db", SCRATCH / "copied")
     check_refused("a_members_file_in_place_is_refused", "--import", "--data-dir",
                   SCRATCH / "copied")
+    check_refused("a_returning_member_is_told_how_to_join", "To join a running cluster",
+                  "--data-dir", SCRATCH / "copied")
 
 
 def plain_database(name, sql):

@@ -138,6 +138,10 @@ def other_failures():
                           (["--linger", "soon", "--", "true"], 2)):
         got = run([TENURE, "lock", "other", "--endpoints", closed, *words])
         yield f"{' '.join(words)} has status {status}", got[0] == status, got
+    for words, cause in ((["--linger"], "--linger: needs a value"), ([], "TENURE_LINGER: ")):
+        got = run([TENURE, "lock", "other", "--endpoints", closed, *words, "--", "sh", "-c", ":"],
+                  env=cluster.environment(TENURE_LINGER="forever"))
+        yield f"the error says {cause}", got[0] == 2 and cause in got[2], got
 
 
 def main():

@@ -146,7 +146,7 @@ def standby(name, program):
 
 @CRON_JOB.tests("A job with background processes")
 def backups():
-    patient = CRON_JOB.block("--linger infinity").strip()
+    patient = CRON_JOB.block("--linger infinity").strip().replace("10m", "1s")
     plain = "tenure lock nightly-backup -- /usr/local/bin/backup"
     flock = "flock /run/backup /usr/local/bin/backup && flock /run/backup true"
     for output, commands in (("| gzip >/srv/dump.gz", (flock, plain)),

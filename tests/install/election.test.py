@@ -64,7 +64,8 @@ class Election:
         suite.check(f"{self.path}: another process takes over", has_next, self.output())
 
     def check_errors(self):
-        for words, cause in ((["--peers", "a"], "--peers"), (["--data-dir", "elect.c"], "elect.c")):
+        for words, cause in ((["--peers", "a"], "--peers"), (["--data-dir", "elect.c"], "elect.c"),
+                             (["--peer", "a"], "--peer is not an option")):
             status, _, said = cluster.run(["./elect", *words], cwd=self.folder)
             suite.check(f"{self.path}: a bad {words[0]} is reported", status > 0 and cause in said,
                         f"status {status}: {said}")

@@ -249,8 +249,9 @@ static bool read_guard_options(const struct tn__tool *tool, struct tn__guard_opt
     } else if (strcmp(linger, "infinity") == 0) {
         options->linger_ns = TN_TIME_NEVER;
     } else if (!tn__flag_parse_duration(linger, &options->linger_ns, why)) {
-        tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--linger: %s. For no limit, write infinity",
-                      why);
+        bool is_variable = tn__flag_source(&tool->options, "linger") == TN_FROM_ENVIRONMENT;
+        tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s: %s. For no limit, write infinity",
+                      is_variable ? "TENURE_LINGER" : "--linger", why);
         return false;
     }
     return true;
