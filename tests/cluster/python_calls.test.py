@@ -101,6 +101,13 @@ def leadership(program):
     assert refusal(group.hand_over) == "TN_ERROR_NOT_FOUND"
 
 
+@tries("Group.compare", "Group.comparison")
+def a_comparison_without_a_digest(program):
+    assert refusal(program.group.compare) == "TN_ERROR_INVALID"
+    found = program.group.comparison()
+    assert (found.slot, found.verdict, found.differing) == (0, "unknown", [])
+
+
 @tries("Group.checkpoint", "Group.backup", "Node.group", "Group.close", "Node.delete_group")
 def a_further_group(program):
     """The program's own group gets no checkpoint here."""
