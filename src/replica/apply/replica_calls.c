@@ -61,7 +61,8 @@ static bool awaits_commits(const struct tn__replica_group *group)
     return group->is_awaited || (group->proposals != NULL && group->proposals->awaits_turns);
 }
 
-void tn__replica_wake_executor(struct tn__replica_group *group, bool is_awaited)
+/* Invariant 4. */
+static void watch_executor(struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
     tn_assert(group->executor != NULL && group->presence == TN__GROUP_HERE);
@@ -72,6 +73,12 @@ void tn__replica_wake_executor(struct tn__replica_group *group, bool is_awaited)
         group->release_at = replica->now + TN_REPLICA_LOOK_NS;
     }
     tn__replica_watch_lag(group);
+}
+
+void tn__replica_wake_executor(struct tn__replica_group *group, bool is_awaited)
+{
+    const struct tn__replica *replica = group->replica;
+    watch_executor(group);
     replica->world.wake(replica->world.context, group->id, is_awaited || awaits_commits(group));
 }
 
@@ -365,9 +372,15 @@ void tn__replica_calls_commit(struct tn__replica_group *group, const struct tn_l
     if (group->is_witnessed) {
         tn__replica_witness_commit(group, entries, count);
     } else if (group->executor != NULL) {
-        tn__executor_commit(group->executor, entries, count);
+        struct tn__executor *executor = group->executor;
+        uint64_t put = atomic_load(&executor->put);
+        tn__executor_commit(executor, entries, count);
         tn__reads_queue(&group->reads);
-        tn__replica_wake_executor(group, group->proposals->lists[TN_CALL_QUEUED].count > 0);
+        if (atomic_load(&executor->put) == put && !tn__executor_is_behind(executor)) {
+            watch_executor(group); /* K8: the entries wait for their write, which wakes it */
+        } else {
+            tn__replica_wake_executor(group, group->proposals->lists[TN_CALL_QUEUED].count > 0);
+        }
     }
 }
 
