@@ -140,6 +140,30 @@ static void G4_a_group_that_the_cluster_log_lacks_is_not_founded_again(void **st
     story_end(&story);
 }
 
+/* The first survivor names the group without voters, as a restored member does. */
+static void G4_a_survivor_without_the_state_of_a_recovered_group_begins_it_empty(void **state)
+{
+    (void)state;
+    struct story story;
+    uint32_t d = recover_learner(&story, STORY_CLUSTER_GROUP);
+    assert_true(tn__world_close_group(story.world, d, 0));
+    uint32_t b = story_join(&story, "b");
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, b, 0).committed, 0);
+    tn__world_lose(story.world, d);
+    tn__world_crash(story.world, b, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_int_equal(tn__world_recover(story.world, b), TN_OK);
+    assert_int_equal(tn__world_start(story.world, b), TN_OK);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, b, 0).voters, 1U << b);
+    story_join(&story, "a");
+    uint32_t c = story_join(&story, "c");
+    story_await_voters(&story, 3);
+    story_write_at(&story, c);
+    story_pass(&story, TN_SECOND);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -148,6 +172,7 @@ int main(void)
         cmocka_unit_test(G5_a_group_begins_after_a_recovery),
         cmocka_unit_test(G4_a_survivor_without_slot_1_goes_on_with_the_group),
         cmocka_unit_test(G4_a_group_that_the_cluster_log_lacks_is_not_founded_again),
+        cmocka_unit_test(G4_a_survivor_without_the_state_of_a_recovered_group_begins_it_empty),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

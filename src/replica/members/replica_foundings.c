@@ -53,11 +53,13 @@ static bool is_founded(const struct tn__replica_group *group)
 
 static void found_group(struct tn__replica_group *group, const struct tn__founding *founding)
 {
+    bool has_voters = founding->voters != 0;
+    tn_member_set survivor = group->replica->members.roster.founders;
     const struct tn_log_entry first = {.slot = 1,
                                        .ballot = founding_ballot,
                                        .value = {.kind = TN_LOG_VALUE_CONFIGURATION,
-                                                 .voters = founding->voters,
-                                                 .learners = founding->learners,
+                                                 .voters = has_voters ? founding->voters : survivor,
+                                                 .learners = has_voters ? founding->learners : 0,
                                                  .version = founding->version,
                                                  .window_slots = founding->window_slots,
                                                  .mode = founding->mode}};
@@ -113,14 +115,18 @@ static void take_last_keys(struct tn__replica *replica)
     }
 }
 
-/* G4: the survivor stands in for the lost founders, as it may lack slot 1 of a group. */
-static bool is_founder(const struct tn__replica *replica, const struct tn__founding *founding)
+/* G4: the survivor stands in for the lost founders, as it may lack slot 1 of a group. A restored or
+ * converted group has had no such slot. If the survivor never got its state, it begins empty. A
+ * survivor that may have lost the state since the recovery gets it from the other members. */
+static bool is_founder(const struct tn__replica_group *group, const struct tn__founding *founding)
 {
+    const struct tn__replica *replica = group->replica;
     const struct tn__roster *roster = &replica->members.roster;
     uint32_t self = replica->frames.options.self;
     bool is_older = founding->version < roster->founded;
     tn_member_set founders = is_older ? roster->founders : founding->voters | founding->learners;
-    return founding->voters != 0 && (founders >> self & 1U) != 0 &&
+    bool begins_empty = is_older && (is_blank(group) || tn__replica_is_alone(replica));
+    return (founding->voters != 0 || begins_empty) && (founders >> self & 1U) != 0 &&
            tn__members_means(roster, self, is_older ? roster->founded : founding->version);
 }
 
@@ -248,7 +254,7 @@ bool tn__replica_found_groups(struct tn__replica *replica)
         }
         const struct tn__founding *founding = tn__founding_of(members->placements, group->id);
         bool is_queued = founding == NULL && group->founders != NULL && !is_former;
-        if (founding != NULL && !is_founded(group) && is_founder(replica, founding)) {
+        if (founding != NULL && !is_founded(group) && is_founder(group, founding)) {
             found_group(group, founding);
         } else if (is_queued) {
             has_proposed = has_proposed || found_on_founders(replica, group);
