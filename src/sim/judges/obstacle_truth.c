@@ -48,6 +48,21 @@ static bool has_had_a_bad_link(const struct claim *claim, struct tn__obstacle ob
             ends) != 0;
 }
 
+/* G7: a member that lacks the record, as after the loss of its checkpoint, uses its own options. */
+static bool do_settings_differ(const struct claim *claim)
+{
+    const struct tn__world *world = claim->truth->world;
+    const struct tn_log_status own = tn__world_log_status(world, claim->observer, claim->log);
+    for (uint32_t i = 0; i < world->nodes_count && own.recorded == 0; i++) {
+        const struct tn_log_status other = tn__world_log_status(world, i, claim->log);
+        if (other.voters != 0 &&
+            (other.window_slots != own.window_slots || other.mode != own.mode)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool lacks_quorum(const struct claim *claim)
 {
     const struct tn__true_group *group = &claim->group;
@@ -142,8 +157,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
     case TN_OBSTACLE_OPENING:
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
-    case TN_OBSTACLE_SETTINGS: /* they never differ here */
-        return false;
+    case TN_OBSTACLE_SETTINGS:
+        return do_settings_differ(claim);
     case TN_OBSTACLE_NO_QUORUM:
         return lacks_quorum(claim);
     case TN_OBSTACLE_THIRD_MEMBER:
