@@ -102,8 +102,8 @@ def leadership(program):
 
 
 @tries("Group.compare", "Group.comparison")
-def a_comparison_without_a_digest(program):
-    assert refusal(program.group.compare) == "TN_ERROR_INVALID"
+def a_comparison_without_another_member(program):
+    assert refusal(program.group.compare) == "TN_ERROR_NOT_FOUND"
     found = program.group.comparison()
     assert (found.slot, found.verdict, found.differing) == (0, "unknown", [])
 
