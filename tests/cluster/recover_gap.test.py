@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A survivor has accepted a late write, and lacks an earlier one. Recovery and backup keep only
 what is before the gap."""
+# needs: bin/tenured bin/tenure tests/copy_last_entry
 import json
 import pathlib
 import shutil
