@@ -177,4 +177,8 @@
 /* Each member gives a machine with covered() only values that its log has stored. */
 #define TN_FEATURE_LOG_FIRST 6U
 
+/* From this feature level on, the lease of a lock has a tag, and another member can adopt the lock
+ * (lease/lease_locks.h). A member can also ask the acceptors whether a name is free. */
+#define TN_FEATURE_ADOPTION 6U
+
 #endif
