@@ -1,17 +1,48 @@
 #!/usr/bin/env python3
 """PostgreSQL refuses the write of a former owner, with the statement of fencing.md."""
+# needs: bin/tenured bin/tenure
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
 
 from pages import page
-from world import tap
+from world import cluster, tap
 
 FENCING = page("guides/fencing.md")
 USER = "nobody" if os.geteuid() == 0 else None  # PostgreSQL does not run as root
+
+
+@FENCING.tests("Change the kind of a lock")
+def check_change_of_kind(suite, programs, folder):
+    server = cluster.Cluster(1, lease="4s", scratch=folder).start_all().wait_ready()
+    environment = cluster.environment(
+        PATH=f"{cluster.BUILD / 'bin'}:{programs}:{os.environ['PATH']}", PSQLRC=os.devnull,
+        TENURE_ENDPOINTS=server.endpoints, PGHOST=folder, PGDATABASE="postgres",
+        **({"PGUSER": USER} if USER else {}))
+
+    def shell(command, text=""):
+        return "".join(cluster.run(["sh", "-c", command], typed=text, env=environment)[1:]).strip()
+
+    def new_token(kind):
+        return int(shell(f"tenure lock {kind} report -- printenv TENURE_LOCK_TOKEN"))
+
+    def write(token, column="token"):
+        statement = re.sub(r"(?<!:)token", column, FENCING.block("INSERT"))
+        return shell(f"psql -v token={token} -v body=text", statement)
+
+    plain = new_token("")
+    results = [write(plain), write(new_token("--durable"))]
+    suite.check("another kind alone is refused", results == ["INSERT 0 1", "INSERT 0 0"], results)
+    results = [shell(FENCING.block("ALTER TABLE")), write(plain)]
+    suite.check("after the change, the former kind fails", "does not exist" in results[1], results)
+    first, second = new_token("--durable"), new_token("--durable")
+    results = [write(token, FENCING.inline("durable_token")) for token in (first, second, first)]
+    suite.check("and the new kind is fenced", results == ["INSERT 0 1"] * 2 + ["INSERT 0 0"],
+                results)
 
 
 @FENCING.tests("PostgreSQL")
@@ -35,7 +66,10 @@ def check_tokens(suite, programs, folder):
         suite.check("an owner changes one row", results == ["INSERT 0 1"] * 3, results)
         results = [write(5, "late"), sql("SELECT body FROM reports")]
         suite.check("a former owner changes none", results == ["INSERT 0 0", "third"], results)
+        sql("DELETE FROM reports")
+        check_change_of_kind(suite, programs, folder)
     finally:
+        cluster.stop_all()
         run("pg_ctl", "stop", "-D", "data", "-m", "immediate")
 
 
