@@ -16,7 +16,6 @@
 #define ID_MARK 0xaU
 #define ID_MEMBER_SHIFT 24U
 #define ID_RUN_SHIFT 40U
-#define ID_SECRET_SHIFT 48U
 
 _Static_assert(TN__CLIENTS_MAX - 1 <= SLOT_MASK, "an id keeps its slot in its low bits");
 
@@ -243,11 +242,11 @@ uint32_t tn__clients_find_id(const struct tn__lease_clients *clients, struct tn_
 static struct tn__lock_id make_id(const struct tn__lease_clients *clients,
                                   struct tn__lock_id secret, uint32_t slot)
 {
-    return (struct tn__lock_id){.high = secret.high,
-                                .low = secret.low >> ID_SECRET_SHIFT << ID_SECRET_SHIFT |
-                                       (uint64_t)clients->options.run << ID_RUN_SHIFT |
-                                       (uint64_t)clients->options.member << ID_MEMBER_SHIFT |
-                                       ID_MARK << SLOT_BITS | slot};
+    return (struct tn__lock_id){
+        .high = secret.high,
+        .low = secret.low >> TN__LOCK_SECRET_SHIFT << TN__LOCK_SECRET_SHIFT |
+               (uint64_t)clients->options.run << ID_RUN_SHIFT |
+               (uint64_t)clients->options.member << ID_MEMBER_SHIFT | ID_MARK << SLOT_BITS | slot};
 }
 
 tn_node_id tn__lock_id_member(struct tn__lock_id id)

@@ -118,6 +118,21 @@ static inline bool tn__lock_equal(struct tn__lock_id a, struct tn__lock_id b)
     return ((a.high ^ b.high) | (a.low ^ b.low)) == 0;
 }
 
+#define TN__LOCK_SECRET_SHIFT 48U /* in `low` */
+
+/* Are these two ids of one lock (H10)? */
+static inline bool tn__lock_same_secret(struct tn__lock_id a, struct tn__lock_id b)
+{
+    return ((a.high ^ b.high) | (a.low ^ b.low) >> TN__LOCK_SECRET_SHIFT) == 0;
+}
+
+/* Do the ids differ only in their secrets? A waiter gets the secret of a lock that moves to it, so
+ * a connection recognises its answers by this and by the cookie. */
+static inline bool tn__lock_same_slot(struct tn__lock_id a, struct tn__lock_id b)
+{
+    return (a.low ^ b.low) << (64 - TN__LOCK_SECRET_SHIFT) == 0;
+}
+
 /* The member that the id names, or 0; and its run. */
 tn_node_id tn__lock_id_member(struct tn__lock_id id);
 uint8_t tn__lock_id_run(struct tn__lock_id id);
@@ -180,8 +195,10 @@ struct tn__client_answer {
     tn_time valid_ns; /* C2: counted from the client's send */
     tn_time told;     /* when that is over on this node's clock */
     tn_time ttl_ns;
-    tn_time remaining; /* HELD: when it may be free; a hint */
-    uint8_t table;     /* what it is about; name_bytes 0: a call that was refused at once */
+    tn_time remaining;     /* HELD: when it may be free; a hint */
+    tn_time origin_offset; /* for lease_forward.h */
+    bool is_adoptable;     /* H10: a majority has accepted the lock's tag */
+    uint8_t table;         /* what it is about; name_bytes 0: a call that was refused at once */
     uint8_t name_bytes;
     uint8_t label_bytes;
     uint8_t client_bytes;
@@ -230,6 +247,7 @@ struct tn__client_acquire {
     uint8_t client_bytes;
     uint8_t request_bytes; /* at most TN_LOCK_REQUEST_BYTES_MAX */
     uint8_t certified;     /* 1: the client's name is that of its certificate */
+    uint8_t adopts;        /* 1: H11, the client has the lock, and `secret` is one of its ids */
     const char *name;
     const char *label;
     const char *address;

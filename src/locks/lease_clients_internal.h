@@ -41,13 +41,16 @@ struct tn__client {
     uint64_t cookie;
     uint64_t token;
     tn_time received; /* of the request that its time counts from (C2) */
-    tn_time asked;    /* when it came into the queue */
-    tn_time told;     /* the latest time it was told, on this node's clock (C1); 0: none */
-    tn_time since;    /* when it was granted; 0: it waits */
-    tn_time ttl_ns;   /* its end is so long after the grant or the last renewal */
-    tn_time end;      /* its key in the heap; TN_TIME_NEVER: the slot is free */
-    uint32_t name;    /* slot */
-    uint32_t next;    /* index + 1: in its bucket of requests */
+    union {
+        tn_time asked;         /* waiter: when it came into the queue */
+        tn_time origin_offset; /* holder with a session elsewhere: see lease_forward_serve.c */
+    };
+    tn_time told;   /* the latest time it was told, on this node's clock (C1); 0: none */
+    tn_time since;  /* when it was granted; 0: it waits */
+    tn_time ttl_ns; /* its end is so long after the grant or the last renewal */
+    tn_time end;    /* its key in the heap; TN_TIME_NEVER: the slot is free */
+    uint32_t name;  /* slot */
+    uint32_t next;  /* index + 1: in its bucket of requests */
     uint32_t renewals;
     uint32_t search;        /* C15: see lease_forward_search.c; 0: it was not looked for */
     struct tn__link link;   /* in the queue of its name */

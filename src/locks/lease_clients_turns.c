@@ -83,6 +83,7 @@ void tn__clients_fill(const struct tn__lease_clients *clients, const struct tn__
         .valid_ns = tn__lease_clients_valid(client->received, told, clients->options.drift_ppm),
         .told = told,
         .ttl_ns = client->ttl_ns,
+        .origin_offset = client->origin_offset,
         .table = name->table,
         .name_bytes = name->name_bytes,
         .label_bytes = client->label_bytes,

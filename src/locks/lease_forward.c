@@ -374,7 +374,10 @@ static void take_forward_report(struct tn__forward *forward, struct tn__forward_
         entry->missing |= reply->verdict != TN__CLIENT_NO_PORT ? place : 0;
         entry->refusal = from == entry->caller.owner ? reply->verdict : entry->refusal;
     } else if (entry->operation == TN_FORWARD_WHO) {
-        TN__FORWARD_HOST(forward, report, &entry->caller, from, reply);
+        struct tn__forward_reply aged = *reply; /* C14 */
+        aged.valid_ns -= tn__smaller(aged.valid_ns, now - reply->sent);
+        aged.remaining_ns -= tn__smaller(aged.remaining_ns, now - reply->sent);
+        TN__FORWARD_HOST(forward, report, &entry->caller, from, &aged);
     } else if (reply->is_owner) {
         entry->step = entry->operation;
         entry->version = reply->version; /* C16 */
@@ -393,7 +396,8 @@ static void take_forward_reply(struct tn__forward *forward, tn_node_id from,
 {
     if (reply->operation == TN_FORWARD_EVENT) {
         const struct tn__forward_caller caller = {.cookie = reply->number, .lock = reply->lock};
-        struct tn__forward_outcome outcome = outcome_of_reply(reply, from, now);
+        struct tn__forward_outcome outcome =
+            outcome_of_reply(reply, from, tn__smaller(reply->sent, now));
         outcome.answer.kind = reply->event;
         outcome.answer.cookie = caller.cookie;
         TN__FORWARD_HOST(forward, finish, &caller, &outcome);

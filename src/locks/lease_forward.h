@@ -16,7 +16,8 @@
  *       or it has left the cluster and its leases have expired. Each other failure is UNREACHABLE,
  *       and the client tries again. An id that names no member is served only here.
  *   C14 The time in a reply counts from the sending of its request, on the origin's clock. So a
- *       late or repeated reply gives no time that the owner does not keep.
+ *       late or repeated reply gives no time that the owner does not keep. Nor does a late event,
+ *       whose time counts from the origin's last request about that lock.
  *   C15 An acquire with a request id looks for itself at the other members, once another member is
  *       known to own the name. It waits in the queue here meanwhile, so no grant is delayed. A try
  *       is refused only when that owner has replied. Looking cancels no wait.

@@ -42,14 +42,15 @@
 enum tn__forward_operation {
     TN_FORWARD_RENEW = 1,
     TN_FORWARD_RELEASE,
-    TN_FORWARD_FIND,    /* an acquire with a request id: does this member have it already? */
-    TN_FORWARD_WHO,     /* the owner, holder and waiters of a name at this member */
-    TN_FORWARD_END,     /* C6: hand a lock over, or end it by force */
-    TN_FORWARD_LEADER,  /* does this member lead the group, and under which version? */
-    TN_FORWARD_MOVE,    /* let another member lead the group */
-    TN_FORWARD_GONE,    /* the session of the lock is closed. There is no reply */
-    TN_FORWARD_STOPPED, /* the sender serves no ids of its run any more. There is no reply */
-    TN_FORWARD_EVENT,   /* only a reply: for a session at the receiver */
+    TN_FORWARD_FIND,        /* an acquire with a request id: does this member have it already? */
+    TN_FORWARD_WHO,         /* the owner, holder and waiters of a name at this member */
+    TN_FORWARD_END,         /* C6: hand a lock over, or end it by force */
+    TN_FORWARD_LEADER,      /* does this member lead the group, and under which version? */
+    TN_FORWARD_MOVE,        /* let another member lead the group */
+    TN_FORWARD_GONE,        /* the session of the lock is closed. There is no reply */
+    TN_FORWARD_STOPPED,     /* the sender serves no ids of its run any more. There is no reply */
+    TN_FORWARD_EVENT,       /* only a reply: for a session at the receiver */
+    TN_FORWARD_RELEASE_ALL, /* to all members: release the lock under each of its ids (H14) */
     TN_FORWARD_OPERATIONS_END,
 };
 
@@ -93,9 +94,10 @@ struct tn__forward_reply {
     uint32_t waiting; /* WHO: all clients that wait, of which the first are in `waiters` */
     uint32_t waiters_count;
     uint64_t number; /* of the request. EVENT: its `connection` */
-    tn_time sent;    /* of the request */
-    /* C2: of a lock, counted from the sending of the request. WHO: of the owner's lease. EVENT:
-     * counted from now. */
+    /* Of the request. EVENT: a time that the receiver's clock had reached when the event was sent;
+     * 0.5.0 sends 0. */
+    tn_time sent;
+    /* Counted from `sent` (C14): the time of a lock. WHO: that of the owner's lease. */
     tn_time valid_ns;
     tn_time ttl_ns;
     tn_time remaining_ns; /* WHO, END: until the lock ends */

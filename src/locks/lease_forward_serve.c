@@ -3,7 +3,9 @@
  * A request may come late or twice. A second renewal or FIND only lengthens the lock, a second
  * release finds no lock, and an operator's request names its version (C16).
  *
- * After FIND, the cookie of the lock names the origin and the connection there. */
+ * After FIND, the cookie of the lock names the origin and the connection there. Its
+ * `origin_offset` converts times for events (C14): offset + slowest_time(t) is a lower bound of the
+ * origin's clock at this member's time t. The sum wraps around if the offset is negative. */
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "locks/lease_forward_internal.h"
@@ -13,6 +15,12 @@
 static uint64_t remote_cookie(tn_node_id origin, uint32_t connection)
 {
     return 1ULL << REMOTE_COOKIE_SHIFT | (uint64_t)origin << 32 | connection;
+}
+
+/* The least that another clock advances while this member's advances by `time`. */
+static tn_time slowest_time(const struct tn__lease_clients *clients, tn_time time)
+{
+    return tn__lease_clients_valid(0, time, clients->options.drift_ppm);
 }
 
 static struct tn__span span_of_text(const char *text, size_t count)
@@ -52,6 +60,7 @@ bool tn__forward_send_event(struct tn__forward *forward, const struct tn__client
                                           .number = (uint32_t)answer->cookie,
                                           .url = url};
         put_lock_terms(&reply, answer);
+        reply.sent = answer->origin_offset + slowest_time(forward->options.clients, now);
         reply.valid_ns =
             tn__lease_clients_valid(now, answer->told, forward->options.clients->options.drift_ppm);
         send_forward_reply(forward, (tn_node_id)(answer->cookie >> 32), &reply);
@@ -78,6 +87,18 @@ static bool admit_forwarded(struct forward_call *call, struct tn__span name)
     return call->reply.verdict == TN__CLIENT_OK;
 }
 
+/* The request has renewed the lock. If it comes from the member with the lock's session, it also
+ * shows a time that the sender's clock has passed. */
+static void put_forwarded_grant(struct forward_call *call)
+{
+    put_lock_terms(&call->reply, &call->answer);
+    struct tn__client *holder =
+        tn__clients_client(call->clients, tn__clients_find_id(call->clients, call->answer.lock));
+    if (holder->cookie == remote_cookie(call->from, (uint32_t)holder->cookie)) {
+        holder->origin_offset = call->request->sent - slowest_time(call->clients, call->now);
+    }
+}
+
 static void serve_by_id(struct forward_call *call)
 {
     const struct tn__forward_request *request = call->request;
@@ -95,7 +116,7 @@ static void serve_by_id(struct forward_call *call)
     call->reply.verdict = (uint8_t)tn__lease_clients_renew(
         call->clients, request->lock, client, request->ttl_ns, call->now, &call->answer);
     if (call->reply.verdict == TN__CLIENT_OK) {
-        put_lock_terms(&call->reply, &call->answer);
+        put_forwarded_grant(call);
     }
 }
 
@@ -124,7 +145,7 @@ static void serve_find(struct forward_call *call)
             (uint8_t)tn__clients_repeat(call->clients, &acquire, &call->answer, &call->output);
     }
     if (call->reply.verdict == TN__CLIENT_OK) {
-        put_lock_terms(&call->reply, &call->answer);
+        put_forwarded_grant(call);
     }
 }
 

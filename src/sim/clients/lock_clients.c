@@ -71,6 +71,23 @@ void tn__lock_judge_grant(struct tn__lock_clients *clients, uint32_t process,
     *last = (struct tn__lock_grant){answer->lock, answer->token, clients->world->now};
 }
 
+void tn__lock_judge_event(const struct tn__lock_port *port, const struct tn__client_answer *answer,
+                          bool is_forwarded)
+{
+    if (answer->kind != TN__CLIENT_LEAVING || answer->told <= tn__lock_port_now(port)) {
+        return;
+    }
+    struct tn__lock_clients *clients = port->clients;
+    tn_time *meant = &clients->event_ends[answer->name[0] - 'x'];
+    tn_time end = tn__world_real(clients->world, port->process, answer->told);
+    if (!is_forwarded) {
+        *meant = end > *meant ? end : *meant;
+    } else if (end > *meant + 2 * clients->options.granularity) {
+        tn__world_object(clients->world, port->process, "lock.C14",
+                         "an event states more time than the lock's member keeps");
+    }
+}
+
 /* Without tokens, a request can't name the holder that it means. */
 void tn__lock_judge_end(struct tn__lock_clients *clients, uint32_t process, uint32_t cookie)
 {

@@ -17,6 +17,7 @@
  *   lock.C1   at each grant and renewal, no other client was told a time that is not over
  *   lock.C4   the tokens of a name rise from grant to grant
  *   lock.C13  an id of which a member has said that it has ended can't be renewed
+ *   lock.C14  an event that is passed on states no later end than its sender has meant
  *   lock.C16  an operator's request ends no lock that was granted after its answer */
 #ifndef TN_SIM_LOCK_CLIENTS_H
 #define TN_SIM_LOCK_CLIENTS_H

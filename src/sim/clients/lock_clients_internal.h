@@ -95,6 +95,7 @@ struct tn__lock_clients {
     struct tn__lock_clients_options options;
     uint64_t random;
     struct tn__lock_grant grants[TN_LOCK_SCRIPTED + 1];
+    tn_time event_ends[TN_LOCK_SCRIPTED + 1]; /* real: the latest end in an owner's event */
     struct tn__hostile_client clients[TN_LOCK_CLIENTS_MAX];
     struct tn__lock_port ports[TN_MEMBERS_MAX];
     struct tn__lock_gift gifts[TN_LOCK_GIFTS_KEPT];
@@ -123,6 +124,10 @@ static inline uint64_t tn__lock_below(struct tn__lock_clients *clients, uint64_t
 /* A member has granted a lock, whether or not its client learns of that. */
 void tn__lock_judge_grant(struct tn__lock_clients *clients, uint32_t process,
                           const struct tn__client_answer *answer);
+
+/* This port has put out an answer, or has received it from the lock's member. */
+void tn__lock_judge_event(const struct tn__lock_port *port, const struct tn__client_answer *answer,
+                          bool is_forwarded);
 
 /* A member is about to end the lock of a name, for the operator's request with this cookie. */
 void tn__lock_judge_end(struct tn__lock_clients *clients, uint32_t process, uint32_t cookie);

@@ -86,6 +86,7 @@ void tn__lock_port_carry_out(struct tn__lock_port *port,
         if (answer->kind == TN__CLIENT_GRANTED) {
             tn__lock_judge_grant(clients, port->process, answer);
         }
+        tn__lock_judge_event(port, answer, false);
         if (tn__forward_takes_answer(port->forward, answer, (struct tn__span){0}, now)) {
             continue;
         }
@@ -255,6 +256,7 @@ static void finish(void *context, const struct tn__forward_caller *caller,
     struct tn__lock_clients *clients = ((const struct tn__lock_port *)context)->clients;
     const struct tn__hostile_client *client =
         &clients->clients[caller->cookie % TN_LOCK_CLIENTS_MAX];
+    tn__lock_judge_event(context, &outcome->answer, true);
     if (is_of_guest(caller->cookie)) {
         clients->guests.answered(clients->guests.context, caller, &outcome->answer);
     } else if (tn__lock_is_none(caller->lock)) {
