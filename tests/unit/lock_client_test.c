@@ -145,6 +145,113 @@ static void a_new_lock_does_not_continue_one_that_has_expired(void **state)
     assert_int_equal(client.deadline, deadline);
 }
 
+/* Its ttl is far above the lease time. */
+static void hold_adoptable(void)
+{
+    start(3);
+    queue_at(0, "a");
+    TAKE(GRANTED, .is_of_stream = true, .id = "a", .token = 7, .valid_ns = LEASE,
+         .ttl_ns = 100 * LEASE, .is_adoptable = true);
+    ANSWER(CHECK_KEYS, 0, OK);
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE, .is_adoptable = true);
+    TAKE(TIMEOUT);
+}
+
+static void expect_adoption_at_once(uint32_t endpoint)
+{
+    assert_int_equal(client.action.deadline, now);
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_OPEN_SESSION, endpoint);
+    assert_string_equal(client.action.id, "a");
+}
+
+static void adopt(void)
+{
+    TAKE(OK);
+    TAKE(GRANTED, .is_of_stream = true, .id = "b", .token = 9, .valid_ns = LEASE, .ttl_ns = LEASE,
+         .is_adoptable = true);
+}
+
+static void a_silent_member_is_left_after_a_tenth(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    assert_int_equal(client.action.deadline, now + LEASE / 10);
+    ANSWER(RENEW, 0, TIMEOUT);
+    expect_adoption_at_once(1);
+    TAKE(UNREACHABLE, .is_witness = true);
+    expect_adoption_at_once(2);
+    tn_time sent = now;
+    adopt();
+    assert_int_equal(client.deadline, sent + LEASE);
+    assert_int_equal(client.token, 7);
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_RENEW, 2);
+    assert_string_equal(client.action.id, "b");
+}
+
+static void half_of_the_usual_time_starts_an_adoption(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 2, .is_adoptable = true);
+    TAKE(TIMEOUT);
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 2 - 1, .is_adoptable = true);
+    expect_adoption_at_once(1);
+}
+
+static void an_adoption_does_not_undo_an_end(void **state)
+{
+    (void)state;
+    for (int is_forced = 0; is_forced < 2; is_forced++) {
+        hold_adoptable();
+        ANSWER(RENEW, 0, NOT_FOUND);
+        TAKE(TIMEOUT); /* the session has no event */
+        expect_adoption_at_once(1);
+        is_forced ? TAKE(ENDING) : TAKE(NOT_FOUND);
+        assert_int_equal(client.state, TN_GRANT_ENDING);
+        assert_int_equal(client.dismissed, is_forced);
+        assert_int_equal(client.action.deadline, TN_TIME_NEVER);
+    }
+}
+
+static void a_late_adoption_does_not_continue_the_lock(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    tn_time deadline = client.deadline;
+    ANSWER(RENEW, 0, CLOSED);
+    expect_adoption_at_once(1);
+    now = deadline;
+    adopt();
+    assert_int_equal(client.state, TN_GRANT_ENDING);
+    assert_int_equal(client.deadline, deadline);
+    tn__lock_client_release(&client, now);
+    expect_call(TN_LOCK_OP_RELEASE, 1);
+    assert_string_equal(client.action.id, "b");
+}
+
+static void the_heir_of_a_killed_client_releases_by_name(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    ANSWER(RENEW, 0, CLOSED);
+    expect_adoption_at_once(1);
+    const struct tn__lock_claim claim = tn__lock_client_claim(&client);
+    const struct tn__lock_client_options options = client.options;
+    tn__lock_client_init(&client, &options);
+    tn__lock_client_inherit(&client, &claim);
+    tn__lock_client_release(&client, now);
+    assert_true(client.action.names_lock);
+    ANSWER(RELEASE, 0, UNREACHABLE);
+    expect_call(TN_LOCK_OP_OPEN_SESSION, 1);
+    assert_string_equal(client.action.id, "a");
+    adopt();
+    assert_string_equal(client.action.id, "b");
+    ANSWER(RELEASE, 1, OK);
+    assert_int_equal(client.action.kind, TN_LOCK_DO_NOTHING);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +260,11 @@ int main(void)
         cmocka_unit_test(a_waiter_that_has_moved_releases_both_waits),
         cmocka_unit_test(the_first_timeout_is_the_reason),
         cmocka_unit_test(a_new_lock_does_not_continue_one_that_has_expired),
+        cmocka_unit_test(a_silent_member_is_left_after_a_tenth),
+        cmocka_unit_test(half_of_the_usual_time_starts_an_adoption),
+        cmocka_unit_test(an_adoption_does_not_undo_an_end),
+        cmocka_unit_test(a_late_adoption_does_not_continue_the_lock),
+        cmocka_unit_test(the_heir_of_a_killed_client_releases_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

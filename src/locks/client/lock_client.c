@@ -213,6 +213,8 @@ struct tn__lock_claim tn__lock_client_claim(const struct tn__lock_client *client
     bool waits = client->state == TN_GRANT_NONE;
     struct tn__lock_claim claim = {
         .is_locked = client->state == TN_GRANT_LOCKED,
+        .is_adoptable = session->is_adoptable,
+        .may_be_adopted = session->may_be_adopted,
         .endpoint = waits ? client->options.endpoints->current : client->home,
         .lease = client->lease,
         .deadline = client->deadline,
@@ -231,6 +233,8 @@ void tn__lock_client_inherit(struct tn__lock_client *client, const struct tn__lo
     client->home = client->options.endpoints->current = claim->endpoint;
     client->lease = claim->lease;
     client->deadline = claim->deadline;
+    client->session.is_adoptable = claim->is_adoptable;
+    client->session.may_be_adopted = claim->may_be_adopted;
     memcpy(client->request_id, claim->request_id, sizeof(client->request_id));
     tn__lock_copy_id(client->id, claim->id);
 }

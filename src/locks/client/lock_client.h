@@ -21,6 +21,8 @@
  *   4  A waiter that gives up releases its wait, because a proxy may hide a closed connection.
  *   5  A request id or a lease is not used again after a release, which may arrive late.
  *   6  The last renewals have little time, so their timeouts are not the reason for a loss.
+ *   7  A move or an adoption changes `id`, but not `token`. It prolongs the lock only if its answer
+ *      arrives before `deadline` (H15).
  *
  * Pure, and allocates nothing. The host's clock must count suspensions. */
 #ifndef TN_LOCKS_LOCK_CLIENT_H
@@ -105,6 +107,11 @@ struct tn__lock_session {
     bool must_follow;    /* the next renewal repeats the acquire at another endpoint */
     uint32_t successor;  /* that endpoint + 1; 0: the next one */
     tn__lock_done *done; /* of a repeated acquire */
+    bool is_adoptable;   /* a repeated acquire asks for an adoption (H11) */
+    bool may_be_adopted; /* one was sent, so members other than `home` may have the lock */
+    tn_time usual_ns;    /* the most time that one answer has given to `id` */
+    tn_time renewal_ns;  /* how long the last successful renewal took */
+    tn_time silence_ns;  /* the last timeout of an adoption; 0 after a success */
 };
 
 struct tn__lock_durable {
@@ -200,6 +207,8 @@ tn_time tn__lock_client_term_at(const struct tn__lock_client *client);
 /* What another process needs to release the lock or the wait of a client that was killed. */
 struct tn__lock_claim {
     bool is_locked;
+    bool is_adoptable;
+    bool may_be_adopted;
     uint32_t endpoint;
     int64_t lease;
     tn_time deadline;

@@ -3,7 +3,17 @@
  * A durable lock is renewed at any endpoint. A plain lock is renewed at `home`, but a member that
  * stops gives its locks to another one, where they get new ids. So after a failed renewal or a
  * broken session the client *follows* its lock: it repeats the acquire at the next endpoint. Unless
- * the id is known to have ended, such attempts alternate with renewals. */
+ * the id is known to have ended, such attempts alternate with renewals.
+ *
+ * If the lock is adoptable, the repeated acquire asks the member to adopt it (H11). The client then
+ * also follows after a renewal that is slow or gives little time. It asks one endpoint after the
+ * other without renewals in between, because a frozen `home` would use up the time.
+ *
+ * That time, in lease times: a sound member grants at least 0.67, and the margin is 0.25. After a
+ * third of the rest and a timeout of 0.1, 0.18 are left. A member that is cut off is noticed when
+ * it grants less than 0.5, which leaves about as much. An adoption takes three round trips. */
+#include <string.h>
+
 #include "locks/client/lock_client_internal.h"
 
 #define HOLD_MARGIN_NS_MIN (100 * TN_MILLISECOND)
@@ -25,6 +35,28 @@ static void end_grant(struct tn__lock_client *client, enum tn__grant_state state
     }
 }
 
+/* Does this end of a session speak only of the id, so that another member may adopt the lock? */
+static bool ends_only_id(const struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    return (event->kind == TN_LOCK_GOT_ENDING || event->kind == TN_LOCK_GOT_LOST) &&
+           (event->why == TN_LOCK_WHY_STOPPING || event->why == TN_LOCK_WHY_EXPIRED) &&
+           client->session.is_adoptable && client->state == TN_GRANT_LOCKED &&
+           client->now < tn__lock_client_term_at(client);
+}
+
+/* The client follows, which opens a new session. */
+static void replace_broken_session(struct tn__lock_client *client)
+{
+    struct tn__lock_session *session = &client->session;
+    if (session->is_adoptable && !session->must_follow) {
+        /* Only the connection may have failed, and a proxy may cut each new one, too. */
+        session->successor = client->home + 1;
+        client->renewal.due =
+            tn__smaller(client->renewal.due, client->renewal.begun_at + session->usual_ns / 10);
+    }
+    session->must_follow = true;
+}
+
 static void take_holder_event(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     struct tn__lock_session *session = &client->session;
@@ -33,17 +65,63 @@ static void take_holder_event(struct tn__lock_client *client, const struct tn__l
         session->successor = is_known ? event->successor + 1 : 0;
         session->has_moved = session->must_follow = true;
         client->renewal.due = client->now;
+    } else if (ends_only_id(client, event)) {
+        tn__lock_note(client, event->why, event);
+        session->has_moved = session->must_follow = true;
+        client->renewal.due = client->now;
     } else if (event->kind == TN_LOCK_GOT_ENDING || event->kind == TN_LOCK_GOT_LOST) {
         /* A server that stops leaves the lock to run out by itself. */
         bool is_lost = event->kind == TN_LOCK_GOT_LOST && event->why != TN_LOCK_WHY_STOPPING;
         end_grant(client, is_lost ? TN_GRANT_LOST : TN_GRANT_ENDING, event->why, event);
     } else if (!tn__lock_is_answer(event)) {
-        session->must_follow |= event->kind != TN_LOCK_GOT_END; /* that opens a new session */
+        if (event->kind != TN_LOCK_GOT_END) {
+            replace_broken_session(client);
+        }
         client->action.closes_stream = true;
     }
 }
 
 /* ---- Following a plain lock ------------------------------------------------------------------ */
+
+/* H11: a member that can't renew its lease grants less and less time. */
+static void rate_granted_time(struct tn__lock_session *session, const struct tn__lock_event *event)
+{
+    session->is_adoptable = event->is_adoptable;
+    session->usual_ns = tn__larger(session->usual_ns, event->valid_ns);
+    session->must_follow = session->is_adoptable && event->valid_ns < session->usual_ns / 2;
+}
+
+static void take_followed_lock(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_session *session = &client->session;
+    /* After the old time this may be a new lock, and another client may have held it. */
+    if (client->now < client->deadline || event->token == client->token) {
+        client->deadline = tn__larger(client->deadline, session->sent + event->valid_ns);
+    } else if (client->phase != TN_LOCK_PHASE_RELEASING) {
+        end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_EXPIRED, NULL);
+    }
+    if (strcmp(client->id, event->id) != 0 && client->deadline == session->sent + event->valid_ns) {
+        session->usual_ns = 0; /* this member may have another lease time */
+    }
+    rate_granted_time(session, event);
+    client->lease_ns = event->ttl_ns;
+    client->home = client->options.endpoints->current;
+    tn__lock_copy_id(client->id, event->id);
+    session->has_moved = false;
+}
+
+static void note_failed_adoption(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->kind == TN_LOCK_GOT_NOT_FOUND) {
+        end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_UNKNOWN_ID, NULL);
+    } else if (event->kind == TN_LOCK_GOT_TIMEOUT) {
+        client->session.silence_ns = client->last_call.deadline - client->called_at;
+    } else if (event->kind == TN_LOCK_GOT_ENDING) {
+        end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_OPERATOR, NULL);
+    } else if (event->kind == TN_LOCK_GOT_REFUSED) {
+        tn__lock_note(client, TN_LOCK_WHY_REFUSED, event);
+    }
+}
 
 static void on_follow_event(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
@@ -51,34 +129,38 @@ static void on_follow_event(struct tn__lock_client *client, const struct tn__loc
     if (!event->is_of_stream) {
         session->sent = event->sent;
     }
-    if (!tn__lock_ends_acquire(event)) {
-        tn__lock_listen(client, client->last_call.deadline, on_follow_event);
+    bool is_dismissed = event->kind == TN_LOCK_GOT_ENDING && event->why != TN_LOCK_WHY_STOPPING;
+    if (!tn__lock_ends_acquire(event) && !is_dismissed) {
+        tn__lock_listen(client, session->end, on_follow_event);
     } else if (event->kind == TN_LOCK_GOT_GRANTED) {
-        /* After the old time this may be a new lock, and another client may have held it. */
-        if (client->now < client->deadline || event->token == client->token) {
-            client->deadline = tn__larger(client->deadline, session->sent + event->valid_ns);
-        } else if (client->phase != TN_LOCK_PHASE_RELEASING) {
-            end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_EXPIRED, NULL);
-        }
-        client->lease_ns = event->ttl_ns;
-        client->home = client->options.endpoints->current;
-        tn__lock_copy_id(client->id, event->id);
-        session->has_moved = false;
+        take_followed_lock(client, event);
         session->done(client, TN_LOCK_SUCCEEDED);
     } else {
         bool may_retry = !tn__lock_is_answer(event) || event->kind == TN_LOCK_GOT_UNAVAILABLE;
+        if (session->is_adoptable && client->phase != TN_LOCK_PHASE_RELEASING) {
+            note_failed_adoption(client, event);
+        }
         client->action.closes_stream = true;
         session->done(client, may_retry ? TN_LOCK_RETRY : TN_LOCK_FAILED);
     }
 }
 
-void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn__lock_done *done)
+void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time end,
+                     tn__lock_done *done)
 {
-    client->session.done = done;
+    struct tn__lock_session *session = &client->session;
+    session->done = done;
+    session->end = end;
     client->action.closes_stream = true;
-    tn__lock_call(client,
-                  client->options.is_detached ? TN_LOCK_OP_ACQUIRE : TN_LOCK_OP_OPEN_SESSION,
-                  deadline, on_follow_event);
+    if (client->options.is_detached) {
+        tn__lock_call(client, TN_LOCK_OP_ACQUIRE, end, on_follow_event);
+    } else {
+        tn__lock_call(client, TN_LOCK_OP_OPEN_SESSION, deadline, on_follow_event);
+    }
+    if (session->is_adoptable) {
+        session->may_be_adopted = true;
+        tn__lock_copy_id(client->action.id, client->id);
+    }
 }
 
 /* ---- One renewal ----------------------------------------------------------------------------- */
@@ -100,7 +182,10 @@ static void end_lock_renewal(struct tn__lock_client *client, bool has_succeeded)
 static void settle_at_home(struct tn__lock_client *client)
 {
     client->options.endpoints->current = client->home;
-    client->asked = 0;
+    if (!client->session.must_follow) {
+        client->asked = 0;
+        client->session.silence_ns = 0;
+    }
     if (client->state == TN_GRANT_LOCKED) {
         client->reason.why = TN_LOCK_WHY_NONE;
     }
@@ -108,10 +193,12 @@ static void settle_at_home(struct tn__lock_client *client)
 
 static void after_holder_follow(struct tn__lock_client *client, enum tn__lock_outcome outcome)
 {
-    client->session.must_follow = client->session.has_moved;
+    struct tn__lock_session *session = &client->session;
     if (outcome == TN_LOCK_SUCCEEDED) {
         settle_at_home(client);
     } else {
+        session->must_follow =
+            session->has_moved || (session->is_adoptable && outcome == TN_LOCK_RETRY);
         tn__lock_note(client, TN_LOCK_WHY_NOT_RETURNED, NULL);
     }
     end_lock_renewal(client, outcome == TN_LOCK_SUCCEEDED);
@@ -154,6 +241,8 @@ static void on_plain_renewal(struct tn__lock_client *client, const struct tn__lo
     if (event->kind == TN_LOCK_GOT_OK) {
         /* An answer without more time is no failure: the member renews its lease soon. */
         client->deadline = tn__larger(client->deadline, event->sent + event->valid_ns);
+        session->renewal_ns = client->now - client->called_at;
+        rate_granted_time(session, event);
         settle_at_home(client);
     } else if (event->kind == TN_LOCK_GOT_ENDING) {
         end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_OPERATOR, NULL);
@@ -161,6 +250,52 @@ static void on_plain_renewal(struct tn__lock_client *client, const struct tn__lo
         session->must_follow = tn__lock_note_failure(client, event) == TN_LOCK_RETRY;
     }
     end_lock_renewal(client, event->kind == TN_LOCK_GOT_OK);
+}
+
+/* A member that has answered gets all the time but that for one more attempt, because two members
+ * that adopt at once hinder each other. Behind a load balancer a new connection may reach the
+ * silent member again, so the first answer gets less time there. */
+static void request_adoption(struct tn__lock_client *client, tn_time timeout_ns)
+{
+    const struct tn__lock_session *session = &client->session;
+    tn_time tenth = session->usual_ns / 10;
+    tn_time left = tn__lock_left(client, tn__lock_client_term_at(client));
+    tn_time answer_ns = tn__larger(client->options.endpoints->count > 1 ? tenth : tenth / 4,
+                                   tn__larger(2 * session->trip_ns, session->silence_ns / 2 * 3));
+    tn_time decision_ns = left > 2 * tenth ? left - tenth : tn__smaller(left, tenth);
+    answer_ns = tn__smaller(tn__larger(answer_ns, HOLD_RETRY_NS_MIN), timeout_ns);
+    tn__lock_follow(client, client->now + answer_ns,
+                    client->now + tn__larger(decision_ns, timeout_ns), after_holder_follow);
+}
+
+static void follow_at_next_endpoint(struct tn__lock_client *client, tn_time timeout_ns)
+{
+    struct tn__lock_session *session = &client->session;
+    (void)tn__lock_pass_over(client);
+    if (session->successor != 0) {
+        client->options.endpoints->current = session->successor - 1;
+        session->successor = 0;
+    }
+    if (session->is_adoptable) {
+        request_adoption(client, timeout_ns);
+    } else {
+        tn_time deadline = client->now + timeout_ns;
+        tn__lock_follow(client, deadline, deadline, after_holder_follow);
+    }
+}
+
+static void renew_at_home(struct tn__lock_client *client, tn_time timeout_ns)
+{
+    const struct tn__lock_session *session = &client->session;
+    if (session->is_adoptable && client->phase == TN_LOCK_PHASE_HOLDING) {
+        /* H11, unless the member is known to be more distant. */
+        timeout_ns =
+            tn__smaller(timeout_ns, tn__larger(session->usual_ns / 10, 2 * session->renewal_ns));
+    }
+    struct tn__lock_action *renew =
+        tn__lock_call(client, TN_LOCK_OP_RENEW, client->now + timeout_ns, on_plain_renewal);
+    renew->endpoint = client->home;
+    tn__lock_copy_id(renew->id, client->id);
 }
 
 static void renew_lock(struct tn__lock_client *client, tn_time timeout_ns, tn__lock_step *then)
@@ -173,17 +308,9 @@ static void renew_lock(struct tn__lock_client *client, tn_time timeout_ns, tn__l
     if (client->options.is_durable) {
         tn__lock_durable_refresh(client, deadline, after_holder_refresh);
     } else if (session->must_follow) {
-        (void)tn__lock_pass_over(client);
-        if (session->successor != 0) {
-            client->options.endpoints->current = session->successor - 1;
-            session->successor = 0;
-        }
-        tn__lock_follow(client, deadline, after_holder_follow);
+        follow_at_next_endpoint(client, timeout_ns);
     } else {
-        struct tn__lock_action *renew =
-            tn__lock_call(client, TN_LOCK_OP_RENEW, deadline, on_plain_renewal);
-        renew->endpoint = client->home;
-        tn__lock_copy_id(renew->id, client->id);
+        renew_at_home(client, timeout_ns);
     }
 }
 
@@ -231,6 +358,15 @@ static void hold_lock(struct tn__lock_client *client)
     client->action.kind = TN_LOCK_DO_HOLD;
 }
 
+/* The client pauses only when it has asked each endpoint to adopt. */
+static bool adopts_at_once(const struct tn__lock_client *client)
+{
+    const struct tn__lock_endpoints *endpoints = client->options.endpoints;
+    uint32_t asked = client->asked | 1U << endpoints->current;
+    return client->session.is_adoptable && client->session.must_follow &&
+           (uint32_t)__builtin_popcount(asked) < endpoints->count;
+}
+
 /* Renew after a third of the usable time. Do it sooner after a failure, and while little time is
  * left, because the answer or the member's own renewal was late. The wait counts from the start of
  * the last attempt, so a slow attempt is followed at once. */
@@ -243,6 +379,9 @@ static void plan_lock_renewal(struct tn__lock_client *client)
         client->reason.why != TN_LOCK_WHY_NONE || term_at < client->now + client->margin / 2 * 3;
     tn_time wait = is_urgent ? tn__smaller(left / 8, HOLD_RETRY_NS_MAX) : left / 3;
     client->renewal.due = begun_at + tn__larger(wait, HOLD_RETRY_NS_MIN);
+    if (adopts_at_once(client)) {
+        client->renewal.due = client->now;
+    }
     hold_lock(client);
 }
 

@@ -5,7 +5,7 @@
  *   lock_client_plain.c     the wait in a session, with its probes
  *   lock_client_durable.c   lease, key and queue
  *   lock_client_check.c     the check for the other kind
- *   lock_client_hold.c      renewals, moves and the margin
+ *   lock_client_hold.c      renewals, moves, adoptions and the margin
  *   lock_client_release.c   the release of a lock or a wait
  *
  * Each path through a step ends in exactly one action, which names the handler of its event. */
@@ -102,8 +102,9 @@ tn__lock_step tn__lock_check_begin, tn__lock_hold_begin;
 void tn__lock_refresh(struct tn__lock_client *client, tn__lock_step *then);
 
 /* Repeat the acquire of a plain lock at the current endpoint, which becomes `home` if it returns
- * the lock. */
-void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn__lock_done *done);
+ * or adopts the lock. The member must answer by `deadline`, and decide by `end`. */
+void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time end,
+                     tn__lock_done *done);
 
 /* ---- lock_client_release.c ------------------------------------------------------------------- */
 

@@ -27,10 +27,10 @@ enum tn__lock_operation {
     TN_LOCK_OP_SERVES,
     TN_LOCK_OP_CAN_GRANT, /* REFUSED: the server does not say */
 
-    /* A plain lock. */
+    /* A plain lock. An acquire with an `id` asks the member to adopt that lock. */
     TN_LOCK_OP_OPEN_SESSION, /* acquire, and wait for `wait_ns`. The stream has the outcome */
     TN_LOCK_OP_ACQUIRE,      /* a try without a session; its success is GRANTED */
-    TN_LOCK_OP_RENEW,        /* `id`: valid_ns */
+    TN_LOCK_OP_RENEW,        /* `id`: valid_ns, is_adoptable */
     TN_LOCK_OP_RELEASE,      /* `id`, of a lock or of a wait */
     TN_LOCK_OP_WHO,          /* is_in_use, is_outer */
 
@@ -80,6 +80,7 @@ struct tn__lock_action {
     enum tn__lock_operation operation;
     uint32_t endpoint;
     bool uses_stream; /* send the request on the stream's connection */
+    bool names_lock;  /* RELEASE: add the name, so that each member drops the lock */
     char id[TN_LOCK_ID_BYTES];
     tn_time wait_ns;
     size_t keys_max;      /* READ_QUEUE: the newest ones; 0: all */
@@ -142,7 +143,7 @@ enum tn__lock_event_kind {
 
     /* From here on the server has answered. */
     TN_LOCK_GOT_OK,      /* on the stream: an event without a meaning for the client */
-    TN_LOCK_GOT_GRANTED, /* id, token, valid_ns, ttl_ns */
+    TN_LOCK_GOT_GRANTED, /* id, token, valid_ns, ttl_ns, is_adoptable */
     TN_LOCK_GOT_HELD,
     TN_LOCK_GOT_WAIT_OVER,
     TN_LOCK_GOT_NOT_FOUND,
@@ -191,6 +192,7 @@ struct tn__lock_event {
     uint32_t drift_ppm;
     uint32_t successor; /* an endpoint; their count: it is none of them */
     enum tn__lock_why why;
+    bool is_adoptable;
     bool is_in_use;
     bool is_outer; /* the program runs under the plain lock of this name */
     bool is_tenured;

@@ -96,6 +96,8 @@ static void on_acquire_outcome(struct tn__lock_client *client, const struct tn__
             (event->is_of_stream ? client->session.sent : event->sent) + event->valid_ns;
         client->lease_ns = event->ttl_ns;
         client->token = event->token;
+        client->session.is_adoptable = event->is_adoptable;
+        client->session.usual_ns = tn__lock_left(client, client->deadline);
         client->action.closes_stream = client->options.is_detached;
         tn__lock_copy_id(client->id, event->id);
         tn__lock_attempt_end(client, TN_LOCK_SUCCEEDED);

@@ -1,5 +1,5 @@
 /* The release of a lock or of a wait: see lock_client.h. If no member answers in time, the lock
- * expires. */
+ * expires. If its member is silent, another one adopts it, and then releases it. */
 #include "locks/client/lock_client_internal.h"
 
 #define LOCK_RELEASE_NS (2 * TN_SECOND)
@@ -59,9 +59,16 @@ static tn__lock_handler release_lock_again;
 
 static void release_lock_id(struct tn__lock_client *client, tn__lock_handler *handler)
 {
+    const struct tn__lock_session *session = &client->session;
+    tn_time timeout_ns = tn__lock_left(client, client->release.end);
+    if (session->is_adoptable) {
+        timeout_ns =
+            tn__smaller(timeout_ns, tn__larger(LOCK_RELEASE_NS / 2, 2 * session->renewal_ns));
+    }
     struct tn__lock_action *release =
-        tn__lock_call(client, TN_LOCK_OP_RELEASE, client->release.end, handler);
+        tn__lock_call(client, TN_LOCK_OP_RELEASE, client->now + timeout_ns, handler);
     release->endpoint = client->home;
+    release->names_lock = session->may_be_adopted;
     tn__lock_copy_id(release->id, client->id);
 }
 
@@ -71,6 +78,10 @@ static void on_later_release(struct tn__lock_client *client, const struct tn__lo
         end_lock_release(client);
     } else {
         client->action.disconnects |= 1U << client->home;
+        if (client->session.may_be_adopted) { /* any member takes such a release */
+            (void)tn__lock_pass_over(client);
+            client->home = client->options.endpoints->current;
+        }
         retry_lock_release(client, release_lock_again);
     }
 }
@@ -94,10 +105,10 @@ static void release_lock_again(struct tn__lock_client *client, const struct tn__
 {
     (void)event;
     tn_time share = tn__lock_share(client, tn__smaller(client->release.end, client->deadline));
-    if (client->state != TN_GRANT_LOCKED) {
+    if (client->state != TN_GRANT_LOCKED || (share == 0 && client->session.may_be_adopted)) {
         release_lock_id(client, on_later_release);
     } else if (share > 0) {
-        tn__lock_follow(client, client->now + share, after_release_follow);
+        tn__lock_follow(client, client->now + share, client->now + share, after_release_follow);
     } else {
         end_lock_release(client);
     }

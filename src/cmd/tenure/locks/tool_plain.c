@@ -20,6 +20,7 @@ static void decode_grant(struct tn__exchange *exchange)
     exchange->event.token = (uint64_t)tn__tool_number(grant, "token", 0);
     exchange->event.valid_ns = tn__exchange_time(exchange, "valid_ms");
     exchange->event.ttl_ns = tn__exchange_time(exchange, "ttl_ms");
+    exchange->event.is_adoptable = tn__tool_flag(grant, "adoptable");
     (void)snprintf(keeper->table, sizeof(keeper->table), "%s",
                    tn__tool_text(grant, "table", table == NULL ? "" : table));
 }
@@ -27,10 +28,15 @@ static void decode_grant(struct tn__exchange *exchange)
 /* The error of an acquire, as an answer or as the last line of a session. */
 static void decode_failure(struct tn__exchange *exchange)
 {
+    bool is_adoption = exchange->keeper->client.session.may_be_adopted;
     if (has_text(exchange, "error", "held")) {
         exchange->event.kind = TN_LOCK_GOT_HELD;
     } else if (has_text(exchange, "error", "timeout")) {
         exchange->event.kind = TN_LOCK_GOT_WAIT_OVER;
+    } else if (has_text(exchange, "error", "no_holding") && is_adoption) {
+        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
+    } else if (has_text(exchange, "error", "ending") && is_adoption) {
+        exchange->event.kind = TN_LOCK_GOT_ENDING;
     } else if (has_text(exchange, "error", "undecided")) {
         tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "undecided", "%s",
                           tn__refusal_message(exchange->answer.json));
@@ -94,6 +100,9 @@ static json_t *acquire_body(const struct tn__exchange *exchange, bool is_session
             return NULL;
         }
     }
+    if (exchange->action->id[0] != '\0') {
+        json_object_set_new(body, "adopt", json_string(exchange->action->id));
+    }
     if (tn__flag_given(options, "ttl")) {
         tn_time ttl = tn__flag_duration(options, "ttl") / TN_MILLISECOND;
         json_object_set_new(body, "ttl_ms", json_integer((json_int_t)ttl));
@@ -133,6 +142,7 @@ static void renew(struct tn__exchange *exchange)
     }
     if (answer->status == 200) {
         exchange->event.valid_ns = tn__exchange_time(exchange, "valid_ms");
+        exchange->event.is_adoptable = tn__tool_flag(answer->json, "adoptable");
     } else if (answer->status == 404) {
         exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
     } else if (has_text(exchange, "error", "ending")) {
@@ -148,14 +158,20 @@ static void renew(struct tn__exchange *exchange)
 
 static void release(struct tn__exchange *exchange)
 {
-    json_t *body = json_pack("{s:s}", "holding", exchange->action->id);
+    const struct tn__keeper *keeper = exchange->keeper;
+    const char *id = exchange->action->id;
+    json_t *body = exchange->action->names_lock
+                       ? json_pack("{s:s, s:s, s:s*}", "holding", id, "name", keeper->name, "table",
+                                   tn__flag_text(&keeper->tool->options, "table"))
+                       : json_pack("{s:s}", "holding", id);
     if (tn__exchange_call(exchange, "/v1/release", body) && exchange->answer.status != 200) {
         tn__exchange_refusal(exchange);
     }
 }
 
 /* An outer lock is compared with the table's name and the token that the server has, because the
- * first table may go unnamed, and another cluster may know the same name. */
+ * first table may go unnamed, and another cluster may know the same name. A move or an adoption
+ * changes the token and the member, so each endpoint of this program identifies the cluster, too. */
 static void ask_who(struct tn__exchange *exchange)
 {
     const struct tn__keeper *keeper = exchange->keeper;
@@ -168,8 +184,11 @@ static void ask_who(struct tn__exchange *exchange)
         tn__outer_find(keeper->outer, keeper->name, tn__tool_text(who, "table", NULL));
     exchange->event.is_in_use = strcmp(tn__tool_text(who, "state", "free"), "free") != 0;
     exchange->event.is_outer =
-        strcmp(tn__tool_text(lock, "endpoint", ""), exchange->node->endpoint) == 0 ||
-        (*token != '\0' && strcmp(tn__tool_text(lock, "token", ""), token) == 0);
+        *token != '\0' && strcmp(tn__tool_text(lock, "token", ""), token) == 0;
+    for (uint32_t i = 0; i < keeper->tool->nodes_count; i++) {
+        exchange->event.is_outer |=
+            strcmp(tn__tool_text(lock, "endpoint", ""), keeper->tool->nodes[i].endpoint) == 0;
+    }
 }
 
 void tn__exchange_plain(struct tn__exchange *exchange)

@@ -10,7 +10,9 @@
  *   1  A lease is in the will before its grant is sent, so a waiter's key is removed too.
  *   2  The will names only locks of this process, by their ids. An outdated will releases nothing.
  *   3  A lock that is meant to outlive the tool is not in the will: see tn__will_cancel().
- *   4  The guardian never renews, and waits at most until the end of the granted time. */
+ *   4  The guardian never renews, and waits at most until the end of the granted time. It has the
+ *      lock adopted only to release it.
+ *   5  An adoption is in the will before it is sent, so the release reaches the adopter, too. */
 #ifndef TN_CMD_TOOL_WILL_H
 #define TN_CMD_TOOL_WILL_H
 
