@@ -79,6 +79,8 @@ _GIVE_UP_SECONDS = 1.0
 _WITHDRAW_SECONDS = 0.5  # for the requests that end one wait
 _FORMER_WAITS_MAX = 4  # so many waits at members that a client has left are ended, too
 
+_BALANCER_TRIES = 3  # adoptions without a pause at a single endpoint, which may be a load balancer
+
 # A release that gets no answer, or status 503, is repeated for so many seconds.
 _RELEASE_SECONDS = 2.0
 _RELEASE_PAUSE = 0.05
@@ -410,6 +412,14 @@ class _Server:
             return False
 
 
+def _connect(connection: http.client.HTTPConnection, timeout: float) -> None:
+    """Make the connection unless it is open, and set the time limit of its steps."""
+    connection.timeout = timeout
+    if connection.sock is None:
+        connection.connect()
+    connection.sock.settimeout(timeout)
+
+
 class _Endpoints:
     """Chooses the server for each request of a Client, in all its threads.
 
@@ -574,6 +584,7 @@ class _Login:
 
     def _ask(self, connection: http.client.HTTPConnection) -> str:
         connection.request("POST", "/v3/auth/authenticate", self._body)
+        connection.sock.settimeout(connection.timeout)  # the call before may have had less
         try:
             return _answer(connection.getresponse())["token"]
         except Error as error:
@@ -673,7 +684,7 @@ class Client:
         return cls(**options)
 
     def lock(self, name, *, wait=None, table=None, ttl=None, label=None, on_lost=None):
-        """A lock, for `with` or `async with`, or for acquire() and release().
+        """A plain lock, for `with` or `async with`, or for acquire() and release().
 
         wait      how many seconds to wait for it; 0 tries once. [no limit]
         table     the lease table: it decides how soon others can get the lock of a program that
@@ -697,8 +708,8 @@ class Client:
     def durable_lock(self, name: str, *, wait: float | None = None, shared: bool = False,
                      limit: int | None = None, ttl: float = 10, label: str | None = None,
                      on_lost: Callable[[Holding], Any] | None = None) -> DurableLock:
-        """A lock in the key-value store, as of `tenure lock --durable`. It outlives the crash of a
-        server, and works with etcd, too. Waiters get it in their order.
+        """A lock in the key-value store, as of `tenure lock --durable`. It outlives a restart of
+        all servers, and works with etcd, too. Waiters get it in their order.
 
         shared    True: a reader, which holds the lock together with other readers
         limit     one of at most so many holders. All of them must name the same limit
@@ -1118,7 +1129,7 @@ class Holding:
 
 
 class Lock(Holding):
-    """A lock that a server grants: see Client.lock()."""
+    """A plain lock: see Client.lock()."""
 
     def __init__(self, client, body, wait, on_lost):
         super().__init__(body["name"], functools.partial(_LockClaim, client, body, wait, on_lost))
@@ -1263,6 +1274,7 @@ class _ServerClaim(_Claim):
     earlier if the program's steps need more time than would then be left."""
 
     TIME_OVER = "its time is over, as this program was paused or too busy to renew it"
+    NO_TIME = "grants no more time, as without a quorum"
 
     def __init__(self, client: Client, name: str, wait: float | None,
                  on_lost: Callable[[Holding], Any] | None) -> None:
@@ -1277,6 +1289,8 @@ class _ServerClaim(_Claim):
         self._settings = _Settings()
         self._margin = 0.0  # on_lost runs so many seconds before the end
         self._ttl: float = 0  # seconds; a renewal grants no more
+        self._usual = 0.0  # the seconds that a healthy server grants
+        self._renew_at = 0.0
         self._endpoints = client._endpoints
         self._server = next(self._endpoints.each())
         self._connection = self._server.connect(client.timeout)  # to _server, kept between calls
@@ -1289,15 +1303,17 @@ class _ServerClaim(_Claim):
     def _deadline(self) -> float:
         return self._until
 
+    def _time_left(self) -> float:
+        """Unlike remaining(), also before the program gets the lock, and after its release."""
+        return max(0.0, self._until - now())
+
     def _ask(self) -> None:
         """Ask _server for the lock, and wait there. Return when it is granted, or raise."""
         raise NotImplementedError
 
-    def _renew(self) -> None:
-        raise NotImplementedError
-
-    def _fail_over(self) -> None:
-        """Choose the server for the next renewal, after one has failed."""
+    def _renew(self) -> bool:
+        """Extend the lock. After a failure, choose the server for the next attempt, and raise or
+        return False."""
         raise NotImplementedError
 
     def _extend_before_use(self, timeout: float) -> None:
@@ -1313,7 +1329,8 @@ class _ServerClaim(_Claim):
         while True:
             self._take()
             is_in_use = self._finds_other_kind()
-            if not is_in_use and now() < self._until:
+            if not is_in_use and self._has_time_to_work():
+                self._margin = min(self._time_left(), self._ttl) / 4
                 return
             self._give_back()
             if is_in_use and not has_warned:
@@ -1328,6 +1345,12 @@ class _ServerClaim(_Claim):
             self.released.wait(min(pause * (1 - secrets.randbelow(500) / 1000),
                                    self._wait_until - now()))
             pause = min(2 * pause, 1.0)
+
+    def _has_time_to_work(self) -> bool:
+        """A late answer may have left little of the lock's time."""
+        if 0 < self._time_left() < self._usual / 2 and not self._try_renewal():
+            return False
+        return self._time_left() > self._usual / 4
 
     def _take(self) -> None:
         pause = 0.2
@@ -1356,6 +1379,7 @@ class _ServerClaim(_Claim):
             raise
         if now() >= self._until:
             raise _Transient("slow", f"{server.endpoint}: the answer came too late")
+        self._renew_at = now() + self._renewal_pause(self._time_left())
 
     def _check_server(self, timeout: float) -> None:
         """A member without a majority or a vote lets a request wait until it has them. So the
@@ -1396,38 +1420,40 @@ class _ServerClaim(_Claim):
         elif self._trouble == self.TIME_OVER and self.held():
             self._trouble = f"{self._server.endpoint} does not answer: {str(error) or repr(error)}"
 
+    def _try_renewal(self) -> bool:
+        """Make one attempt, and plan the next. Returns False if the lock is ending."""
+        began, has_failed = now(), True
+        try:
+            has_failed = not self._renew()
+        except Exception as error:  # whatever it is, the time that was granted stays valid
+            self._note_failure(error)
+            if getattr(error, "code", "") == "ending":
+                return False
+        # The pause counts from `began`, so an attempt that has timed out is followed at once.
+        left = self._until - began
+        pause = max(min(left / 8, 1.0) if has_failed else self._renewal_pause(left), 0.02)
+        self._renew_at = min(began + pause, self._until)
+        return True
+
     def _keep(self) -> None:
-        pause = self._renewal_pause(self.remaining())
-        while self._await_renewal(pause) and self.held():
-            before, began, has_failed = self._until, now(), False
-            try:
-                self._renew()
-            except Exception as error:  # whatever it is, the time that was granted stays valid
-                self._note_failure(error)
-                if getattr(error, "code", "") == "ending":  # by an operator
-                    while self.held():
-                        self.released.wait(min(self.remaining(), 1.0))
-                    break
-                self._fail_over()
-                has_failed = self._until <= before
-            # The pause counts from `began`, so an attempt that has timed out is followed at once.
-            left = self._until - began
-            pause = max(min(left / 8, 1.0) if has_failed else self._renewal_pause(left), 0.02)
-            pause = max(0.0, min(began + pause - now(), self.remaining()))
+        while self._await_renewal(self._renew_at - now()) and self.held() and self._try_renewal():
+            pass
+        while self.held():
+            self.released.wait(min(self.remaining(), 1.0))
         if not self.released.is_set:
             _log.warning("%s", self.loss())
 
     def _extend(self, until: float) -> None:
         """What is lost stays lost, because another client may have had the lock since."""
-        if self.held():
+        if now() < self._until:
             self._until = max(self._until, until)
             self._endpoints.has_answered(self._server)
-            self._trouble = (self.TIME_OVER if self.remaining() > self._margin else
-                             f"{self._server.endpoint} grants no more time, as without a quorum")
+            self._trouble = (self.TIME_OVER if self._time_left() > self._margin else
+                             f"{self._server.endpoint} {self.NO_TIME}")
 
     def _step(self) -> float:
         """The time limit for a step of a call, so that others can be asked before the end."""
-        return min(self._client.timeout, max(self.remaining() / 3, 0.02))
+        return min(self._client.timeout, max(self._time_left() / 3, 0.02))
 
     def _learn_settings(self, timeout: float) -> None:
         settings, asked = self._server.settings
@@ -1441,17 +1467,18 @@ class _ServerClaim(_Claim):
         self._server, self._connection = server, server.connect(self._client.timeout)
 
     def _call(self, path: str, body: dict | None, timeout: float,
-              read: Callable[[http.client.HTTPResponse], Any] = _answer) -> tuple[Any, float]:
+              read: Callable[[http.client.HTTPResponse], Any] = _answer,
+              patience: float | None = None) -> tuple[Any, float]:
         """Call _server. A kept connection may have ended: then make a new one. The call after a
-        failure gets a new one, too, so that a load balancer can choose another member."""
+        failure gets a new one, too, so that a load balancer can choose another member.
+        `patience` replaces the timeout for all steps but a login, which is slow."""
         while True:
             connection = self._connection
             is_kept = connection.sock is not None
-            connection.timeout = timeout
-            if is_kept:
-                connection.sock.settimeout(timeout)
             try:
-                return self._client._post(connection, path, body, read=read)
+                _connect(connection, patience or timeout)
+                connection.timeout = timeout
+                return self._client._post(connection, path, body, patience, read)
             except (_Transient, socket.timeout):
                 connection.close()
                 self._endpoints.has_failed(self._server)
@@ -1713,8 +1740,12 @@ class _Session:
 
 
 class _LockClaim(_ServerClaim):
-    """A claim by the calls below /v1/. If its server does not answer or is stopped, it asks the
-    others: a server that stops gives its locks to another one.
+    """A claim by the calls below /v1/. The holder's steps are those of `tenure lock`:
+
+        renewing --a failure, silence, or less than half of the usual time--> needs a member
+           ^-------------a member has adopted the lock, or has got it by a move------'
+
+    A lock that is not adoptable, as in a cluster of 0.5.0, can only follow a move.
 
     All its requests have one request_id, so a repetition takes over the wait or the lock. The id
     of a wait becomes that of its lock. So it is released only when the request_id is given up."""
@@ -1727,6 +1758,10 @@ class _LockClaim(_ServerClaim):
         self._id: str | None = None  # of the lock at _server
         self._unanswered: _Server | None = None  # it may have granted the lock
         self._waits: list[str] = []  # the ids of the last waits, which may still be queued
+        self._is_adoptable = False
+        self._needs_member = False
+        self._may_be_adopted = False  # then a member may have it under an unknown id
+        self._answer_seconds = 0.0  # how long an answer is expected to take
 
     def _ask(self) -> None:
         self._id = None
@@ -1745,7 +1780,9 @@ class _LockClaim(_ServerClaim):
         self._id, self.token = grant["holding"], grant["token"]
         self._until = sent + grant["valid_ms"] / 1000
         self._ttl = grant["ttl_ms"] / 1000
-        self._margin = min(self._until - now(), self._ttl) / 4
+        self._usual = max(self._time_left(), grant.get("remaining_ms", 0) / 1000)
+        self._is_adoptable, self._needs_member = grant.get("adoptable", False), False
+        self._answer_seconds = min(now() - sent, self._usual / 10)  # it may include a wait
 
     def _wait_at_server(self) -> tuple[dict, float]:
         """A free lock takes one request, whose connection is kept for the renewals. Otherwise wait
@@ -1759,17 +1796,17 @@ class _LockClaim(_ServerClaim):
             while True:
                 wait = min(max(0.001, self._wait_until - now()), _WAIT_MAX)
                 session = _Session(self, former)
-                is_plain = self._tries_once or silent >= _SESSION_TRIES
+                is_sessionless = self._tries_once or silent >= _SESSION_TRIES
                 try:
-                    if is_plain:
+                    if is_sessionless:
                         return self._acquire(0 if self._tries_once else wait, timeout)
                     return self._wait_in_session(wait, session)
                 except socket.timeout:
                     self._leave_if_unfit(_PROBE_MIN)
-                    if (is_plain or now() >= self._wait_until) and \
+                    if (is_sessionless or now() >= self._wait_until) and \
                             not self._server.is_healthy(timeout):
                         raise
-                silent = 0 if session.id else silent - 1 if is_plain else silent + 1
+                silent = 0 if session.id else silent - 1 if is_sessionless else silent + 1
                 former.close()
                 former, self._connection = self._connection, self._server.connect(timeout)
         except Exception:
@@ -1846,45 +1883,101 @@ class _LockClaim(_ServerClaim):
         answer, sent = self._call("/v1/renew", {"holding": self._id}, timeout)
         self._until = max(self._until, sent + answer["valid_ms"] / 1000)
 
-    def _renew(self) -> None:
-        answer, sent = self._call("/v1/renew", {"holding": self._id}, self._step())
-        self._extend(sent + answer["valid_ms"] / 1000)
+    def _renew(self) -> bool:
+        try:
+            if not self._needs_member:
+                patience = self._patience(10) if self._is_adoptable else None
+                self._apply(*self._call("/v1/renew", {"holding": self._id}, self._step(),
+                                        patience=patience))
+                return True
+        except Exception as error:
+            code = getattr(error, "code", "")
+            if code == "ending" or self._is_adoptable and code in ("forbidden", "unauthorized"):
+                self._connection.close()  # a new one may have a renewed certificate
+                raise
+            self._note_failure(error)
+        return self._find_member(self._adoption_step if self._is_adoptable else self._step)
 
-    def _fail_over(self) -> None:
-        self._follow(self._step)
+    def _apply(self, answer: dict, sent: float) -> None:
+        """Use the time of a renewal, a move or an adoption, and raise if it is too short. The token
+        that the program has stays valid, because the old time is not over."""
+        valid, holding = answer["valid_ms"] / 1000, answer.get("holding", self._id)
+        self._usual = max(self._usual, valid) if holding == self._id else valid
+        self._id, self._is_adoptable = holding, answer.get("adoptable", False)
+        self._answer_seconds = now() - sent
+        self._extend(sent + valid)
+        self._needs_member = self._is_adoptable and valid < self._usual / 2
+        if self._needs_member:
+            raise _Transient("no_quorum", f"{self._server.endpoint} {self.NO_TIME}")
 
-    def _follow(self, timeout: Callable[[], float]) -> bool:
-        """Ask all servers for the lock, by the id of its request. Returns whether one has it. The
-        token that the program has stays valid, because the old time is not over."""
-        self._endpoints.has_failed(self._server)
-        for server in self._endpoints.each():
-            connection = server.connect(timeout())
+    def _patience(self, parts: int) -> float:
+        """A member counts as silent after that part of the usual time, unless answers are slow."""
+        return min(max(self._usual / parts, 2 * self._answer_seconds, 0.02), self._step())
+
+    def _adoption_step(self) -> float:
+        return min(max(self._patience(10), (self._time_left() - self._margin) / 2),
+                   self._client.timeout)
+
+    def _find_member(self, timeout: Callable[[], float]) -> bool:
+        """Ask each server for the lock, the present one last. Returns whether one serves it now."""
+        home, self._needs_member = self._server, self._is_adoptable
+        self._endpoints.has_failed(home)
+        servers = [*self._endpoints.each(but=home), home]
+        is_balanced = self._is_adoptable and len(servers) == 1
+        for server in servers * (_BALANCER_TRIES if is_balanced else 1):
+            self._use(server)
             try:
-                grant, sent = self._client._post(connection, "/v1/acquire",
-                                                 {**self._body, "wait_ms": 0})
-                holding, until = grant["holding"], sent + grant["valid_ms"] / 1000
-            except (OSError, http.client.HTTPException, Error, KeyError) as error:
-                connection.close()
-                if not isinstance(error, Error):
-                    self._endpoints.has_failed(server)
-                continue
-            self._connection.close()
-            self._server, self._connection, self._id = server, connection, holding
-            self._extend(until)
-            return True
+                self._repeat_acquire(timeout)
+                return True
+            except (OSError, http.client.HTTPException):
+                self._endpoints.has_failed(server)
+            except Error as error:
+                if self._is_adoptable and not isinstance(error, _Transient):
+                    self._needs_member = False  # a renewal may show the reason
+                    self._use(home)
+                    raise
+                if self._is_adoptable and error.code != "witness":
+                    self._note_failure(error)
+        self._connection.close()
         return False
 
-    def _unlock(self) -> None:
-        """If the release fails, the lock may have moved, and have a new id."""
-        timeout = self._client.timeout
+    def _repeat_acquire(self, timeout: Callable[[], float]) -> None:
+        body = {**self._body, "wait_ms": 0}
+        if self._is_adoptable:
+            self._probe()
+            body["adopt"], self._may_be_adopted = self._id, True
+        self._apply(*self._call("/v1/acquire", body, timeout()))
+
+    def _probe(self) -> None:
+        """An adoption needs time for a vote, which a silent member must not cost. A load balancer
+        may choose that member again, so it gets less time. Each timeout adds half to the next."""
+        patience = self._patience(10 if len(self._client.servers) > 1 else 40)
         try:
-            self._call("/v1/release", {"holding": self._id}, timeout)
+            _connect(self._connection, patience)
+            self._connection.request("GET", "/livez")
+            self._connection.getresponse().read()
+        except socket.timeout:
+            self._answer_seconds = 0.75 * patience
+            raise
+
+    def _release_at_server(self, patience: float | None = None) -> None:
+        """With the name, a release also ends an adoption whose answer was lost."""
+        name = {"name": self.name, "table": self.table} if self._may_be_adopted else {}
+        self._call("/v1/release", {"holding": self._id, **name}, self._client.timeout,
+                   patience=patience)
+
+    def _unlock(self) -> None:
+        """If the release fails, another member may have the lock, or adopt it."""
+        timeout = min(self._client.timeout, _RELEASE_SECONDS / len(self._client.servers))
+        try:
+            self._release_at_server(max(self._patience(10), _PROBE_MIN)
+                                    if self._is_adoptable and now() < self._until else None)
         except (OSError, http.client.HTTPException, Error) as error:
             if now() >= self._until:
                 raise
-            if not self._follow(lambda: min(timeout, _RELEASE_SECONDS / len(self._client.servers))):
+            if not self._find_member(lambda: timeout):
                 raise _Transient("unreachable", f"no server returns the lock: {error!r}") from None
-            self._call("/v1/release", {"holding": self._id}, timeout)
+            self._release_at_server()
 
     def _withdraw(self, wait_id: str) -> bool:
         """End a wait, or the lock that it has just got. Returns whether a member has done so."""
@@ -1919,11 +2012,11 @@ class _LockClaim(_ServerClaim):
         except (OSError, http.client.HTTPException, Error) as error:
             _log.debug('the lock "%s" is not released, and ends by itself: %r', self.name, error)
         finally:
-            self._id, self._waits = None, []
+            self._id, self._waits, self._may_be_adopted = None, [], False
             self._connection.close()
         for wait_id in waits:  # at the members that this claim has left
             self._withdraw(wait_id)
-            self._body["request_id"] = secrets.token_hex(16)
+        self._body["request_id"] = secrets.token_hex(16)
 
 
 def _base64(data: bytes) -> str:
@@ -2002,7 +2095,7 @@ class _DurableClaim(_ServerClaim):
                 self._put_key()
             obstacles, revision = self._read_obstacles()
             if not obstacles:
-                self._margin = min(self._until - now(), self._ttl) / 4
+                self._usual = self._lease_seconds()
                 return
             if now() >= self._wait_until:
                 raise self._taken(f'"{self.name}" is locked by another client')
@@ -2206,17 +2299,23 @@ class _DurableClaim(_ServerClaim):
     def _extend_before_use(self, timeout: float) -> None:
         self._until = self._renew_lease(timeout)
 
-    def _renew(self) -> None:
+    def _renew(self) -> bool:
         """The key is read as well. `tenure unlock --force` writes to it."""
-        until = self._renew_lease(self._step())
-        pairs = until and self._call("/v3/kv/range", {"key": self._key()},
-                                     self._step())[0].get("kvs")
+        try:
+            until = self._renew_lease(self._step())
+            pairs = until and self._call("/v3/kv/range", {"key": self._key()},
+                                         self._step())[0].get("kvs")
+        except Exception as error:
+            self._note_failure(error)
+            self._fail_over()
+            return False
         if not pairs or int(pairs[0]["create_revision"]) != self.token:
             self._until = 0.0
             raise Error("ending", "its lease has ended, or its key was deleted")
         if int(pairs[0]["version"]) > 1:
             raise Error("ending", "an operator has ended it")
         self._extend(until)
+        return True
 
     def _fail_over(self) -> None:
         self._use(self._endpoints.after_failure(self._server))

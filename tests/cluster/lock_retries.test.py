@@ -18,7 +18,7 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import TENURE, wait_for  # noqa: E402
-from fake_server import granted  # noqa: E402
+from fake_server import FakeServer, granted  # noqa: E402
 from python_uses import tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="lock-retries-"))
@@ -163,9 +163,18 @@ def opens_a_new_session():
     return has_two and holds and len(set(members.request_ids)) == 1, members.request_ids
 
 
+def renews_a_late_grant_before_its_use():
+    """The grant arrives when almost all its time is over."""
+    grant = granted(6000, ttl_ms=60000, remaining_ms=54000)
+    server = FakeServer(lambda *_: (200, grant))
+    with tenure.Client(server.endpoint).lock("x") as lock:
+        return lock.remaining() > 6, server.calls
+
+
 def main():
     faults = {"503": Members.fail, "404": Members.move, "both": Members.move_and_fail}
-    checks = {"Tool opens_a_new_session": (opens_a_new_session,)}
+    checks = {"Tool opens_a_new_session": (opens_a_new_session,),
+              "Python renews a late grant before its use": (renews_a_late_grant_before_its_use,)}
     checks |= {f"{kind.__name__} waits for slow answers": (keeps, kind, Members.slow_down)
                for kind in (Tool, Python)}
     checks |= {f"{kind.__name__} goes on after a timeout": (keeps, kind, Members.hang)

@@ -65,7 +65,7 @@ def members_of(name, count, *flags):
     signal.signal(signal.SIGALRM, signal.default_int_handler)  # a test that hangs stops them, too
     (SCRATCH / name).mkdir()
     try:
-        yield cluster.Cluster(count, scratch=SCRATCH / name, flags=flags).start_all().wait_ready()
+        yield cluster.Cluster(count, "3s", flags, SCRATCH / name).start_all().wait_ready()
     finally:
         cluster.stop_all()
 
