@@ -37,6 +37,9 @@ SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="bad-endpoint-"))
 KEY = SCRATCH / "cluster.key"
 HOLD = SCRATCH / "hold"
 LINGERING = {"LD_PRELOAD": cluster.BUILD / "tests" / "lingering.so", "LINGERING_FILE": HOLD}
+# With all rows at once, the members get no processor for an election timeout. Then the leader
+# changes, and the bad member's state does, too.
+ROWS_AT_ONCE = 8
 suite = tap.Suite()
 network = hosts.Network()
 machines = {name: network.add(name) for name in ("a", "b", "x", "y")}
@@ -404,7 +407,7 @@ def try_kind(kind):
             for name, row in rows.items():
                 if row.wave == wave:
                     lines.setdefault(row.line or name, []).append(name)
-            with concurrent.futures.ThreadPoolExecutor(len(lines)) as pool:
+            with concurrent.futures.ThreadPoolExecutor(ROWS_AT_ONCE) as pool:
                 for name, fault in itertools.chain(*pool.map(run_line, lines.values())):
                     suite.check(f"{kind.__name__}: {name}", not fault, fault)
 

@@ -22,7 +22,7 @@ from cluster import TENURE, run, wait_for  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="lock-killed-"))
 LEASE, WAIT = "15s", "9s"
 DURABLE = ["--durable", "--ttl", "120s"]
-KINDS = {"own": [], "durable": DURABLE, "shared": [*DURABLE, "--shared"],
+KINDS = {"plain": [], "durable": DURABLE, "shared": [*DURABLE, "--shared"],
          "limit": [*DURABLE, "--limit", "1"]}
 # It prints its number and that of a descendant in another session, which ignores SIGTERM.
 DEAF = ["--margin", "1s", "--", "sh", "-c",
@@ -70,14 +70,14 @@ def is_free(name, *flags, wait=WAIT):
 def each_kind(here, there):
     for kind, flags in KINDS.items():
         Holder(kind, *flags, *here).passes_on(f"{kind}_passes_on_after_the_last_descendant", *there)
-    for kind in ("own", "durable"):
+    for kind in ("plain", "durable"):
         flags = [*KINDS[kind], *here]
         tool = lock(f"bare-{kind}", *flags)
         tool.stdout.readline()
         tool.kill()
         suite.check(f"{kind}_without_a_command", is_free(f"bare-{kind}", *flags))
         holder = Holder(f"late-{kind}", *flags)
-        holder.tool.send_signal(signal.SIGSTOP)
+        cluster.freeze(holder.tool)
         for pid in reversed(holder.pids):
             os.kill(int(pid), signal.SIGKILL)
         wait_for(lambda h=holder: not pathlib.Path(f"/proc/{h.pids[0]}").exists())
@@ -96,7 +96,7 @@ def waiters(here):
     holder = Holder("unread", *here)
     waiter = lock("unread", "--label", "sleeper", *here, "--", "true")
     wait_for(lambda: "waiting" in who("unread", *here))
-    waiter.send_signal(signal.SIGSTOP)
+    cluster.freeze(waiter)
     holder.tool.kill()
     has_got_it = wait_for(lambda: "locked by sleeper" in who("unread", *here))
     waiter.kill()
@@ -104,7 +104,7 @@ def waiters(here):
 
 
 def at_least(here):
-    for kind in ("own", "durable"):
+    for kind in ("plain", "durable"):
         flags = [*KINDS[kind], *here]
         holder = Holder(f"long-{kind}", *flags, "--at-least", "1h")
         holder.tool.kill()
@@ -123,6 +123,7 @@ def server_hangs(members, here):
     suite.check("without_an_answer_the_command_and_the_guardian_end", wait_for(
         lambda: not any(cluster.is_alive(pid) for pid in (*holder.pids, holder.guardian))))
     members.members[0].send_signal(signal.SIGCONT)
+    members.wait_ready()  # the others have dropped it, and it can move no lock without them
 
 
 def server_stops(members, there):
@@ -131,7 +132,7 @@ def server_stops(members, there):
     holders = [Holder("followed", *everywhere), Holder("moved", *everywhere),
                Holder("kept", *DURABLE, *everywhere)]
     for holder in holders[1:]:
-        holder.tool.send_signal(signal.SIGSTOP)
+        cluster.freeze(holder.tool)
     members.members[0].terminate()
     members.members[0].wait()
     for holder in holders:
@@ -146,7 +147,7 @@ def with_a_login(port):
     tls = ["--endpoints", f"127.0.0.1:{port}", "--ca", SCRATCH / "ca.pem", "--cert",
            SCRATCH / "client.pem", "--key", SCRATCH / "client.key"]
     from_file = [*tls, "--user", "ann", "--password-file", SCRATCH / "password"]
-    for kind in ("own", "durable"):
+    for kind in ("plain", "durable"):
         holder = Holder(f"k-{kind}", *KINDS[kind], *from_file)
         holder.passes_on(f"{kind}_with_tls_and_a_login", *from_file)
         holder = Holder(f"k2-{kind}", *KINDS[kind], *tls, "--user", f"ann:{logins.PASSWORD}")

@@ -31,8 +31,21 @@ def said(name, *words):
     return "".join(three.tool(name, *words)[1:])
 
 
+def output_when(read, holds):
+    """The first output for which the condition holds, or else the last one."""
+    outputs = []
+    wait_for(lambda: outputs.append(read()) or holds(outputs[-1]))
+    return outputs[-1]
+
+
 def check_says(title, read, *parts):
-    suite.check(title, wait_for(lambda: all(part in read() for part in parts)), read())
+    output = output_when(read, lambda text: all(part in text for part in parts))
+    suite.check(title, all(part in output for part in parts), output)
+    return output
+
+
+def may_stop_in(table):
+    return "".join(re.findall(r"^(\w) +\d+ +voter +\w+ +yes", table, re.MULTILINE))
 
 
 def a_directory_without_data():
@@ -102,10 +115,10 @@ def all_disks_are_slow():
 
 
 def check_is_remembered(fault):
-    check_says(f"no_other_may_stop_after_{fault}", lambda: said("a", "members"),
-               "a, b may not stop: the disk or the network of c has lately been slow")
-    suite.check(f"and_the_column_says_so_after_{fault}", three.may_stop("a") == "c",
-                three.listed("a"))
+    """The members remember it only for seconds, so both checks read one output."""
+    table = check_says(f"no_other_may_stop_after_{fault}", lambda: said("a", "members", "--wide"),
+                       "a, b may not stop: the disk or the network of c has lately been slow")
+    suite.check(f"and_the_column_says_so_after_{fault}", may_stop_in(table) == "c", table)
 
 
 def one_link_flaps():
@@ -130,8 +143,11 @@ def one_member_pauses():
 
 
 def two_of_three_fail():
-    suite.check("no_reason_is_given_while_all_may_stop",
-                "may not stop" not in said("a", "members") + said("a", "status"))
+    # A busy machine can make a member slow at any time, so the tables must show that none was.
+    output = output_when(lambda: "".join(said("a", *words) for words in (
+        ("members", "--wide"), ("members",), ("status",), ("members", "--wide"))),
+        lambda text: may_stop_in(text).count("abc") == text.count("MAY STOP") > 0)
+    suite.check("no_reason_is_given_while_all_may_stop", "may not stop" not in output, output)
     three.fill("c", leave_mib=10)
     check_says("members_says_that_a_trouble_keeps_the_others_from_stopping",
                lambda: said("a", "members"), "a, b may not stop: c has a nearly full disk")
