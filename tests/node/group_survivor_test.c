@@ -353,6 +353,8 @@ static void expect_refusal(struct database former)
 {
     members[1].durable = former;
     start(1);
+    assert_int_equal(tn_group_read_wait(members[1].group, TN_READ_STALE, CLUSTER_PATIENCE_NS, NULL),
+                     TN_ERROR_DAMAGED);
     cluster_await_log(&cluster, 1, "Move that state aside");
     assert_int_equal(tn_group_read_wait(members[1].group, TN_READ_LATEST, 0, NULL),
                      TN_ERROR_DAMAGED);
@@ -405,6 +407,24 @@ static void G4_a_damaged_log_does_not_let_former_files_pass(void **state)
     assert_string_equal(members[1].durable.letters, "abYZ");
 }
 
+static void G4_a_member_that_loses_its_first_checkpoint_keeps_its_own_state(void **state)
+{
+    (void)state;
+    char command[512];
+    make(HAS_FILES);
+    recover();
+    start(0);
+    start(1);
+    assert_string_equal(read_at(1), "ab");
+    cluster_stop(&cluster, 1);
+    snprintf(command, sizeof(command), "cd '%s' && rm *.wal 00000000.checkpoint",
+             cluster.nodes[1].data_dir);
+    assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): its own folder */
+    start(1);
+    add("c");
+    assert_string_equal(read_at(1), "abc");
+}
+
 static void G4_a_former_state_is_refused_in_a_group_that_the_survivor_never_had(void **state)
 {
     (void)state;
@@ -445,6 +465,20 @@ static void G4_a_whole_log_is_replayed(void **state)
     assert_string_equal(read_at(1), "abc");
 }
 
+static void refuse_and_copy_by_hand(void)
+{
+    assert_int_equal(
+        tn_group_read_wait(members[1].group, TN_READ_LATEST, CLUSTER_PATIENCE_NS, NULL),
+        TN_ERROR_DAMAGED);
+    cluster_await_log(&cluster, 1, "Move that state aside");
+    cluster_stop(&cluster, 1);
+    members[1].durable = (struct database){0};
+    start(1);
+    cluster_stop(&cluster, 1);
+    members[1].durable = members[0].durable;
+    start(1);
+}
+
 static void G4_a_state_that_is_ahead_is_copied_by_hand(void **state)
 {
     (void)state;
@@ -458,12 +492,24 @@ static void G4_a_state_that_is_ahead_is_copied_by_hand(void **state)
     assert_int_equal(try_open(0), TN_OK);
     members[1].durable = (struct database){members[0].durable.slot + 1, "abXY"};
     start(1);
-    cluster_await_log(&cluster, 1, "Move the data of this machine aside");
-    cluster_stop(&cluster, 1);
-    members[1].durable = members[0].durable;
-    start(1);
+    refuse_and_copy_by_hand();
     add("c");
     assert_string_equal(read_at(1), "abXc");
+    members[2].durable = members[0].durable; /* its slot shows the new cluster */
+    start(2);
+    assert_string_equal(read_at(2), "abXc");
+}
+
+static void G4_a_former_state_with_the_survivors_slot_is_no_copy(void **state)
+{
+    (void)state;
+    make(COPIED_BY_HAND);
+    recover_ahead();
+    start(0);
+    members[1].durable = (struct database){members[0].durable.slot, "abY"};
+    start(1);
+    refuse_and_copy_by_hand();
+    assert_string_equal(read_at(1), "abX");
 }
 
 int main(void)
@@ -485,6 +531,9 @@ int main(void)
         cmocka_unit_test_teardown(G4_copies_of_the_survivors_state_are_accepted, end),
         cmocka_unit_test_teardown(G4_a_whole_log_is_replayed, end),
         cmocka_unit_test_teardown(G4_a_state_that_is_ahead_is_copied_by_hand, end),
+        cmocka_unit_test_teardown(G4_a_former_state_with_the_survivors_slot_is_no_copy, end),
+        cmocka_unit_test_teardown(G4_a_member_that_loses_its_first_checkpoint_keeps_its_own_state,
+                                  end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

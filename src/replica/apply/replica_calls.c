@@ -272,6 +272,9 @@ static bool queue_read(void *context, struct tn__read *read)
     if (read->queued_at != NULL && !atomic_load(&read->is_ended)) {
         *read->queued_at = group->replica->now;
     }
+    if (read->kind == TN_READ_STALE && group->executor->options.is_unverified) {
+        read->slot = 1; /* G4: a foreign state halts the executor before that (foreign_state.h) */
+    }
     bool queued = tn__executor_read(group->executor, read->slot, read);
     if (queued) {
         tn__replica_wake_executor(group, true);

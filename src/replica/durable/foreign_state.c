@@ -73,9 +73,10 @@ int tn__foreign_state_check(struct tn__executor *executor)
     if (error != TN_OK) {
         return error;
     }
-    /* The opening has refused such files, unless the log was damaged. */
+    /* The checkpoint has no bytes to compare with files, or with a state that is copied by hand. */
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
-        if (executor->machines[i].load_files != NULL &&
+        const struct tn_state_machine *machine = &executor->machines[i];
+        if ((machine->load_files != NULL || !tn__machine_saves(machine)) &&
             may_be_of_former_cluster(executor->covered[i], from)) {
             halt_at_foreign_state(executor, i);
         }
@@ -130,13 +131,27 @@ int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_forei
 int tn__foreign_state_suspect(struct tn__executor *executor, bool is_new)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
-    if (!is_new || executor->covered_most == 0) {
+    uint64_t unused;
+    int error =
+        tn__group_mark_read(&options->place, TN_GROUP_MARK_BEGAN_EMPTY, options->key, &unused);
+    if (is_new && executor->covered_most == 0) { /* an earlier mark may not be durable */
+        error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_BEGAN_EMPTY, options->key);
+        error = error == TN_OK ? tn__group_mark_write(&options->place, TN_GROUP_MARK_BEGAN_EMPTY,
+                                                      options->key, 0)
+                               : error;
+    }
+    if (error != TN_ERROR_NOT_FOUND) {
+        return error == TN_OK
+                   ? tn__group_mark_remove(&options->place, TN_GROUP_MARK_UNVERIFIED, options->key)
+                   : error;
+    }
+    if (!is_new) {
         return match_or_remove_mark(executor, TN_GROUP_MARK_UNVERIFIED,
                                     &executor->options.is_unverified);
     }
     executor->options.is_unverified = true;
     /* The name of an earlier mark may never have reached the disk. */
-    int error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_UNVERIFIED, options->key);
+    error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_UNVERIFIED, options->key);
     return error == TN_OK ? tn__group_mark_write(&options->place, TN_GROUP_MARK_UNVERIFIED,
                                                  options->key, executor->covered_most)
                           : error;

@@ -11,7 +11,10 @@
  *     slot proves nothing, so a new member with a state is also refused if it gets slot 1.
  *
  * The last two halt the executor. Later the log may pass the machine's slot. So a mark records
- * that slot, and the opening refuses the machine while it has it. */
+ * that slot, and the opening refuses the machine while it has it.
+ *
+ * Another mark records that a new member has opened the group with empty machines. A later state
+ * is then its own, even if it loses its log and checkpoint, or is a copy by hand (former.h). */
 #ifndef TN_REPLICA_FOREIGN_STATE_H
 #define TN_REPLICA_FOREIGN_STATE_H
 

@@ -6,9 +6,10 @@
 #include "store/checkpoint.h"
 
 enum tn__group_mark {
-    TN_GROUP_MARK_RECOVERED,  /* survivor.h */
-    TN_GROUP_MARK_FOREIGN,    /* foreign_state.h */
-    TN_GROUP_MARK_UNVERIFIED, /* likewise */
+    TN_GROUP_MARK_RECOVERED,   /* survivor.h */
+    TN_GROUP_MARK_FOREIGN,     /* foreign_state.h */
+    TN_GROUP_MARK_UNVERIFIED,  /* likewise */
+    TN_GROUP_MARK_BEGAN_EMPTY, /* likewise */
 };
 
 /* Make the mark durable. `slot` 0: the file is empty. */

@@ -195,16 +195,18 @@ static void move_database(struct tn__world_directory *data, uint32_t group)
 /* False: the survivor can't go on. */
 static bool recover(struct tn__faults *faults, uint32_t survivor)
 {
-    struct tn__world_directory *data = &faults->world->processes[survivor].data;
-    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
-        if (tn__world_has_former(data, g)) {
-            move_database(data, g); /* the judges know the states of the last cluster only */
-        }
-    }
     tn_assert(tn__world_recover(faults->world, survivor) == TN_OK);
     faults->world->counts.changes[TN_CHANGE_RECOVERED]++;
     delay_groups(faults, survivor);
-    return start_alone(faults, survivor) || accept_loss(faults, survivor);
+    const uint64_t *moves = &faults->world->counts.changes[TN_CHANGE_FORMER_DATABASE];
+    uint64_t before;
+    do { /* the survivor may refuse a database of an even earlier cluster */
+        before = *moves;
+        if (start_alone(faults, survivor)) {
+            return true;
+        }
+    } while (*moves > before || tn__operator_move_aside(faults, survivor));
+    return accept_loss(faults, survivor);
 }
 
 /* replace_member.md, of a damaged WAL: "At a single server, save what can be read, and restore

@@ -483,10 +483,6 @@ void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t 
     struct tn__log_operation *operation = tn__log_judge_operation(judge, name);
     operation->key = judge->world->processes[process].groups[operation->group].key;
     const struct tn__judged_group *group = tn__judged_group_of(judge, operation->key);
-    if (operation->kind == TN_LOG_OPERATION_STALE &&
-        tn__world_has_former(&judge->world->processes[process].data, operation->group)) {
-        return; /* the program reads a database that it has brought along */
-    }
     operation->result = value;
     operation->slot = number;
     const struct tn__registers nothing = {0};

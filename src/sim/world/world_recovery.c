@@ -158,7 +158,9 @@ static void read_origins(const struct tn__world_process *process,
     for (uint32_t g = 0; g < groups_count; g++) {
         const struct tn__world_database *database = &process->data.databases[g];
         read_origin(copy, tn__recovery_group(&copy->recovery, g), &origins[g]);
-        origins[g].covered = process->data.database_keys[g] == origins[g].key ? database->slot : 0;
+        bool is_own = process->data.database_keys[g] == origins[g].key &&
+                      !tn__world_has_former(&process->data, g);
+        origins[g].covered = is_own ? database->slot : 0;
     }
     tn__wal_slots_end(&copy->slots);
     tn__wal_close(copy->wal);
