@@ -19,9 +19,10 @@ bool tn__node_explain_split(const struct tn_node *node, struct tn__text *remedy)
         if (peer.state == TN_MEMBER_REFUSED &&
             strstr(peer.why, TN_REFUSAL_WORDS_TWO_CLUSTERS) != NULL) {
             tn__text_add(remedy,
-                         "%s is in another cluster of the same name. Replace the member that lacks "
-                         "your data: see tenure status, and docs/guides/split_brain.md",
-                         peer.name);
+                         "%s is in another cluster of the same name. If a recovery or restore has "
+                         "made that one, stop %s, and start no other old member. Delete no data: "
+                         "see docs/guides/split_brain.md",
+                         peer.name, node->config.name);
             return true;
         }
     }

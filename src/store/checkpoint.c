@@ -625,7 +625,7 @@ int tn__checkpoint_begin_reading(struct tn_checkpoint **from,
     made->file_bytes = file_bytes;
     if (cluster_id != NULL && memcmp(head.cluster_id, cluster_id, sizeof(head.cluster_id)) != 0) {
         error = TN_ERROR_WRONG_CLUSTER;
-        tn__text_add(&text, "checkpoint %s belongs to another cluster: remove it", name);
+        tn__text_add(&text, "checkpoint %s belongs to another cluster: move it aside", name);
     } else if (head.group != group) {
         error = TN_ERROR_DAMAGED;
         tn__text_add(&text, "checkpoint %s is one of group %u", name, head.group);

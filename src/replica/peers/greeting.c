@@ -103,7 +103,7 @@ static int compare_members(const struct tn__hello *ours, const struct tn__hello 
         add_cluster(why, is_ours_first ? ours : theirs);
         tn__text_add(why, "; ");
         add_cluster(why, is_ours_first ? theirs : ours);
-        tn__text_add(why, ". Replace the member that lacks your data");
+        tn__text_add(why, ". Delete no data: see split_brain.md");
         return TN_ERROR_WRONG_CLUSTER;
     }
     if (tn__roster_equal(&ours->members, &theirs->members) ||
