@@ -177,6 +177,10 @@
 /* Each member gives a machine with covered() only values that its log has stored. */
 #define TN_FEATURE_LOG_FIRST 6U
 
+/* From this feature level on, a restore or a recovery raises the store's revision to a floor that
+ * follows the date (base/recoveries.h). */
+#define TN_FEATURE_REVISION_FLOOR 6U
+
 /* From this feature level on, the lease of a lock has a tag, and another member can adopt the lock
  * (lease/lease_locks.h). A member can also ask the acceptors whether a name is free. */
 #define TN_FEATURE_ADOPTION 6U

@@ -26,6 +26,7 @@ struct tn__group_view {
     bool needs_checkpoint; /* the others have compacted the slots that this member needs next */
     bool has_failed;       /* the log has stopped after an error: TN_LOG_STATE_STOPPED */
     bool has_halted;       /* the state machines execute nothing until the next restart */
+    bool is_level_rising;  /* this is the only member, and its program has a higher feature level */
     bool is_isolated;      /* its long frames reach no majority (give_way.h) */
 
     /* The replica does not know these. The owner of the state machine sets them. */

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/numbers.h"
 #include "flags/flags.h"
 #include "node/node_internal.h"
 #include "os/clock.h"
@@ -108,7 +109,8 @@ static int write_parts(struct tn_checkpoint *to, const struct tn__system_state *
 /* Write the store as a checkpoint at log slot max(revision, 2). Slot 1 names the initial voters,
  * and a joining member may derive that slot from the cluster's membership history. So the
  * checkpoint must be above slot 1. The term that etcd clients see is a log slot, so starting the
- * log at the revision keeps that term from falling. */
+ * log at the revision keeps that term from falling. A revision that follows the date would use
+ * up the slots, so the slot has a limit. */
 int tn__restore_write_store(const struct tn__node_file *file, void *kv)
 {
     struct tn__kv_status status;
@@ -116,6 +118,7 @@ int tn__restore_write_store(const struct tn__node_file *file, void *kv)
     struct tn_checkpoint *to = NULL;
     tn__kv_status(kv, &status);
     uint64_t slot = status.revision > 2 ? (uint64_t)status.revision : 2;
+    slot = tn__smaller(slot, TN_RESTORE_SKIPPED_SLOTS / 2);
     const struct tn__checkpoint_place place = {
         .files = file->files, .directory = file->directory, .memory = tn__node_memory};
     struct tn__checkpoint_head head = {

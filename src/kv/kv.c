@@ -109,9 +109,26 @@ enum tn__etcd_error tn__kv_run_alarm(const struct tn__kv_run *run)
     return TN_ETCD_ERROR_NONE;
 }
 
+void tn__kv_set_needs_floor(struct tn__kv *kv, bool needs_floor)
+{
+    kv->store->needs_floor = needs_floor;
+}
+
+enum tn__etcd_error tn__kv_run_floor(const struct tn__kv_run *run)
+{
+    const struct tn__kv_floor *request = run->request;
+    struct tn__kv_store *store = run->kv->store;
+    if (store->needs_floor && request->revision > store->revision) {
+        tn__kv_raise(run->kv, request->revision - store->revision);
+    }
+    store->needs_floor = false;
+    return TN_ETCD_ERROR_NONE;
+}
+
 enum tn__etcd_error tn__kv_run_raise(const struct tn__kv_run *run)
 {
     tn__kv_raise(run->kv, TN_KV_RAISED);
+    run->kv->store->needs_floor |= run->kv->store->command.level >= TN_FEATURE_REVISION_FLOOR;
     if (run->kv->store->command.level >= TN_FEATURE_NEW_SECRETS) {
         tn__kv_forget_secret(run->kv);
     }
@@ -373,6 +390,7 @@ void tn__kv_status(const struct tn__kv *kv, struct tn__kv_status *status)
         .bytes = store->bytes - store->bytes_spent + leases_bytes,
         .bytes_alive = store->bytes_alive + leases_bytes,
         .bytes_followed = store->bytes - store->bytes_spent / 2 + leases_bytes,
+        .needs_floor = store->needs_floor,
         .no_space = tn__kv_is_raised(store, TN_ETCD_ALARM_NOSPACE),
         .corrupt = tn__kv_is_raised(store, TN_ETCD_ALARM_CORRUPT),
         .counters = store->counters,

@@ -111,6 +111,7 @@ enum tn__kv_command {
     TN_KV_LEASE_REVOKE_USER = 31, /* kv_lease_users.h */
     TN_KV_QUOTA_SET = 32,         /* kv_client_quotas.h */
     TN_KV_QUOTA_REMOVE = 33,
+    TN_KV_RAISE_TO_FLOOR = 34, /* tn__kv_floor */
 };
 
 /* A client's derived certificate: see kv_certificates.h. */
@@ -161,6 +162,11 @@ struct tn__kv_renewals {
 struct tn__kv_renewed {
     struct tn__etcd_header *header;
     TN__ETCD_LIST(struct tn__etcd_lease_keep_alive_response) leases;
+};
+
+/* TN_KV_RAISE_TO_FLOOR. It has an effect only while the store `needs_floor`, and ends that. */
+struct tn__kv_floor {
+    int64_t revision;
 };
 
 /* TN_KV_AUTH_ENABLE. */
@@ -224,8 +230,9 @@ struct tn__kv_status {
     /* What memory and checkpoints follow: `bytes`, and half of the spent deletions (kv_store.h).
      * So it falls when deletions become spent, and again when they are freed. */
     uint64_t bytes_followed;
-    bool no_space; /* the alarm NOSPACE is raised */
-    bool corrupt;  /* the alarm CORRUPT is raised: all requests fail */
+    bool needs_floor; /* see tn__kv_set_needs_floor() */
+    bool no_space;    /* the alarm NOSPACE is raised */
+    bool corrupt;     /* the alarm CORRUPT is raised: all requests fail */
     struct tn__kv_counters counters;
 };
 
@@ -542,5 +549,10 @@ void tn__kv_forget_members(struct tn__kv *kv);
 #define TN_KV_RAISED 1000000000 /* more than clients may have seen and this state has not */
 
 void tn__kv_raise(struct tn__kv *kv, int64_t revisions);
+
+/* Record in the state whether TN_KV_RAISE_TO_FLOOR must come before the first client. A restore
+ * can't apply the floor itself: members that restore one backup at different times must get equal
+ * states. TN_KV_RAISE sets this, too. With the lock. */
+void tn__kv_set_needs_floor(struct tn__kv *kv, bool needs_floor);
 
 #endif

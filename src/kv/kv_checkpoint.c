@@ -36,6 +36,8 @@
 /* As FORMAT, but each lease is followed by a byte with the length of its user's name, and the name.
  * Only a state in which a lease has a user is written so (TN_FEATURE_QUOTAS). */
 #define FORMAT_LEASE_USERS 5U
+/* Added to either format while the store `needs_floor` (TN_FEATURE_REVISION_FLOOR). */
+#define FORMAT_NEEDS_FLOOR 0x600U
 #define VERSION_RECORD_BYTES 44U
 
 /* What is written or looked at while the lock is held once. */
@@ -131,7 +133,7 @@ static void append_head(struct tn__kv_copy *copy)
 {
     const struct tn__kv_store *store = copy->store;
     uint64_t head[HEAD_WORDS] = {
-        [HEAD_FORMAT] = copy->format,
+        [HEAD_FORMAT] = copy->format + (store->needs_floor ? FORMAT_NEEDS_FLOOR : 0),
         [HEAD_REVISION] = (uint64_t)store->revision,
         [HEAD_COMPACTED] = (uint64_t)store->compacted,
         [HEAD_RENEWALS] = store->renewals_count,
@@ -532,9 +534,11 @@ static bool leases_exist(const struct tn__kv_store *store)
     return true;
 }
 
-static int read_known_format(const struct tn__kv_source *from, uint64_t *format)
+static int read_known_format(const struct tn__kv_source *from, uint64_t *format, bool *needs_floor)
 {
     int error = read_whole(from, format, sizeof(*format));
+    *needs_floor = *format >= FORMAT_NEEDS_FLOOR;
+    *format -= *needs_floor ? FORMAT_NEEDS_FLOOR : 0;
     return error == TN_OK && *format != FORMAT && *format != FORMAT_LEASE_USERS ? TN_ERROR_VERSION
                                                                                 : error;
 }
@@ -542,14 +546,16 @@ static int read_known_format(const struct tn__kv_source *from, uint64_t *format)
 int tn__kv_read_format(const struct tn__kv_source *from)
 {
     uint64_t format = 0;
-    return read_known_format(from, &format);
+    bool needs_floor = false;
+    return read_known_format(from, &format, &needs_floor);
 }
 
 static int load_all(struct loader *loader)
 {
     struct tn__kv_store *store = loader->store;
     uint64_t head[HEAD_WORDS] = {0};
-    int error = read_known_format(loader->from, head); /* a later head may be shorter */
+    /* The head of a later format may be shorter. */
+    int error = read_known_format(loader->from, head, &store->needs_floor);
     if (error != TN_OK) {
         return error;
     }

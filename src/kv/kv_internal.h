@@ -60,6 +60,7 @@ void tn__kv_write(uint8_t first, const struct tn__etcd_type *type, const void *m
 
 enum tn__etcd_error tn__kv_run_compaction(const struct tn__kv_run *run);
 enum tn__etcd_error tn__kv_run_alarm(const struct tn__kv_run *run);
+enum tn__etcd_error tn__kv_run_floor(const struct tn__kv_run *run);
 enum tn__etcd_error tn__kv_run_raise(const struct tn__kv_run *run);
 enum tn__etcd_error tn__kv_reserve_seat(const struct tn__kv_run *run);
 enum tn__etcd_error tn__kv_unreserve_seat(const struct tn__kv_run *run);

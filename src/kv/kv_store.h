@@ -140,6 +140,7 @@ struct tn__kv_store {
     struct tn__kv_execution command;
     int64_t revision;
     int64_t compacted; /* -1: never */
+    bool needs_floor;  /* see tn__kv_set_needs_floor() */
     bool changing;     /* the command that runs has made the next revision */
     uint64_t renewals_count;
     uint64_t slot;          /* of the last command; 0: there was none since the loading */

@@ -43,6 +43,11 @@ static const struct tn__etcd_field enabling_rows[] = {
 };
 static const struct tn__etcd_type enabling_type = COMMAND_TYPE(tn__kv_enabling, enabling_rows);
 
+static const struct tn__etcd_field floor_rows[] = {
+    FIELD(tn__kv_floor, 1, revision, .kind = TN_ETCD_INT64),
+};
+static const struct tn__etcd_type floor_type = COMMAND_TYPE(tn__kv_floor, floor_rows);
+
 static const struct tn__etcd_field reservation_rows[] = {
     FIELD(tn__kv_reservation, 1, address, .kind = TN_ETCD_TEXT),
     FIELD(tn__kv_reservation, 2, is_learner, .kind = TN_ETCD_BOOL),
@@ -190,6 +195,9 @@ static const struct tn__kv_row command_rows[] = {
                      .allows = allows_listing_alarms, .runs_if_corrupt = true,
                      .audited = {FOUND_BY(alarm_detail)}},
     [TN_KV_RAISE] = {&no_fields_type, HEADER, .run = tn__kv_run_raise},
+    [TN_KV_RAISE_TO_FLOOR] = {&floor_type, HEADER, tn__kv_run_floor,
+                              .level = TN_FEATURE_REVISION_FLOOR, .title = "raising the revision",
+                              .runs_if_corrupt = true},
     [TN_KV_IMPORT] = {&tn__kv_import_type, HEADER, tn__kv_import, .level = TN_FEATURE_SNAPSHOTS,
                       .title = "an import", .grows = always_grows,
                       .audited = {FOUND_BY(imported_part)}},

@@ -105,6 +105,8 @@ void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
     read_log(here, now, view);
     view->term = tn__executor_leader(here->executor, &leader);
     view->level = tn__replica_level(replica);
+    view->is_level_rising = view->level < replica->levels.known &&
+                            __builtin_popcount(tn__roster_members(view->roster)) == 1;
     view->owner = tn__replica_leader(replica, group, now);
     view->has_halted = tn__executor_halted(here->executor) != TN_HALT_NONE;
     view->is_isolated = here->way.is_isolated;

@@ -3,7 +3,8 @@
  *
  *   CLOSED   waits for tn__service_opened()
  *   READS    catches up by a linearizable read, with retries
- *   RAISES   only after `tenure recover`: raises the revision above any that clients may know
+ *   RAISES   only after `tenure recover`: raises the revision above the writes that are lost
+ *   FLOORS   after that, or after a restore: raises it above all earlier clusters (recoveries.h)
  *   SURVEYS  learns from other members when each lease was last renewed
  *   OVER     startup is complete
  *
@@ -47,6 +48,7 @@
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
+#include "base/feature_level.h"
 #include "base/numbers.h"
 #include "base/recoveries.h"
 
@@ -122,6 +124,33 @@ static void open_for_clients(struct tn__service *service, bool has_majority)
     tn__etcd_wake_leader_waiters(service);
 }
 
+static struct tn__kv_status read_store_status(struct tn__service *service)
+{
+    struct tn__kv_status status;
+    tn__etcd_lock(service);
+    tn__kv_status(service->kv, &status);
+    tn__etcd_unlock(service);
+    return status;
+}
+
+/* G4: each member that finds the floor missing proposes it. The first command counts. */
+static void open_above_floor(struct tn__service *service, bool has_majority)
+{
+    const struct tn__group_view view = tn__etcd_view(service);
+    struct tn__etcd_own_state *member = &service->member;
+    member->opening = TN_ETCD_OPENING_FLOORS;
+    if (!read_store_status(service).needs_floor) {
+        open_for_clients(service, has_majority);
+    } else if (view.level < TN_FEATURE_REVISION_FLOOR) {
+        member->try_at = service->now + OPENING_PAUSE_NS;
+    } else {
+        const struct tn__kv_floor request = {tn__roster_revision_floor(view.roster)};
+        tn__kv_command(TN_KV_RAISE_TO_FLOOR, &request, service->options.memory,
+                       &member->ask.command);
+        tn__etcd_propose_once(&member->ask, OPENING_NS);
+    }
+}
+
 static bool has_own_state(const struct tn__group_view *view)
 {
     return view->has_joined && view->committed > 0 && view->standing.executed >= view->committed &&
@@ -143,18 +172,17 @@ static void take_catching_up(struct tn__service *service, bool is_latest)
         member->opening = TN_ETCD_OPENING_RAISES;
         tn__etcd_try_opening(service);
     } else {
-        open_for_clients(service, is_latest);
+        open_above_floor(service, is_latest);
     }
 }
 
-/* A survivor that was still catching up may lack the raises of earlier recoveries. */
+/* A survivor that was still catching up may lack the raises of earlier recoveries. Below the
+ * feature level of the floor, it repeats them. */
 static bool has_missed_a_raise(struct tn__service *service)
 {
-    struct tn__kv_status status;
-    tn__etcd_lock(service);
-    tn__kv_status(service->kv, &status);
-    tn__etcd_unlock(service);
-    return status.revision / TN_KV_RAISED < tn__roster_generation(tn__etcd_view(service).roster);
+    const struct tn__kv_status status = read_store_status(service);
+    return service->member.opening == TN_ETCD_OPENING_RAISES && !status.needs_floor &&
+           status.revision / TN_KV_RAISED < tn__roster_generation(tn__etcd_view(service).roster);
 }
 
 static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
@@ -169,7 +197,7 @@ static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     } else if (error == TN_ETCD_ERROR_NONE && has_missed_a_raise(service)) {
         tn__etcd_try_opening(service);
     } else if (error == TN_ETCD_ERROR_NONE) {
-        open_for_clients(service, true);
+        open_above_floor(service, true);
     } else {
         service->member.try_at = service->now + OPENING_PAUSE_NS;
     }
@@ -181,6 +209,11 @@ void tn__etcd_try_opening(struct tn__service *service)
     member->try_at = TN_TIME_NEVER;
     if (member->opening == TN_ETCD_OPENING_SURVEYS) {
         await_age_query(service);
+    } else if (member->opening == TN_ETCD_OPENING_FLOORS) {
+        open_above_floor(service, true);
+    } else if (member->opening == TN_ETCD_OPENING_RAISES &&
+               tn__etcd_view(service).is_level_rising) {
+        member->try_at = service->now + OPENING_PAUSE_NS; /* the floor needs that level */
     } else if (member->opening == TN_ETCD_OPENING_RAISES) {
         tn__kv_command(TN_KV_RAISE, &(uint8_t){0}, service->options.memory, &member->ask.command);
         tn__etcd_propose_once(&member->ask, OPENING_NS);

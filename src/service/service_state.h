@@ -183,6 +183,7 @@ enum tn__etcd_opening {
     TN_ETCD_OPENING_CLOSED = 0,
     TN_ETCD_OPENING_READS,
     TN_ETCD_OPENING_RAISES,
+    TN_ETCD_OPENING_FLOORS, /* it proposes TN_KV_RAISE_TO_FLOOR */
     /*
      * The store is open, but calls wait until this member has learned when each lease was last
      * renewed.

@@ -128,13 +128,16 @@ def recovers(world):
     revision = int(answer["header"]["revision"])
     mark = SCRATCH / "c" / "recovered"  # a thread removes it while the store already answers
     suite.check("its_revision_is_raised_once_above_all_that_clients_may_have_seen",
-                10**9 < revision < 2 * 10**9 and wait_for(lambda: not mark.exists()), revision)
+                10**14 < revision < 2**53 and wait_for(lambda: not mark.exists()), revision)
     world.start("b")
     suite.check("an_old_member_is_refused",
                 wait_for(lambda: "two clusters" in world.log("b")), world.log("b"))
     suite.check("both_clusters_warn_in_their_status", wait_for(lambda: all(
         "two clusters" in run([TENURE, "status", "--endpoints", world.endpoints(name)])[1]
         for name in "bc")), world.logs())
+    advice = run([TENURE, "status", "--endpoints", world.endpoints("b")])[1]
+    suite.check("the_advice_keeps_both_copies",
+                "Delete no data" in advice and "Replace" not in advice, advice)
     suite.check("the_survivor_logs_it_once", world.log("c").count("two clusters") == 1,
                 world.log("c"))
     world.kill("b")

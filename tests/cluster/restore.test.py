@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Members of a list whose directories are restored from a backup become one cluster, or refuse."""
+import json
 import pathlib
 import re
 import shutil
@@ -139,6 +140,41 @@ def a_directory_that_has_served_alone_warns_of_the_list():
                 "without these members of the list: n2, n3" in members.log(0), logs())
 
 
+def revision_at(index):
+    def ask():
+        try:
+            with urllib.request.urlopen(f"http://{members.endpoint(index)}/v3/kv/range",
+                                        b'{"key": "AA=="}', 10) as answer:
+                return int(json.load(answer)["header"]["revision"])
+        except OSError:
+            return None
+    return wait_for(ask)
+
+
+def revisions_rise_from_cluster_to_cluster():
+    seen = [revision_at(0)]
+    for words in (["--bump-revision", "5000000000"], []):
+        restore(0, "monday", *words)
+        start(0, alone=True)
+        seen.append(revision_at(0))
+    assert tenure(0, "backup", SCRATCH / "raised")[0] == 0, logs()
+    stop(0)
+    start(0, alone=True)
+    suite.check("a_restart_keeps_the_revision", revision_at(0) == seen[-1], seen)
+    restore(0, "monday", "--bump-revision", "0")
+    start(0, alone=True)
+    suite.check("a_bump_of_0_keeps_the_revision", revision_at(0) == 2, logs())
+    stop(0)
+    assert run([TENURE, "recover", "--yes", str(SCRATCH / members.names[0])])[0] == 0
+    start(0, alone=True)
+    seen.append(revision_at(0))
+    suite.check("revisions_rise_and_fit_a_double", seen == sorted(set(seen)) and seen[-1] < 2**53,
+                seen)
+    restore(0, "raised", "--bump-revision", str(2**50))
+    start(0, alone=True)
+    suite.check("a_larger_bump_counts", revision_at(0) == seen[-2] + 2**50 and puts(0, "x"), logs())
+
+
 def main():
     make_backups()
     different_restores_are_refused()
@@ -146,6 +182,7 @@ def main():
     a_running_cluster_takes_no_restored_directory()
     the_others_may_be_empty()
     a_directory_that_has_served_alone_warns_of_the_list()
+    revisions_rise_from_cluster_to_cluster()
 
 
 if __name__ == "__main__":

@@ -72,8 +72,9 @@ def the_cluster_goes_back_to_a_backup(world):
 def tokens_rise_when_the_same_backup_is_restored_again(world):
     token = world.json(world.billing_host(), "tenure who billing")["token"]
     world.everywhere("systemctl stop billing")
-    # With the same bump, the revisions of the first restore would be used again.
-    go_back(world, world.saved, world.members[:1], f"--bump-revision {2 * BUMP}")
+    before = int(header_at(world, world.members[0])["revision"])
+    go_back(world, world.saved, world.members[:1])
+    expect(int(header_at(world, world.members[0])["revision"]) > before, "the revision has risen")
     world.everywhere("systemctl start billing")
     world.billing_host()
     expect(world.billing_starts()[-1][1] > token, "the token has risen", world.billing_starts())

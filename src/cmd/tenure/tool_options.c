@@ -7,8 +7,7 @@
     "Fencing tokens go on rising, also above those of an earlier restore or recovery.\n"           \
     "This relies on the date of this machine: see tenure(1).\n"
 
-#define DURABLE_TOKENS                                                                             \
-    "Tokens of durable locks are revisions: a second restore needs a larger\n--bump-revision.\n"
+#define DURABLE_TOKENS "So do revisions, which are the tokens of durable locks.\n"
 
 #define ON(command) (UINT64_C(1) << (command))
 #define NAMED                                                                                      \
@@ -469,11 +468,12 @@ static const struct tn__flag option_table[] = {
             .commands = FOUNDS),
     TN_FLAG(TEXT, "initial-cluster-token", "etcd's name for --cluster", .argument = "NAME",
             .means = "cluster", .commands = FOUNDS),
-    TN_FLAG(NUMBER, "bump-revision",
-            "raise the revision by this, and drop the history, so\nthat watchers of the old "
-            "cluster notice the change.\n0: keep both",
-            .argument = "REVISIONS", .fallback = "1000000000", .most = 1ULL << 60,
-            .commands = ON(TN_TOOL_RESTORE)),
+    TN_FLAG(
+        NUMBER, "bump-revision",
+        "raise the revision by at least this, and drop the\nhistory, so that watchers of the old "
+        "cluster notice.\n0: keep both",
+        .argument = "REVISIONS", .fallback = "1000000000", .most = 1ULL << 60,
+        .commands = ON(TN_TOOL_RESTORE)),
     TN_FLAG(SWITCH, "skip-hash-check",
             "accept a snapshot whose SHA-256 is missing or\nwrong, such as a copy of etcd's "
             "member/snap/db",

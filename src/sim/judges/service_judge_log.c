@@ -173,6 +173,17 @@ static bool agrees_on_revoking_user(struct tn__service_judge *judge, struct tn__
            response.revoked == tn__judge_revoke_user(judge);
 }
 
+/* A repeated command has no effect. G4.revision judges whether one was needed. */
+static void follow_floor(struct tn__kv_model *model, struct tn__kv *kv,
+                         const struct tn__kv_floor *request)
+{
+    struct tn__kv_status status;
+    tn__kv_status(kv, &status);
+    if (status.revision > model->revision && request->revision > model->revision) {
+        tn__kv_model_raise(model, request->revision - model->revision);
+    }
+}
+
 /* Execute the command on the model. Returns true if the model gives the same result as the
  * store. */
 static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t command,
@@ -202,6 +213,9 @@ static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t 
     case TN_KV_RAISE:
         tn__kv_model_raise(model, TN_KV_RAISED);
         tn__judge_rights_changed(judge, command, request);
+        return tn__judged_has_keys_of(judge, kv, model->revision);
+    case TN_KV_RAISE_TO_FLOOR:
+        follow_floor(model, kv, request);
         return tn__judged_has_keys_of(judge, kv, model->revision);
     case TN_KV_LEASE_RENEW:
         if (result.at[0] == TN_ETCD_ERROR_NONE) {

@@ -38,10 +38,6 @@ static void rewind_calls(struct tn__service_judge *judge)
 
 void tn__judge_new_store(struct tn__service_judge *judge, const struct tn__sight *sight)
 {
-    /* after_restore.md: "give a second restore a larger `--bump-revision`". This world has none. */
-    if (sight->word != 0 && judge->world->clusters_lost > 1) {
-        judge->shown_revision = 0;
-    }
     uint32_t logins = judge->states[judge->last].logins;
     judge->lost_revision = judge->shown_revision;
     judge->last = tn__judged_state_at(judge, sight->origins[0].committed);

@@ -110,6 +110,7 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     if (raise > 0) {
         tn__kv_raise(kv, raise);
     }
+    tn__kv_set_needs_floor(kv, raise > 0);
     tn__kv_status(kv, &status);
     memcpy(restore->from.backup, file.digest, sizeof(restore->from.backup));
     restore->from.revision = (uint64_t)status.revision;
@@ -129,10 +130,13 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
                       "%s has %llu keys, at revision %lld. It founds a new cluster: start %s%s "
                       "there. If the members have a list (--peers, --initial-cluster), each other "
                       "one needs the same backup or an empty data directory. With --join, restore "
-                      "on this machine only\n",
+                      "on this machine only%s\n",
                       restore->data_dir, (unsigned long long)status.keys_count,
                       (long long)status.revision, is_named ? "member " : "one member",
-                      is_named ? restore->name : "");
+                      is_named ? restore->name : "",
+                      raise > 0 ? ". The first start raises the revision above those of earlier "
+                                  "restores and recoveries"
+                                : "");
     }
     return TN_CMD_DONE;
 }
