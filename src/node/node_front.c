@@ -5,6 +5,7 @@
 #include "base/random.h"
 #include "node/group/node_groups.h"
 #include "replica/peers/replica_relay.h"
+#include "store/recovery_ceiling.h"
 
 void tn__node_set_front(struct tn_node *node, const struct tn__node_front *front)
 {
@@ -84,7 +85,7 @@ uint64_t tn__node_key_tag(const struct tn_node *node)
 uint64_t tn__node_stored_ceiling(struct tn_node *node)
 {
     pthread_mutex_lock(&node->file_writer.writing);
-    uint64_t ceiling = node->file_writer.node_file.record.ceiling;
+    uint64_t ceiling = tn__stored_ceiling(&node->file_writer.node_file.record);
     pthread_mutex_unlock(&node->file_writer.writing);
     return ceiling;
 }

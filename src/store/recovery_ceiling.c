@@ -4,6 +4,7 @@
 #include <tenure/limits.h>
 #include <tenure/types.h>
 
+#include "base/numbers.h"
 #include "store/node_record.h"
 
 #define FIRST_DATE_NS (1577836800ULL * TN_SECOND) /* 2020-01-01 */
@@ -31,6 +32,11 @@ static uint64_t ceiling_of_date(uint64_t date_ns)
         return 0;
     }
     return (date_ns - FIRST_DATE_NS) * COUNTERS_PER_NS;
+}
+
+uint64_t tn__stored_ceiling(const struct tn__node_record *record)
+{
+    return tn__larger(record->ceiling, record->members.ceiling);
 }
 
 struct tn__recovery_ceiling tn__recovery_ceiling(uint64_t known, uint64_t date_ns)

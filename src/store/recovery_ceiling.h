@@ -39,6 +39,12 @@ struct tn__recovery_ceiling {
     bool is_by_clock;
 };
 
+struct tn__node_record;
+
+/* The stored ceiling of a data directory. A new member's own ceiling is low until it has seen a
+ * ballot, but its roster has that of the cluster. */
+uint64_t tn__stored_ceiling(const struct tn__node_record *record);
+
 /* Compute the number above which the ballots of a restored or recovered cluster start. `known` is
  * the ballot ceiling (a bound above all used ballots) from the backup or the data directory.
  * `date_ns` is the time in nanoseconds since 1970. The result rises with `date_ns`, so that a later

@@ -82,9 +82,19 @@ static void G4_no_ceiling_passes_the_highest_counter(void **state)
     assert_int_equal(tn__recovery_ceiling(UINT64_MAX, TODAY).ceiling, 0);
 }
 
+static void G4_a_new_member_has_the_ceiling_of_its_roster(void **state)
+{
+    (void)state;
+    struct tn__node_record record = {.ceiling = 5, .members.ceiling = 70};
+    assert_int_equal(tn__stored_ceiling(&record), 70);
+    record.ceiling = 90;
+    assert_int_equal(tn__stored_ceiling(&record), 90);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(G4_a_new_member_has_the_ceiling_of_its_roster),
         cmocka_unit_test(G4_a_later_restore_is_above_the_tokens_of_an_earlier_one),
         cmocka_unit_test(G4_a_cluster_that_is_lost_on_its_first_day_is_restored_again_and_again),
         cmocka_unit_test(G4_a_restore_each_day_for_40_years_leaves_counters),

@@ -243,7 +243,8 @@ int tn__world_recover(struct tn__world *world, uint32_t process)
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         origins[g].printed = scan_index(&file, g);
     }
-    error = go_alone(world, &file, (struct tn__restored){.ceiling = file.record.ceiling});
+    error =
+        go_alone(world, &file, (struct tn__restored){.ceiling = tn__stored_ceiling(&file.record)});
     if (error == TN_OK) {
         begin_cluster(survivor, &file.record, origins);
     }
@@ -311,7 +312,7 @@ void tn__world_restore(struct tn__world *world, uint32_t process)
     make_directory(world);
     look_at(backups, &lost);
     look_at(world->processes[0].data.disk, &file);
-    const struct tn__restored from = {.ceiling = lost.record.ceiling, .revision = 1};
+    const struct tn__restored from = {.ceiling = tn__stored_ceiling(&lost.record), .revision = 1};
     tn_assert(go_alone(world, &file, from) == TN_OK);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         /* The checkpoint of a machine with files lacks its state, so it is no backup. */

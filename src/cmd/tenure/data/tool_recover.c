@@ -19,6 +19,7 @@
 #include "replica/durable/prefix_scan.h"
 #include "start/directory.h"
 #include "store/differs_file.h"
+#include "store/recovery_ceiling.h"
 
 /* ---- Showing and asking ---------------------------------------------------------------------- */
 
@@ -178,7 +179,7 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
         return tn__tool_fail(tool, TN_CMD_FAILED, "cancelled", "nothing was changed");
     }
     uint64_t ceiling;
-    int status = tn__restore_ceiling(tool, found.ceiling, &ceiling);
+    int status = tn__restore_ceiling(tool, tn__stored_ceiling(&found), &ceiling);
     if (status != TN_CMD_DONE) {
         return status;
     }

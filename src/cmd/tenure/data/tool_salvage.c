@@ -22,6 +22,7 @@
 #include "replica/durable/prefix_scan.h"
 #include "start/directory.h"
 #include "store/differs_file.h"
+#include "store/recovery_ceiling.h"
 
 struct reader {
     struct tn__node_file file;
@@ -188,7 +189,7 @@ static int read_all(struct reader *reader, struct tn__salvage *salvage, struct t
         snprintf(why, why_size, "this directory has no key-value store");
         error = TN_ERROR_NOT_FOUND;
     }
-    salvage->ceiling = reader->file.record.ceiling;
+    salvage->ceiling = tn__stored_ceiling(&reader->file.record);
     error = error == TN_OK ? execute_all(reader, store, salvage) : error;
     if (tn__executor_error(reader->executor) == TN_ERROR_VERSION) {
         tn__text_add(&text, "log entry %llu of the key-value store " TN_WRITTEN_LATER,
