@@ -356,7 +356,7 @@ static uint64_t *reject_message(struct tn__lease_turn *turn, const struct tn_mes
         message->table >= lease->tables_count || message->name_bytes < 1 ||
         message->name_bytes > TN_NAME_BYTES_MAX || tn_ballot_node(message->ballot) == 0 ||
         message->ballot.restart_word == 0 || message->ballot.restart_word == UINT64_MAX ||
-        message->token > message->ballot.counter) {
+        (message->kind == TN_MESSAGE_LEARN && message->token > message->ballot.counter)) {
         return &lease->counters.malformed;
     }
     if (message->kind == TN_MESSAGE_ACCEPT && lease->names_times != 0 &&

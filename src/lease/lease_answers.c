@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "lease/lease_intervals.h"
+#include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
@@ -54,6 +55,7 @@ static struct tn_message *answer_message(struct tn__lease_turn *turn,
     struct tn_message *sent = tn__lease_send(turn, message->table, slot, kind,
                                              tn__member_bit(turn->event->from), message->ballot);
     sent->flags = turn->lease->ceiling.enabled != 0 ? TN_MESSAGE_FENCED : 0;
+    sent->flags |= message->flags & TN__MESSAGE_CONFIRMS;
     return sent;
 }
 
@@ -176,6 +178,7 @@ static void hide_open_attempt(struct tn_message *sent, const struct tn__lease_tu
         tn__lease_table_contender(table, tn__lease_table_name(table, slot));
     if (table->options.observe == TN_OBSERVE_OWNER && contender != NULL &&
         turn->event->from != turn->lease->self && !tn_ballot_is_none(sent->lease) &&
+        sent->token == 0 &&
         tn_ballot_equal(sent->lease,
                         tn__lease_proposer_votes_to_release(&contender->proposer, turn->now))) {
         sent->kind = sent->kind == TN_MESSAGE_CLOSED ? TN_MESSAGE_REJECTED : sent->kind;
@@ -208,12 +211,20 @@ static void consider_yielding(struct tn__lease_turn *turn, const struct tn_messa
                       contender->proposer.lease_deadline);
 }
 
-/* H6: an acceptor without the lease has promised its owner or an heir. Expect their Accept. */
+static struct tn__lease_claim claim_of(const struct tn_message *request)
+{
+    return (struct tn__lease_claim){.heir_of = request->lease,
+                                    .tag = request->token,
+                                    .adopts = (request->flags & TN__MESSAGE_ADOPTS) != 0};
+}
+
+/* H6: an acceptor without the lease has promised its owner, an heir or an adopter. Expect their
+ * Accept. */
 static void expect_accept(struct tn__lease_turn *turn, const struct tn_message *prepare,
                           const struct tn__lease_table *table, uint32_t slot)
 {
     bool continues =
-        !tn_ballot_is_none(prepare->lease) ||
+        !tn_ballot_is_none(prepare->lease) || claim_of(prepare).adopts ||
         tn_ballot_same_owner(prepare->ballot, tn__lease_announced(turn, prepare->table, slot));
     if (continues &&
         !tn__lease_acceptor_is_live(&tn__lease_table_name(table, slot)->acceptor, turn->now)) {
@@ -257,10 +268,13 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
     }
     tn__lease_waits_defer(turn, message, slot);
     struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
+    const struct tn__lease_claim claim = claim_of(message);
+    bool shows_tag = claim.adopts && tn__lease_acceptor_is_live(acceptor, turn->now);
+    uint64_t tag = shows_tag ? *tn__lease_table_tag(table, slot) : 0;
     enum tn__lease_verdict verdict = TN__LEASE_REJECTED; /* H6 */
     if (!awaits_accept(turn, table, slot)) {
         verdict = tn__lease_acceptor_prepare(acceptor, message->ballot, turn->now, false,
-                                             message->lease); /* A1 */
+                                             tn__lease_replaces(acceptor, tag, &claim)); /* A1 */
     }
     struct tn_message *sent = NULL;
     switch (verdict) {
@@ -271,6 +285,7 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         tn__lease_turns_note_latest(turn, message, slot);
         tn__lease_table_touch(table, slot, turn->now);
         sent = answer_message(turn, message, slot, TN_MESSAGE_PROMISE);
+        sent->token = tag; /* H12 */
         break;
     case TN__LEASE_CLOSED:
         tn_assert(!tn_ballot_same_owner(acceptor->accepted, message->ballot));
@@ -323,14 +338,19 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
     struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
     bool was_free = !tn__lease_acceptor_is_live(acceptor, turn->now);
     struct tn_message *sent = NULL;
-    switch (tn__lease_acceptor_accept(acceptor, message->ballot, turn->now, hold_ns,
-                                      message->lease)) { /* A2 */
+    const struct tn__lease_claim claim = claim_of(message);
+    tn_node_id former = tn_ballot_node(acceptor->accepted);
+    switch (tn__lease_accept_claim(acceptor, tn__lease_table_tag(table, slot), message->ballot,
+                                   turn->now, hold_ns, &claim)) { /* A2 */
     case TN__LEASE_ACCEPTED:
         tn_assert(tn_ballot_equal(acceptor->accepted, message->ballot));
         tn_assert(tn__lease_acceptor_is_live(acceptor, turn->now));
         lease->counters.accepted++;
         tn__lease_table_touch(table, slot, turn->now);
         sent = answer_message(turn, message, slot, TN_MESSAGE_ACCEPTED);
+        if (claim.adopts) {
+            tn__lease_turns_note_displaced(turn, message->table, slot, former);
+        }
         break;
     case TN__LEASE_DUPLICATE:
         lease->counters.duplicates++;
@@ -427,6 +447,7 @@ void tn__lease_on_learn(struct tn__lease_turn *turn, const struct tn_message *me
         turn->lease->counters.full++;
         return;
     }
+    tn__lease_displace(turn, message->table, slot, message->ballot);
     tn__lease_waits_on_message(turn, message, slot);
     /* L1: a hint is never believed for longer than a lease can last. Q1: the owner decides that. */
     tn_time longest =

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "lease/lease_intervals.h"
+#include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
@@ -69,6 +70,14 @@ static void attempt_failed(struct tn__lease_turn *turn, uint32_t table,
     bool holds = tn__lease_proposer_holds(&contender->proposer, turn->now);
     tn_time hint = contender->proposer.hint;
     lease->counters.abandons++;
+    if (tn__lease_is_adopting(&contender->proposer)) {
+        /* H11: the client's time ends before any lease in the way, so the pauses stay short. */
+        report_failure(turn, table, contender,
+                       reason == TN_REASON_HELD ? TN_REASON_CONTENDED : reason, 0);
+        contender->failures = 0;
+        tn__lease_waits_after_failure(turn, table, contender, reason, 0);
+        return;
+    }
     bool trace = tn_ballot_node(in_the_way) == tn__lease_self(lease);
     count_failure(contender, reason == TN_REASON_HELD && !trace);
     if (!holds) { /* a renewal that fails changes nothing, so there is nothing to say yet */
@@ -108,9 +117,8 @@ static void release_votes(struct tn__lease_turn *turn, uint32_t table,
     }
 }
 
-/* P5, P7: end the attempt in flight. */
-static void abandon_attempt(struct tn__lease_turn *turn, uint32_t table,
-                            struct tn__lease_contender *contender)
+void tn__lease_attempt_abandon(struct tn__lease_turn *turn, uint32_t table,
+                               struct tn__lease_contender *contender)
 {
     struct tn_ballot votes = votes_to_release(turn, table, &contender->proposer);
     tn__lease_proposer_abandon(&contender->proposer);
@@ -126,6 +134,9 @@ static bool is_stuck(const struct tn__lease_turn *turn, uint32_t table,
     if (proposer->refused == 0) {
         return proposer->closed != 0;
     }
+    if (tn__lease_is_adopting(proposer)) {
+        return true; /* H12: its votes are open to its next attempt */
+    }
     bool announces = tn__lease_table_at(turn->lease, table)->options.observe != TN_OBSERVE_OWNER;
     return (announces || tn__lease_majority_trip(turn->lease) != 0) &&
            !tn_ballot_is_none(votes_to_release(turn, table, proposer));
@@ -135,7 +146,7 @@ static void end_refused(struct tn__lease_turn *turn, uint32_t table,
                         struct tn__lease_contender *contender)
 {
     enum tn_reason reason = contender->proposer.hint == 0 ? TN_REASON_OUTBID : TN_REASON_HELD;
-    abandon_attempt(turn, table, contender);
+    tn__lease_attempt_abandon(turn, table, contender);
     attempt_failed(turn, table, contender, reason, (struct tn_ballot){0});
 }
 
@@ -220,6 +231,8 @@ static void send_accept(struct tn__lease_turn *turn, uint32_t table,
     message->configuration = proposer->version;                                         /* J3 */
     message->lease = proposer->heir_of;                                                 /* H4 */
     message->remaining = tn__lease_named_time(turn, table, proposer->attempt_deadline); /* Q1 */
+    message->token = tn__lease_lock_proposed(&contender->lock, proposer);               /* H10 */
+    message->flags = tn__lease_is_adopting(proposer) ? TN__MESSAGE_ADOPTS : 0;
     message->after = after;
 }
 
@@ -236,6 +249,11 @@ static void send_prepare(struct tn__lease_turn *turn, uint32_t table,
     message->durations = tn__lease_table_at(turn->lease, table)->durations;
     message->remaining = tn__lease_named_time(turn, table, contender->proposer.attempt_deadline);
     message->priority = tn__lease_turns_priority(contender);
+    if (tn__lease_is_adopting(&contender->proposer)) { /* H12 */
+        message->token = contender->lock.tag;
+        message->flags = TN__MESSAGE_ADOPTS |
+                         (tn__lease_confirms_end(&contender->proposer) ? TN__MESSAGE_CONFIRMS : 0);
+    }
     message->after = after;
 }
 
@@ -319,6 +337,7 @@ static void lease_activated(struct tn__lease_turn *turn, uint32_t table,
     notice->epoch = contender->epoch; /* M1 */
     notice->deadline = proposer->lease_deadline;
     notice->remaining = proposer->lease_deadline - turn->now;
+    tn__lease_lock_won(turn, contender, notice);
 
     tn__lease_table_place_ending(place, contender);
     wait_for_renewal(turn, table, contender);
@@ -326,12 +345,23 @@ static void lease_activated(struct tn__lease_turn *turn, uint32_t table,
     if (place->options.observe != TN_OBSERVE_OWNER && others != 0) {
         tn__lease_tell(turn, table, contender, others); /* P4: inform learners */
     }
+    tn__lease_renew_tag(turn, table, contender);
 }
 
-static enum tn__lease_outcome give_to_proposer(struct tn__lease_proposer *proposer,
+static enum tn__lease_outcome give_to_proposer(struct tn__lease_contender *contender,
                                                const struct tn_message *message,
                                                const struct tn__lease_answer *answer)
 {
+    struct tn__lease_proposer *proposer = &contender->proposer;
+    if (tn__lease_is_adopting(proposer) &&
+        (message->kind == TN_MESSAGE_PROMISE || message->kind == TN_MESSAGE_CLOSED)) {
+        if (tn__lease_confirms_end(proposer) && (message->flags & TN__MESSAGE_CONFIRMS) == 0) {
+            return TN__LEASE_NOTHING;
+        }
+        struct tn__lease_answer whole = *answer;
+        whole.remaining = message->remaining; /* H13: the lease may have a longer time (Q1) */
+        return tn__lease_adoption_answer(proposer, &contender->lock, &whole, message->token);
+    }
     switch ((enum tn_message_kind)message->kind) {
     case TN_MESSAGE_PROMISE:
         return tn__lease_proposer_promise(proposer, answer);
@@ -372,9 +402,62 @@ static void confirm_late(struct tn__lease_turn *turn, uint32_t table,
                          struct tn__lease_contender *contender, tn_time remaining)
 {
     if (contender->turn != TN_TURN_NONE && contender->place == TN__CONTENDER_WAITING &&
-        contender->proposer.lease_deadline == 0 &&
+        contender->proposer.lease_deadline == 0 && !tn__lease_is_adopting(&contender->proposer) &&
         tn__lease_refusals_confirm(turn, table, contender)) {
         report_failure(turn, table, contender, TN_REASON_HELD, remaining);
+    }
+}
+
+static void count_answer(struct tn__lease_turn *turn, const struct tn_message *message,
+                         struct tn__lease_contender *contender,
+                         const struct tn__lease_answer *answer, bool names_lease)
+{
+    struct tn_ballot votes = votes_to_release(turn, message->table, &contender->proposer);
+    bool was_adopting = tn__lease_is_adopting(&contender->proposer);
+    enum tn__lease_outcome outcome = give_to_proposer(contender, message, answer);
+    if (was_adopting && !tn__lease_is_adopting(&contender->proposer)) { /* H12 */
+        turn->lease->counters.abandons++;
+        tn__lease_notify(turn, message->table, contender->name, TN_NOTICE_FAILED)->reason =
+            TN__REASON_GONE;
+        /* The caller's next request, with its next client's tag, comes before the next attempt. */
+        tn__lease_wait_until(turn, message->table, contender,
+                             turn->now + tn__lease_head_start_ns(turn->lease, message->table));
+        return;
+    }
+    switch (outcome) {
+    case TN__LEASE_NOTHING:
+        turn->lease->counters.late++;
+        if (names_lease) {
+            confirm_late(turn, message->table, contender, answer->remaining);
+        }
+        break;
+    case TN__LEASE_COUNTED:
+        if (needs_silent_self(turn, message->table, contender) ||
+            is_successor_outbid(turn, message->table, contender)) {
+            end_refused(turn, message->table, contender);
+        } else if (is_stuck(turn, message->table, &contender->proposer)) {
+            tn__lease_waits_shorten(turn, message->table, contender);
+        }
+        break;
+    case TN__LEASE_CONFIRM:
+        send_prepare(turn, message->table, contender, contender->proposer.untagged, 0);
+        wait_for_answers(turn, message->table, contender, 0);
+        break;
+    case TN__LEASE_PROPOSE: /* P3: broadcast Accept */
+        contender->is_successor = 0;
+        tn__lease_lock_propose(&contender->lock, &contender->proposer, turn->lease->uses_tags != 0);
+        send_accept(turn, message->table, contender, contender->proposer.voters, 0);
+        wait_for_answers(turn, message->table, contender, 0);
+        break;
+    case TN__LEASE_OPENED:
+    case TN__LEASE_RENEWED:
+    case TN__LEASE_REOPENED:
+        lease_activated(turn, message->table, contender, outcome);
+        break;
+    case TN__LEASE_ABANDONED:
+        release_votes(turn, message->table, contender, votes);
+        attempt_failed(turn, message->table, contender, reason_of(message), message->lease);
+        break;
     }
 }
 
@@ -414,38 +497,7 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
         end_refused(turn, message->table, contender);
         return;
     }
-    struct tn_ballot votes = votes_to_release(turn, message->table, &contender->proposer);
-    enum tn__lease_outcome outcome = give_to_proposer(&contender->proposer, message, &answer);
-    switch (outcome) {
-    case TN__LEASE_NOTHING:
-        lease->counters.late++;
-        if (names_lease) {
-            confirm_late(turn, message->table, contender, answer.remaining);
-        }
-        break;
-    case TN__LEASE_COUNTED:
-        if (needs_silent_self(turn, message->table, contender) ||
-            is_successor_outbid(turn, message->table, contender)) {
-            end_refused(turn, message->table, contender);
-        } else if (is_stuck(turn, message->table, &contender->proposer)) {
-            tn__lease_waits_shorten(turn, message->table, contender);
-        }
-        break;
-    case TN__LEASE_PROPOSE: /* P3: broadcast Accept */
-        contender->is_successor = 0;
-        send_accept(turn, message->table, contender, contender->proposer.voters, 0);
-        wait_for_answers(turn, message->table, contender, 0);
-        break;
-    case TN__LEASE_OPENED:
-    case TN__LEASE_RENEWED:
-    case TN__LEASE_REOPENED:
-        lease_activated(turn, message->table, contender, outcome);
-        break;
-    case TN__LEASE_ABANDONED:
-        release_votes(turn, message->table, contender, votes);
-        attempt_failed(turn, message->table, contender, reason_of(message), message->lease);
-        break;
-    }
+    count_answer(turn, message, contender, &answer, names_lease);
 }
 
 /* ---- Giving up ------------------------------------------------------------------------------ */
@@ -572,7 +624,7 @@ static void end_unanswered(struct tn__lease_turn *turn, uint32_t table,
     tn_time votes_from = restart_waits_end(turn, table, contender);
     bool was_early = votes_from != 0 && contender->proposer.attempt_deadline < votes_from + whole;
     bool was_in_time = turn->now < contender->proposer.attempt_deadline;
-    abandon_attempt(turn, table, contender);
+    tn__lease_attempt_abandon(turn, table, contender);
     if (!was_early) {
         attempt_failed(turn, table, contender, TN_REASON_NO_QUORUM, (struct tn_ballot){0});
     }
@@ -605,7 +657,8 @@ static void work_due(struct tn__lease_turn *turn, uint32_t table,
         return;
     }
     if (proposer->version < turn->lease->change.newest.version) {
-        abandon_attempt(turn, table, contender); /* J2: the others have moved on, or will */
+        tn__lease_attempt_abandon(turn, table,
+                                  contender); /* J2: the others have moved on, or will */
         tn__lease_attempt_start(turn, table, contender);
         return;
     }

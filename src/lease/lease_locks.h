@@ -1,7 +1,7 @@
 /*
  * What the lease machine offers to the locks of clients (src/locks), in addition to tenure/lease.h:
- * tags and adoption (H10 to H15), and a read of this node's acceptor. The public structs cannot
- * grow, so the functions below use fields that have no other meaning for a lock.
+ * tags and adoption (H10 to H15). The public structs cannot grow, so the functions below use
+ * fields that have no other meaning for a lock.
  *
  * Each ACQUIRE and REOPEN states the tag for the next Accepts, or 0 for none. An owner whose lease
  * has another tag renews at once. An ACQUIRE that adopts gives up a lease that this node holds,
@@ -22,6 +22,8 @@
 
 #include <tenure/lease.h>
 
+#include "base/lease_flags.h"
+
 /* Further values of tn_notice.reason. */
 enum {
     TN__REASON_GONE = 30, /* FAILED: a majority has no lease with the tag, so the lock has ended */
@@ -33,10 +35,6 @@ enum {
     TN__NOTICE_TAGS = 1, /* `epoch` is the tag that the majority has accepted, or 0 */
     TN__NOTICE_ADOPTED = 2,
 };
-
-/* A further bit of tn_message.flags, for Prepare and Accept: the attempt adopts (H12). The tag is
- * in `token`: in an Accept, in an adopting Prepare, and in a Promise that answers one. */
-#define TN__MESSAGE_ADOPTS 8U
 
 static inline void tn__request_set_tag(struct tn_request *request, uint64_t tag)
 {
@@ -80,17 +78,5 @@ static inline bool tn__notice_is_adopted(const struct tn_notice *notice)
 /* All members understand tags from now on. Until this call no message has one, and an adoption
  * fails with TN_REASON_CONFIGURATION. */
 void tn__lease_use_tags(struct tn_lease *lease);
-
-/* The state of this node's acceptor for one name. */
-struct tn__lease_vote {
-    struct tn_ballot promised; /* the floor (F2) if the name is not in memory */
-    tn_time remaining;         /* of a live lease; 0: there is none */
-    uint32_t version;          /* J2: of the voters that this node votes in; 0: none */
-    uint32_t is_waiting;       /* A4, 1: in the restart wait, when the other fields prove nothing */
-};
-
-/* Changes nothing. Precondition: the table exists, and the name has a valid length. */
-struct tn__lease_vote tn__lease_vote_of(const struct tn_lease *lease, uint32_t table,
-                                        const char *name, uint32_t name_bytes, tn_time now);
 
 #endif

@@ -4,6 +4,7 @@
  *   lease_answers.c     the acceptor's side: Prepare, Accept, Release, and Learn     A1-A4 F1 L1
  *   lease_attempts.c    the proposer's side: start, answers, retry, renewal          P1-P7
  *   lease_requests.c    what the embedding program asks for                          P6 H1 H2
+ *   lease_locks.c       the tags of clients' locks, and their adoption               H10-H15
  *   lease_refusals.c    whether refusals show an owner                               L2
  *   lease_turns.c       which members want a name, and whose turn is next            H5
  *   lease_waits.c       when an idle contender starts its next attempt               P5 H1-H3 H7 H8
@@ -50,7 +51,9 @@ struct tn_lease {
     uint32_t members_count;
     uint32_t tables_count;
     uint32_t drift_ppm;
-    uint32_t names_times;           /* 1: Q1 and Q3 hold */
+    uint32_t names_times; /* 1: Q1 and Q3 hold */
+    uint32_t uses_tags;   /* 1: all members know H10 to H15 */
+    uint32_t reserved;
     tn_time reported_wait_ns;       /* Q3: the longest in the reports about the newest version */
     struct tn__voter voter;         /* J4 */
     struct tn__voter_change change; /* J6, and the newest record that was executed */
@@ -184,9 +187,35 @@ void tn__lease_give_up(struct tn__lease_turn *turn, uint32_t table,
 void tn__lease_give_away(struct tn__lease_turn *turn, uint32_t table,
                          struct tn__lease_contender *contender, tn_node_id successor);
 
+/* P5, P7: end the attempt in flight, if any. */
+void tn__lease_attempt_abandon(struct tn__lease_turn *turn, uint32_t table,
+                               struct tn__lease_contender *contender);
+
 /* L1: tell `to` that this node holds the contender's lease. */
 void tn__lease_tell(struct tn__lease_turn *turn, uint32_t table,
                     const struct tn__lease_contender *contender, tn_member_set to);
+
+/* ---- lease_locks.c -------------------------------------------------------------------------- */
+
+/* H10: the next attempts are for the lock with this tag; 0: they have none. */
+void tn__lease_set_tag(struct tn__lease_turn *turn, uint32_t table,
+                       struct tn__lease_contender *contender, uint64_t tag);
+
+/* H15: if the contender's lease has another tag than was requested, renew it now. */
+void tn__lease_renew_tag(struct tn__lease_turn *turn, uint32_t table,
+                         struct tn__lease_contender *contender);
+
+/* H11: adopt the lock with this tag. The contender is wanted. */
+void tn__lease_adopt(struct tn__lease_turn *turn, uint32_t table,
+                     struct tn__lease_contender *contender, uint64_t tag);
+
+/* An attempt has won: add its tag, and the time that an adoption reserves, to its notice. */
+void tn__lease_lock_won(const struct tn__lease_turn *turn, struct tn__lease_contender *contender,
+                        struct tn_notice *notice);
+
+/* H14: another member has announced the lease `won`. An earlier lease of a lock ends here. */
+void tn__lease_displace(struct tn__lease_turn *turn, uint32_t table, uint32_t slot,
+                        struct tn_ballot won);
 
 /* ---- lease_requests.c, lease_voters.c ------------------------------------------------------- */
 

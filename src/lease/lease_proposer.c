@@ -39,6 +39,9 @@ void tn__lease_proposer_start(struct tn__lease_proposer *proposer, struct tn_bal
     proposer->phase = TN__LEASE_PREPARING;
     proposer->unfenced = 0;
     proposer->hint = 0;
+    if (!renewal && proposer->adoption == TN__ADOPTION_WON) {
+        proposer->adoption = TN__ADOPTION_NONE;
+    }
 }
 
 void tn__lease_proposer_inherit(struct tn__lease_proposer *proposer, struct tn_ballot heir_of)
@@ -62,6 +65,7 @@ void tn__lease_proposer_abandon(struct tn__lease_proposer *proposer)
     proposer->closed = 0;
     proposer->accepted = 0;
     proposer->refused = 0;
+    proposer->untagged = 0;
     proposer->unfenced = 0;
     proposer->phase = TN__LEASE_IDLE;
 }
@@ -194,6 +198,9 @@ enum tn__lease_outcome tn__lease_proposer_refused(struct tn__lease_proposer *pro
 struct tn_ballot tn__lease_proposer_votes_to_release(const struct tn__lease_proposer *proposer,
                                                      tn_time now)
 {
+    if (proposer->adoption != TN__ADOPTION_NONE) {
+        return (struct tn_ballot){0}; /* H13 */
+    }
     bool renews = tn__lease_proposer_holds(proposer, now);
     bool inherits = !tn_ballot_is_none(proposer->heir_of);
     bool releases = proposer->phase == TN__LEASE_ACCEPTING && !renews && !inherits; /* P7 */

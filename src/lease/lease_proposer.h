@@ -38,6 +38,9 @@ enum tn__lease_phase {
     TN__LEASE_ACCEPTING,
 };
 
+/* H12, H13: see lease_adoption.h. */
+enum tn__lease_adoption { TN__ADOPTION_NONE = 0, TN__ADOPTION_UNDER_WAY, TN__ADOPTION_WON };
+
 struct tn__lease_proposer {
     struct tn_ballot ballot;  /* of the attempt in flight; none: idle */
     struct tn_ballot base;    /* P1: the renewal base, or none */
@@ -56,7 +59,9 @@ struct tn__lease_proposer {
     uint8_t phase;            /* enum tn__lease_phase */
     uint8_t unfenced;         /* an acceptor counted keeps no ceiling: no token (F4) */
     uint8_t reopen;           /* the next activation gets a token of its own */
-    uint8_t reserved[5];
+    uint8_t adoption;         /* enum tn__lease_adoption */
+    uint16_t untagged;        /* H12: members that have no lease with the adopted lock's tag */
+    uint8_t reserved[2];
 };
 
 _Static_assert(sizeof(struct tn__lease_proposer) == 120, "no padding: states are hashed as bytes");
@@ -69,6 +74,7 @@ enum tn__lease_outcome {
     TN__LEASE_RENEWED,     /* P4: owner; the tenure goes on */
     TN__LEASE_REOPENED,    /* P4: owner; the tenure goes on under a token of its own */
     TN__LEASE_ABANDONED,   /* P5: idle again, what is held is kept */
+    TN__LEASE_CONFIRM,     /* H12: send Prepare again, to the members in `untagged` */
 };
 
 /* Is the lease held at `now`? The only test of ownership. */
@@ -116,8 +122,8 @@ enum tn__lease_outcome tn__lease_proposer_refused(struct tn__lease_proposer *pro
 void tn__lease_proposer_abandon(struct tn__lease_proposer *proposer);
 
 /* P7: the ballot to release if the attempt in flight fails, or none. An attempt that has sent
- * Accept may have votes. Those of a renewal or an heir may have replaced a lease that is still in
- * use. */
+ * Accept may have votes. Those of a renewal, an heir or an adopter may have replaced a lease that
+ * is still in use. */
 struct tn_ballot tn__lease_proposer_votes_to_release(const struct tn__lease_proposer *proposer,
                                                      tn_time now);
 

@@ -3,6 +3,7 @@
  * A request never fails loudly: what cannot be done now is told by a notice (a table that is full),
  * and a request about a name this node does not contend for changes nothing. */
 #include "base/assert.h"
+#include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
@@ -25,12 +26,12 @@ static uint32_t find_slot(struct tn__lease_turn *turn, const struct tn_request *
     return slot;
 }
 
-static void refuse_full(struct tn__lease_turn *turn, const struct tn_request *request)
+static void refuse_acquire(struct tn__lease_turn *turn, const struct tn_request *request,
+                           enum tn_reason reason)
 {
-    turn->lease->counters.full++;
     struct tn_notice *notice =
         tn__lease_notify(turn, request->table, TN__SLOT_NONE, TN_NOTICE_FAILED);
-    notice->reason = TN_REASON_FULL;
+    notice->reason = (uint8_t)reason;
     notice->name_bytes = request->name_bytes;
     for (uint32_t i = 0; i < request->name_bytes; i++) {
         notice->name[i] = request->name[i];
@@ -84,18 +85,24 @@ static void begin_contending(struct tn__lease_turn *turn, const struct tn_reques
 static void acquire(struct tn__lease_turn *turn, const struct tn_request *request)
 {
     struct tn__lease_table *table = tn__lease_table_at(turn->lease, request->table);
+    if (tn__request_adopts(request) && turn->lease->uses_tags == 0) {
+        refuse_acquire(turn, request, TN_REASON_CONFIGURATION);
+        return;
+    }
     uint32_t slot = find_slot(turn, request, true);
     struct tn__lease_contender *contender =
         slot == TN__SLOT_NONE ? NULL : tn__lease_table_contend(table, slot);
     if (contender == NULL) {
-        refuse_full(turn, request);
+        turn->lease->counters.full++;
+        refuse_acquire(turn, request, TN_REASON_FULL);
         return;
     }
     tn_assert(contender->name == slot);
     uint8_t former_priority = tn__lease_turns_priority(contender);
     contender->priority = request->priority;
     contender->never_yields = request->never_yields != 0;
-    if (!tn_ballot_is_none(request->heir_of)) {
+    tn__lease_set_tag(turn, request->table, contender, tn__request_tag(request));
+    if (!tn_ballot_is_none(request->heir_of) && !tn__lease_is_adopting(&contender->proposer)) {
         inherit(turn, request, contender);
     }
     bool was_wanted = contender->wanted != 0;
@@ -106,6 +113,11 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
     if (tn__lease_turns_priority(contender) != former_priority) {
         contender->uninformed = UINT16_MAX; /* H7: all waiters must compute the same order */
     }
+    if (tn__request_adopts(request)) {
+        tn__lease_adopt(turn, request->table, contender, tn__request_tag(request));
+        return;
+    }
+    tn__lease_renew_tag(turn, request->table, contender);
     if (request->turn == TN_TURN_TRY && tn__lease_refusals_probe(turn, request->table, contender)) {
         return;
     }
@@ -146,6 +158,7 @@ static void on_named_request(struct tn__lease_turn *turn, const struct tn_reques
         return;
     }
     if (request->kind == TN_REQUEST_REOPEN) {
+        tn__lease_set_tag(turn, request->table, contender, tn__request_tag(request));
         reopen(turn, request, contender);
         return;
     }
@@ -154,6 +167,7 @@ static void on_named_request(struct tn__lease_turn *turn, const struct tn_reques
         tn__lease_give_away(turn, request->table, contender, request->successor);
         return;
     }
+    tn__lease_adoption_cancel(&contender->proposer, &contender->lock); /* H13 */
     contender->wanted = request->kind == TN_REQUEST_DROP;
     if (request->kind == TN_REQUEST_RELEASE && request->turn == TN_TURN_WAIT && /* H5 */
         tn__lease_turns_pass(turn, request->table, contender, TN__LEASE_PRIORITY_MAX,

@@ -54,6 +54,12 @@ uint16_t *tn__lease_table_active(const struct tn__lease_table *table, uint32_t s
     return (uint16_t *)array_at(table, table->actives_at) + slot;
 }
 
+uint64_t *tn__lease_table_tag(const struct tn__lease_table *table, uint32_t slot)
+{
+    tn_assert(slot < table->names_used);
+    return (uint64_t *)array_at(table, table->tags_at) + slot;
+}
+
 struct tn__lease_learner *tn__lease_table_learner(const struct tn__lease_table *table,
                                                   uint32_t slot)
 {
@@ -125,7 +131,7 @@ size_t tn__lease_table_bytes(const struct tn_lease_table_options *options)
     return tn__whole_lines(index_slots(options->names_max) * sizeof(uint32_t)) +
            tn__whole_lines(names * sizeof(struct tn__lease_name)) +
            tn__whole_lines(names * sizeof(struct tn__lease_spelling)) +
-           tn__whole_lines(names * sizeof(uint16_t)) +
+           tn__whole_lines(names * sizeof(uint16_t)) + tn__whole_lines(names * sizeof(uint64_t)) +
            (observes(options) ? tn__whole_lines(names * sizeof(struct tn__lease_learner)) : 0) +
            tn__whole_lines(contenders * sizeof(struct tn__lease_contender)) +
            tn__whole_lines(contenders * sizeof(struct tn__heap_entry)) +
@@ -155,6 +161,7 @@ void tn__lease_table_init(struct tn__lease_table *table, void *arrays,
     table->names_at = take_room(table, &at, names * sizeof(struct tn__lease_name));
     table->spellings_at = take_room(table, &at, names * sizeof(struct tn__lease_spelling));
     table->actives_at = take_room(table, &at, names * sizeof(uint16_t));
+    table->tags_at = take_room(table, &at, names * sizeof(uint64_t));
     if (observes(options)) {
         table->learners_at = take_room(table, &at, names * sizeof(struct tn__lease_learner));
     }

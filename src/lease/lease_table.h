@@ -8,6 +8,7 @@
  *   names       one cache line each: acceptor object, age link, contender    hot
  *   spellings   the names themselves                                       cold
  *   actives     the other members that attempt or own each name (H5)       warm
+ *   tags        the tag of each name's accepted lease (H10)                warm
  *   learners    hints, only where the table observes                       warm
  *   contenders  proposer records, only for names this node wants or owns
  *
@@ -34,6 +35,7 @@
 #include "base/heap.h"
 #include "base/index_list.h"
 #include "lease/lease_acceptor.h"
+#include "lease/lease_adoption.h"
 #include "lease/lease_learner.h"
 #include "lease/lease_proposer.h"
 #include "lease/restart_wait.h"
@@ -93,6 +95,7 @@ struct tn__lease_contender {
     struct tn__link queue;    /* in work, renewals or the free list */
     struct tn__link ending;   /* in endings */
     struct tn__lease_refusals refusals;
+    struct tn__lease_lock lock;
     tn_member_set waiting; /* H5: the other members that wait for the name */
     uint32_t name;         /* slot */
     tn_node_id successor;  /* H1, LEAVING: the node that the release will name; 0: none */
@@ -112,7 +115,8 @@ struct tn__lease_contender {
     uint8_t retries; /* H7: attempts that failed without a known rival since the last Release */
     uint8_t priorities[TN_MEMBERS_MAX]; /* H5: of each member in `waiting`, by place */
     uint8_t has_rivals;                 /* H5, 1: another member has wanted or owned the name */
-    uint8_t reserved[6];
+    uint8_t serves_locks;               /* H10, 1: a request has stated a tag */
+    uint8_t reserved[5];
 };
 
 /* H1, H5: the node does not want the name any more, but others have competed for it. The contender
@@ -135,6 +139,7 @@ struct tn__lease_table {
     uint64_t names_at;
     uint64_t spellings_at;
     uint64_t actives_at;
+    uint64_t tags_at;
     uint64_t learners_at; /* 0: the table does not observe */
     uint64_t contenders_at;
     uint64_t waiting_at;
@@ -220,6 +225,8 @@ struct tn__lease_spelling *tn__lease_table_spelling(const struct tn__lease_table
 /* H5: the set of the other members that are active for the name. This node's own bit stands for an
  * open hand-over between two others (lease_turns.h). */
 uint16_t *tn__lease_table_active(const struct tn__lease_table *table, uint32_t slot);
+/* H10: the tag of the acceptor's lease, while that is live; 0: it has none. */
+uint64_t *tn__lease_table_tag(const struct tn__lease_table *table, uint32_t slot);
 /* NULL where the table does not observe. */
 struct tn__lease_learner *tn__lease_table_learner(const struct tn__lease_table *table,
                                                   uint32_t slot);

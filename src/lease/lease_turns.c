@@ -111,6 +111,19 @@ void tn__lease_turns_note_latest(const struct tn__lease_turn *turn,
     *active = (uint16_t)(names_other ? *active | hand_over : *active & ~hand_over);
 }
 
+void tn__lease_turns_note_displaced(const struct tn__lease_turn *turn, uint32_t table,
+                                    uint32_t slot, tn_node_id former)
+{
+    const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+    const struct tn__lease_learner *learner = tn__lease_table_learner(names, slot);
+    if (former == 0 && learner != NULL) {
+        former = tn_ballot_node(learner->lease);
+    }
+    tn_member_set absent =
+        tn__lease_member_of(turn->lease, former) & ~tn__member_bit(turn->event->from);
+    *tn__lease_table_active(names, slot) &= (uint16_t)~absent;
+}
+
 void tn__lease_turns_cancel(struct tn__lease_turn *turn, uint32_t table,
                             struct tn__lease_contender *contender)
 {

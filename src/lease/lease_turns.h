@@ -79,4 +79,9 @@ bool tn__lease_turns_pass(struct tn__lease_turn *turn, uint32_t table,
                           struct tn__lease_contender *contender, uint8_t priority,
                           tn_time not_before);
 
+/* H14: the sender has adopted a lock from the member `former`, which sends no Release. So that
+ * member is not active any more. `former` 0: from the announced owner. */
+void tn__lease_turns_note_displaced(const struct tn__lease_turn *turn, uint32_t table,
+                                    uint32_t slot, tn_node_id former);
+
 #endif

@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/sizes.h"
-#include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_view.h"
 #include "lease/quorum.h"
@@ -85,26 +84,6 @@ int tn__own_lease_who(const struct tn_lease *lease, uint32_t table_index, const 
     }
     view_of(lease, table_index, slot, now, view);
     return TN_OK;
-}
-
-struct tn__lease_vote tn__lease_vote_of(const struct tn_lease *lease, uint32_t table,
-                                        const char *name, uint32_t name_bytes, tn_time now)
-{
-    tn_assert(table < lease->tables_count);
-    const struct tn__lease_table *names = tn__lease_table_at(lease, table);
-    struct tn__lease_vote vote = {
-        .promised = lease->floor,
-        .version = lease->voter.version,
-        .is_waiting =
-            now < names->restart_wait_end || (lease->ceiling.enabled != 0 && lease->written == 0),
-    };
-    uint32_t slot = tn__lease_table_find(names, tn__lease_table_key(names, name, name_bytes));
-    if (slot != TN__SLOT_NONE) {
-        const struct tn__lease_acceptor *acceptor = &tn__lease_table_name(names, slot)->acceptor;
-        vote.promised = acceptor->promised;
-        vote.remaining = tn__lease_acceptor_is_live(acceptor, now) ? acceptor->deadline - now : 0;
-    }
-    return vote;
 }
 
 bool tn__lease_would_return(const struct tn_lease *lease, const struct tn_request *request)

@@ -39,7 +39,7 @@ static uint16_t *active_rivals(const struct tn__lease_turn *turn, uint32_t table
 static bool waits_for_messages(const struct tn__lease_contender *contender)
 {
     return contender->turn != TN_TURN_NONE && tn_ballot_is_none(contender->heir_of) &&
-           contender->proposer.lease_deadline == 0;
+           contender->proposer.lease_deadline == 0 && !tn__lease_is_adopting(&contender->proposer);
 }
 
 /* ---- The timer ------------------------------------------------------------------------------- */

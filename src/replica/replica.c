@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "lease/lease_locks.h"
 #include "lease/quorum.h"
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_health.h"
@@ -224,6 +225,9 @@ static void step_lease(struct tn__replica *replica, const struct tn_event *event
 {
     struct tn_effects *effects = &replica->effects;
     const struct tn__replica_world *world = &replica->world;
+    if (event->kind != TN_EVENT_FRAME && tn__replica_level(replica) >= TN_FEATURE_ADOPTION) {
+        tn__lease_use_tags(replica->lease); /* a request or a timer precedes each attempt */
+    }
     tn_lease_step(replica->lease, event, effects);
     tn_assert(effects->records_count <= TN_EFFECT_RECORDS_MAX);
     tn_assert(effects->messages_count <= TN_EFFECT_MESSAGES_MAX);

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/lease_flags.h"
 
 enum {
     LEAD_BYTES = 24,
@@ -16,7 +17,8 @@ enum {
     HAS_LEASE = 0x20,
     HAS_REMAINING = 0x40,
     HAS_TOKEN = 0x80,
-    FLAGS_KNOWN = TN_MESSAGE_FENCED | TN_MESSAGE_DUPLICATE | TN_MESSAGE_FULL,
+    FLAGS_KNOWN = TN_MESSAGE_FENCED | TN_MESSAGE_DUPLICATE | TN_MESSAGE_FULL | TN__MESSAGE_ADOPTS |
+                  TN__MESSAGE_CONFIRMS,
     PRIORITY_MAX = 15,
 };
 
@@ -33,9 +35,9 @@ struct shape {
 };
 
 static const struct shape shapes[KIND_MASK + 1] = {
-    [TN_MESSAGE_PREPARE] = {.fixed_bytes = 5, .optional = HAS_LEASE | HAS_REMAINING},
-    [TN_MESSAGE_ACCEPT] = {.optional = HAS_LEASE | HAS_REMAINING},
-    [TN_MESSAGE_PROMISE] = {.optional = HAS_LEASE | HAS_REMAINING},
+    [TN_MESSAGE_PREPARE] = {.fixed_bytes = 5, .optional = HAS_LEASE | HAS_REMAINING | HAS_TOKEN},
+    [TN_MESSAGE_ACCEPT] = {.optional = HAS_LEASE | HAS_REMAINING | HAS_TOKEN},
+    [TN_MESSAGE_PROMISE] = {.optional = HAS_LEASE | HAS_REMAINING | HAS_TOKEN},
     [TN_MESSAGE_CLOSED] = {.optional = HAS_LEASE | HAS_REMAINING, .required = HAS_LEASE},
     [TN_MESSAGE_REJECTED] = {.optional = HAS_PROMISED},
     [TN_MESSAGE_REFUSED] = {.optional = HAS_PROMISED | HAS_LEASE | HAS_REMAINING},

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/bytes.h"
+#include "base/lease_flags.h"
 #include "base/random.h"
 #include "wire/codec.h"
 
@@ -32,7 +33,8 @@ static struct tn_message full_message(uint8_t kind, uint8_t name_bytes)
         .kind = kind,
         .table = TN_TABLES_MAX - 1,
         .name_bytes = name_bytes,
-        .flags = TN_MESSAGE_FENCED | TN_MESSAGE_DUPLICATE | TN_MESSAGE_FULL,
+        .flags = TN_MESSAGE_FENCED | TN_MESSAGE_DUPLICATE | TN_MESSAGE_FULL | TN__MESSAGE_ADOPTS |
+                 TN__MESSAGE_CONFIRMS,
         .ballot = ballot,
     };
     memset(message.name, 'n', name_bytes);
@@ -51,7 +53,8 @@ static struct tn_message full_message(uint8_t kind, uint8_t name_bytes)
     if (kind != TN_MESSAGE_REJECTED && kind != TN_MESSAGE_ACCEPTED && kind != TN_MESSAGE_RELEASE) {
         message.remaining = TN_WIRE_REMAINING_NS_MAX;
     }
-    if (kind == TN_MESSAGE_LEARN) {
+    if (kind == TN_MESSAGE_LEARN || kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_PROMISE ||
+        kind == TN_MESSAGE_ACCEPT) {
         message.token = UINT64_MAX;
     }
     if (kind == TN_MESSAGE_RELEASE) {
@@ -152,13 +155,13 @@ static void a_field_out_of_range_is_refused(void **state)
     static const struct harm harms[] = {
         {"kind 0", TN_MESSAGE_ACCEPT, 0, 1, 0},
         {"unknown kind", TN_MESSAGE_ACCEPT, 0, 1, TN_MESSAGE_KINDS_END},
-        {"a field that the kind has not", TN_MESSAGE_ACCEPT, 0, 1, TN_MESSAGE_ACCEPT | 0x80},
+        {"a field that the kind has not", TN_MESSAGE_ACCEPT, 0, 1, TN_MESSAGE_ACCEPT | 0x10},
         {"closed by nothing", TN_MESSAGE_CLOSED, 0, 1, TN_MESSAGE_CLOSED | 0x40},
         {"table", TN_MESSAGE_ACCEPT, 1, 1, TN_TABLES_MAX},
-        {"flag", TN_MESSAGE_ACCEPT, 2, 1, 8},
+        {"flag", TN_MESSAGE_ACCEPT, 2, 1, 32},
         {"no name", TN_MESSAGE_ACCEPT, OFFSET_NAME_BYTES, 1, 0},
         {"long name", TN_MESSAGE_ACCEPT, OFFSET_NAME_BYTES, 1, TN_NAME_BYTES_MAX + 1},
-        {"a token in a promise", TN_MESSAGE_PROMISE, 0, 1, TN_MESSAGE_PROMISE | 0xe0},
+        {"a token in a refusal", TN_MESSAGE_CLOSED, 0, 1, TN_MESSAGE_CLOSED | 0xe0},
         {"ballot of no node", TN_MESSAGE_ACCEPT, OFFSET_COUNTER, 8, 0x10000},
         {"no ballot", TN_MESSAGE_ACCEPT, OFFSET_COUNTER, 8, 0},
         {"restart word of the floor", TN_MESSAGE_ACCEPT, OFFSET_RESTART, 8, UINT64_MAX},

@@ -12,9 +12,11 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
 
 #define NAMES_MAX 32U
+#define ADOPTIONS_ROOM 64U  /* of one name: the latest locks that were adopted */
 #define VERSIONS_ROOM 1024U /* of the voters; more are never decided */
 
 struct attempt {
@@ -31,6 +33,13 @@ struct held {
     tn_time deadline;
     tn_time leaves; /* P6: when it is to be released, as the node says; 0: it is not */
     uint64_t token;
+    uint64_t lock; /* H10: the tag of the lock that it serves; 0: none */
+};
+
+struct adoption {
+    uint64_t tag;
+    uint64_t counter; /* the highest of its adopting ballots */
+    bool has_ended;   /* a member has stopped serving the lock since its first adoption */
 };
 
 /* To another node. */
@@ -38,13 +47,17 @@ struct grant {
     struct tn_ballot ballot;  /* none: nothing is granted, or it may be gone */
     struct tn_ballot renewal; /* of its owner, in this turn: the acceptor may have that by now */
     tn_time until;            /* local */
-    bool is_misreleased;      /* a Release of something else came since */
+    uint64_t tag;             /* H10: of `ballot` */
+    uint64_t renewal_tag;
+    bool is_misreleased; /* a Release of something else came since */
 };
 
 struct named {
     struct attempt attempt;
     struct held held;
     struct grant grant;
+    struct adoption asked; /* H12: the highest adopting Accept that its acceptor has got */
+    uint64_t lock;         /* H10: the last tag that a request has stated */
     struct tn_ballot told; /* of a Learn that no notice has justified yet; none: all are */
     tn_time told_until;
     tn_time won_until;  /* of the lease won last, also after it was lost; 0 after its release */
@@ -71,6 +84,8 @@ struct judged_name {
     uint32_t version;
     tn_time ends; /* real: at the latest; earlier if it was seen to end */
     struct tn_ballot ballot;
+    struct adoption adoptions[ADOPTIONS_ROOM]; /* that have won */
+    uint32_t adoptions_count;
 };
 
 struct tn__lease_judge {
@@ -220,6 +235,55 @@ static void judge_started(struct tn__lease_judge *judge, const struct tn__sight 
     note_executed(judge, sight, 1);
 }
 
+/* ---- Adoption (H10 to H14) ------------------------------------------------------------------- */
+
+static struct adoption *adoption_of(struct judged_name *judged, uint64_t tag)
+{
+    for (uint32_t i = 0; i < tn__smaller(judged->adoptions_count, ADOPTIONS_ROOM); i++) {
+        if (judged->adoptions[i].tag == tag) {
+            return &judged->adoptions[i];
+        }
+    }
+    return NULL;
+}
+
+static void note_adopted(struct judged_name *judged, const struct held *won)
+{
+    struct adoption *adoption = adoption_of(judged, won->lock);
+    if (adoption == NULL) {
+        adoption = &judged->adoptions[judged->adoptions_count++ % ADOPTIONS_ROOM];
+        *adoption = (struct adoption){.tag = won->lock};
+    }
+    adoption->counter = tn__larger(adoption->counter, won->ballot.counter);
+}
+
+static bool displaces(const struct adoption *adoption, const struct held *lease)
+{
+    return adoption != NULL && adoption->tag == lease->lock &&
+           adoption->counter > lease->ballot.counter;
+}
+
+/* lease.md, H14: "All owners of a name at one instant serve the same lock, or one that has ended."
+ * The judge of the clients checks that the lock was allowed to end. */
+static bool may_both_own(struct judged_name *judged, const struct held *one,
+                         const struct held *other)
+{
+    const struct held *former = one->ballot.counter < other->ballot.counter ? one : other;
+    const struct adoption *adoption = adoption_of(judged, former->lock);
+    return displaces(adoption, former) && (one->lock == other->lock || adoption->has_ended);
+}
+
+/* The process's acceptor gets an adopting Accept. */
+static void note_adopter(struct named *mine, uint64_t tag, struct tn_ballot ballot)
+{
+    if (tag != 0 && (tag == mine->grant.tag || tag == mine->grant.renewal_tag)) {
+        mine->grant.ballot = no_ballot;
+    }
+    if (ballot.counter > mine->asked.counter) {
+        mine->asked = (struct adoption){.tag = tag, .counter = ballot.counter};
+    }
+}
+
 /* ---- Activations ----------------------------------------------------------------------------- */
 
 /* inv.Q2. lease.md: "From feature level 2 on, members with data directories may use different lease
@@ -293,9 +357,14 @@ static void judge_certificate(struct tn__lease_judge *judge, const struct tn__si
         BROKEN("inv.L3", "an owner without a majority of members", notice->ballot);
         return;
     }
+    const struct held won = {.ballot = notice->ballot, .lock = tn__notice_tag(notice)};
+    if (displaces(adoption_of(&judge->names[name], won.lock), &won)) {
+        return; /* its votes were replaced while their answers were in flight */
+    }
     tn_time end = tn__world_real(judge->world, sight->process, notice->deadline);
     for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
         if (((set & ~self) >> i & 1U) != 0 &&
+            !displaces(&judge->persons[attempt->sources[i]].names[name].asked, &won) &&
             exclusion_end(judge, attempt->sources[i], name, notice->ballot) < end) {
             BROKEN("inv.L4", "an acceptor ends its exclusion too early", notice->ballot);
         }
@@ -313,6 +382,21 @@ static uint32_t owner_beside(const struct tn__lease_judge *judge, uint32_t proce
         }
     }
     return TN_WORLD_NONE;
+}
+
+static void judge_owners(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                         uint32_t name, const struct held *won)
+{
+    struct judged_name *judged = &judge->names[name];
+    for (uint32_t i = 0; i <= judge->world->nodes_count; i++) {
+        struct tn_lease_view other;
+        if (i != sight->process &&
+            tn__world_view(judge->world, i, judged->table, judged->bytes, judged->bytes_count,
+                           &other) &&
+            other.owned != 0 && !may_both_own(judged, won, &judge->persons[i].names[name].held)) {
+            BROKEN("inv.L1", "two owners at one instant; the other's is", other.ballot);
+        }
+    }
 }
 
 /* The only voter of a version asks itself alone, which is on no network. It may do so even if it
@@ -340,29 +424,35 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
         sight->local >= notice->deadline) {
         BROKEN("inv.L2", "t_d is too late, or past", notice->ballot);
     }
+    struct judged_name *judged = &judge->names[name];
+    const struct held won = {notice->ballot, notice->deadline, 0, notice->token,
+                             tn__notice_tag(notice) != 0 ? tn__notice_tag(notice) : mine->lock};
+    bool is_displaced = displaces(adoption_of(judged, won.lock), &won);
+    if (tn__notice_is_adopted(notice)) {
+        note_adopted(judged, &won);
+        note_adopter(mine, won.lock, won.ballot); /* an only voter has sent no Accept */
+    }
     if (alone) {
         judge_succession(judge, sight, name, self, person->alone);
     } else {
         set |= counters.accepted > mine->attempt.grants ? self : 0;
-        judge_succession(judge, sight, name, set, mine->attempt.version);
+        if (!is_displaced) {
+            judge_succession(judge, sight, name, set, mine->attempt.version);
+        }
         judge_certificate(judge, sight, name, set, self);
     }
-    struct judged_name *judged = &judge->names[name];
-    struct tn_lease_view other;
-    if (owner_beside(judge, sight->process, judged->table, judged->bytes, judged->bytes_count,
-                     &other) != TN_WORLD_NONE) {
-        BROKEN("inv.L1", "two owners at one instant; the other's is", other.ballot);
-    }
+    judge_owners(judge, sight, name, &won);
     bool rises = notice->kind == TN_NOTICE_RENEWED
                      ? notice->token == mine->held.token
-                     : notice->token > judged->token && notice->token == notice->ballot.counter;
+                     : (notice->token > judged->token || is_displaced) &&
+                           notice->token == notice->ballot.counter;
     if (is_diskless(judge) ? notice->token != 0 : !rises) {
         BROKEN("inv.L11", "a token that does not rise, or that no disk vouches for",
                notice->ballot);
     }
     judged->token = notice->token > judged->token ? notice->token : judged->token;
     judged->tenures += notice->kind == TN_NOTICE_OPENED;
-    mine->held = (struct held){notice->ballot, notice->deadline, 0, notice->token};
+    mine->held = won;
     mine->won_until = notice->deadline;
     if (tn_ballot_equal(mine->told, notice->ballot) && mine->told_until <= notice->deadline) {
         mine->told = no_ballot;
@@ -442,6 +532,7 @@ static void judge_acceptor(struct tn__lease_judge *judge, const struct tn__sight
         const struct tn__lease_contender *own = tn__lease_table_contender(table, record);
         now.ballot = record->acceptor.accepted;
         now.until = record->acceptor.deadline;
+        now.tag = *tn__lease_table_tag(table, slot);
         note_heir(grant, own != NULL ? own->heir_of : no_ballot);
     }
     if (!tn_ballot_same_owner(now.ballot, grant->ballot)) {
@@ -563,6 +654,9 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
     if (kind == TN_MESSAGE_PREPARE) {
         judge_prepare(judge, sight, &mine->attempt);
     } else if (kind == TN_MESSAGE_ACCEPT) {
+        if ((message->flags & TN__MESSAGE_ADOPTS) != 0) { /* its own acceptor gets it, too */
+            note_adopter(mine, message->token, message->ballot);
+        }
         if (!may_have_awaited_write(person) &&
             tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
             sight->local >= mine->attempt.prepared + table->proposer_ns) {
@@ -605,9 +699,13 @@ static void on_item(struct tn__lease_judge *judge, const struct tn__sight *sight
         attempt->sources[item->from] = judge->last_source;
     } else if (item->kind == TN_MESSAGE_ACCEPT) {
         note_heir(grant, item->lease);
+        if ((item->flags & TN__MESSAGE_ADOPTS) != 0) {
+            note_adopter(&judge->persons[sight->process].names[name], item->token, item->ballot);
+        }
         if (tn_ballot_same_owner(item->ballot, grant->ballot) &&
             item->ballot.counter > grant->ballot.counter) {
             grant->renewal = item->ballot;
+            grant->renewal_tag = item->token;
         }
     } else if (item->kind == TN_MESSAGE_RELEASE) {
         grant->is_misreleased = !tn_ballot_equal(item->ballot, grant->ballot) &&
@@ -616,11 +714,38 @@ static void on_item(struct tn__lease_judge *judge, const struct tn__sight *sight
     }
 }
 
+/* H10, H11: which lock does the process serve after this request? */
+static void note_lock(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_request *request = sight->lease_event->request;
+    uint32_t name = name_of(judge, request->table, request->name, request->name_bytes);
+    if (name == NAMES_MAX) {
+        return;
+    }
+    struct named *mine = &judge->persons[sight->process].names[name];
+    bool contends = request->kind == TN_REQUEST_ACQUIRE || request->kind == TN_REQUEST_REOPEN;
+    uint64_t tag = contends ? tn__request_tag(request) : 0;
+    if (tn__request_adopts(request) &&
+        judge->world->processes[sight->process].lease->uses_tags != 0) {
+        note_ended(judge, sight, name);
+    }
+    if (tag != mine->lock && (tag != 0 || !contends)) {
+        struct adoption *adoption = adoption_of(&judge->names[name], mine->lock);
+        if (adoption != NULL && request->kind != TN_REQUEST_GIVE) {
+            adoption->has_ended = true;
+        }
+        mine->lock = tag;
+    }
+}
+
 /* P6: clients may act until `not_before`, as far as the lease won last goes. Nothing later is told
  * once the node leaves. */
 static void on_request(struct tn__lease_judge *judge, const struct tn__sight *sight)
 {
     const struct tn_request *request = sight->lease_event->request;
+    if (request->kind <= TN_REQUEST_GIVE) {
+        note_lock(judge, sight);
+    }
     if (request->kind == TN_REQUEST_FORSAKE) {
         for (uint32_t i = 0; i < judge->names_count; i++) {
             note_ended(judge, sight, i);
@@ -672,6 +797,9 @@ static void on_notice(struct tn__lease_judge *judge, const struct tn__sight *sig
         judge_activation(judge, sight, name);
     } else if (notice->kind == TN_NOTICE_LOST || notice->kind == TN_NOTICE_RELEASED) {
         note_ended(judge, sight, name);
+        if (notice->reason == TN__REASON_DISPLACED) { /* the lock goes on elsewhere */
+            judge->persons[sight->process].names[name].lock = 0;
+        }
         if (notice->kind == TN_NOTICE_RELEASED) {
             judge->persons[sight->process].names[name].won_until = 0;
         }

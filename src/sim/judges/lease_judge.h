@@ -5,13 +5,15 @@
  * what the acceptors have granted, and draws its own conclusions. It is an observer of a world
  * (sim/world/world.h), so it judges scripts and swarms alike.
  *
- *   inv.L1   at most one incarnation owns a name at any real instant
+ *   inv.L1   at most one incarnation owns a name at any real instant, apart from former owners of a
+ *            lock that was adopted. The later owner serves that lock, unless it has ended (H14)
  *   inv.L2   t_d is at most D_P after the first Prepare, and nothing is done as owner after it
  *   inv.L3   an owner has Accepted from a majority of distinct members, under that ballot
  *   inv.L4   each of them excludes others, by lease or by restart_wait, longer than the owner acts
  *   inv.L5   an acceptor in restart wait answers nothing
  *   inv.L6   no ballot, and no counter of one directory, is used twice in all history
- *   inv.L7   an acceptor grants nothing to another while a lease that it granted is live
+ *   inv.L7   an acceptor grants nothing to another while a lease that it granted is live,
+ *            except to its heir (H4) or to an adopter with its tag (H12)
  *   inv.L8   nor after a Release that was not exactly of that lease
  *   inv.L9   what an owner holds changes by a renewal, a release or its end, and by nothing else
  *   inv.L10  a node that is not the owner is never certain, and its hints end

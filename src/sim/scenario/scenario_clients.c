@@ -5,6 +5,7 @@
 #include <tenure/error.h>
 
 #include "lease/lease_voters.h"
+#include "lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define PROPOSED_AT_ONCE_MAX 16U
@@ -24,6 +25,13 @@ void tn__story_do_request(struct tn__story *story)
         .successor = (tn_node_id)tn__story_number(story, "to", TN_MEMBERS_MAX, 0),
         .not_before = told != 0 ? tn__world_local(story->world, story->node) + told : 0};
     memcpy(request.name, story->name, request.name_bytes);
+    tn__request_set_tag(&request, tn__story_number(story, "tag", UINT32_MAX, 0));
+    if (tn__story_has(story, "adopt")) {
+        tn__request_set_adopts(&request);
+        if (!tn__request_adopts(&request)) {
+            REFUSE("adopt is for acquire, and needs tag=");
+        }
+    }
     if (hand_over && request.successor == 0) {
         REFUSE("to= is missing");
     }

@@ -16,6 +16,7 @@
 #include "check/growing_array.h"
 #include "lease/lease_machine.h"
 #include "log/log_machine.h"
+#include "lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 /* ---- Steps ----------------------------------------------------------------------------------- */
@@ -262,6 +263,11 @@ static void explain_lease(struct tn__story *story, const struct tn_notice *notic
                 WHEN(notice->deadline));
         break;
     case TN_NOTICE_LOST:
+        if (notice->reason == TN__REASON_DISPLACED) {
+            EXPLAIN(DECISION, "H14", "stop~ using %s, because node %u has adopted it", lock,
+                    notice->node);
+            break;
+        }
         EXPLAIN(DECISION, "T2", "stop~ using %s: by its own clock, the lease %s", lock,
                 notice->reason == TN_REASON_CLOCK ? "may be over" : "is over and was not renewed");
         break;

@@ -155,6 +155,7 @@ void tn__story_do_cluster(struct tn__story *story)
         read_changes(story, &options);
     } else if (story->has_leases) {
         options.lease = read_lease(story);
+        options.level = (uint32_t)tn__story_number(story, "level", TN_FEATURE_LEVEL, 0);
     }
     if (log != NULL && story->has_changes) {
         REFUSE("spare= brings its own log: leave out log=");

@@ -8,6 +8,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 /* ---- Lines ----------------------------------------------------------------------------------- */
@@ -145,6 +146,7 @@ static const char *const lease_reasons[UINT8_MAX + 1] = {
     [TN_REASON_DURATIONS] = "durations differ",
     [TN_REASON_CONFIGURATION] = "another version of the membership",
     [TN_REASON_CEILING] = "the ceiling could not be written (F4)",
+    [TN__REASON_GONE] = "a majority has no lease with that tag",
 };
 
 static void tell_lease(struct tn__story *story, const struct tn_notice *notice)

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "replica/apply/payload.h"
+#include "lease/lease_locks.h"
 #include "sim/scenario/scenario_internal.h"
 
 #define LISTED_MAX 4U /* entries that are named one by one */
@@ -196,7 +197,11 @@ static const char *lease_label(struct tn__story *story, const struct tn__world_f
         return NULL;
     }
     return PHRASE(
-        "%s %s%s%s%s", tn__story_kind(frame), BALLOT(items[0].ballot),
+        "%s %s%s%s%s%s", tn__story_kind(frame), BALLOT(items[0].ballot),
+        items[0].kind == TN_MESSAGE_LEARN || items[0].token == 0
+            ? ""
+            : PHRASE(", %stag %llu", (items[0].flags & TN__MESSAGE_ADOPTS) != 0 ? "adopts " : "",
+                     NUMBER(items[0].token)),
         items[0].successor != 0 ? PHRASE(" for %u", items[0].successor) : "",
         tn_ballot_is_none(items[0].promised) ? ""
                                              : PHRASE(", promised %s", BALLOT(items[0].promised)),

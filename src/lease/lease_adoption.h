@@ -1,0 +1,106 @@
+/*
+ * The rules of tags and adoption (H10 to H13): pure functions around the acceptor and the proposer.
+ * An adopting attempt is the heir (H4) of each lease that has its tag.
+ *
+ *           _begin                a majority has accepted
+ *   NONE ----------> UNDER_WAY ---------------------------> WON
+ *    ^ ^                 | _cancel, or a majority            | an attempt starts
+ *    | +-----------------+ lacks the tag twice               | without the lease
+ *    +-------------------------------------------------------+
+ *
+ * Invariants
+ *   1  All Accepts of one ballot have the same tag.
+ *   2  While a client may use a lock, a majority has leases that outlast the client's time, or is
+ *      in its restart wait. An adopter's Promises include one of these leases, so their longest
+ *      remaining time covers each grant under a lower ballot (H13). D_A includes the drift.
+ *
+ * tests/explore/lease_adoption_search_test.c searches these rules.
+ */
+#ifndef TN_LEASE_LEASE_ADOPTION_H
+#define TN_LEASE_LEASE_ADOPTION_H
+
+#include "lease/lease_acceptor.h"
+#include "lease/lease_proposer.h"
+#include "lease/quorum.h"
+
+/* ---- The acceptor ---------------------------------------------------------------------------- */
+
+/* What a Prepare or Accept states about the lock that it is for. */
+struct tn__lease_claim {
+    struct tn_ballot heir_of; /* H4; none: the lock does not move */
+    uint64_t tag;             /* 0: none */
+    bool adopts;
+};
+
+/* H4, H12: the `heir_of` for the acceptor's rules. `tag` is that of the acceptor's lease. */
+static inline struct tn_ballot tn__lease_replaces(const struct tn__lease_acceptor *acceptor,
+                                                  uint64_t tag, const struct tn__lease_claim *claim)
+{
+    return claim->adopts && tag != 0 && tag == claim->tag ? acceptor->accepted : claim->heir_of;
+}
+
+/* A2, with H10 and H12. `*tag` is that of the acceptor's lease, and is valid while that is live. */
+enum tn__lease_verdict tn__lease_accept_claim(struct tn__lease_acceptor *acceptor, uint64_t *tag,
+                                              struct tn_ballot ballot, tn_time now,
+                                              tn_time acceptor_ns,
+                                              const struct tn__lease_claim *claim);
+
+/* ---- The proposer ---------------------------------------------------------------------------- */
+
+/* The lock for which a proposer makes its attempts. */
+struct tn__lease_lock {
+    uint64_t tag; /* for the next attempts; 0: none. It does not change during an adoption */
+    union {
+        uint64_t proposed_tag; /* unless it adopts: the tag of its latest Accept (inv. 1) */
+        tn_time granted_until; /* while it adopts: the end of all that the Promises show (inv. 2) */
+    };
+};
+
+static inline bool tn__lease_is_adopting(const struct tn__lease_proposer *proposer)
+{
+    return proposer->adoption == TN__ADOPTION_UNDER_WAY;
+}
+
+/* P3: the proposer is about to send the first Accept of its attempt. */
+static inline void tn__lease_lock_propose(struct tn__lease_lock *lock,
+                                          const struct tn__lease_proposer *proposer, bool uses_tags)
+{
+    if (!tn__lease_is_adopting(proposer)) {
+        lock->proposed_tag = uses_tags ? lock->tag : 0;
+    }
+}
+
+static inline uint64_t tn__lease_lock_proposed(const struct tn__lease_lock *lock,
+                                               const struct tn__lease_proposer *proposer)
+{
+    return tn__lease_is_adopting(proposer) ? lock->tag : lock->proposed_tag;
+}
+
+/* H11: the next attempts adopt the lock with this tag. The proposer gives up its attempt and its
+ * lease without a Release. If it kept the lease, it could move it (H4) together with the votes of a
+ * failed adoption, but without the time that these protect. */
+void tn__lease_adoption_begin(struct tn__lease_proposer *proposer, struct tn__lease_lock *lock,
+                              uint64_t tag);
+
+/* H13: end an adoption that is under way, if any, without a Release. */
+void tn__lease_adoption_cancel(struct tn__lease_proposer *proposer, struct tn__lease_lock *lock);
+
+/* H12: has a majority answered without the tag? The lock may have gone on among these acceptors
+ * between their answers, so the attempt asks them again. It can no longer win. */
+static inline bool tn__lease_confirms_end(const struct tn__lease_proposer *proposer)
+{
+    return tn__quorum_reached(proposer->untagged, proposer->voters);
+}
+
+/* H12: a Promise or a Closed has answered an adopting attempt. `tag` is that of the reported lease.
+ * While the attempt confirms the lock's end, pass only answers to its second round. If these lack
+ * the tag, too, the outcome is ABANDONED, and the adoption is cancelled. */
+enum tn__lease_outcome tn__lease_adoption_answer(struct tn__lease_proposer *proposer,
+                                                 struct tn__lease_lock *lock,
+                                                 const struct tn__lease_answer *answer,
+                                                 uint64_t tag);
+
+/* H13: the adopting attempt has won. Returns until when the name is reserved for its client. */
+tn_time tn__lease_adoption_win(struct tn__lease_proposer *proposer, struct tn__lease_lock *lock);
+
+#endif
