@@ -130,6 +130,7 @@ struct tn__member_changes {
     int end;
     uint64_t reads;               /* the number of the last read of the cluster log */
     _Atomic uint64_t passed_read; /* the highest one that has succeeded; the executor writes it */
+    bool awaits_repair;           /* W3: an admission has had to wait for the repair of the WAL */
 };
 
 #endif

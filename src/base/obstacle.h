@@ -50,6 +50,7 @@ enum tn__obstacle_distance {
     X(WITNESS_MAJORITY, "witness_majority", OPERATOR, FAR) /* X2 */                                \
     X(LAST_VOTER, "last_voter", OPERATOR, FAR)                                                     \
     X(OLD_LIST, "old_list", OPERATOR, FAR) /* an old member list risks a split brain (G1) */       \
+    X(DAMAGED_ALONE, "damaged_alone", REFUSAL, FAR) /* no member can repair its log (W3) */        \
     X(ONLY_COPY, "only_copy", REFUSAL, FAR)                                                        \
     X(HAS_LEADER, "has_leader", REFUSAL, FAR) /* a group that works is not dissolved */            \
     X(TOO_LATE, "too_late", REFUSAL, FAR)     /* the member's vote has changed already */          \

@@ -448,6 +448,9 @@ void tn__log_role_due(struct tn__log_turn *turn)
     if (log->retired != 0 && !in_flight) {
         tn__log_step_down(turn);
     }
+    if (tn__log_committed(log) < log->loss_slot) { /* W3: see tn__log_accept_loss() */
+        log->resolve_upto = tn__larger(log->resolve_upto, log->loss_slot);
+    }
     if (begin_time(log, turn->now) <= turn->now) {
         begin_attempt(turn);
     }

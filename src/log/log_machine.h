@@ -264,6 +264,7 @@ struct tn_log {
     uint64_t stored;     /* G3: a majority has every slot up to here, as the leader said last */
     tn_time hurry_until; /* G3: a new configuration governs, so heartbeats are not idle before */
     uint64_t damaged_upto;
+    uint64_t loss_slot;     /* W3: an accepted loss is stored once this slot is committed */
     uint64_t heal_write;    /* W3: everything fetched is durable with this write; 0: not yet */
     uint32_t damage_known;  /* W3: peers have said how far what is missing may reach */
     uint32_t refusals;      /* attempts in a row that lost: for the back-off */

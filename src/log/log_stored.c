@@ -88,3 +88,14 @@ bool tn__log_has_seen_ballot(const struct tn_log *log)
 {
     return !tn_log_ballot_is_none(log->seen) || !tn_log_ballot_is_none(log->said_ballot);
 }
+
+void tn__log_accept_loss(struct tn_log *log, uint64_t slot)
+{
+    tn_assert(slot > tn__log_committed(log));
+    log->loss_slot = slot;
+}
+
+bool tn__log_is_storing_loss(const struct tn_log *log)
+{
+    return tn__log_committed(log) < log->loss_slot;
+}

@@ -163,6 +163,38 @@ static void W3_a_node_that_is_alone_goes_on_if_the_program_accepts_the_loss(void
     }
 }
 
+/* A single node puts off the mark of a repaired WAL for minutes, but not past an admission. */
+static void W3_an_accepted_loss_is_stored_before_a_member_joins(void **state)
+{
+    (void)state;
+    memset(&cluster, 0, sizeof(cluster));
+    cluster_make_founded(&cluster.cluster);
+    cluster.options = (struct tn_group_options){.id = 3, .mode = TN_LOG_MODE_FREE};
+    cluster.keeps = true;
+    group_cluster_start(&cluster, 0);
+    (void)group_cluster_add(&cluster, 0, 'a', 1);
+    assert_int_equal(tn_group_checkpoint(cluster.groups[0], CLUSTER_PATIENCE_NS), 0);
+    for (uint32_t i = 0; i < 60; i++) {
+        (void)group_cluster_add(&cluster, 0, 'a', 1);
+    }
+    group_cluster_stop(&cluster, 0);
+    damage_batch(0, 1, 40); /* a gap after the checkpoint, which the machine covers */
+    cluster.options.accept_loss = 1;
+    group_cluster_start(&cluster, 0);
+    cluster.options.accept_loss = 0;
+    cluster.cluster.nodes[1].options.admission_wait_ns = CLUSTER_PATIENCE_NS;
+    group_cluster_start(&cluster, 1);
+    group_cluster_stop(&cluster, 0);
+    group_cluster_start(&cluster, 0);
+    struct tn_group_status status;
+    assert_int_equal(tn_group_status(cluster.groups[0], &status), 0);
+    assert_int_not_equal(status.log.state, TN_LOG_STATE_DAMAGED);
+    cluster.clients[0] = cluster.sequences[0] = 0;
+    assert_int_equal(group_cluster_add(&cluster, 0, 'a', 1), 62);
+    assert_int_equal(group_cluster_add(&cluster, 1, 'a', 1), 63);
+    group_cluster_end(&cluster);
+}
+
 static int propose_configuration(struct tn_node *node, void *argument)
 {
     struct tn_log_entry entry = {.value = {.kind = TN_LOG_VALUE_CONFIGURATION,
@@ -226,6 +258,7 @@ int main(void)
         cmocka_unit_test(N4_a_gap_that_machines_cover_is_fetched_for_the_clients),
         cmocka_unit_test(W3_a_node_that_is_alone_goes_on_if_the_program_accepts_the_loss),
         cmocka_unit_test(W3_damage_that_grows_after_a_healing_is_fetched_again),
+        cmocka_unit_test(W3_an_accepted_loss_is_stored_before_a_member_joins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -164,6 +165,112 @@ static void G4_a_survivor_without_the_state_of_a_recovered_group_begins_it_empty
     story_end(&story);
 }
 
+/* Process 0 survives with a checkpoint of group 0, and has lost its whole WAL. It is not started. */
+static void recover_without_wal(struct story *story, bool is_checkpoint_damaged)
+{
+    story_begin_unjudged(story, 3, 0);
+    story->world->options.checkpoint_bytes = 1;
+    story->world->options.modes[0] = TN_LOG_MODE_FREE; /* it has no leader while it is idle */
+    story_start(story, 3);
+    story_write_at(story, 0);
+    story_pass(story, TN_SECOND);
+    tn__world_lose(story->world, 1);
+    tn__world_lose(story->world, 2);
+    tn__world_crash(story->world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+    struct tn__sim_disk *disk = story->world->processes[0].data.disk;
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    uint32_t removed = 0;
+    for (uint32_t segment = 1; segment < 20; segment++) {
+        snprintf(name, sizeof(name), "%08u.wal", segment);
+        removed += tn__sim_disk_remove(disk, name);
+    }
+    assert_true(removed > 0);
+    tn__checkpoint_name(name, STORY_CLUSTER_GROUP, "");
+    (void)tn__sim_disk_remove(disk, name);
+    tn__checkpoint_name(name, 0, "");
+    assert_true(!is_checkpoint_damaged || tn__sim_disk_flip(disk, name, 200));
+    assert_int_equal(tn__world_recover(story->world, 0), TN_OK);
+}
+
+static void start_and_accept_loss(struct story *story)
+{
+    story->world->processes[0].data.accepts_loss = true;
+    assert_int_equal(tn__world_start(story->world, 0), TN_OK);
+}
+
+static void W3_an_idle_group_stores_an_accepted_loss(void **state)
+{
+    (void)state;
+    struct story story;
+    recover_without_wal(&story, false);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    story_pass(&story, 5 * TN_SECOND); /* the cluster log names the group */
+    tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+    start_and_accept_loss(&story);
+    story_pass(&story, 5 * TN_SECOND);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    story.world->processes[0].data.accepts_loss = false;
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    assert_int_not_equal(tn__world_log_status(story.world, 0, 0).state, TN_LOG_STATE_DAMAGED);
+    uint32_t b = story_join(&story, "b");
+    story_join(&story, "c");
+    story_await_voters(&story, 3);
+    story_write_at(&story, b);
+    story_end(&story);
+}
+
+static void W3_a_single_member_with_a_damaged_group_admits_no_other(void **state)
+{
+    (void)state;
+    struct story story;
+    static const uint8_t disk_id[16] = {9};
+    const struct tn__newcomer newcomer = {.name = "b", .address = "b", .disk_id = disk_id};
+    recover_without_wal(&story, false);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    for (uint32_t is_closed = 0; is_closed < 2; is_closed++) {
+        uint32_t place;
+        assert_true(is_closed == 0 || tn__world_close_group(story.world, 0, 0));
+        story_pass(&story, 5 * TN_SECOND);
+        assert_int_equal(tn__world_admit(story.world, 0, &newcomer, &place), TN_ERROR_BUSY);
+        assert_int_equal(story.world->admission.kind, TN_OBSTACLE_DAMAGED_ALONE);
+    }
+    story.world->processes[0].data.accepts_loss = true;
+    assert_true(tn__world_settle_group(story.world, 0, 0, false));
+    story_join(&story, "b");
+    story_end(&story);
+}
+
+static void W3_an_accepted_loss_outlasts_the_closing_of_its_group(void **state)
+{
+    (void)state;
+    struct story story;
+    recover_without_wal(&story, false);
+    start_and_accept_loss(&story);
+    story_join(&story, "b");
+    story_pass(&story, 5 * TN_SECOND);
+    assert_true(tn__world_close_group(story.world, 0, 0));
+    story_pass(&story, TN_SECOND);
+    assert_true(tn__world_settle_group(story.world, 0, 0, false));
+    assert_int_not_equal(tn__world_log_status(story.world, 0, 0).state, TN_LOG_STATE_DAMAGED);
+    story_end(&story);
+}
+
+/* The checkpoint's file makes the cluster log name the group without voters. */
+static void G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty(void **state)
+{
+    (void)state;
+    struct story story;
+    recover_without_wal(&story, true);
+    start_and_accept_loss(&story);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, 0, 0).voters, 1);
+    story_join(&story, "b");
+    uint32_t c = story_join(&story, "c");
+    story_await_voters(&story, 3);
+    story_write_at(&story, c);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -173,6 +280,10 @@ int main(void)
         cmocka_unit_test(G4_a_survivor_without_slot_1_goes_on_with_the_group),
         cmocka_unit_test(G4_a_group_that_the_cluster_log_lacks_is_not_founded_again),
         cmocka_unit_test(G4_a_survivor_without_the_state_of_a_recovered_group_begins_it_empty),
+        cmocka_unit_test(W3_an_idle_group_stores_an_accepted_loss),
+        cmocka_unit_test(W3_a_single_member_with_a_damaged_group_admits_no_other),
+        cmocka_unit_test(W3_an_accepted_loss_outlasts_the_closing_of_its_group),
+        cmocka_unit_test(G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

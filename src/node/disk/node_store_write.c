@@ -282,10 +282,11 @@ static void finish(struct tn__store *store, int error, enum tn__log_job owed)
     if (job == TN_LOG_JOB_HEAL && !writer->damaged) {
         const struct tn_node *node = store->groups->node;
         if (store->report.damaged) {
-            tn__node_log(
-                node, TN_LEVEL_INFO,
-                "data directory %s: the damaged log is repaired with the data of the other members",
-                node->config.data_dir);
+            tn__node_log(node, TN_LEVEL_INFO, "data directory %s: the damaged log %s",
+                         node->config.data_dir,
+                         tn__replica_is_alone(node->replica)
+                             ? "is repaired, without the lost data"
+                             : "is repaired with the data of the other members");
         }
         store->report.damaged = store->report.lost = 0;
     }
@@ -324,10 +325,17 @@ static void on_ring(uv_poll_t *poll, int status, int events)
 
 /* ---- The turn's end -------------------------------------------------------------------------- */
 
+/* A newcomer does not wait for TN_HEAL_NS. */
+static bool is_repair_due(const struct tn__store *store, tn_time now)
+{
+    return now >= store->heal_at || (store->heal_at > now + REPAIR_LOOK_NS &&
+                                     store->groups->node->replica->changes.awaits_repair);
+}
+
 bool tn__store_turn_end(struct tn__store *store, tn_time now)
 {
     struct tn__log_writer *writer = &store->writer;
-    if (writer->damaged && writer->owner == TN_LOG_OWNER_NONE && now >= store->heal_at) {
+    if (writer->damaged && writer->owner == TN_LOG_OWNER_NONE && is_repair_due(store, now)) {
         store->heal_at = now + REPAIR_LOOK_NS;
         /* Without memory the log stays damaged until a later look. */
         (void)tn__repair_look(store->groups->node->replica, &store->recovery, store->wal, writer);

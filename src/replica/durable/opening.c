@@ -270,7 +270,11 @@ static int start_executor(struct tn__opening *opening, uint64_t committed,
 /* In a cluster, other members may have the slots that a machine is ahead by. */
 int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor)
 {
+    bool has_gap = opening->from != NULL && opening->recovered.applied > opening->state.slot;
     int error = start_executor(opening, opening->recovered.committed, executor);
+    if (error == TN_OK && has_gap) { /* W3: only a later checkpoint stores that accepted loss */
+        tn__checkpoints_ask(&(*executor)->checkpoints, opening->recovered.applied);
+    }
     opening->log_end = tn__larger(opening->found->highest, opening->recovered.committed);
     if (opening->recovered.damaged != 0) { /* G10: also a log that was deleted when it left */
         opening->log_end = tn__larger(opening->log_end, opening->recovered.damaged_upto);

@@ -11,6 +11,7 @@
 #include "base/mark.h"
 #include "base/numbers.h"
 #include "log/log_configuration.h"
+#include "log/log_stored.h"
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
 
@@ -535,6 +536,10 @@ int tn__recovery_fill(const struct tn__recovery_group *group,
     uint64_t last = last_accepted_slot(group, recovered->committed);
     uint64_t first = source->serve_from != 0 ? source->serve_from : recovered->committed + 1;
     tn_assert(first <= recovered->committed + 1);
+    if (source->accepts_loss && group->recovered.damaged != 0) {
+        /* Slot 1 may found the group, which needs no promise (G5). */
+        tn__log_accept_loss(log, tn__larger(tn__larger(last, recovered->committed), 1) + 1);
+    }
     for (uint64_t slot = first; slot <= last && error == 0; slot++) {
         const struct tn_log_entry *entry = NULL;
         const void *bytes = NULL;
@@ -571,9 +576,11 @@ void tn__recovery_close(struct tn__recovery *recovery, uint32_t id, const struct
         tn_log_configurations(log, &group->recovered.configurations);
         group->is_proven = true;
     }
-    /* V4: a promise that is lost stays lost. W3: a group that was stopped has healed nothing. */
-    if (group->recovered.damaged != 2 && status.state != TN_LOG_STATE_STOPPED) {
-        group->recovered.damaged = status.state == TN_LOG_STATE_DAMAGED;
+    /* W3: a group that was stopped has healed nothing, and an accepted loss counts once it is
+     * stored. V4: otherwise a promise that is lost stays lost. */
+    if (status.state != TN_LOG_STATE_STOPPED && !tn__log_is_storing_loss(log)) {
+        group->recovered.damaged =
+            tn__log_has_lost_promise(log) ? 2 : status.state == TN_LOG_STATE_DAMAGED;
     }
     group->highest = status.proposed > group->highest ? status.proposed : group->highest;
     group->unwritten = unwritten;

@@ -5,6 +5,9 @@
 
 #include "base/assert.h"
 #include "base/mark.h"
+#include "log/log_stored.h"
+#include "replica/members/replica_deletions.h"
+#include "replica/members/replica_placements.h"
 
 /*
  * The cluster log (the replicated log of the membership) also records the creation of each
@@ -49,11 +52,40 @@ static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, 
     return tn__wal_doubt(wal, group->key);
 }
 
+/* A group that is not founded yet may need other members, or an operator. It has no slots. */
+static bool is_storing_loss(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    struct tn__placement former;
+    struct tn_log_status status;
+    if (group->presence != TN__GROUP_HERE || !tn__replica_is_relied_on(group)) {
+        return false;
+    }
+    tn_log_status(group->log, replica->now, &status);
+    bool can_commit = status.voters != 0 ||
+                      (group->founders == NULL && !tn__replica_awaits_dissolution(group, &former));
+    bool awaits_checkpoint = tn__replica_is_fragile(replica) && tn__replica_is_alone(replica) &&
+                             group->executor != NULL &&
+                             group->executor->checkpoints.asked > group->executor->checkpoints.slot;
+    return (can_commit && tn__log_is_storing_loss(group->log)) || awaits_checkpoint;
+}
+
+static bool is_storing_any_loss(const struct tn__replica *replica)
+{
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        if (is_storing_loss(&replica->groups[replica->order[i]])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *recovery,
                     struct tn__wal *wal, struct tn__log_writer *writer)
 {
     tn_assert(writer->owner == TN_LOG_OWNER_NONE);
-    if (!writer->damaged || !has_all_foundings(replica) || !tn__replica_is_whole(replica)) {
+    if (!writer->damaged || !has_all_foundings(replica) || !tn__replica_is_whole(replica) ||
+        is_storing_any_loss(replica)) {
         return TN_OK;
     }
     int error = TN_OK;
@@ -67,4 +99,45 @@ int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *reco
         tn__log_writer_whole(writer);
     }
     return error;
+}
+
+/* Is this group damaged, or would its opening find that? */
+static bool has_unaccepted_loss(const struct tn__replica *replica,
+                                const struct tn__recovery_group *found)
+{
+    const struct tn__replica_members *members = &replica->members;
+    const struct tn__replica_group *group = tn__replica_here(replica, found->key);
+    if (group != NULL) {
+        struct tn_log_status status;
+        tn_log_status(group->log, replica->now, &status);
+        return status.state == TN_LOG_STATE_DAMAGED && tn__replica_is_relied_on(group);
+    }
+    const struct tn__placement placement =
+        tn__placements_find(members->placements, &members->roster, found->key);
+    bool exists =
+        !tn__recovery_is_empty(found) || tn__founding_of(members->placements, found->key) != NULL;
+    return found->recovered.damaged != 0 && exists &&
+           !tn__placement_excludes(&placement, tn__replica_self(replica));
+}
+
+struct tn__obstacle tn__repair_obstacle(const struct tn__replica *replica)
+{
+    const struct tn__recovery *recovery = replica->recovery;
+    if (recovery == NULL || !tn__replica_is_alone(replica)) {
+        return (struct tn__obstacle){0};
+    }
+    tn_node_id self = replica->members.roster.ids[tn__replica_self(replica)];
+    for (const struct tn__recovery_group *found = recovery->first; found != NULL;
+         found = found->next) {
+        /* The node itself accepts a loss in the cluster log. */
+        if ((found->key & TN_GROUP_ID_MAX) != TN_CLUSTER_GROUP &&
+            has_unaccepted_loss(replica, found)) {
+            return (struct tn__obstacle){
+                .kind = TN_OBSTACLE_DAMAGED_ALONE, .group = found->key, .member = self};
+        }
+    }
+    bool is_unmarked = recovery->report->damaged != 0 && tn__replica_is_fragile(replica);
+    return is_unmarked || is_storing_any_loss(replica)
+               ? (struct tn__obstacle){.kind = TN_OBSTACLE_UNDER_WAY, .group = TN_NO_GROUP}
+               : (struct tn__obstacle){0};
 }

@@ -15,7 +15,12 @@
  *
  * In a single-node cluster, no peer can repair the cluster log, so that log may omit a group. Such
  * a node gives the application time to open its groups before it calls tn__repair_look(), which
- * requests the mark.
+ * requests the mark. A request for admission ends that time.
+ *
+ * Only a member without peers may accept a loss. So it admits no member while a restart would find
+ * the damage again:
+ *
+ *   damaged --accept_loss--> each group commits a slot --> the WAL is marked --> members may join
  */
 #ifndef TN_REPLICA_REPAIR_H
 #define TN_REPLICA_REPAIR_H
@@ -27,5 +32,9 @@
  * Errors: TN_ERROR_NO_MEMORY (the WAL is not marked; retry later). */
 int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *recovery,
                     struct tn__wal *wal, struct tn__log_writer *writer);
+
+/* What keeps a member without peers from admitting one? TN_OBSTACLE_DAMAGED_ALONE: a group whose
+ * loss is not accepted. TN_OBSTACLE_UNDER_WAY: the disk does not have all accepted losses yet. */
+struct tn__obstacle tn__repair_obstacle(const struct tn__replica *replica);
 
 #endif

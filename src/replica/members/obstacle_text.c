@@ -69,6 +69,10 @@ static struct wording of_refusal(enum tn__obstacle_kind kind)
         return (struct wording){"no change is pending", "See tenure members, and tenure groups"};
     case TN_OBSTACLE_UNHEALTHY:
         return (struct wording){"@ !", "Repair that first: see tenure status at @"};
+    case TN_OBSTACLE_DAMAGED_ALONE:
+        return (struct wording){"the log of & is damaged at @, the only member",
+                                "Keep its data directory, and restore a backup into a new one. A "
+                                "program can instead open its group with accept_loss"};
     case TN_OBSTACLE_TOO_FEW_VOTERS:
         return (struct wording){"& has too few voters to go on without @",
                                 "Wait for the members that are joining, add members until three "

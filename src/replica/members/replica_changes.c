@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
+#include "replica/durable/repair.h"
 #include "replica/members/planner_orders.h"
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
@@ -119,6 +120,23 @@ static bool is_opening_recovered_store(const struct tn__replica *replica)
            replica->world.calling(replica->world.context) == TN_CALLING_UNKNOWN;
 }
 
+/* W3: with a second member, a loss can't be accepted any more (repair.h). */
+static struct tn__order_verdict plan_newcomer(struct tn__replica *replica,
+                                              const struct tn__seen *seen,
+                                              const struct tn__newcomer *newcomer,
+                                              bool is_announced, struct tn__proposal *proposal)
+{
+    const struct tn__order_verdict verdict =
+        tn__plan_admission(seen, newcomer, is_announced, proposal);
+    const struct tn__obstacle damage = tn__repair_obstacle(replica);
+    if (!tn__order_proposes(verdict) || damage.kind == TN_OBSTACLE_NONE) {
+        return verdict;
+    }
+    replica->changes.awaits_repair = true;
+    tn__replica_want_cluster_log(replica);
+    return (struct tn__order_verdict){.kind = TN_PLAN_WAIT, .why = damage};
+}
+
 int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer,
                       struct tn__obstacle *obstacle, tn_time now, uint64_t random)
 {
@@ -136,7 +154,8 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
         return TN_ERROR_BUSY;
     }
     tn__replica_see(replica, &seen);
-    const struct tn__order_verdict verdict = tn__plan_admission(&seen, newcomer, false, &proposal);
+    const struct tn__order_verdict verdict =
+        plan_newcomer(replica, &seen, newcomer, false, &proposal);
     *obstacle = explain_verdict(&seen, verdict);
     tn__replica_free_seen(replica, &seen);
     return follow_verdict(replica, verdict, &proposal);
@@ -150,8 +169,9 @@ static struct tn__order_verdict plan_announcement(struct tn__replica *replica,
     const uint64_t disk_id[2] = {TN_ANNOUNCED_DISK_MARK, tn__random_next(&replica->random)};
     const struct tn__newcomer newcomer = {
         .name = order->added, .address = order->address, .disk_id = (const uint8_t *)disk_id};
-    return seen->level < TN_FEATURE_HOLDINGS ? tn__order_verdict_of(TN_ERROR_VERSION)
-                                             : tn__plan_admission(seen, &newcomer, true, proposal);
+    return seen->level < TN_FEATURE_HOLDINGS
+               ? tn__order_verdict_of(TN_ERROR_VERSION)
+               : plan_newcomer(replica, seen, &newcomer, true, proposal);
 }
 
 /* A dissolved group is founded anew under its next key. */

@@ -55,14 +55,18 @@ static void found_group(struct tn__replica_group *group, const struct tn__foundi
 {
     bool has_voters = founding->voters != 0;
     tn_member_set survivor = group->replica->members.roster.founders;
+    struct tn__settings settings = {.window_slots = founding->window_slots, .mode = founding->mode};
+    if (!has_voters && tn__replica_level(group->replica) >= TN_FEATURE_GROUP_SETTINGS) {
+        settings = group->comparison.own; /* G7: the survivor is the only founder */
+    }
     const struct tn_log_entry first = {.slot = 1,
                                        .ballot = founding_ballot,
                                        .value = {.kind = TN_LOG_VALUE_CONFIGURATION,
                                                  .voters = has_voters ? founding->voters : survivor,
                                                  .learners = has_voters ? founding->learners : 0,
                                                  .version = founding->version,
-                                                 .window_slots = founding->window_slots,
-                                                 .mode = founding->mode}};
+                                                 .window_slots = (uint16_t)settings.window_slots,
+                                                 .mode = settings.mode}};
     struct tn_log_event event = {.kind = TN_LOG_EVENT_FOUND, .entries = &first, .entries_count = 1};
     tn__replica_event(group->replica, group, &event);
     tn__replica_look(group->replica, group, 0); /* it may lead now */
@@ -117,13 +121,16 @@ static void take_last_keys(struct tn__replica *replica)
 
 /* G4: the survivor stands in for the lost founders, as it may lack slot 1 of a group. A restored or
  * converted group has had no such slot. If the survivor never got its state, it begins empty. A
- * survivor that may have lost the state since the recovery gets it from the other members. */
+ * survivor that may have lost the state since the recovery gets it from the other members, unless
+ * it is still alone and has accepted that loss. */
 static bool is_founder(const struct tn__replica_group *group, const struct tn__founding *founding)
 {
     const struct tn__replica *replica = group->replica;
     const struct tn__roster *roster = &replica->members.roster;
     uint32_t self = replica->frames.options.self;
-    bool is_older = founding->version < roster->founded;
+    bool has_given_up = founding->voters == 0 && tn__log_is_storing_loss(group->log) &&
+                        tn__replica_is_alone(replica);
+    bool is_older = founding->version < roster->founded || has_given_up;
     tn_member_set founders = is_older ? roster->founders : founding->voters | founding->learners;
     bool begins_empty = is_older && (is_blank(group) || tn__replica_is_alone(replica));
     return (founding->voters != 0 || begins_empty) && (founders >> self & 1U) != 0 &&

@@ -141,6 +141,8 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return has_had(claim, TN_TRUTH_RESTARTING);
     case TN_OBSTACLE_REPAIRING:
         return has_had(claim, TN_TRUTH_DAMAGED);
+    case TN_OBSTACLE_DAMAGED_ALONE:
+        return has_had(claim, TN_TRUTH_DAMAGED | TN_TRUTH_CLOSED);
     case TN_OBSTACLE_JOINING:
     case TN_OBSTACLE_NOT_CONNECTED:
         return has_had(claim, TN_TRUTH_APART);
