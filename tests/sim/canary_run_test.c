@@ -273,7 +273,8 @@ static int keep_history(void *data, const struct tn_execution *execution)
     struct tn__kv *kv = data;
     int64_t compacted = kv->store->compacted;
     int outcome = execute_soundly(data, execution);
-    if (*(const uint8_t *)execution->bytes == TN_KV_RAISE) {
+    uint8_t command = *(const uint8_t *)execution->bytes;
+    if (command == TN_KV_RAISE || command == TN_KV_RAISE_TO_FLOOR) {
         kv->store->compacted = compacted;
     }
     return outcome;
