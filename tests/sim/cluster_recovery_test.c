@@ -165,17 +165,18 @@ static void G4_a_survivor_without_the_state_of_a_recovered_group_begins_it_empty
     story_end(&story);
 }
 
-/* Process 0 survives with a checkpoint of group 0, and has lost its whole WAL. It is not started. */
-static void recover_without_wal(struct story *story, bool is_checkpoint_damaged)
+/* Only process 0 is left, and is down. It has a checkpoint of group 0, but no WAL. */
+static void lose_wal(struct story *story, uint32_t founders)
 {
-    story_begin_unjudged(story, 3, 0);
+    story_begin_unjudged(story, founders, 0);
     story->world->options.checkpoint_bytes = 1;
     story->world->options.modes[0] = TN_LOG_MODE_FREE; /* it has no leader while it is idle */
-    story_start(story, 3);
+    story_start(story, founders);
     story_write_at(story, 0);
     story_pass(story, TN_SECOND);
-    tn__world_lose(story->world, 1);
-    tn__world_lose(story->world, 2);
+    for (uint32_t i = 1; i < founders; i++) {
+        tn__world_lose(story->world, i);
+    }
     tn__world_crash(story->world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
     struct tn__sim_disk *disk = story->world->processes[0].data.disk;
     char name[TN_CHECKPOINT_NAME_BYTES];
@@ -185,6 +186,13 @@ static void recover_without_wal(struct story *story, bool is_checkpoint_damaged)
         removed += tn__sim_disk_remove(disk, name);
     }
     assert_true(removed > 0);
+}
+
+static void recover_without_wal(struct story *story, bool is_checkpoint_damaged)
+{
+    lose_wal(story, 3);
+    struct tn__sim_disk *disk = story->world->processes[0].data.disk;
+    char name[TN_CHECKPOINT_NAME_BYTES];
     tn__checkpoint_name(name, STORY_CLUSTER_GROUP, "");
     (void)tn__sim_disk_remove(disk, name);
     tn__checkpoint_name(name, 0, "");
@@ -202,10 +210,7 @@ static void W3_an_idle_group_stores_an_accepted_loss(void **state)
 {
     (void)state;
     struct story story;
-    recover_without_wal(&story, false);
-    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
-    story_pass(&story, 5 * TN_SECOND); /* the cluster log names the group */
-    tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+    lose_wal(&story, 1);
     start_and_accept_loss(&story);
     story_pass(&story, 5 * TN_SECOND);
     tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);

@@ -190,10 +190,11 @@ bool tn__replica_name_recovered(struct tn__replica *replica, bool admits)
 {
     const struct tn__replica_members *members = &replica->members;
     struct unnamed_groups unnamed = {.are_former = true};
-    if (members->roster.founded <= 1 || replica->recovery == NULL) {
+    /* W3: the cluster log of any single node may have lost a founding. */
+    bool names_all = admits && tn__replica_is_alone(replica);
+    if ((members->roster.founded <= 1 && !names_all) || replica->recovery == NULL) {
         return false;
     }
-    bool names_all = admits && tn__replica_is_alone(replica);
     for (const struct tn__recovery_group *found = replica->recovery->first;
          found != NULL && unnamed.count < TN_CLUSTER_GROUPS_MAX; found = found->next) {
         if ((found->is_restored || (names_all && has_begun_here(replica, found))) &&
