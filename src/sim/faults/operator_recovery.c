@@ -36,11 +36,11 @@ static void try_admission(struct tn__world *world, uint32_t survivor)
     }
 }
 
-/* members.md: "A lagging or faulty member may show an outdated obstacle." */
+/* A process that stays down gives no answer. */
 static bool can_advise(const struct tn__faults *faults, uint32_t survivor)
 {
-    tn_member_set unfit = tn__faults_lasting(faults) | faults->hurt | faults->op.stopped;
-    return tn__world_is_member(faults->world, survivor) && (unfit >> survivor & 1U) == 0;
+    tn_member_set down = faults->ailing[TN_FAULT_DEAD] | faults->op.stopped;
+    return tn__world_is_member(faults->world, survivor) && (down >> survivor & 1U) == 0;
 }
 
 bool tn__operator_is_told_to_recover(struct tn__faults *faults)

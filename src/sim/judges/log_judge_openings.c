@@ -20,13 +20,14 @@ static void judge_served_slots(struct tn__log_judge *judge, const struct tn__sig
 }
 
 /* K8: a sound log has the chosen value of each slot that the machine has stored. Files from another
- * member (K6) may be ahead of it. */
+ * member (K6) may be ahead of it, until the machine stores a value itself. */
 void tn__judge_covered_slots(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__world_directory *data = &judge->world->processes[sight->process].data;
     uint64_t last = sight->recovered->committed;
-    if (sight->recovered->damaged != 0 || (judge->harmed >> sight->process & 1U) != 0 ||
-        judge->world->counts.file_loads > 0 || tn__world_has_former(data, sight->group)) {
+    bool is_copy = data->databases[sight->group].slot == data->loaded_slots[sight->group];
+    if (sight->recovered->damaged != 0 || (judge->harmed >> sight->process & 1U) != 0 || is_copy ||
+        tn__world_has_former(data, sight->group)) {
         return;
     }
     for (uint32_t i = 0; i < sight->entries_count; i++) {

@@ -261,8 +261,8 @@ static void rewind_group(struct tn__log_judge *judge, const struct tn__sight *si
     struct tn__judged_origin origin = {.decided = group->replayed};
     if (found->key == group->key) {
         origin = judge_origin(judge, found);
-        /* A start may save more of a damaged log than `tenure recover` has counted. */
-        if ((judge->harmed >> sight->process & 1U) == 0) {
+        /* `tenure recover` can't see a program's database, which may cover what damage has erased. */
+        if ((judge->harmed >> sight->process & 1U) == 0 || !origin.is_ahead) {
             origin.kept_max = tn__smaller(origin.kept_max, found->printed);
         }
     }

@@ -359,7 +359,8 @@ struct tn__world_directory {
     uint32_t kept_keys[TN_WORLD_GROUPS_MAX];
     /* The slots of the databases that the machine has brought from a lost cluster; 0: none. */
     uint64_t former_slots[TN_WORLD_GROUPS_MAX];
-    struct tn__wal_position latest;  /* of entries in the last batch that had some */
+    uint64_t loaded_slots[TN_WORLD_GROUPS_MAX]; /* of the files that were last loaded (K6) */
+    struct tn__wal_position latest;             /* of entries in the last batch that had some */
     struct tn__wal_position vouched; /* in the one before: a later batch says that it was synced */
     struct tn__sim_disk *disk;
     uint64_t starts;    /* that it has counted */

@@ -137,6 +137,7 @@ static int load_files(void *data, uint32_t index, const char *directory)
     group->registers = group->staged = first.database.registers;
     group->covered = group->committed_slot = first.database.slot; /* it may be ahead of the log */
     make_durable(group);
+    group->process->data.loaded_slots[group->index] = first.database.slot;
     group->process->world->counts.file_loads += 1;
     return TN_OK;
 }
