@@ -239,14 +239,33 @@ uint32_t tn__clients_find_id(const struct tn__lease_clients *clients, struct tn_
     return tn__clients_find(clients, lock, tn__clients_client(clients, slot)->owner);
 }
 
-static struct tn__lock_id make_id(const struct tn__lease_clients *clients,
-                                  struct tn__lock_id secret, uint32_t slot)
+struct tn__client *tn__clients_holder(const struct tn__lease_clients *clients, uint32_t name)
 {
-    return (struct tn__lock_id){
-        .high = secret.high,
-        .low = secret.low >> TN__LOCK_SECRET_SHIFT << TN__LOCK_SECRET_SHIFT |
-               (uint64_t)clients->options.run << ID_RUN_SHIFT |
-               (uint64_t)clients->options.member << ID_MEMBER_SHIFT | ID_MARK << SLOT_BITS | slot};
+    uint32_t slot = name != TN__NO_CLIENT ? tn__clients_name(clients, name)->holder : TN__NO_CLIENT;
+    return slot != TN__NO_CLIENT ? tn__clients_client(clients, slot) : NULL;
+}
+
+void tn__clients_set_secret(struct tn__lease_clients *clients, uint32_t slot,
+                            const struct tn__client_acquire *acquire)
+{
+    struct tn__client *client = tn__clients_client(clients, slot);
+    client->id.high = acquire->secret.high;
+    client->id.low = acquire->secret.low >> TN__LOCK_SECRET_SHIFT << TN__LOCK_SECRET_SHIFT |
+                     (uint64_t)clients->options.run << ID_RUN_SHIFT |
+                     (uint64_t)clients->options.member << ID_MEMBER_SHIFT | ID_MARK << SLOT_BITS |
+                     slot;
+    client->tag = tn__clients_tag(acquire);
+}
+
+bool tn__clients_set_owner(struct tn__lease_clients *clients, struct tn__client *client,
+                           uint64_t owner)
+{
+    struct tn__shares *shares = &clients->shares[tn__clients_name(clients, client->name)->table];
+    if (owner != client->owner && tn__shares_take(shares, owner)) {
+        tn__shares_give(shares, client->owner);
+        client->owner = owner;
+    }
+    return owner == client->owner;
 }
 
 tn_node_id tn__lock_id_member(struct tn__lock_id id)
@@ -281,10 +300,9 @@ enum tn__client_verdict tn__clients_add(struct tn__lease_clients *clients,
         *slot = clients->clients_used++;
     }
     struct tn__client *added = tn__clients_client(clients, *slot);
-    *added = (struct tn__client){.id = make_id(clients, acquire->secret, *slot),
-                                 .owner = acquire->client,
-                                 .request = acquire->request,
-                                 .end = TN_TIME_NEVER};
+    *added = (struct tn__client){
+        .owner = acquire->client, .request = acquire->request, .end = TN_TIME_NEVER};
+    tn__clients_set_secret(clients, *slot, acquire);
     if (acquire->request != 0) {
         uint32_t *bucket = request_bucket(clients, acquire->request);
         added->next = *bucket;
@@ -351,10 +369,10 @@ void tn__lease_clients_who(const struct tn__lease_clients *clients, uint8_t tabl
     const struct tn__clients_name *found = tn__clients_name(clients, slot);
     view->used = true;
     view->waiting = found->waiting;
-    if (found->holder == TN__NO_CLIENT) {
+    const struct tn__client *holder = tn__clients_holder(clients, slot);
+    if (holder == NULL || (tn__client_awaits_adoption(holder) && holder->told == 0)) {
         return;
     }
-    const struct tn__client *holder = tn__clients_client(clients, found->holder);
     view->held = true;
     view->label = holder->label;
     view->label_bytes = holder->label_bytes;
@@ -425,8 +443,9 @@ static uint32_t check_clients_queue(const struct tn__lease_clients *clients,
         tn_assert(count <= name->waiting);
         next = waiter->link.next;
     }
+    const struct tn__client *holder = tn__clients_holder(clients, slot);
     tn_assert(count == name->waiting && trying == name->trying && patient == name->patient); /* 4 */
-    tn_assert(trying == 0 || name->phase != TN__CLIENTS_HELD);                               /* 4 */
+    tn_assert(trying == 0 || holder == NULL || tn__client_awaits_adoption(holder));          /* 4 */
     tn_assert(memcmp(with, name->waiting_with, sizeof(with)) == 0);                          /* 4 */
     return count;
 }

@@ -24,7 +24,8 @@
  *       is for competing only, so each request to the machine has `never_yields`.
  *   C6  An operator ends a lock by a hand-over (H1) or by force: it can't be renewed any more, and
  *       the name goes on when the holder releases it or when its time is over.
- *   C7  A lock belongs to one client. For every other client its id is an unknown one.
+ *   C7  A lock belongs to one client. For every other client its id is an unknown one. An
+ *       adoption needs the id and the same certificate, but not the same address.
  *   C9  A lock can move to another member with its client (H4). The next owner keeps the name for
  *       this client until its old time is over, and tells it no time before the node owns the name.
  *       The client finds its lock by the id of its request. A client that comes before its old time
@@ -37,6 +38,8 @@
  *       TN__CLIENT_TRY_LEASES lease times.
  *   C11 After each lock the name goes to another member that waits, unless a waiter of this node
  *       has a better priority (H5). The machine reports RELEASED, and the queue waits again.
+ *   C19 A client can have this node adopt its lock (H10 to H15). The lock enters like one that has
+ *       moved: see lease_clients_adoption.c.
  *
  * A holder must renew. Its end is `ttl_ns` after the grant or the last renewal, or, when the
  * connection of its session is closed, the last time that it was told.
@@ -45,7 +48,8 @@
  *   1  HELD exactly if the name has a holder
  *   2  a name in use has a holder or a queue
  *   3  every client in use stands in exactly one queue or holds exactly one name
- *   4  while a client holds, each try in the queue has its verdict; a queue's counts are right
+ *   4  while a client holds, each try in the queue has its verdict, unless an adoption is undecided;
+ *      a queue's counts are right
  *   5  what a holder was told lies within the node's lease as of then, and within its own end
  *   6  every client in use is in the heap of ends
  *   7  every client in use has a place, and is found by its request if it has one
@@ -168,6 +172,10 @@ enum tn__client_verdict {
     TN__CLIENT_UNCHECKED,    /* C17: that member can't check the user now */
     TN__CLIENT_NO_SUCCESSOR, /* the member that is to lead does not vote */
     TN__CLIENT_NO_PORT,      /* that member has no client port */
+    /* From TN_FEATURE_ADOPTION on: */
+    TN__CLIENT_UNCONFIRMED,  /* H15: no majority has accepted the renewal without the tag yet */
+    TN__CLIENT_CANNOT_ADOPT, /* C19: this node can't now, and another one may */
+    TN__CLIENT_ADOPTING,     /* C19: the adoption of this lock is not decided yet */
     TN__CLIENT_VERDICTS_END,
 };
 
@@ -177,6 +185,7 @@ enum tn__client_answer_kind {
     TN__CLIENT_LOST,     /* it is over: `verdict` */
     TN__CLIENT_RELEASED, /* by a call. The verdict is NO_HOLDING if it was still a wait */
     TN__CLIENT_FAILED,   /* the wait ended without the name: `verdict` */
+    TN__CLIENT_UNTAGGED, /* H15: no adoption can undo its end. Only for lease_forward.h */
 };
 
 /* What happened to a client's lock or wait. Every end is reported, so that it can be logged. The
@@ -197,6 +206,8 @@ struct tn__client_answer {
     tn_time ttl_ns;
     tn_time remaining;     /* HELD: when it may be free; a hint */
     tn_time origin_offset; /* for lease_forward.h */
+    bool is_new;           /* no member has granted this lock any time before */
+    bool is_adopted;       /* C19: this node has adopted the lock */
     bool is_adoptable;     /* H10: a majority has accepted the lock's tag */
     uint8_t table;         /* what it is about; name_bytes 0: a call that was refused at once */
     uint8_t name_bytes;
@@ -244,7 +255,7 @@ struct tn__client_acquire {
     uint8_t name_bytes;
     uint8_t label_bytes;
     uint8_t address_bytes;
-    uint8_t client_bytes;
+    uint8_t client_bytes;  /* of the whole name, for the tag. The name that is kept may be cut */
     uint8_t request_bytes; /* at most TN_LOCK_REQUEST_BYTES_MAX */
     uint8_t certified;     /* 1: the client's name is that of its certificate */
     uint8_t adopts;        /* 1: H11, the client has the lock, and `secret` is one of its ids */
@@ -262,15 +273,16 @@ struct tn__client_place {
 
 /* A client wants a name. OK: it waits (or was granted already, as the output says): `place` is
  * filled in. Else the verdict why not: HELD, BUSY, LIMIT; and `refused` says what is known of the
- * owner. A request that comes again gets the same place, or the same lock, which it renews. */
+ * owner. A request that comes again gets the same place, or the same lock, which it renews.
+ * An adoption may also be refused with NO_HOLDING, ENDING or CANNOT_ADOPT. */
 enum tn__client_verdict tn__lease_clients_acquire(struct tn__lease_clients *clients,
                                                   const struct tn__client_acquire *acquire,
                                                   struct tn__client_place *place,
                                                   struct tn__client_answer *refused,
                                                   struct tn__lease_clients_output *output);
 
-/* A holder asks for more time. OK: `renewed` is filled in. NO_HOLDING, ENDING. ttl_ns 0: as before.
- */
+/* A holder asks for more time. OK: `renewed` is filled in. NO_HOLDING, ENDING; ADOPTING.
+ * ttl_ns 0: as before. */
 enum tn__client_verdict tn__lease_clients_renew(struct tn__lease_clients *clients,
                                                 struct tn__lock_id lock, uint64_t client,
                                                 tn_time ttl_ns, tn_time now,
@@ -373,7 +385,10 @@ void tn__lease_clients_who(const struct tn__lease_clients *clients, uint8_t tabl
     X(forced, "locks ended by force")                                                              \
     X(handed_over, "names handed over on request")                                                 \
     X(given, "locks that have moved to another member")                                            \
-    X(taken, "locks that have come from another member")
+    X(taken, "locks that have come from another member")                                           \
+    X(adopted, "locks that this member has adopted for their clients")                             \
+    X(not_adopted, "adoptions that were refused or have failed")                                   \
+    X(displaced, "locks that another member has adopted while this one had them")
 
 struct tn__lease_clients_status {
     uint32_t holding;

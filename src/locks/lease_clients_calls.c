@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "locks/lease_clients_internal.h"
 
 /* ---- Acquire ----------------------------------------------------------------------------- */
@@ -19,10 +20,11 @@ static enum tn__client_verdict refuse_now(const struct tn__clients_turn *turn, u
         return acquire->wait_ns == 0 && held ? TN__CLIENT_HELD : TN__CLIENT_OK;
     }
     const struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
-    if (acquire->wait_ns == 0 && name->phase != TN__CLIENTS_ASKED) {
-        if (name->holder != TN__NO_CLIENT) {
-            tn_time end = tn__clients_client(turn->clients, name->holder)->end;
-            refused->remaining = end > turn->now ? end - turn->now : 0;
+    const struct tn__client *holder = tn__clients_holder(turn->clients, slot);
+    bool is_undecided = holder != NULL && tn__client_awaits_adoption(holder);
+    if (acquire->wait_ns == 0 && name->phase != TN__CLIENTS_ASKED && !is_undecided) {
+        if (holder != NULL) {
+            refused->remaining = holder->end > turn->now ? holder->end - turn->now : 0;
         }
         return TN__CLIENT_HELD;
     }
@@ -39,11 +41,11 @@ void tn__clients_describe(struct tn__client *client, const struct tn__client_acq
     client->certified = acquire->certified;
     client->label_bytes = acquire->label_bytes;
     client->address_bytes = acquire->address_bytes;
-    client->client_bytes = acquire->client_bytes;
+    client->client_bytes = (uint8_t)tn__smaller(acquire->client_bytes, sizeof(client->client));
     client->request_bytes = acquire->request_bytes;
     memcpy(client->label, acquire->label, acquire->label_bytes);
     memcpy(client->address, acquire->address, acquire->address_bytes);
-    memcpy(client->client, acquire->client_name, acquire->client_bytes);
+    memcpy(client->client, acquire->client_name, client->client_bytes);
     if (acquire->request_bytes > 0) {
         memcpy(client->request_text, acquire->request_text, acquire->request_bytes);
     }
@@ -94,19 +96,15 @@ static bool is_over(const struct tn__clients_turn *turn, const struct tn__client
            turn->now >= tn__clients_name(turn->clients, holder->name)->node_deadline;
 }
 
-/* A request has come again, because its answer was lost. Returns true if it goes on with the place
- * in the queue, or the lock, that it has. Else the former one counts no more, and this one is new.
- */
-static bool take_up(struct tn__clients_turn *turn, const struct tn__client_acquire *acquire,
-                    uint32_t slot, struct tn__client_place *place)
+bool tn__clients_take_up(struct tn__clients_turn *turn, const struct tn__client_acquire *acquire,
+                         uint32_t slot, struct tn__client_place *place)
 {
     struct tn__client *client = tn__clients_client(turn->clients, slot);
     const struct tn__clients_name *name = tn__clients_name(turn->clients, client->name);
     bool waits = client->since == 0;
     client->from = 0;
     if (client->inherited == TN__CLIENT_INHERITS) { /* C9 */
-        tn__clients_describe(client, acquire);
-        client->awaited_by = TN__AWAITED_BY_CLIENT;
+        tn__clients_await(turn, client, acquire);
         *place = (struct tn__client_place){.lock = client->id};
         return true;
     }
@@ -163,7 +161,7 @@ enum tn__client_verdict tn__clients_repeat(struct tn__lease_clients *clients,
         return TN__CLIENT_REPEATED;
     }
     struct tn__client_place place;
-    if (!take_up(&turn, acquire, slot, &place)) {
+    if (!tn__clients_take_up(&turn, acquire, slot, &place)) {
         return TN__CLIENT_NO_HOLDING;
     }
     tn__clients_fill(clients, client, TN__CLIENT_GRANTED, granted);
@@ -177,7 +175,6 @@ static void check_acquire(const struct tn__lease_clients *clients,
     tn_assert(acquire->name_bytes >= 1 && acquire->name_bytes <= TN_NAME_BYTES_MAX);
     tn_assert(acquire->label_bytes <= TN_LABEL_BYTES_MAX);
     tn_assert(acquire->address_bytes <= TN__CLIENT_ADDRESS_BYTES_MAX);
-    tn_assert(acquire->client_bytes <= TN__CLIENT_NAME_BYTES_MAX);
     tn_assert(acquire->request_bytes <= TN_LOCK_REQUEST_BYTES_MAX);
     tn_assert(acquire->priority < TN__CLIENT_PRIORITIES);
     tn_assert(acquire->wait_ns <= TN__CLIENT_TTL_NS_MAX);
@@ -194,11 +191,17 @@ enum tn__client_verdict tn__lease_clients_acquire(struct tn__lease_clients *clie
     check_acquire(clients, acquire);
     struct tn__clients_turn turn = tn__clients_begin(clients, acquire->now, output);
     *refused = (struct tn__client_answer){.cookie = acquire->cookie};
+    if (acquire->adopts != 0) {
+        refused->verdict = (uint8_t)tn__clients_adopt(&turn, acquire, place);
+        refused->places = tn__shares_held(&clients->shares[acquire->table], acquire->client);
+        clients->status.not_adopted += refused->verdict != TN__CLIENT_OK;
+        return (enum tn__client_verdict)refused->verdict;
+    }
     uint32_t slot =
         tn__clients_find_name(clients, acquire->table, acquire->name, acquire->name_bytes);
     uint32_t former = find_former(clients, acquire, slot);
     if (former != TN__NO_CLIENT) {
-        if (take_up(&turn, acquire, former, place)) {
+        if (tn__clients_take_up(&turn, acquire, former, place)) {
             return TN__CLIENT_OK;
         }
         slot = tn__clients_find_name(clients, acquire->table, acquire->name, acquire->name_bytes);
@@ -248,6 +251,9 @@ enum tn__client_verdict tn__lease_clients_renew(struct tn__lease_clients *client
     if (holder != NULL && holder->since == 0) { /* a waiter probes its member */
         return TN__CLIENT_NO_HOLDING;
     }
+    if (holder != NULL && tn__client_awaits_adoption(holder)) { /* C13 */
+        return TN__CLIENT_ADOPTING;
+    }
     if (holder == NULL || is_over(&turn, holder) || clients->refuses_renewals) {
         clients->status.no_holding++;
         return TN__CLIENT_NO_HOLDING;
@@ -278,6 +284,13 @@ enum tn__client_verdict tn__lease_clients_release(struct tn__lease_clients *clie
         tn__clients_end_waiting(&turn, slot);
         return TN__CLIENT_OK;
     }
+    if (tn__client_awaits_adoption(holder)) { /* only an owner can free the name at once */
+        tn__clients_answer(&turn, holder, TN__CLIENT_RELEASED, TN__CLIENT_NO_HOLDING);
+        tn__clients_forget_request(clients, slot);
+        holder->awaited_by = TN__AWAITED_FOR_RELEASE;
+        holder->cookie = TN__NO_CONNECTION;
+        return TN__CLIENT_OK;
+    }
     if (holder->lost == 0) {
         tn__clients_answer(&turn, holder, TN__CLIENT_RELEASED, TN__CLIENT_OK);
         clients->status.released++;
@@ -294,11 +307,14 @@ void tn__lease_clients_gone(struct tn__lease_clients *clients, struct tn__lock_i
     if (slot == TN__NO_CLIENT) {
         return;
     }
-    const struct tn__client *leaving = tn__clients_client(clients, slot);
+    struct tn__client *leaving = tn__clients_client(clients, slot);
     if (leaving->since == 0) {
         clients->status.cancelled++;
         tn__clients_end_waiting(&turn, slot);
-    } else {
+    } else if (tn__client_awaits_adoption(leaving)) { /* it goes on, for a repeated request */
+        leaving->awaited_by =
+            leaving->awaited_by == TN__AWAITED_BY_CLIENT ? 0 : leaving->awaited_by;
+    } else if (!tn__client_awaits_untagging(leaving)) {
         tn__clients_end_at(clients, slot, leaving->told); /* C1 */
     }
 }
@@ -334,7 +350,13 @@ enum tn__client_verdict tn__lease_clients_hand_over(struct tn__lease_clients *cl
     }
     name->ending = (uint8_t)ending;
     name->successor = successor;
-    tn__clients_end_at(clients, name->holder, holder->told); /* C6 */
+    holder->is_revoked = true;
+    tn_time end = holder->told; /* C6 */
+    if (holder->is_adoptable) { /* H15: tn__clients_note_tag() follows */
+        tn__clients_request(&turn, name, TN_REQUEST_ACQUIRE);
+        end = tn__larger(end, name->node_deadline);
+    }
+    tn__clients_end_at(clients, name->holder, end);
     *remaining = holder->told > now ? holder->told - now : 0;
     return TN__CLIENT_ENDING;
 }

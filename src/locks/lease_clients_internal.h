@@ -3,16 +3,19 @@
  *   lease_clients.c         memory, indexes, ends, views, check                        C7 C8
  *   lease_clients_calls.c   what clients and operators ask for                         C1-C3 C6
  *   lease_clients_turns.c   whose turn it is: notices of the machine, ends             C1-C6 C10-11
- *   lease_clients_moves.c   locks that go to another member, or come from one          C9 */
+ *   lease_clients_moves.c   locks that go to another member, or come from one          C9
+ *   lease_clients_adoption.c   tags, and locks that their clients bring here            C19 */
 #ifndef TN_LOCKS_LEASE_CLIENTS_INTERNAL_H
 #define TN_LOCKS_LEASE_CLIENTS_INTERNAL_H
 
 #include "base/heap.h"
 #include "base/index_list.h"
 #include "base/shares.h"
+#include "lease/lease_locks.h"
 #include "locks/lease_clients.h"
 
 #define TN__NO_CLIENT UINT32_MAX
+#define TN__NO_CONNECTION UINT64_MAX /* as a cookie */
 
 enum tn__clients_phase {
     TN__CLIENTS_UNUSED = 0,
@@ -31,6 +34,7 @@ enum tn__client_inheritance {
 enum tn__client_awaited {
     TN__AWAITED_BY_CLIENT = 1, /* the client has asked for it here */
     TN__AWAITED_BY_MEMBER,     /* the member that it has come from is back */
+    TN__AWAITED_FOR_RELEASE,   /* C19: the client has released it during its adoption */
 };
 
 /* One client of one name: it waits, or it holds. */
@@ -39,6 +43,7 @@ struct tn__client {
     uint64_t owner;        /* C7 */
     uint64_t request;      /* 0: it has none */
     uint64_t cookie;
+    uint64_t tag; /* H10 */
     uint64_t token;
     tn_time received; /* of the request that its time counts from (C2) */
     union {
@@ -68,14 +73,29 @@ struct tn__client {
     uint8_t client_bytes;
     uint8_t request_bytes;
     uint8_t certified;
-    uint8_t inherited;  /* enum tn__client_inheritance; 0: the lock was granted here */
-    uint8_t awaited_by; /* enum tn__client_awaited, while it INHERITS; 0: not awaited */
-    tn_node_id from;    /* C9: the member that it has come from; 0: the client has come, too */
+    uint8_t inherited;     /* enum tn__client_inheritance; 0: the lock was granted here */
+    uint8_t awaited_by;    /* enum tn__client_awaited, while it INHERITS; 0: not awaited */
+    bool is_adopted : 1;   /* C19: it is `inherited` by its client's request */
+    bool is_adoptable : 1; /* a majority has accepted `tag` with the latest lease */
+    bool is_revoked : 1;   /* H15: an operator has ended it, so further Accepts have no tag */
+    tn_node_id from;       /* C9: the member that it has come from; 0: the client has come, too */
     char label[TN_LABEL_BYTES_MAX];
     char address[TN__CLIENT_ADDRESS_BYTES_MAX];
     char client[TN__CLIENT_NAME_BYTES_MAX];
     char request_text[TN_LOCK_REQUEST_BYTES_MAX];
 };
+
+/* C19: is it still undecided whether this holder has the lock? */
+static inline bool tn__client_awaits_adoption(const struct tn__client *holder)
+{
+    return holder->is_adopted && holder->inherited == TN__CLIENT_INHERITS;
+}
+
+/* H15: could an adoption still undo what an operator has done to this lock? */
+static inline bool tn__client_awaits_untagging(const struct tn__client *holder)
+{
+    return holder->is_revoked && holder->is_adoptable;
+}
 
 /* One name in use. */
 struct tn__clients_name {
@@ -152,6 +172,17 @@ uint32_t tn__clients_find_request(const struct tn__lease_clients *clients,
 enum tn__client_verdict tn__clients_add(struct tn__lease_clients *clients,
                                         const struct tn__client_acquire *acquire, uint32_t *slot);
 
+/* C7, C8: the client has come from another address. False: that one has no place left. */
+bool tn__clients_set_owner(struct tn__lease_clients *clients, struct tn__client *client,
+                           uint64_t owner);
+
+/* H10: give the client in this slot the id and the tag of the request's secret. */
+void tn__clients_set_secret(struct tn__lease_clients *clients, uint32_t slot,
+                            const struct tn__client_acquire *acquire);
+
+/* The holder of the name in this slot, which may be TN__NO_CLIENT. NULL: there is none. */
+struct tn__client *tn__clients_holder(const struct tn__lease_clients *clients, uint32_t name);
+
 /* Free the slot of a client that is in no queue and holds nothing. */
 void tn__clients_drop(struct tn__lease_clients *clients, uint32_t slot);
 
@@ -216,17 +247,60 @@ void tn__clients_moved(struct tn__clients_turn *turn, uint32_t name,
                        const struct tn_notice *notice);
 
 /* The node owns a name that has a holder. */
-void tn__clients_own(struct tn__clients_turn *turn, struct tn__clients_name *name);
+void tn__clients_own(struct tn__clients_turn *turn, uint32_t name, const struct tn_notice *notice);
+
+/* Make the client in `slot` the holder of the request's name, which has none. The node does not own
+ * that name yet. Returns the name's slot. */
+uint32_t tn__clients_inherit(struct tn__clients_turn *turn,
+                             const struct tn__client_acquire *acquire, uint32_t slot);
+
+/* The holder has asked for its lock, and gets it when the node owns the name. */
+void tn__clients_await(struct tn__clients_turn *turn, struct tn__client *holder,
+                       const struct tn__client_acquire *acquire);
 
 /* A client without a certificate asks for a lock that has come from another member, perhaps from
  * another address. Its slot, which is this client's from now on, or TN__NO_CLIENT. */
 uint32_t tn__clients_find_moved(struct tn__lease_clients *clients,
                                 const struct tn__client_acquire *acquire, uint32_t name);
 
+/* ---- lease_clients_adoption.c ------------------------------------------------------------ */
+
+/* H10: the tag of the lock with the request's secret, name and certificate. It is never 0. */
+uint64_t tn__clients_tag(const struct tn__client_acquire *acquire);
+
+/* The holder that has this lock under any id, or NULL. */
+struct tn__client *tn__clients_find_tagged(const struct tn__lease_clients *clients,
+                                           const struct tn__client_acquire *acquire);
+
+/* An acquire that adopts. Returns as tn__lease_clients_acquire(). */
+enum tn__client_verdict tn__clients_adopt(struct tn__clients_turn *turn,
+                                          const struct tn__client_acquire *acquire,
+                                          struct tn__client_place *place);
+
+/* The adoption for the name's holder has failed. The name may go out of use. */
+void tn__clients_fail_adoption(struct tn__clients_turn *turn, uint32_t name,
+                               enum tn__client_verdict verdict);
+
+/* An attempt of that adoption has failed. */
+void tn__clients_adoption_refused(struct tn__clients_turn *turn, uint32_t name, uint8_t reason);
+
+/* H14: another member has won the name, which has a holder here. It may go out of use. */
+void tn__clients_displaced(struct tn__clients_turn *turn, uint32_t name);
+
+/* The node has won a lease of the holder's name, with the tag or without. */
+void tn__clients_note_tag(struct tn__clients_turn *turn, struct tn__client *holder,
+                          const struct tn_notice *notice);
+
 /* ---- lease_clients_calls.c --------------------------------------------------------------- */
 
 /* Keep the texts of a request, and the connection that gets its answers. */
 void tn__clients_describe(struct tn__client *client, const struct tn__client_acquire *acquire);
+
+/* A request has come again, because its answer was lost. Returns true if it goes on with the place
+ * in the queue, or the lock, that it has. Else the former one counts no more, and this one is new.
+ */
+bool tn__clients_take_up(struct tn__clients_turn *turn, const struct tn__client_acquire *acquire,
+                         uint32_t slot, struct tn__client_place *place);
 
 /* C15: an acquire has come to another member. If this node has granted it, it is repeated here.
  * OK: `granted` is filled in. REPEATED: it waits here, which does not change. NO_HOLDING. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "locks/lease_clients_internal.h"
 
 /* ---- The former owner ------------------------------------------------------------------------ */
@@ -66,6 +67,8 @@ void tn__clients_moved(struct tn__clients_turn *turn, uint32_t slot, const struc
         .heir_of = notice->ballot,
         .remaining = holder->told > turn->now ? holder->told - turn->now : 0,
         .ttl_ns = holder->ttl_ns,
+        .id = {holder->id.high, holder->id.low},
+        .has_tag = holder->is_adoptable,
         .table = name->table,
         .certified = holder->certified,
         .name_bytes = name->name_bytes,
@@ -80,13 +83,9 @@ void tn__clients_moved(struct tn__clients_turn *turn, uint32_t slot, const struc
     turn->output->moved_to = notice->node;
     turn->clients->status.given++;
     tn__clients_answer(turn, holder, TN__CLIENT_LEAVING, TN__CLIENT_MOVED);
-    bool is_awaited = name->waiting > 0;
     name->ending = TN__CLIENT_OK;
     name->node_deadline = 0;
     tn__clients_end_holding(turn, slot);
-    if (is_awaited) {
-        tn__clients_request(turn, name, TN_REQUEST_ACQUIRE);
-    }
 }
 
 /* ---- The next owner -------------------------------------------------------------------------- */
@@ -104,10 +103,11 @@ static struct tn__client_acquire client_of(const struct tn__moved_lock *lock,
                                            const struct tn__client_keys *keys, tn_time now)
 {
     return (struct tn__client_acquire){
-        .cookie = UINT64_MAX, /* of no connection: the client has not come yet */
+        .cookie = TN__NO_CONNECTION, /* the client has not come yet */
         .now = now,
         .ttl_ns = lock->ttl_ns,
-        .secret = keys->secret,
+        .secret =
+            lock->has_tag != 0 ? (struct tn__lock_id){lock->id[0], lock->id[1]} : keys->secret,
         .client = lock->certified != 0 ? keys->client : keys->request,
         .request = keys->request,
         .table = lock->table,
@@ -167,6 +167,29 @@ static enum tn__client_verdict seat_holder(struct tn__clients_turn *turn,
     return verdict;
 }
 
+uint32_t tn__clients_inherit(struct tn__clients_turn *turn,
+                             const struct tn__client_acquire *acquire, uint32_t slot)
+{
+    struct tn__lease_clients *clients = turn->clients;
+    struct tn__client *holder = tn__clients_client(clients, slot);
+    holder->name =
+        tn__clients_find_name(clients, acquire->table, acquire->name, acquire->name_bytes);
+    if (holder->name == TN__NO_CLIENT) {
+        holder->name =
+            tn__clients_add_name(clients, acquire->table, acquire->name, acquire->name_bytes);
+    }
+    holder->inherited = TN__CLIENT_INHERITS;
+    holder->ttl_ns =
+        acquire->ttl_ns != 0 ? acquire->ttl_ns : clients->options.proposer_ns[acquire->table];
+    holder->since = tn__larger(turn->now, 1);
+    struct tn__clients_name *name = tn__clients_name(clients, holder->name);
+    name->holder = slot;
+    name->phase = TN__CLIENTS_HELD;
+    name->priority = 0; /* H3: the heir starts at once */
+    clients->status.holding++;
+    return holder->name;
+}
+
 enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients,
                                                const struct tn__moved_lock *lock,
                                                const struct tn__client_keys *keys, tn_node_id from,
@@ -178,29 +201,23 @@ enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients
     if (slot != TN__NO_CLIENT && tn__clients_name(clients, slot)->phase != TN__CLIENTS_ASKED) {
         return TN__CLIENT_HELD; /* it has been taken over already, and perhaps more */
     }
-    if (lock->remaining > clients->options.proposer_ns[lock->table]) {
-        return TN__CLIENT_ENDING; /* Q4 */
+    if (lock->has_tag == 0 && lock->remaining > clients->options.proposer_ns[lock->table]) {
+        return TN__CLIENT_ENDING; /* Q4. With tags, no Accept shortens a lease (H12) */
     }
     uint32_t added = TN__NO_CLIENT;
     enum tn__client_verdict verdict = seat_holder(&turn, &acquire, slot, from, &added);
     if (verdict != TN__CLIENT_OK) {
         return verdict;
     }
-    if (slot == TN__NO_CLIENT) {
-        slot = tn__clients_add_name(clients, lock->table, lock->name, lock->name_bytes);
-    }
-    struct tn__clients_name *name = tn__clients_name(clients, slot);
+    slot = tn__clients_inherit(&turn, &acquire, added);
+    const struct tn__clients_name *name = tn__clients_name(clients, slot);
     struct tn__client *holder = tn__clients_client(clients, added);
-    holder->name = slot;
-    holder->inherited = TN__CLIENT_INHERITS;
-    holder->ttl_ns = lock->ttl_ns;
-    holder->since = turn.now > 0 ? turn.now : 1;
+    if (lock->has_tag != 0) { /* H10: a client that has waited here has another secret so far */
+        tn__clients_set_secret(clients, added, &acquire);
+        holder->is_adoptable = true;
+    }
     holder->told = turn.now + lengthen(lock->remaining, clients->options.drift_ppm);
     tn__clients_end_at(clients, added, holder->told);
-    name->holder = added;
-    name->phase = TN__CLIENTS_HELD;
-    name->priority = 0; /* H3: the heir starts at once */
-    clients->status.holding++;
     clients->status.taken++;
     tn__clients_end_tries(&turn, slot, TN__CLIENT_HELD, 0, holder->told - turn.now);
     tn__clients_request(&turn, name, TN_REQUEST_ACQUIRE)->heir_of = lock->heir_of;
@@ -214,13 +231,22 @@ uint32_t tn__clients_find_moved(struct tn__lease_clients *clients,
     unnamed.client = acquire->request;
     uint32_t slot =
         acquire->certified != 0 ? TN__NO_CLIENT : tn__clients_find_request(clients, &unnamed, name);
-    struct tn__shares *shares = &clients->shares[acquire->table];
-    if (slot == TN__NO_CLIENT || !tn__shares_take(shares, acquire->client)) { /* C8 */
-        return TN__NO_CLIENT;
+    bool is_found =
+        slot != TN__NO_CLIENT &&
+        tn__clients_set_owner(clients, tn__clients_client(clients, slot), acquire->client);
+    return is_found ? slot : TN__NO_CLIENT;
+}
+
+void tn__clients_await(struct tn__clients_turn *turn, struct tn__client *holder,
+                       const struct tn__client_acquire *acquire)
+{
+    if (holder->cookie != acquire->cookie && holder->cookie != TN__NO_CONNECTION) {
+        tn__clients_answer(turn, holder, TN__CLIENT_FAILED, TN__CLIENT_REPEATED);
     }
-    tn__shares_give(shares, unnamed.client);
-    tn__clients_client(clients, slot)->owner = acquire->client;
-    return slot;
+    tn__clients_describe(holder, acquire);
+    holder->ttl_ns = acquire->ttl_ns != 0 ? acquire->ttl_ns : holder->ttl_ns;
+    holder->awaited_by = TN__AWAITED_BY_CLIENT;
+    holder->from = 0;
 }
 
 /* Tell the client that has come for its lock what it has now. */
@@ -233,14 +259,31 @@ static void grant_moved(struct tn__clients_turn *turn, const struct tn__clients_
     tn__clients_answer(turn, holder, TN__CLIENT_GRANTED, TN__CLIENT_OK);
 }
 
-void tn__clients_own(struct tn__clients_turn *turn, struct tn__clients_name *name)
+void tn__clients_own(struct tn__clients_turn *turn, uint32_t slot, const struct tn_notice *notice)
 {
+    struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
     struct tn__client *holder = tn__clients_client(turn->clients, name->holder);
+    tn__clients_note_tag(turn, holder, notice);
     if (holder->inherited != TN__CLIENT_INHERITS) {
         return;
     }
     holder->inherited = TN__CLIENT_INHERITED;
     holder->token = name->token; /* C4: another client may have had the name before a late gift */
+    if (tn__notice_is_adopted(notice)) { /* H13: the time that other members may have granted */
+        holder->told =
+            tn__larger(holder->told,
+                       turn->now + lengthen(notice->remaining, turn->clients->options.drift_ppm));
+        holder->since = tn__larger(turn->now, 1);
+        tn__clients_end_at(turn->clients, name->holder, holder->told);
+        turn->clients->status.adopted++;
+    }
+    if (holder->awaited_by == TN__AWAITED_FOR_RELEASE) {
+        tn__clients_answer(turn, holder, TN__CLIENT_RELEASED, TN__CLIENT_OK);
+        turn->clients->status.released++;
+        tn__clients_end_holding(turn, slot);
+        return;
+    }
+    tn__clients_end_tries(turn, slot, TN__CLIENT_HELD, 0, holder->ttl_ns);
     if (holder->awaited_by == TN__AWAITED_BY_CLIENT) {
         grant_moved(turn, name);
     } else if (holder->awaited_by == TN__AWAITED_BY_MEMBER && may_move(turn, name)) {

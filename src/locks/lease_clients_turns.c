@@ -49,6 +49,15 @@ tn_time tn__lease_clients_remaining(tn_time now, tn_time told, uint32_t drift_pp
 
 /* ---- Putting out ------------------------------------------------------------------------- */
 
+/* H10: the tag of the lock that the name's next lease is for. */
+static uint64_t next_tag(const struct tn__lease_clients *clients,
+                         const struct tn__clients_name *name)
+{
+    const struct tn__client *client = tn__clients_client(
+        clients, name->holder != TN__NO_CLIENT ? name->holder : tn__index_list_first(&name->queue));
+    return client->is_revoked ? 0 : client->tag;
+}
+
 struct tn_request *tn__clients_request(struct tn__clients_turn *turn,
                                        const struct tn__clients_name *name,
                                        enum tn_request_kind kind)
@@ -62,6 +71,9 @@ struct tn_request *tn__clients_request(struct tn__clients_turn *turn,
         asked->never_yields = 1; /* C5 */
         asked->turn = name->trying > 0 && name->patient == 0 ? TN_TURN_TRY : TN_TURN_WAIT;
     }
+    if (kind == TN_REQUEST_ACQUIRE || kind == TN_REQUEST_REOPEN) {
+        tn__request_set_tag(asked, next_tag(turn->clients, name));
+    }
     memcpy(asked->name, name->name, name->name_bytes);
     return asked;
 }
@@ -73,6 +85,9 @@ void tn__clients_fill(const struct tn__lease_clients *clients, const struct tn__
     /* C3: the time of a lock that has moved here may be longer by what the clocks may err. */
     tn_time told =
         name->node_deadline != 0 ? tn__smaller(client->told, name->node_deadline) : client->told;
+    if (client->is_adopted) { /* H13 may keep the name for longer than the client has asked for */
+        told = tn__smaller(told, tn__larger(client->received, client->since) + client->ttl_ns);
+    }
     *answer = (struct tn__client_answer){
         .kind = (uint8_t)kind,
         .renewals = client->renewals,
@@ -84,6 +99,8 @@ void tn__clients_fill(const struct tn__lease_clients *clients, const struct tn__
         .told = told,
         .ttl_ns = client->ttl_ns,
         .origin_offset = client->origin_offset,
+        .is_adopted = client->is_adopted,
+        .is_adoptable = client->is_adoptable && !client->is_revoked,
         .table = name->table,
         .name_bytes = name->name_bytes,
         .label_bytes = client->label_bytes,
@@ -156,7 +173,7 @@ static void grant_to_next(struct tn__clients_turn *turn, uint32_t slot)
     tn__clients_end_at(turn->clients, next, turn->now + client->ttl_ns);
     turn->clients->status.holding++;
     turn->clients->status.granted++;
-    tn__clients_answer(turn, client, TN__CLIENT_GRANTED, TN__CLIENT_OK);
+    tn__clients_answer(turn, client, TN__CLIENT_GRANTED, TN__CLIENT_OK)->is_new = true;
     tn__clients_end_tries(turn, slot, TN__CLIENT_HELD, 0, client->ttl_ns);
 }
 
@@ -169,9 +186,6 @@ void tn__clients_turn_over(struct tn__clients_turn *turn, uint32_t slot)
         tn__clients_request(turn, name, TN_REQUEST_HAND_OVER)->successor = name->successor;
         turn->clients->status.handed_over++;
         name->node_deadline = 0;
-        if (name->waiting > 0) {
-            tn__clients_request(turn, name, TN_REQUEST_ACQUIRE);
-        }
         owned = false;
     } else if (name->waiting == 0) {
         tn__clients_request(turn, name, TN_REQUEST_RELEASE)->turn = TN_TURN_WAIT; /* C11 */
@@ -187,6 +201,8 @@ void tn__clients_turn_over(struct tn__clients_turn *turn, uint32_t slot)
         struct tn_request *reopen = tn__clients_request(turn, name, TN_REQUEST_REOPEN); /* C4 */
         reopen->turn = TN_TURN_WAIT;                                                    /* C11 */
         reopen->priority = best_priority(name);
+    } else {
+        tn__clients_request(turn, name, TN_REQUEST_ACQUIRE);
     }
 }
 
@@ -207,10 +223,16 @@ void tn__clients_end_waiting(struct tn__clients_turn *turn, uint32_t waiter)
     tn_assert(!tn__lock_is_none(client->id) && client->since == 0);
     uint32_t slot = client->name;
     struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
+    bool was_first = tn__index_list_first(&name->queue) == waiter;
     tn__clients_dequeue(turn, name, waiter);
     tn__clients_drop(turn->clients, waiter);
     if (name->waiting == 0 && name->holder == TN__NO_CLIENT) {
         tn__clients_turn_over(turn, slot);
+    } else if (was_first && name->phase == TN__CLIENTS_ASKED &&
+               tn__clients_client(turn->clients, tn__index_list_first(&name->queue))->verdict ==
+                   TN__CLIENT_OK) {
+        /* H10: only the tag changes. This saves reopening the name for the next waiter. */
+        tn__clients_request(turn, name, TN_REQUEST_ACQUIRE)->turn = TN_TURN_NONE;
     }
 }
 
@@ -310,7 +332,7 @@ static void name_activated(struct tn__clients_turn *turn, uint32_t slot,
     name->token = notice->token;
     name->blocked_ns = 0;
     if (name->phase == TN__CLIENTS_HELD) {
-        tn__clients_own(turn, name);
+        tn__clients_own(turn, slot, notice);
         return;
     }
     /* C3: an attempt that took long leaves little of its lease. A holder with so little time would
@@ -318,13 +340,15 @@ static void name_activated(struct tn__clients_turn *turn, uint32_t slot,
      * network may never leave more. */
     tn_time lease_ns = turn->clients->options.proposer_ns[name->table];
     struct tn__client *next = tn__clients_client(turn->clients, tn__index_list_first(&name->queue));
-    if (name->phase == TN__CLIENTS_ASKED && next->is_deferred == 0 &&
-        notice->deadline < turn->now + lease_ns / 3 * 2) {
+    bool is_short = name->phase == TN__CLIENTS_ASKED && next->is_deferred == 0 &&
+                    notice->deadline < turn->now + lease_ns / 3 * 2;
+    if (is_short || !tn__notice_serves(notice, next->tag)) { /* H10: a waiter may have left */
         next->is_deferred = 1;
         name->phase = TN__CLIENTS_REOPENING;
         tn__clients_request(turn, name, TN_REQUEST_REOPEN);
         return;
     }
+    next->is_adoptable = tn__notice_tag(notice) == next->tag;
     grant_to_next(turn, slot);
 }
 
@@ -344,6 +368,9 @@ static void renewed(struct tn__clients_turn *turn, uint32_t slot, const struct t
     struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
     if (name->node_deadline != 0) {
         name->node_deadline = tn__larger(name->node_deadline, notice->deadline);
+        if (name->holder != TN__NO_CLIENT) {
+            tn__clients_note_tag(turn, tn__clients_client(turn->clients, name->holder), notice);
+        }
     }
 }
 
@@ -406,6 +433,16 @@ void tn__lease_clients_notice(struct tn__lease_clients *clients, const struct tn
     if (slot == TN__NO_CLIENT) {
         return;
     }
+    const struct tn__client *holder = tn__clients_holder(clients, slot);
+    if (holder != NULL && tn__client_awaits_adoption(holder)) {
+        /* All other notices are about an attempt or a lease that the adoption has replaced. */
+        if (notice->kind == TN_NOTICE_FAILED) {
+            tn__clients_adoption_refused(&turn, slot, notice->reason);
+        } else if (notice->kind == TN_NOTICE_OPENED && tn__notice_is_adopted(notice)) {
+            name_activated(&turn, slot, notice);
+        }
+        return;
+    }
     switch ((enum tn_notice_kind)notice->kind) {
     case TN_NOTICE_OPENED:
         opened(&turn, slot, notice);
@@ -428,7 +465,11 @@ void tn__lease_clients_notice(struct tn__lease_clients *clients, const struct tn
         }
         break;
     case TN_NOTICE_LOST:
-        (void)lose_name(&turn, slot);
+        if (holder != NULL && notice->reason == TN__REASON_DISPLACED) {
+            tn__clients_displaced(&turn, slot);
+        } else {
+            (void)lose_name(&turn, slot);
+        }
         break;
     case TN_NOTICE_FAILED:
         attempt_over(&turn, slot, notice);
@@ -463,6 +504,10 @@ static void end_try(struct tn__clients_turn *turn, uint32_t slot)
 static void end_client(struct tn__clients_turn *turn, uint32_t slot)
 {
     struct tn__client *client = tn__clients_client(turn->clients, slot);
+    if (tn__client_awaits_adoption(client)) {
+        tn__clients_fail_adoption(turn, client->name, TN__CLIENT_NO_QUORUM);
+        return;
+    }
     if (client->since != 0) { /* C1: its time is over */
         enum tn__client_verdict ending = tn__clients_name(turn->clients, client->name)->ending;
         tn_assert(client->told <= turn->now);

@@ -67,7 +67,7 @@ tn_time tn__forward_reply_ns(const struct tn__forward *forward)
 }
 
 /* An id does not show its table, so the longest lease time counts. A client with less time ends its
- * request itself. An operator's request needs two replies. */
+ * request itself. An operator's request needs two replies, and the two round trips of a renewal. */
 static tn_time patience_for(const struct tn__forward *forward, uint8_t operation)
 {
     const struct tn__lease_clients_options *options = &forward->options.clients->options;
@@ -75,7 +75,8 @@ static tn_time patience_for(const struct tn__forward *forward, uint8_t operation
     for (uint32_t i = 0; i < options->tables_count && operation != TN_FORWARD_WHO; i++) {
         patience = tn__larger(patience, options->proposer_ns[i] / 8);
     }
-    return tn__larger(patience, 2 * tn__forward_reply_ns(forward));
+    return tn__larger(patience,
+                      (operation == TN_FORWARD_END ? 4 : 2) * tn__forward_reply_ns(forward));
 }
 
 static void copy_forwarded_text(char *to, uint8_t *count, struct tn__span text)
@@ -224,6 +225,7 @@ static struct tn__forward_outcome outcome_of_reply(const struct tn__forward_repl
                    .token = reply->version,
                    .told = sent + reply->valid_ns, /* C14 */
                    .ttl_ns = reply->ttl_ns,
+                   .is_adoptable = reply->is_adoptable,
                    .remaining = reply->remaining_ns,
                    .table = reply->table},
     };
@@ -254,6 +256,10 @@ void tn__forward_finish(struct tn__forward *forward, struct tn__forward_entry *e
 /* No further reply is awaited. */
 static void conclude_entry(struct tn__forward *forward, struct tn__forward_entry *entry)
 {
+    if (entry->operation == TN_FORWARD_RELEASE_ALL) {
+        tn__forward_release_conclude(forward, entry);
+        return;
+    }
     tn_member_set silent = entry->missing | entry->awaited;
     enum tn__client_verdict verdict = TN__CLIENT_UNREACHABLE;
     if (entry->operation == TN_FORWARD_WHO) {
@@ -319,9 +325,14 @@ void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_re
                         const struct tn__forward_caller *caller, tn_time now)
 {
     uint8_t operation = request->operation;
+    if (operation == TN_FORWARD_RELEASE_ALL &&
+        tn__forward_cluster(forward).level < TN_FEATURE_ADOPTION &&
+        tn__lock_is_foreign(forward->options.clients, request->lock)) {
+        operation = TN_FORWARD_RELEASE;
+    }
     bool has_id = operation == TN_FORWARD_RENEW || operation == TN_FORWARD_RELEASE;
     tn_assert(has_id ? tn__lock_is_foreign(forward->options.clients, request->lock)
-                     : tn__forward_is_on(forward));
+                     : operation == TN_FORWARD_RELEASE_ALL || tn__forward_is_on(forward));
     tn_node_id member = has_id ? tn__lock_id_member(request->lock) : 0; /* C12 */
     enum tn__client_verdict verdict =
         has_id ? judge_lock_id(forward, request->lock, now) : TN__CLIENT_OK;
@@ -336,6 +347,11 @@ void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_re
                              verdict != TN__CLIENT_OK ? verdict : TN__CLIENT_BUSY);
         return;
     }
+    if (operation == TN_FORWARD_RELEASE_ALL) {
+        tn__forward_release_all(forward, entry, request, now);
+        return;
+    }
+    entry->operation = operation;
     entry->member = member;
     entry->awaited = has_id ? tn__forward_place(forward, member) : entry->awaited;
     entry->step = operation == TN_FORWARD_END    ? TN_FORWARD_WHO
@@ -347,7 +363,8 @@ void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_re
 bool tn__forward_takes_answer(struct tn__forward *forward, const struct tn__client_answer *answer,
                               struct tn__span url, tn_time now)
 {
-    return tn__forward_search_answer(forward, answer, now) ||
+    tn__forward_confirm_ends(forward, answer, now);
+    return answer->kind == TN__CLIENT_UNTAGGED || tn__forward_search_answer(forward, answer, now) ||
            tn__forward_send_event(forward, answer, url, now);
 }
 
@@ -415,6 +432,8 @@ static void take_forward_reply(struct tn__forward *forward, tn_node_id from,
         tn__forward_wake_at(forward, entry, now + UNCHECKED_PAUSE_NS);
     } else if (entry->step == TN_FORWARD_FIND) {
         tn__forward_search_reply(forward, entry, from, reply, now);
+    } else if (entry->step == TN_FORWARD_RELEASE_ALL) {
+        tn__forward_release_reply(forward, entry, from, reply);
     } else if (entry->member == 0) {
         take_forward_report(forward, entry, from, reply, now);
     } else {
@@ -431,7 +450,8 @@ static void note_stopped_run(struct tn__forward *forward, tn_node_id member, uin
     forward->stopped[place] = (struct tn__forward_stopped){.member = member, .run = run};
     for (uint32_t i = 0; i < forward->used; i++) {
         struct tn__forward_entry *entry = &forward->entries[i];
-        if (tn__lock_id_member(entry->lock) == member && tn__lock_id_run(entry->lock) == run) {
+        if (entry->operation != TN_FORWARD_RELEASE_ALL &&
+            tn__lock_id_member(entry->lock) == member && tn__lock_id_run(entry->lock) == run) {
             tn__forward_fail(forward, entry, TN__CLIENT_NO_HOLDING);
         }
     }
@@ -532,6 +552,8 @@ void tn__forward_timer(struct tn__forward *forward, tn_time now)
         struct tn__forward_entry *entry = &forward->entries[forward->timers.entries[0].record];
         if (entry->operation == TN_FORWARD_FIND) {
             tn__forward_search_timer(forward, entry, now);
+        } else if (entry->step == TN_FORWARD_EVENT) {
+            tn__forward_answer_end(forward, entry, TN__CLIENT_UNCONFIRMED, now);
         } else if (now < entry->deadline) { /* after UNCHECKED */
             tn__forward_wake_at(forward, entry, entry->deadline);
             ask_or_conclude(forward, entry, now);

@@ -26,6 +26,9 @@
  *   C17 The owner applies its own rules of access to the client's identity. A witness may only ask
  *       who has a lock.
  *   C18 Where a link is missing, the host sends the notes through a third member.
+ *   C20 After an adoption several members may have one lock (H14). A release that states the name
+ *       goes to all of them.
+ *   C21 An operator's request is acknowledged only when no adoption can undo it (H15).
  *
  * Invariant (tn__forward_check)
  *   1  each entry in use is in the heap of timers
@@ -125,10 +128,18 @@ struct tn__forward *tn__forward_init(void *memory, const struct tn__forward_opti
 bool tn__forward_is_on(const struct tn__forward *forward);
 
 /* Begin an operation: RENEW or RELEASE of a lock that is not this member's (tn__lock_is_foreign),
+ * RELEASE_ALL of any lock,
  * or, if tn__forward_is_on(), WHO, END or MOVE. `request` has the fields that a client chooses.
  * finish() follows once, perhaps within this call. */
 void tn__forward_submit(struct tn__forward *forward, const struct tn__forward_request *request,
                         const struct tn__forward_caller *caller, tn_time now);
+
+/* C21: this member has carried out END, with the result in `reply`. True: that must not be reported
+ * yet. The reply then goes to the member `origin` later, or with 0 finish() follows. False: report
+ * `reply`, which may have changed. */
+bool tn__forward_defer_end(struct tn__forward *forward, const struct tn__forward_request *request,
+                           const struct tn__forward_caller *caller, tn_node_id origin,
+                           struct tn__forward_reply *reply, tn_time now);
 
 /* C15: tn__lease_clients_acquire() has given `lock` to this client. Call it before the output of
  * that call is carried out. */

@@ -2,6 +2,7 @@
  *
  *   lease_forward.c          the table, timers, and the operations of an origin     C12-C14 C16
  *   lease_forward_search.c   an acquire that looks for itself                       C15
+ *   lease_forward_ends.c     releases at all members, and operators that wait       C20 C21
  *   lease_forward_serve.c    the owner's replies                                    C16 C17 */
 #ifndef TN_LOCKS_LEASE_FORWARD_INTERNAL_H
 #define TN_LOCKS_LEASE_FORWARD_INTERNAL_H
@@ -51,10 +52,11 @@ struct tn__forward {
      * have expired. */
     uint32_t roster_version;
     tn_time former_leases_end;
-    uint64_t sequence;   /* of the last entry */
-    uint32_t count;      /* entries in use */
-    uint32_t used;       /* entries ever used; beyond them memory is untouched */
-    uint32_t first_free; /* index + 1 */
+    uint64_t sequence;      /* of the last entry */
+    uint32_t count;         /* entries in use */
+    uint32_t used;          /* entries ever used; beyond them memory is untouched */
+    uint32_t first_free;    /* index + 1 */
+    uint32_t deferred_ends; /* C21: entries of operators' requests that wait here */
     struct tn__forward_stopped stopped[TN_MEMBERS_MAX]; /* by place */
 };
 
@@ -107,6 +109,27 @@ void tn__forward_search_timer(struct tn__forward *forward, struct tn__forward_en
 /* An answer about the waiter of a search. Returns as tn__forward_takes_answer(). */
 bool tn__forward_search_answer(struct tn__forward *forward, const struct tn__client_answer *answer,
                                tn_time now);
+
+/* ---- lease_forward_ends.c ---------------------------------------------------------------- */
+
+/* RELEASE_ALL at its origin: begin, take a member's reply, and end without further ones. */
+void tn__forward_release_all(struct tn__forward *forward, struct tn__forward_entry *entry,
+                             const struct tn__forward_request *request, tn_time now);
+void tn__forward_release_reply(struct tn__forward *forward, struct tn__forward_entry *entry,
+                               tn_node_id from, const struct tn__forward_reply *reply);
+void tn__forward_release_conclude(struct tn__forward *forward, struct tn__forward_entry *entry);
+
+/* RELEASE_ALL at each member. OK, NO_HOLDING. */
+enum tn__client_verdict tn__forward_release_here(struct tn__forward *forward,
+                                                 const struct tn__forward_request *request,
+                                                 tn_time now,
+                                                 struct tn__lease_clients_output *output);
+
+/* Answer one deferred request of an operator, or all that the clients' answer decides. */
+void tn__forward_answer_end(struct tn__forward *forward, struct tn__forward_entry *entry,
+                            enum tn__client_verdict verdict, tn_time now);
+void tn__forward_confirm_ends(struct tn__forward *forward, const struct tn__client_answer *answer,
+                              tn_time now);
 
 /* ---- lease_forward_serve.c --------------------------------------------------------------- */
 

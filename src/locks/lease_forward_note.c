@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 
 enum { IDENTITY_CERTIFIED = 1, IDENTITY_DERIVED = 2, IDENTITY_FLAGS = 3 };
-enum { REPLY_OWNER = 1, REPLY_HELD = 2, REPLY_RETURNS = 4, REPLY_FLAGS = 7 };
+enum { REPLY_OWNER = 1, REPLY_HELD = 2, REPLY_RETURNS = 4, REPLY_ADOPTABLE = 8, REPLY_FLAGS = 15 };
 
 bool tn__forward_is_note(struct tn__span note)
 {
@@ -86,7 +86,8 @@ struct tn__span tn__forward_reply_write(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX]
     write_forward_number(&writer, reply->event, 1);
     write_forward_number(&writer,
                          (reply->is_owner ? REPLY_OWNER : 0U) | (reply->is_held ? REPLY_HELD : 0U) |
-                             (reply->returns ? REPLY_RETURNS : 0U),
+                             (reply->returns ? REPLY_RETURNS : 0U) |
+                             (reply->is_adoptable ? REPLY_ADOPTABLE : 0U),
                          1);
     write_forward_number(&writer, reply->valid_ns, 8);
     write_forward_number(&writer, reply->remaining_ns, 8);
@@ -140,9 +141,11 @@ static struct tn__span read_forward_text(struct forward_reader *reader, size_t b
 
 static bool has_needed_fields(const struct tn__forward_request *request)
 {
-    bool needs_name = request->operation == TN_FORWARD_FIND ||
-                      request->operation == TN_FORWARD_WHO || request->operation == TN_FORWARD_END;
-    return request->operation != 0 && (request->name.count > 0 || !needs_name) &&
+    bool needs_name =
+        request->operation == TN_FORWARD_FIND || request->operation == TN_FORWARD_WHO ||
+        request->operation == TN_FORWARD_END || request->operation == TN_FORWARD_RELEASE_ALL;
+    return request->operation != 0 && request->operation != TN_FORWARD_EVENT &&
+           (request->name.count > 0 || !needs_name) &&
            (request->request_id.count > 0 || request->operation != TN_FORWARD_FIND) &&
            (request->ttl_ns == 0 || request->ttl_ns >= TN__CLIENT_TTL_NS_MIN);
 }
@@ -154,7 +157,7 @@ bool tn__forward_request_read(struct tn__span note, struct tn__forward_request *
     if (read_forward_number(&reader, 8, UINT64_MAX) != TN_FORWARD_REQUEST_KIND) {
         return false;
     }
-    request->operation = (uint8_t)read_forward_number(&reader, 1, TN_FORWARD_STOPPED);
+    request->operation = (uint8_t)read_forward_number(&reader, 1, TN_FORWARD_OPERATIONS_END - 1);
     request->number = read_forward_number(&reader, 8, UINT64_MAX);
     request->sent = read_forward_number(&reader, 8, UINT64_MAX);
     request->lock.high = read_forward_number(&reader, 8, UINT64_MAX);
@@ -192,7 +195,7 @@ bool tn__forward_reply_read(struct tn__span note, struct tn__forward_reply *repl
     if (read_forward_number(&reader, 8, UINT64_MAX) != TN_FORWARD_REPLY_KIND) {
         return false;
     }
-    reply->operation = (uint8_t)read_forward_number(&reader, 1, TN_FORWARD_EVENT);
+    reply->operation = (uint8_t)read_forward_number(&reader, 1, TN_FORWARD_OPERATIONS_END - 1);
     reply->number = read_forward_number(&reader, 8, UINT64_MAX);
     reply->sent = read_forward_number(&reader, 8, UINT64_MAX);
     reply->lock.high = read_forward_number(&reader, 8, UINT64_MAX);
@@ -206,6 +209,7 @@ bool tn__forward_reply_read(struct tn__span note, struct tn__forward_reply *repl
     reply->is_owner = (flags & REPLY_OWNER) != 0;
     reply->is_held = (flags & REPLY_HELD) != 0;
     reply->returns = (flags & REPLY_RETURNS) != 0;
+    reply->is_adoptable = (flags & REPLY_ADOPTABLE) != 0;
     reply->valid_ns = read_forward_number(&reader, 8, INT64_MAX);
     reply->remaining_ns = read_forward_number(&reader, 8, INT64_MAX);
     reply->held_ns = read_forward_number(&reader, 8, INT64_MAX);
@@ -225,7 +229,8 @@ bool tn__forward_reply_read(struct tn__span note, struct tn__forward_reply *repl
 struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note)
 {
     struct tn__forward_request request;
-    if (!tn__forward_request_read(note, &request) || request.operation >= TN_FORWARD_GONE) {
+    if (!tn__forward_request_read(note, &request) || request.operation == TN_FORWARD_GONE ||
+        request.operation == TN_FORWARD_STOPPED) {
         return (struct tn__span){0};
     }
     bool is_query = request.operation == TN_FORWARD_WHO || request.operation == TN_FORWARD_LEADER;

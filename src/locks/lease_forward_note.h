@@ -85,11 +85,12 @@ struct tn__forward_request {
 struct tn__forward_reply {
     uint8_t operation;
     uint8_t table;
-    uint8_t verdict; /* enum tn__client_verdict */
-    uint8_t event;   /* EVENT: enum tn__client_answer_kind */
-    bool is_owner;   /* WHO, LEADER: the member owns the name, or leads, under `version` */
-    bool is_held;    /* WHO: `holder` is valid */
-    bool returns;    /* MOVE: the former leader is preferred, and soon leads again */
+    uint8_t verdict;   /* enum tn__client_verdict */
+    uint8_t event;     /* EVENT: enum tn__client_answer_kind */
+    bool is_owner;     /* WHO, LEADER: the member owns the name, or leads, under `version` */
+    bool is_held;      /* WHO: `holder` is valid */
+    bool returns;      /* MOVE: the former leader is preferred, and soon leads again */
+    bool is_adoptable; /* RENEW, FIND: the lock has a tag (H10) */
     uint32_t renewals;
     uint32_t waiting; /* WHO: all clients that wait, of which the first are in `waiters` */
     uint32_t waiters_count;

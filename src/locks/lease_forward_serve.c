@@ -43,6 +43,7 @@ static void put_lock_terms(struct tn__forward_reply *reply, const struct tn__cli
     reply->valid_ns = answer->valid_ns;
     reply->ttl_ns = answer->ttl_ns;
     reply->renewals = answer->renewals;
+    reply->is_adoptable = answer->is_adoptable;
     reply->table = answer->table;
     reply->name = span_of_text(answer->name, answer->name_bytes);
 }
@@ -238,6 +239,12 @@ void tn__forward_serve(struct tn__forward *forward, tn_node_id from,
     case TN_FORWARD_RELEASE:
         serve_by_id(&call);
         break;
+    case TN_FORWARD_RELEASE_ALL:
+        if (admit_forwarded(&call, request->name)) {
+            call.reply.verdict =
+                (uint8_t)tn__forward_release_here(forward, request, now, &call.output);
+        }
+        break;
     case TN_FORWARD_FIND:
         serve_find(&call);
         break;
@@ -248,7 +255,10 @@ void tn__forward_serve(struct tn__forward *forward, tn_node_id from,
         serve_by_name(&call);
         break;
     }
-    if (request->operation != TN_FORWARD_GONE) {
+    const struct tn__forward_caller caller = {.cookie = request->number};
+    bool is_deferred = request->operation == TN_FORWARD_END &&
+                       tn__forward_defer_end(forward, request, &caller, from, &call.reply, now);
+    if (request->operation != TN_FORWARD_GONE && !is_deferred) {
         send_forward_reply(forward, from, &call.reply);
     }
     TN__FORWARD_HOST(forward, carry_out, &call.output);

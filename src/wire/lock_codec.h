@@ -10,8 +10,10 @@
  *       35      1  of the label
  *       36      1  of the client's name
  *       37      1  of the request's id, at least 1
- *       38      2  zero
- *       40         these texts, one after the other */
+ *       38      1  1: the lock has a tag (H10), which needs TN_FEATURE_ADOPTION
+ *       39      1  zero
+ *       40         these texts, one after the other
+ *              16  with a tag: the lock's id, whose secret the next id keeps */
 #ifndef TN_WIRE_LOCK_CODEC_H
 #define TN_WIRE_LOCK_CODEC_H
 
@@ -30,6 +32,8 @@ struct tn__moved_lock {
     struct tn_ballot heir_of; /* of the former owner; the next one takes over up to it */
     tn_time remaining;        /* how long the client may still act, by what it was told */
     tn_time ttl_ns;
+    uint64_t id[2]; /* with a tag: its high and its low half */
+    uint8_t has_tag;
     uint8_t table;
     uint8_t certified; /* 1: only a client with this name in its certificate may have the lock */
     uint8_t name_bytes;
@@ -43,7 +47,7 @@ struct tn__moved_lock {
 };
 
 #define TN_LOCK_BODY_BYTES_MAX                                                                     \
-    (40 + TN_NAME_BYTES_MAX + TN_LABEL_BYTES_MAX + TN_LOCK_CLIENT_BYTES_MAX +                      \
+    (56 + TN_NAME_BYTES_MAX + TN_LABEL_BYTES_MAX + TN_LOCK_CLIENT_BYTES_MAX +                      \
      TN_LOCK_REQUEST_BYTES_MAX)
 
 /* Returns how many of at most TN_LOCK_BODY_BYTES_MAX bytes were written. */

@@ -563,7 +563,7 @@ bool tn__api_take_text(struct tn__api_call *call, const char *field, char *text,
 bool tn__api_take_number(struct tn__api_call *call, const char *field, uint64_t least,
                          uint64_t most, uint64_t *number);
 bool tn__api_take_flag(struct tn__api_call *call, const char *field, bool *flag);
-bool tn__api_take_lock(struct tn__api_call *call, struct tn__lock_id *lock);
+bool tn__api_take_lock(struct tn__api_call *call, const char *field, struct tn__lock_id *lock);
 
 /* JSON of values that are shown in several places. All may return NULL when memory is short. */
 json_t *tn__api_json_bytes(const char *bytes,

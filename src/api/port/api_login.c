@@ -168,12 +168,13 @@ static bool find_lock_name(struct tn__api_call *request, enum tn__right right,
                            struct tn__span *name)
 {
     const char *given = json_string_value(json_object_get(request->body, "name"));
-    if (right == TN_RIGHT_LOCK && given != NULL) {
+    bool has_id = json_object_get(request->body, "holding") != NULL;
+    if ((right == TN_RIGHT_LOCK || has_id) && given != NULL) {
         *name = tn__span_of(given);
-    } else if (json_object_get(request->body, "holding") != NULL) {
+    } else if (has_id) {
         struct tn__lock_id lock;
         size_t length;
-        if (!tn__api_take_lock(request, &lock)) {
+        if (!tn__api_take_lock(request, "holding", &lock)) {
             return false;
         }
         const char *lease = tn__lease_clients_name_of(request->api->clients, lock,

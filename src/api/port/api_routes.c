@@ -22,7 +22,7 @@ const struct tn__api_error_kind tn__api_errors[TN_API_ERRORS_END] = {
 #undef TN_API_ERROR_KIND
 };
 
-#define FIELDS_MAX 9
+#define FIELDS_MAX 10
 #define END_FIELDS "name", "table", "forward"
 #define GROUP_FIELDS "group", "wait_ms"
 #define LEASES_FIELDS "table", "after", "limit", "prefix", "ask"
@@ -46,12 +46,12 @@ static const struct route routes[] = {
     {TN__HTTP_POST,
      "/v1/acquire",
      tn__api_acquire,
-     {"name", "table", "wait_ms", "ttl_ms", "label", "priority", "session", "request_id"},
+     {"name", "table", "wait_ms", "ttl_ms", "label", "priority", "session", "request_id", "adopt"},
      LOCK,
      false},
     {TN__HTTP_POST, "/v1/renew", tn__api_renew, {"holding", "ttl_ms"}, LOCK, false},
     /* A client that lost its rights in the permission file may still release its lock. */
-    {TN__HTTP_POST, "/v1/release", tn__api_release, {"holding"}, READ, false},
+    {TN__HTTP_POST, "/v1/release", tn__api_release, {"holding", "name", "table"}, READ, false},
     {TN__HTTP_POST, "/v1/hand-over", tn__api_hand_over, {END_FIELDS, "to"}, OPERATE, false},
     {TN__HTTP_POST, "/v1/force-release", tn__api_force_release, {END_FIELDS}, OPERATE, false},
     {TN__HTTP_GET, "/v1/who", tn__api_who, {"name", "table", "ask"}, READ, false},
@@ -349,11 +349,11 @@ bool tn__api_take_flag(struct tn__api_call *call, const char *field, bool *flag)
     return true;
 }
 
-bool tn__api_take_lock(struct tn__api_call *call, struct tn__lock_id *lock)
+bool tn__api_take_lock(struct tn__api_call *call, const char *field, struct tn__lock_id *lock)
 {
     char text[33];
     size_t length;
-    if (!tn__api_take_text(call, "holding", text, sizeof(text), &length, true)) {
+    if (!tn__api_take_text(call, field, text, sizeof(text), &length, true)) {
         return false;
     }
     uint64_t halves[2] = {0, 0};
@@ -361,7 +361,7 @@ bool tn__api_take_lock(struct tn__api_call *call, struct tn__lock_id *lock)
         char c = text[i];
         bool is_digit = c >= '0' && c <= '9';
         if (length != 32 || (!is_digit && (c < 'a' || c > 'f'))) {
-            BAD(call, "\"holding\" must be the 32 digits that acquire answered");
+            BAD(call, "\"%s\" must be the 32 digits that acquire answered", field);
             return false;
         }
         halves[i / 16] = halves[i / 16] << 4 | (uint64_t)(is_digit ? c - '0' : c - 'a' + 10);

@@ -151,6 +151,7 @@ static enum tn__right right_of(const struct tn__forward_request *request)
     case TN_FORWARD_FIND:
         return TN_RIGHT_LOCK;
     case TN_FORWARD_RELEASE:
+    case TN_FORWARD_RELEASE_ALL:
     case TN_FORWARD_WHO:
     case TN_FORWARD_LEADER:
         return TN_RIGHT_READ;
@@ -195,7 +196,8 @@ static enum tn__client_verdict admit(void *context, const struct tn__forward_req
     const struct tn__kv_credential certificate = tn__api_credential(api, &asker);
     if (verdict == TN_ACCESS_CHECK_USER || certificate.user.count > 0) {
         bool guards = tn__access_roles_guard_locks(policy) &&
-                      (right == TN_RIGHT_LOCK || request->operation == TN_FORWARD_RELEASE);
+                      (right == TN_RIGHT_LOCK || request->operation == TN_FORWARD_RELEASE ||
+                       request->operation == TN_FORWARD_RELEASE_ALL);
         const struct tn__etcd_asker login = {.token = token,
                                              .certified_user = user,
                                              .lock_name = guards ? name : (struct tn__span){0},

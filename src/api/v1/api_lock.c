@@ -13,6 +13,7 @@
 #include "api/port/api.h"
 #include "api/v1/api_forward.h"
 #include "api/v1/api_lock_terms.h"
+#include "node/node_conditions.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 
@@ -34,7 +35,8 @@ static struct tn__connection *connection_of(const struct tn__api *api,
 {
     struct tn__connection *connection =
         answer->cookie < api->slots_count ? api->connections[answer->cookie] : NULL;
-    return connection != NULL && tn__lock_equal(connection->lock, answer->lock) ? connection : NULL;
+    return connection != NULL && tn__lock_same_slot(connection->lock, answer->lock) ? connection
+                                                                                    : NULL;
 }
 
 static struct tn__api_refusal refusal_of(const struct tn__api *api,
@@ -125,13 +127,14 @@ static void answer_session(struct tn__connection *connection,
     }
 }
 
-/* The client has lost its access, and does not learn of the grant. The lock of a session ends with
- * the time that its client was told. Any other one would block the name for its whole TTL. */
-static void withhold_grant(struct tn__connection *connection)
+/* The client has lost its access, and does not learn of the grant. A new lock without a session is
+ * released. Any other one ends with the time that its client was told, here or at another member. */
+static void withhold_grant(struct tn__connection *connection,
+                           const struct tn__client_answer *answer)
 {
     struct tn__api *api = connection->api;
     struct tn__lock_id lock = connection->lock;
-    if (connection->state == TN_API_WAITING && !tn__lock_is_foreign(api->clients, lock)) {
+    if (connection->state == TN_API_WAITING && answer->is_new) {
         struct tn__lease_clients_output output;
         connection->lock = (struct tn__lock_id){0};
         (void)tn__lease_clients_release(api->clients, lock, connection->client_key, tn__clock_now(),
@@ -148,9 +151,10 @@ void tn__api_lock_deliver(struct tn__api *api, const struct tn__client_answer *a
     if (connection == NULL) {
         return; /* the client has closed it, or its lock is no session */
     }
+    connection->lock = answer->lock;
     const struct tn__span lease = {(const uint8_t *)answer->name, answer->name_bytes};
     if (answer->kind == TN__CLIENT_GRANTED && tn__api_has_lost_access(connection, lease)) {
-        withhold_grant(connection);
+        withhold_grant(connection, answer);
     } else if (connection->state == TN_API_SESSION && answer->kind == TN__CLIENT_GRANTED) {
         tn__api_line_terms(connection, answer);
     } else if (connection->state == TN_API_SESSION) {
@@ -288,7 +292,15 @@ struct wish {
     char request_text[TN_LOCK_REQUEST_BYTES_MAX + 1];
     size_t request_bytes;
     bool session;
+    bool adopts;
+    struct tn__lock_id adopted; /* an id that the lock has had */
 };
+
+static bool is_given(const struct tn__api_call *call, const char *field)
+{
+    const json_t *value = json_object_get(call->body, field);
+    return value != NULL && !json_is_null(value);
+}
 
 static bool take_request_id(struct tn__api_call *call, struct wish *wish)
 {
@@ -315,6 +327,10 @@ static bool take_wish(struct tn__api_call *call, struct wish *wish)
         !tn__api_take_number(call, "ttl_ms", TTL_MS_MIN, MILLISECONDS_MAX, &wish->ttl_ms) ||
         !tn__api_take_number(call, "priority", 0, 15, &wish->priority) ||
         !tn__api_take_flag(call, "session", &wish->session) || !take_request_id(call, wish)) {
+        return false;
+    }
+    wish->adopts = is_given(call, "adopt");
+    if (wish->adopts && !tn__api_take_lock(call, "adopt", &wish->adopted)) {
         return false;
     }
     if (tn__node_lease_is_reserved(wish->name.text, wish->name.bytes)) {
@@ -384,15 +400,25 @@ static bool refuse_endless_wait(struct tn__connection *connection)
     return has_left || has_no_vote;
 }
 
+/* A client that asks for an adoption has little time. True: it is sent to another member. */
+static bool refuse_without_majority(struct tn__connection *connection)
+{
+    struct tn__health_status conditions = {0};
+    const char *reason = tn__node_note_no_majority(connection->api->node, &conditions);
+    if (reason != NULL) {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
+                     "this member can't adopt a lock now: ask another one (%s)", reason);
+    }
+    return reason != NULL;
+}
+
 void tn__api_acquire(struct tn__api_call *call)
 {
     struct tn__connection *connection = call->connection;
     struct tn__api *api = call->api;
     struct wish wish;
-    if (!take_wish(call, &wish)) {
-        return;
-    }
-    if (refuse_endless_wait(connection)) {
+    if (!take_wish(call, &wish) || refuse_endless_wait(connection) ||
+        (wish.adopts && refuse_without_majority(connection))) {
         return;
     }
     const struct tn__short_name *lease = &wish.name.lease;
@@ -407,6 +433,7 @@ void tn__api_acquire(struct tn__api_call *call)
         .wait_ns = wish.wait_ms * TN_MILLISECOND,
         .ttl_ns = wish.ttl_ms * TN_MILLISECOND,
         .remaining = held ? view.remaining : 0,
+        .secret = wish.adopted,
         .client = connection->client_key,
         .request = tn__api_request_key(api, wish.request_text, wish.request_bytes),
         .node = held ? view.node : 0,
@@ -415,16 +442,17 @@ void tn__api_acquire(struct tn__api_call *call)
         .name_bytes = lease->length,
         .label_bytes = (uint8_t)wish.label_bytes,
         .address_bytes = (uint8_t)strnlen(address, TN__CLIENT_ADDRESS_BYTES_MAX),
-        .client_bytes = (uint8_t)strnlen(connection->client, TN__CLIENT_NAME_BYTES_MAX),
+        .client_bytes = (uint8_t)strnlen(connection->client, TN_API_CLIENT_BYTES_MAX),
         .request_bytes = (uint8_t)wish.request_bytes,
         .certified = connection->certified,
+        .adopts = wish.adopts,
         .name = lease->bytes,
         .label = wish.label,
         .address = address,
         .client_name = connection->client,
         .request_text = wish.request_text,
     };
-    if (tn__entropy_draw(&acquire.secret, sizeof(acquire.secret)) != 0) {
+    if (!wish.adopts && tn__entropy_draw(&acquire.secret, sizeof(acquire.secret)) != 0) {
         tn__api_fail(connection, TN_API_ERROR_BUSY, NULL,
                      "the operating system gives no randomness");
         return;
@@ -482,7 +510,7 @@ void tn__api_renew(struct tn__api_call *call)
 {
     struct tn__lock_id lock;
     uint64_t ttl_ms = 0;
-    if (!tn__api_take_lock(call, &lock) ||
+    if (!tn__api_take_lock(call, "holding", &lock) ||
         !tn__api_take_number(call, "ttl_ms", TTL_MS_MIN, MILLISECONDS_MAX, &ttl_ms)) {
         return;
     }
@@ -501,10 +529,30 @@ void tn__api_renew(struct tn__api_call *call)
     tn__api_answer_terms(call->connection, &renewed);
 }
 
+/* C20 */
+static void release_at_all(struct tn__api_call *call, struct tn__lock_id lock)
+{
+    struct tn__api_name name;
+    if (!tn__api_take_name(call, &name)) {
+        return;
+    }
+    const struct tn__forward_request request = {
+        .operation = TN_FORWARD_RELEASE_ALL,
+        .table = name.table,
+        .lock = lock,
+        .name = {(const uint8_t *)name.lease.bytes, name.lease.length}};
+    const struct tn__forward_caller caller = tn__api_forward_begin(call->connection);
+    tn__forward_submit(call->api->forward, &request, &caller, call->now);
+}
+
 void tn__api_release(struct tn__api_call *call)
 {
     struct tn__lock_id lock;
-    if (!tn__api_take_lock(call, &lock)) {
+    if (!tn__api_take_lock(call, "holding", &lock)) {
+        return;
+    }
+    if (is_given(call, "name") || is_given(call, "table")) {
+        release_at_all(call, lock);
         return;
     }
     if (tn__lock_is_foreign(call->api->clients, lock)) {

@@ -148,6 +148,10 @@ static void end_lock(struct tn__api_call *call, const struct tn__api_name *name,
                                                  .name_bytes = name->lease.length});
         return;
     }
+    const struct tn__forward_caller caller = tn__api_forward_begin(call->connection);
+    if (tn__forward_defer_end(api->forward, &request, &caller, 0, &reply, call->now)) {
+        return;
+    }
     tn__api_end_finish(call->connection,
                        &(struct tn__forward_outcome){
                            .successor = successor,

@@ -46,7 +46,7 @@ void tn__api_log_answer(const struct tn__api *api, const struct tn__client_answe
     const char *what = NULL;
     switch ((enum tn__client_answer_kind)answer->kind) {
     case TN__CLIENT_GRANTED:
-        what = answer->renewals == 0 ? "granted to" : NULL;
+        what = answer->renewals != 0 ? NULL : answer->is_adopted ? "adopted for" : "granted to";
         break;
     case TN__CLIENT_RELEASED:
         what = answer->verdict == TN__CLIENT_OK ? "released by" : NULL; /* or a wait has ended */
@@ -63,6 +63,7 @@ void tn__api_log_answer(const struct tn__api *api, const struct tn__client_answe
                                                        : "over, and was held by";
         break;
     case TN__CLIENT_FAILED:
+    case TN__CLIENT_UNTAGGED:
         break;
     }
     if (what == NULL) {

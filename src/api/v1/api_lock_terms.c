@@ -82,7 +82,7 @@ static size_t write_terms(const struct tn__api *api, const struct tn__client_ans
     tn__text_append_number(&text, answer->ttl_ns / TN_MILLISECOND);
     tn__text_append(&text, ", \"renewals\": ");
     tn__text_append_number(&text, answer->renewals);
-    tn__text_append(&text, "}\n");
+    tn__text_append(&text, answer->is_adoptable ? ", \"adoptable\": true}\n" : "}\n");
     tn_assert(!text.cut);
     return text.length;
 }

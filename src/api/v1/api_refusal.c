@@ -60,6 +60,15 @@ static const struct {
     [TN__CLIENT_NO_PORT] = {TN_API_ERROR_CONFLICT, false,
                             ", which decides this request, has no client port, so it accepts no "
                             "operator's request: use the program that runs it"},
+    [TN__CLIENT_UNCONFIRMED] = {TN_API_ERROR_NO_QUORUM, false,
+                                " has no majority for ending this lock, so its holder may keep it "
+                                "at another member: try again"},
+    [TN__CLIENT_CANNOT_ADOPT] =
+        {TN_API_ERROR_BUSY, false,
+         " can't adopt this lock, because it has the name for another client, or leaves the "
+         "cluster, or the feature level is below 6: ask another member"},
+    [TN__CLIENT_ADOPTING] = {TN_API_ERROR_UNREACHABLE, false,
+                             " is still adopting this lock: try again"},
 };
 
 /* A member may reply with a verdict that is no refusal. It counts as no reply. */
@@ -143,7 +152,10 @@ void tn__api_refusal_say(const struct tn__api *api, const struct tn__api_refusal
         tn__text_add(text, "%s has this lock, so ask it: " TN_API_NOT_FORWARDED,
                      tn__api_member_name(api, refusal->owner));
     } else if (known_verdict(refusal->verdict) >= TN__CLIENT_UNREACHABLE) {
-        tn__text_add(text, "%s%s", tn__api_member_name(api, refusal->owner),
+        bool is_own = refusal->verdict == TN__CLIENT_CANNOT_ADOPT ||
+                      (refusal->verdict >= TN__CLIENT_UNCONFIRMED && refusal->owner == 0);
+        tn__text_add(text, "%s%s",
+                     is_own ? "this member" : tn__api_member_name(api, refusal->owner),
                      refusals[known_verdict(refusal->verdict)].sentence);
     } else if (refusal->verdict == TN__CLIENT_LIMIT) {
         tn__text_add(text, "you have %u names, as many as are still free here: release some",

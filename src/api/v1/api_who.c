@@ -172,7 +172,11 @@ void tn__api_who_report(struct tn__connection *connection, uint32_t item, tn_nod
     struct tn__api *api = connection->api;
     json_t *page = json_object_get(connection->reports.body, "leases");
     json_t *shown = page != NULL ? json_array_get(page, item) : connection->reports.body;
-    if (reply->is_owner && !json_is_true(json_object_get(shown, "certain"))) {
+    /* H14: a displaced owner may report the lock, too. The adopter has the larger token. */
+    bool is_displaced =
+        reply->version != 0 && json_object_get(shown, "holder") != NULL &&
+        reply->version < (uint64_t)json_integer_value(json_object_get(shown, "token"));
+    if (reply->is_owner && !is_displaced && !json_is_true(json_object_get(shown, "certain"))) {
         add_owner(api, shown, from, reply);
     }
     if (reply->waiting > 0) { /* a page must fit TN_API_OUTPUT_BYTES_MAX */

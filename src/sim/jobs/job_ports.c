@@ -117,7 +117,7 @@ static void take_answer(void *jobs, const struct tn__forward_caller *caller,
                         const struct tn__client_answer *answer)
 {
     struct tn__job_request *request = find_request(jobs, caller->cookie);
-    if (!request->has_ended && tn__lock_equal(request->lock, caller->lock)) {
+    if (!request->has_ended && tn__lock_same_slot(request->lock, caller->lock)) {
         answer_request(request, answer);
     }
 }
