@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "locks/lease_clients_internal.h"
 #include "sim/clients/lock_clients_internal.h"
 
 _Static_assert(TN_LOCK_SCRIPTED >= TN_LOCK_NAMES_MAX, "no random client uses the name of scripts");
@@ -37,17 +38,21 @@ static struct tn__lock_port *home_of(struct tn__lock_clients *clients, struct tn
 
 /* ---- Judges ---------------------------------------------------------------------------------- */
 
-/* lock.C1: a client may act for so long from `sent`, on its own clock. */
-static void take_time(struct tn__lock_clients *clients, struct tn__hostile_client *client,
-                      tn_time sent, tn_time valid_ns, uint32_t clocks)
+void tn__lock_take_time(struct tn__lock_clients *clients, struct tn__hostile_client *client,
+                        tn_time sent, tn_time valid_ns, uint32_t clocks)
 {
     tn_time early = clocks * clients->options.granularity;
     valid_ns -= early < valid_ns ? early : valid_ns;
     tn_time real = valid_ns / client->rate_ppm * 1000000 +
                    valid_ns % client->rate_ppm * 1000000 / client->rate_ppm;
     tn_time until = sent + (clients->options.overstays != 0 ? 2 : 1) * real;
-    client->until = until > client->until ? until : client->until;
     tn_time now = clients->world->now;
+    if (client->until <= now) {
+        client->use = ++clients->uses_count;
+        client->forced_until = 0;
+    }
+    client->until = until > client->until ? until : client->until;
+    tn__lock_judge_forced(clients, client);
     for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX && client->until > now; i++) {
         const struct tn__hostile_client *other = &clients->clients[i];
         if (other != client && other->name == client->name && other->until > now) {
@@ -63,6 +68,11 @@ void tn__lock_judge_grant(struct tn__lock_clients *clients, uint32_t process,
     struct tn__lock_grant *last = &clients->grants[answer->name[0] - 'x'];
     if (tn__lock_equal(answer->lock, last->lock) && answer->token == last->token) {
         return; /* its acquire was repeated */
+    }
+    if (!answer->is_new && answer->token <= last->token &&
+        (tn__lock_same_secret(answer->lock, last->lock) ||
+         tn__lock_was_released(clients, answer->lock))) {
+        return; /* H14: a displaced owner serves the same lock, or one that is not used any more */
     }
     if (answer->token != 0 && answer->token <= last->token) {
         tn__world_object(clients->world, process, "lock.C4",
@@ -91,13 +101,29 @@ void tn__lock_judge_event(const struct tn__lock_port *port, const struct tn__cli
 /* Without tokens, a request can't name the holder that it means. */
 void tn__lock_judge_end(struct tn__lock_clients *clients, uint32_t process, uint32_t cookie)
 {
-    const struct tn__lock_call *call = &clients->calls[cookie % TN_LOCK_CALLS_KEPT];
+    struct tn__lock_call *call = &clients->calls[cookie % TN_LOCK_CALLS_KEPT];
     const struct tn__lock_grant *last = &clients->grants[call->name];
-    if (call->number == cookie && call->answered != 0 && last->at > call->answered &&
+    const struct tn__lease_clients *queue = clients->ports[process].queue;
+    const char name = (char)('x' + call->name);
+    const struct tn__client *holder =
+        tn__clients_holder(queue, tn__clients_find_name(queue, 0, &name, 1));
+    if (call->number != cookie || holder == NULL) {
+        return;
+    }
+    tn__lock_note_end(clients, call, holder->id);
+    if (holder->token >= last->token && call->answered != 0 && last->at > call->answered &&
         last->token != 0) {
         tn__world_object(clients->world, process, "lock.C16",
                          "an operator's request ends a lock that was granted after its answer");
     }
+}
+
+/* A lock keeps its secret, so one that comes to a member again may get an id that it has had. */
+static bool has_come_since(const struct tn__lock_port *home, const struct tn__lock_call *call)
+{
+    uint32_t slot = tn__clients_find_id(home->queue, call->lock);
+    return tn__clients_client(home->queue, slot)->inherited != 0 &&
+           home->opened_at[call->name] >= call->sent;
 }
 
 /* lock.C13. The renewal here changes nothing, unless the rule is broken. */
@@ -107,7 +133,8 @@ static void judge_unknown_id(struct tn__lock_clients *clients, const struct tn__
     struct tn__client_answer renewed;
     if (home != NULL &&
         tn__lease_clients_renew(home->queue, call->lock, call->client + 1, 0,
-                                tn__lock_port_now(home), &renewed) == TN__CLIENT_OK) {
+                                tn__lock_port_now(home), &renewed) == TN__CLIENT_OK &&
+        !has_come_since(home, call)) {
         tn__world_object(clients->world, home->process, "lock.C13",
                          "a client is told that its id has ended, and it can be renewed");
     }
@@ -130,6 +157,9 @@ void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__cli
     if (answer->cookie != cookie_of(clients, client) || client->state == TN_LOCK_IDLE) {
         return; /* it has given up that wait, or that lock */
     }
+    if (client->adopts) {
+        tn__lock_judge_adoption(clients, client, answer);
+    }
     if (client->state == TN_LOCK_HOLDING && answer->verdict == TN__CLIENT_REPEATED) {
         return; /* a late copy has taken its session, and it goes on renewing */
     }
@@ -140,7 +170,11 @@ void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__cli
         client->state = TN_LOCK_HOLDING;
         client->lock = answer->lock;
         client->token = answer->token;
-        take_time(clients, client, client->sent, answer->valid_ns, clocks);
+        clients->adopted_count += goes_on && client->adopts && answer->renewals == 0;
+        if (answer->is_adoptable || !tn__lock_same_secret(answer->lock, client->adoptable)) {
+            client->adoptable = answer->is_adoptable ? answer->lock : (struct tn__lock_id){0};
+        }
+        tn__lock_take_time(clients, client, client->sent, answer->valid_ns, clocks);
     } else if (answer->verdict == TN__CLIENT_MOVED) {
         client->state = TN_LOCK_MOVING;
     } else if (answer->kind != TN__CLIENT_LEAVING) {
@@ -162,13 +196,15 @@ void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
     call->answered = clients->world->now;
     if (answer->verdict == TN__CLIENT_NO_HOLDING) {
         judge_unknown_id(clients, call);
+    } else if (answer->verdict == TN__CLIENT_ENDING) {
+        tn__lock_note_acknowledged_end(clients, call, answer->remaining);
     }
     if (tn__lock_is_none(call->lock) || call->request != client->request) {
         return;
     }
     if (answer->kind == TN__CLIENT_GRANTED && client->state != TN_LOCK_IDLE) {
         clients->world->counts.locks_forwarded += clocks > 1;
-        take_time(clients, client, call->sent, answer->valid_ns, clocks);
+        tn__lock_take_time(clients, client, call->sent, answer->valid_ns, clocks);
     } else if (answer->verdict == TN__CLIENT_NO_HOLDING && client->state == TN_LOCK_HOLDING &&
                tn__lock_equal(call->lock, client->lock)) {
         client->state = TN_LOCK_MOVING;
@@ -191,12 +227,15 @@ static void ask(struct tn__lock_clients *clients, struct tn__hostile_client *cli
     client->sent = clients->world->now;
     client->calls++;
     client->state = TN_LOCK_WAITING;
+    client->adopts = !clients->is_stopped && !tn__lock_is_none(client->adoptable) &&
+                     tn__lock_below(clients, 4) != 0;
     struct tn__client_acquire call = {
         .cookie = cookie_of(clients, client),
         .now = tn__lock_port_now(port),
         .wait_ns = wait,
         .ttl_ns = ttl,
-        .secret = {.high = tn__random_next(&clients->random)},
+        .secret = client->adopts ? client->adoptable
+                                 : (struct tn__lock_id){.high = tn__random_next(&clients->random)},
         .client = number + 1,
         .request = client->request,
         .priority = client->token == 0 ? client->priority : 0,
@@ -206,6 +245,7 @@ static void ask(struct tn__lock_clients *clients, struct tn__hostile_client *cli
         .request_bytes =
             tn__world_is_witness(clients->world, process) ? 0 : sizeof(client->request),
         .certified = tn__lock_identity(client).is_certified,
+        .adopts = client->adopts,
         .name = &name,
         .label = "",
         .address = "",
@@ -233,12 +273,13 @@ static void begin_request(struct tn__lock_clients *clients, struct tn__hostile_c
     client->name = name;
     client->priority = priority;
     client->until = client->token = 0;
+    client->adoptable = (struct tn__lock_id){0};
     client->request = tn__random_next(&clients->random) | 1;
 }
 
-static struct tn__forward_caller begin_call(struct tn__lock_clients *clients,
-                                            const struct tn__hostile_client *client,
-                                            struct tn__lock_id lock)
+struct tn__forward_caller tn__lock_begin_call(struct tn__lock_clients *clients,
+                                              const struct tn__hostile_client *client,
+                                              struct tn__lock_id lock)
 {
     uint32_t number = ++clients->calls_count;
     clients->calls[number % TN_LOCK_CALLS_KEPT] =
@@ -256,16 +297,18 @@ static void call_by_id(struct tn__lock_clients *clients, struct tn__hostile_clie
                        uint32_t process, enum tn__forward_operation operation)
 {
     struct tn__lock_port *port = &clients->ports[process];
-    const struct tn__forward_caller caller = begin_call(clients, client, client->lock);
+    const struct tn__forward_caller caller = tn__lock_begin_call(clients, client, client->lock);
     tn_time now = tn__lock_port_now(port);
     uint64_t key = number_of(clients, client) + 1;
-    if (operation == TN_FORWARD_RELEASE) { /* first it stops */
+    if (operation != TN_FORWARD_RENEW) { /* first it stops */
         client->until = 0;
         client->state = TN_LOCK_IDLE;
     }
-    if (tn__lock_is_foreign(port->queue, client->lock)) {
-        const struct tn__forward_request request = {.operation = (uint8_t)operation,
-                                                    .lock = client->lock};
+    bool has_name = operation == TN_FORWARD_RELEASE_ALL;
+    if (has_name || tn__lock_is_foreign(port->queue, client->lock)) {
+        const uint8_t name = (uint8_t)('x' + client->name);
+        const struct tn__forward_request request = {
+            .operation = (uint8_t)operation, .lock = client->lock, .name = {&name, has_name}};
         tn__forward_submit(port->forward, &request, &caller, now);
         tn__lock_port_plan_timer(port);
         return;
@@ -291,7 +334,7 @@ static void end_by_force(struct tn__lock_clients *clients, const struct tn__host
     const struct tn__forward_request request = {.operation = TN_FORWARD_END, .name = {&name, 1}};
     if (tn__forward_is_on(port->forward)) {
         const struct tn__forward_caller caller =
-            begin_call(clients, client, (struct tn__lock_id){0});
+            tn__lock_begin_call(clients, client, (struct tn__lock_id){0});
         tn__forward_submit(port->forward, &request, &caller, tn__lock_port_now(port));
         tn__lock_port_plan_timer(port);
     }
@@ -377,11 +420,16 @@ static void act_as_holder(struct tn__lock_clients *clients, struct tn__hostile_c
     } else if (what < 5) {
         vanish(clients, client);
     } else if (what < 12) {
-        call_by_id(clients, client, process, TN_FORWARD_RELEASE);
+        call_by_id(clients, client, process,
+                   what < 9 ? TN_FORWARD_RELEASE_ALL : TN_FORWARD_RELEASE);
     } else if (what < 14) {
         ask(clients, client, process, 0, 0);
     } else if (what < 15) {
         end_by_force(clients, client, process);
+    } else if (what < 17 && !tn__lock_is_none(client->adoptable)) {
+        ask(clients, client, process, 0, (what - 15) * TN__CLIENT_TTL_NS_MIN);
+    } else if (what < 19 && !tn__lock_is_none(client->adoptable)) {
+        tn__lock_send_stray(clients, client);
     } else {
         call_by_id(clients, client, process, TN_FORWARD_RENEW);
     }
@@ -420,6 +468,8 @@ static void do_next(struct tn__lock_clients *clients, struct tn__hostile_client 
             vanish(clients, client);
         } else if (what < 7) {
             ask_at_random(clients, client, process);
+        } else if (what < 12 && client->adopts) {
+            call_by_id(clients, client, process, TN_FORWARD_RELEASE_ALL);
         }
     } else if (client->until <= world->now) {
         uint32_t name = (uint32_t)tn__lock_below(clients, clients->options.names_count);

@@ -12,13 +12,17 @@
  * A client acts until its time is over, unless it releases. Sometimes it repeats its acquire at
  * another member, and leaves the first connection open. Sometimes an operator ends a lock by force,
  * or a node gives its locks to another one (C9), and perhaps stops. The gift may be late, or lost.
+ * A holder may ask any member to adopt its lock, with or without a reason (lock_adoptions.c).
  *
  * Judged in real time:
  *   lock.C1   at each grant and renewal, no other client was told a time that is not over
- *   lock.C4   the tokens of a name rise from grant to grant
+ *   lock.C4   the tokens of a name rise from lock to lock
  *   lock.C13  an id of which a member has said that it has ended can't be renewed
  *   lock.C14  an event that is passed on states no later end than its sender has meant
- *   lock.C16  an operator's request ends no lock that was granted after its answer */
+ *   lock.C16  an operator's request ends no lock that was granted after its answer
+ *   lock.H10  an adoption needs the lock's secret and certificate, and returns that lock
+ *   lock.H12  it reports no end of a lock whose time is not over, unless an operator has ended it
+ *   lock.H15  a lock lasts no longer than the answer to an operator's request states */
 #ifndef TN_SIM_LOCK_CLIENTS_H
 #define TN_SIM_LOCK_CLIENTS_H
 

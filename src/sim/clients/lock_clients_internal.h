@@ -1,6 +1,7 @@
 /* The inside of the simulated clients of locks, for their own files only.
  *
  *   lock_clients.c   what clients do, and the judges of what they are told
+ *   lock_adoptions.c adoptions that are late, doubled or forged, and the judges of adoption
  *   lock_ports.c     the client port of each process: its queue, and its host of forwarding */
 #ifndef TN_SIM_LOCK_CLIENTS_INTERNAL_H
 #define TN_SIM_LOCK_CLIENTS_INTERNAL_H
@@ -14,6 +15,10 @@
 #define TN_LOCK_REQUESTS_KEPT 256U
 #define TN_LOCK_CALLS_KEPT 1024U
 #define TN_LOCK_GIFTS_KEPT 16U
+#define TN_LOCK_RELEASES_KEPT 256U
+
+/* With the number of a call: the cookie of an adoption for which its client does not wait. */
+#define TN_LOCK_STRAY_COOKIE (1U << 30)
 
 enum tn__hostile_state {
     TN_LOCK_IDLE = 0,
@@ -35,8 +40,13 @@ struct tn__hostile_client {
     uint64_t token;  /* of the lock that it holds */
     uint64_t request;
     struct tn__lock_id lock;
-    tn_time sent;  /* real: of its last acquire */
-    tn_time until; /* real: it acts on the name until then; 0: it does not */
+    tn_time sent;                 /* real: of its last acquire */
+    tn_time until;                /* real: it acts on the name until then; 0: it does not */
+    struct tn__lock_id adoptable; /* the last id that was granted as adoptable; or none */
+    bool adopts;                  /* its last acquire is an adoption */
+    uint64_t use; /* a number for its present unbroken use of a lock, unique among all clients */
+    uint64_t forced_use;  /* the last use whose lock an operator's request has reached */
+    tn_time forced_until; /* real: the end of `use` that an operator was promised; 0: none */
 };
 
 /* A request other than an acquire. Its number is the cookie. */
@@ -46,8 +56,10 @@ struct tn__lock_call {
     uint32_t name;
     uint64_t request; /* of the client then */
     struct tn__lock_id lock;
-    tn_time sent;     /* real */
-    tn_time answered; /* real; 0: not yet */
+    tn_time sent;       /* real */
+    tn_time answered;   /* real; 0: not yet */
+    uint64_t ended_use; /* of an operator: the `use` whose lock it has reached; 0: none */
+    bool is_forged;     /* of an adoption: it has a wrong secret, or another client's certificate */
 };
 
 /* The last grant of a name, at whichever member. */
@@ -67,6 +79,7 @@ struct tn__lock_port {
     struct tn_request requests[TN_LOCK_REQUESTS_KEPT]; /* the newest ones; to be carried out */
     uint32_t count;                                    /* of all that ever were */
     uint32_t successor;                                /* the process that gets its locks */
+    tn_time opened_at[TN_LOCK_NAMES_MAX + 1]; /* real: when its last tenure of each name began */
     struct tn__world_plan timer;
 };
 
@@ -100,9 +113,13 @@ struct tn__lock_clients {
     struct tn__lock_port ports[TN_MEMBERS_MAX];
     struct tn__lock_gift gifts[TN_LOCK_GIFTS_KEPT];
     struct tn__lock_call calls[TN_LOCK_CALLS_KEPT];
-    uint32_t gifts_count;  /* ever given; the newest ones are kept */
-    uint32_t calls_count;  /* likewise */
-    uint32_t forced_count; /* requests of operators that have reached an owner */
+    struct tn__lock_id releases[TN_LOCK_RELEASES_KEPT]; /* locks that their clients have released */
+    uint64_t uses_count;
+    uint64_t adopted_count;  /* adoptions after which a client went on */
+    uint32_t gifts_count;    /* ever given; the newest ones are kept */
+    uint32_t calls_count;    /* likewise */
+    uint32_t releases_count; /* likewise */
+    uint32_t forced_count;   /* requests of operators that have reached an owner */
     struct tn__lock_guests guests;
     bool is_stopped;
     struct tn__lock_listener listener; /* of scripted clients */
@@ -138,6 +155,40 @@ void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__cli
                           uint32_t clocks);
 void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
                            const struct tn__client_answer *answer, uint32_t clocks);
+
+/* lock.C1: the client may act for so long from `sent`, on its own clock. */
+void tn__lock_take_time(struct tn__lock_clients *clients, struct tn__hostile_client *client,
+                        tn_time sent, tn_time valid_ns, uint32_t clocks);
+
+/* Record a request of the client. The cookie is the number of its call. */
+struct tn__forward_caller tn__lock_begin_call(struct tn__lock_clients *clients,
+                                              const struct tn__hostile_client *client,
+                                              struct tn__lock_id lock);
+
+/* ---- lock_adoptions.c ------------------------------------------------------------------------ */
+
+/* Send an adoption of the client's lock that arrives late, and may be forged. */
+void tn__lock_send_stray(struct tn__lock_clients *clients, const struct tn__hostile_client *client);
+void tn__lock_take_stray_answer(struct tn__lock_clients *clients,
+                                const struct tn__client_answer *answer);
+
+/* Has a member recently released this lock, under any of its ids? */
+bool tn__lock_was_released(const struct tn__lock_clients *clients, struct tn__lock_id lock);
+
+/* The client has got this answer to an adoption of its lock. */
+void tn__lock_judge_adoption(struct tn__lock_clients *clients,
+                             const struct tn__hostile_client *client,
+                             const struct tn__client_answer *answer);
+
+/* An operator's request has reached this lock. Later it is acknowledged, with the holder's time. */
+void tn__lock_note_end(struct tn__lock_clients *clients, struct tn__lock_call *call,
+                       struct tn__lock_id lock);
+void tn__lock_note_acknowledged_end(struct tn__lock_clients *clients,
+                                    const struct tn__lock_call *call, tn_time remaining);
+
+/* The client's time, or the end that an operator was promised, has changed. */
+void tn__lock_judge_forced(struct tn__lock_clients *clients,
+                           const struct tn__hostile_client *client);
 
 /* ---- lock_ports.c ---------------------------------------------------------------------------- */
 

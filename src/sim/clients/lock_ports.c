@@ -85,6 +85,8 @@ void tn__lock_port_carry_out(struct tn__lock_port *port,
         const struct tn__client_answer *answer = &output->answers[i];
         if (answer->kind == TN__CLIENT_GRANTED) {
             tn__lock_judge_grant(clients, port->process, answer);
+        } else if (answer->kind == TN__CLIENT_RELEASED) {
+            clients->releases[clients->releases_count++ % TN_LOCK_RELEASES_KEPT] = answer->lock;
         }
         tn__lock_judge_event(port, answer, false);
         if (tn__forward_takes_answer(port->forward, answer, (struct tn__span){0}, now)) {
@@ -94,6 +96,8 @@ void tn__lock_port_carry_out(struct tn__lock_port *port,
             const struct tn__forward_caller caller = {.cookie = answer->cookie,
                                                       .lock = answer->lock};
             clients->guests.answered(clients->guests.context, &caller, answer);
+        } else if (answer->cookie / TN_LOCK_STRAY_COOKIE == 1) {
+            tn__lock_take_stray_answer(clients, answer);
         } else {
             tn__lock_take_answer(clients, answer, 1);
         }
@@ -365,6 +369,10 @@ static void see_while_open(struct tn__lock_port *port, const struct tn__sight *s
         if (sight->lease->kind == TN_NOTICE_OPENED &&
             sight->lease->name[0] == TN_LOCK_SCRIPTED_NAME && clients->listener.opened != NULL) {
             clients->listener.opened(clients->listener.context);
+        }
+        uint32_t name = (uint32_t)(sight->lease->name[0] - 'x');
+        if (sight->lease->kind == TN_NOTICE_OPENED && name <= TN_LOCK_SCRIPTED) {
+            port->opened_at[name] = clients->world->now;
         }
         tn__forward_notice(port->forward, sight->lease, sight->local);
         tn__lease_clients_notice(port->queue, sight->lease, sight->local, &output);

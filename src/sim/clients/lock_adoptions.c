@@ -1,0 +1,152 @@
+/* Adoptions that no careful client would send, and the judges of adoption (lock_clients.h).
+ *
+ * A *stray* adoption reaches a random member up to two lease times after it was sent. By then the
+ * lock may have been adopted elsewhere, released or ended by force. A client that still has that
+ * lock uses the time in the answer. */
+#include "sim/clients/lock_clients_internal.h"
+
+/* ---- Judges ---------------------------------------------------------------------------------- */
+
+bool tn__lock_was_released(const struct tn__lock_clients *clients, struct tn__lock_id lock)
+{
+    for (uint32_t i = 0; i < TN_LOCK_RELEASES_KEPT; i++) {
+        if (tn__lock_same_secret(clients->releases[i], lock)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void tn__lock_judge_adoption(struct tn__lock_clients *clients,
+                             const struct tn__hostile_client *client,
+                             const struct tn__client_answer *answer)
+{
+    if (answer->kind == TN__CLIENT_GRANTED &&
+        !tn__lock_same_secret(answer->lock, client->adoptable)) {
+        tn__world_object(clients->world, client->process, "lock.H10",
+                         "an adoption returns another lock");
+    }
+    if (answer->kind == TN__CLIENT_FAILED && answer->verdict == TN__CLIENT_NO_HOLDING &&
+        client->until > clients->world->now && client->forced_use != client->use) {
+        tn__world_object(clients->world, client->process, "lock.H12",
+                         "an adoption reports the end of a lock whose time is not over");
+    }
+}
+
+void tn__lock_note_end(struct tn__lock_clients *clients, struct tn__lock_call *call,
+                       struct tn__lock_id lock)
+{
+    for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX; i++) {
+        struct tn__hostile_client *client = &clients->clients[i];
+        if (tn__lock_same_secret(client->adoptable, lock)) {
+            call->ended_use = client->forced_use = client->use;
+        }
+    }
+}
+
+void tn__lock_note_acknowledged_end(struct tn__lock_clients *clients,
+                                    const struct tn__lock_call *call, tn_time remaining)
+{
+    /* `remaining` was measured by the owner's clock. */
+    tn_time error = (remaining / 1000000 + 1) * 2 * clients->world->options.lease.drift_ppm +
+                    clients->options.granularity;
+    for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX && call->ended_use != 0; i++) {
+        struct tn__hostile_client *client = &clients->clients[i];
+        if (client->use == call->ended_use) {
+            client->forced_until = clients->world->now + remaining + error;
+            tn__lock_judge_forced(clients, client);
+        }
+    }
+}
+
+void tn__lock_judge_forced(struct tn__lock_clients *clients,
+                           const struct tn__hostile_client *client)
+{
+    if (client->forced_until != 0 && client->until > client->forced_until) {
+        tn__world_object(clients->world, client->process, "lock.H15",
+                         "a client keeps its lock for longer than an operator was promised");
+    }
+}
+
+/* ---- Stray adoptions ------------------------------------------------------------------------- */
+
+void tn__lock_take_stray_answer(struct tn__lock_clients *clients,
+                                const struct tn__client_answer *answer)
+{
+    uint64_t number = answer->cookie - TN_LOCK_STRAY_COOKIE;
+    const struct tn__lock_call *call = &clients->calls[number % TN_LOCK_CALLS_KEPT];
+    struct tn__hostile_client *client = &clients->clients[call->client];
+    if (call->number != number) {
+        return;
+    }
+    if (call->is_forged && answer->kind == TN__CLIENT_GRANTED) {
+        tn__world_object(clients->world, client->process, "lock.H10",
+                         "a lock is adopted with a wrong secret or certificate");
+    } else if (call->request == client->request && client->state != TN_LOCK_IDLE &&
+               tn__lock_same_secret(call->lock, client->adoptable)) {
+        tn__lock_judge_adoption(clients, client, answer);
+        if (answer->kind == TN__CLIENT_GRANTED) {
+            tn__lock_take_time(clients, client, call->sent, answer->valid_ns, 2);
+        }
+    }
+}
+
+static void deliver_stray(void *context, uint64_t number)
+{
+    struct tn__lock_clients *clients = context;
+    struct tn__lock_call *call = &clients->calls[number % TN_LOCK_CALLS_KEPT];
+    struct tn__lock_port *port =
+        &clients->ports[tn__lock_below(clients, clients->world->nodes_count)];
+    if (clients->is_stopped || call->number != number || !tn__lock_port_serves(port) ||
+        tn__world_is_witness(clients->world, port->process)) {
+        return;
+    }
+    const struct tn__hostile_client *client = &clients->clients[call->client];
+    const char name = (char)('x' + call->name);
+    const struct tn__client_acquire acquire = {
+        .cookie = TN_LOCK_STRAY_COOKIE + number,
+        .now = tn__lock_port_now(port),
+        .ttl_ns = tn__lock_below(clients, 2) * TN__CLIENT_TTL_NS_MIN,
+        .secret = call->lock,
+        .client = tn__lock_client_key(client->own_name),
+        .request = call->request,
+        .name_bytes = 1,
+        .client_bytes = 1,
+        .request_bytes = sizeof(call->request),
+        .certified = tn__lock_identity(client).is_certified,
+        .adopts = 1,
+        .name = &name,
+        .label = "",
+        .address = "",
+        .client_name = &client->own_name,
+        .request_text = (const char *)&call->request,
+    };
+    call->sent = clients->world->now; /* the latest instant that C2 allows */
+    struct tn__client_place place;
+    struct tn__client_answer refused;
+    struct tn__lease_clients_output output;
+    if (tn__lease_clients_acquire(port->queue, &acquire, &place, &refused, &output) !=
+        TN__CLIENT_OK) {
+        refused.kind = TN__CLIENT_FAILED;
+        tn__lock_take_stray_answer(clients, &refused);
+    }
+    tn__lock_port_carry_out(port, &output);
+}
+
+void tn__lock_send_stray(struct tn__lock_clients *clients, const struct tn__hostile_client *client)
+{
+    uint64_t number = tn__lock_begin_call(clients, client, client->adoptable).cookie;
+    struct tn__lock_call *call = &clients->calls[number % TN_LOCK_CALLS_KEPT];
+    uint64_t forgery = tn__lock_below(clients, 8);
+    if (forgery == 0) {
+        call->lock.high ^= 1ULL << tn__lock_below(clients, 64);
+    } else if (forgery == 1) {
+        call->client = (call->client | 1U) ^ 2U; /* odd clients have certificates */
+    }
+    call->is_forged = forgery < 2;
+    call->request += call->is_forged;
+    tn_time delay =
+        tn__lock_below(clients, 2 * clients->world->options.lease.tables[0].proposer_ns);
+    delay >>= tn__lock_below(clients, 10);
+    tn__world_wake(clients->world, clients->world->now + delay, deliver_stray, clients, number);
+}
