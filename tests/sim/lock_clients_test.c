@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/random.h"
+#include "sim/clients/lock_clients_internal.h"
 #include "sim/judges/forward_trials.h"
 #include "support/world_script.h"
 
@@ -95,6 +96,7 @@ static void C1_C4_one_client_at_a_time_acts_on_a_lock_and_tokens_rise(void **sta
                   (unsigned long long)moves);
     assert_true(grants > 100 && moves > 30);
     assert_true(stage.script.world->counts.locks_forwarded > 100);
+    assert_true(stage.clients->adopted_count > 100);
     assert_no_violation(stage.script.world);
     end(&stage);
 }

@@ -210,6 +210,9 @@ static void take(struct world *world, const struct tn__lease_clients_output *out
         case TN__CLIENT_GRANTED:
             on_granted(world, answer);
             break;
+        case TN__CLIENT_UNTAGGED:
+            fail_msg("this machine accepts no tags");
+            break;
         case TN__CLIENT_FAILED:
             if (answer->verdict == TN__CLIENT_REPEATED) {
                 assert_int_not_equal(person->cookie, answer->cookie);

@@ -134,7 +134,7 @@ static void C1_a_lost_lease_ends_the_holding_and_the_queue_goes_on(void **state)
     stage->now += LEASE;
     notice(stage, TN_NOTICE_LOST, 10, 0, TN_REASON_EXPIRED);
     tells(stage, TN__CLIENT_LOST, first);
-    asks(stage, ""); /* still wanted, for the second */
+    asks(stage, "a"); /* with the tag of the second */
     struct tn__client_answer renewed;
     assert_int_equal(
         tn__lease_clients_renew(stage->clients, first, first.high, 0, stage->now, &renewed),
@@ -321,7 +321,7 @@ static void a_wait_ends_at_its_limit_and_is_cancelled_by_going(void **state)
     tells(stage, 0, NOBODY); /* the machine goes on trying, and so do they */
     timer(stage, stage->now + TN_SECOND);
     assert_int_equal(tells(stage, TN__CLIENT_FAILED, first)->verdict, TN__CLIENT_TIMEOUT);
-    asks(stage, "");
+    asks(stage, "a"); /* with the tag of the second */
     gone(stage, second);
     asks(stage, "r");
     gone(stage, second);

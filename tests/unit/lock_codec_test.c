@@ -14,6 +14,8 @@ static const struct tn__moved_lock lock = {
     .remaining = 7 * TN_SECOND,
     .ttl_ns = 10 * TN_SECOND,
     .table = 1,
+    .id = {11, 12},
+    .has_tag = 1,
     .certified = 1,
     .name_bytes = 6,
     .label_bytes = 0,
@@ -32,6 +34,17 @@ static void a_lock_comes_back_as_it_was(void **state)
     uint32_t length = tn__moved_lock_write(bytes, &lock);
     assert_true(tn__moved_lock_read(bytes, length, &again));
     assert_memory_equal(&again, &lock, sizeof(lock));
+}
+
+static void a_lock_without_a_tag_has_the_layout_of_level_5(void **state)
+{
+    (void)state;
+    uint8_t bytes[TN_LOCK_BODY_BYTES_MAX];
+    struct tn__moved_lock untagged = lock;
+    untagged.has_tag = 0;
+    assert_int_equal(tn__moved_lock_write(bytes, &untagged), 40 + 6 + 6 + 16);
+    assert_int_equal(bytes[38], 0);
+    assert_true(tn__moved_lock_read(bytes, 40 + 6 + 6 + 16, &untagged));
 }
 
 static void a_body_of_another_length_is_refused(void **state)
@@ -70,6 +83,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lock_comes_back_as_it_was),
+        cmocka_unit_test(a_lock_without_a_tag_has_the_layout_of_level_5),
         cmocka_unit_test(a_body_of_another_length_is_refused),
         cmocka_unit_test(no_changed_byte_breaks_a_bound),
     };
