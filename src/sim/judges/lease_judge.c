@@ -54,6 +54,7 @@ struct grant {
 
 struct named {
     struct attempt attempt;
+    struct attempt former_attempt;
     struct held held;
     struct grant grant;
     struct adoption asked; /* H12: the highest adopting Accept that its acceptor has got */
@@ -345,12 +346,20 @@ static void judge_succession(struct tn__lease_judge *judge, const struct tn__sig
     judged->ends = tn__world_real(judge->world, sight->process, notice->deadline);
 }
 
+/* H10: an owner that needs another tag sends its next Prepare before it reports this win. */
+static const struct attempt *winning_attempt(const struct named *mine, struct tn_ballot won)
+{
+    return tn_ballot_equal(won, mine->former_attempt.ballot) ? &mine->former_attempt
+                                                             : &mine->attempt;
+}
+
 /* Of a lease that was won by the votes of `set`; `self` is the node's own bit. */
 static void judge_certificate(struct tn__lease_judge *judge, const struct tn__sight *sight,
                               uint32_t name, tn_member_set set, tn_member_set self)
 {
     const struct tn_notice *notice = sight->lease;
-    const struct attempt *attempt = &judge->persons[sight->process].names[name].attempt;
+    const struct attempt *attempt =
+        winning_attempt(&judge->persons[sight->process].names[name], notice->ballot);
     tn_member_set voters = judge->versions[attempt->version % VERSIONS_ROOM];
     if (!tn_ballot_equal(notice->ballot, attempt->ballot) ||
         2 * __builtin_popcount(set & voters) <= __builtin_popcount(voters)) {
@@ -415,11 +424,12 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
     const struct person *person = &judge->persons[sight->process];
     struct named *mine = &judge->persons[sight->process].names[name];
     tn_member_set self = 1U << judge->world->processes[sight->process].member;
-    tn_member_set set = mine->attempt.accepted & ~self;
+    const struct attempt *attempt = winning_attempt(mine, notice->ballot);
+    tn_member_set set = attempt->accepted & ~self;
     struct tn_lease_counters counters;
     tn_lease_counters(judge->world->processes[sight->process].lease, &counters);
-    bool alone = may_have_asked_only_itself(person, &mine->attempt, notice->ballot);
-    tn_time begun = alone ? sight->local : mine->attempt.prepared;
+    bool alone = may_have_asked_only_itself(person, attempt, notice->ballot);
+    tn_time begun = alone ? sight->local : attempt->prepared;
     if (notice->deadline > begun + table_of(judge, name)->proposer_ns ||
         sight->local >= notice->deadline) {
         BROKEN("inv.L2", "t_d is too late, or past", notice->ballot);
@@ -435,9 +445,9 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
     if (alone) {
         judge_succession(judge, sight, name, self, person->alone);
     } else {
-        set |= counters.accepted > mine->attempt.grants ? self : 0;
+        set |= counters.accepted > attempt->grants ? self : 0;
         if (!is_displaced) {
-            judge_succession(judge, sight, name, set, mine->attempt.version);
+            judge_succession(judge, sight, name, set, attempt->version);
         }
         judge_certificate(judge, sight, name, set, self);
     }
@@ -573,8 +583,9 @@ static bool may_repeat_counters(const struct tn__lease_judge *judge, uint32_t me
 /* inv.L6: the counters of a node rise, from one attempt for a name to the next and from one
  * incarnation to the next, and no two names have one ballot. */
 static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight *sight,
-                          struct attempt *attempt)
+                          struct named *mine)
 {
+    struct attempt *attempt = &mine->attempt;
     const struct tn_message *message = sight->item;
     const struct tn__world_process *process = &judge->world->processes[sight->process];
     const struct person *person = &judge->persons[sight->process];
@@ -598,6 +609,7 @@ static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight 
     *highest = ballot.counter > *highest ? ballot.counter : *highest;
     struct tn_lease_counters counters;
     tn_lease_counters(process->lease, &counters);
+    mine->former_attempt = *attempt;
     *attempt = (struct attempt){
         .ballot = ballot,
         .prepared = sight->local,
@@ -652,7 +664,7 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
         BROKEN("F1", "said before the ceiling was durable", message->ballot);
     }
     if (kind == TN_MESSAGE_PREPARE) {
-        judge_prepare(judge, sight, &mine->attempt);
+        judge_prepare(judge, sight, mine);
     } else if (kind == TN_MESSAGE_ACCEPT) {
         if ((message->flags & TN__MESSAGE_ADOPTS) != 0) { /* its own acceptor gets it, too */
             note_adopter(mine, message->token, message->ballot);
