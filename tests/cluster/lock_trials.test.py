@@ -7,6 +7,7 @@ the others catch up. Arguments select the trials or clients whose names contain 
 """
 # timeout: 400
 import contextlib
+import copy
 import itertools
 import os
 import pathlib
@@ -26,6 +27,7 @@ import tap  # noqa: E402
 from balancer import Balancer  # noqa: E402
 from cluster import TENURE, now, wait_for  # noqa: E402
 from python_uses import FORK, tenure  # noqa: E402
+from relay import Relay  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="lock-trials-"))
 LEASE = 4
@@ -98,6 +100,7 @@ class Python(Job):
         options = {"wait": wait, "label": self.label, "on_lost": warnings.append}
         try:
             with (client.durable_lock(name, ttl=LEASE, **options) if is_durable else
+                  client.lead(name, **options) if "TENURE_TABLE" in environment else
                   client.lock(name, **options)) as lock:
                 print("token", lock.token)
                 while not warnings:
@@ -126,6 +129,12 @@ class Lock:
         variables["TENURE_ENDPOINTS"] = at or self.members.endpoints
         self.jobs.append(self.client(self.name, self.is_durable, wait, variables))
         return self.jobs[-1]
+
+    def another(self, members=None):
+        """The same client and kind, with another name."""
+        other = copy.copy(self)
+        other.name, other.members = f"/app/lock{next(numbers)}", members or self.members
+        return other
 
     def hold(self, **options):
         return self.start(**options).await_lock()
@@ -160,6 +169,34 @@ class Members(cluster.Cluster):
             if process.poll() is not None:
                 self.start(index)
         self.wait_ready()
+
+
+class WithWitness(Members):
+    """A server, a witness and a server, whose links can be cut. Elections have the long lease."""
+
+    def __init__(self):
+        super().__init__(3, lease=None, scratch=tempfile.mkdtemp(dir=SCRATCH), flags=[
+            f"--table=names={LEASE}s", f"--table=leader={LEASE}s", "--table=store=1s"])
+        self.relay = Relay()
+        for one, closed in enumerate(cluster.free_ports(3)):
+            self.peers_of[one] = [self.relay.add((one, other), port) if other != one else closed
+                                  for other, port in enumerate(self.peer_ports)]
+        self.relay.start()
+        for index in range(3):
+            self.start(index, *["--witness"] * (index == 1))
+        assert wait_for(lambda: all(map(self.has_own_addresses, range(3))))
+        self.relay.cut({0})
+        self.relay.heal(drop=True)
+        self.wait_ready()
+
+    def has_own_addresses(self, index):
+        """Until then, the other members may reach each other through the founder's relays."""
+        out = cluster.run([TENURE, "members", "--endpoints", self.endpoint(index)])[1]
+        return all(f":{self.peers_of[one][one]}" in out for one in range(3))
+
+    def stop(self):
+        self.signal(signal.SIGKILL, 0, 1, 2)
+        self.relay.stop()
 
 
 class HttpProxy(Balancer):
@@ -268,28 +305,59 @@ def a_standby_behind_a_balancer_leaves_a_silent_member(lock, members):
     assert wait_for(standby.token, promised + SLACK - now())
 
 
-def a_lock_outlasts_the_stop_of_its_member(lock, members):
-    holder, waiter = lock.hold(), lock.enqueue()
-    yield lambda: members.signal(signal.SIGTERM, 0)
-    yield outlast_lease
-    assert holder.works() and not waiter.token()
-    assert lock.start(wait=0).await_end() == TAKEN
-    holder.stop()
-    waiter.await_lock()
-
-
-def only_a_durable_lock_outlasts_the_crash_of_its_member(lock, members):
+def outlasts(lock, fault):
+    """The first member has granted two locks. One holder knows all members, and one a balancer."""
+    balancer, balanced = Balancer(lock.members.client_ports[:1]), lock.another()
     holder, waiter = lock.hold(), lock.enqueue()
     place = lock.waiters()[waiter.label].get("token")
-    yield lambda: members.signal(signal.SIGKILL, 0)
+    second = balanced.hold(at=balancer.endpoint)
+    balancer.ports = lock.members.client_ports
+    yield fault
     yield outlast_lease
-    if lock.is_durable:
-        assert holder.works() and not waiter.token()
-        holder.stop()
-        assert waiter.await_lock().token() == place
-    else:
-        assert holder.await_end() == LOST
-        assert waiter.await_lock().token() > holder.token()
+    assert holder.works() and second.works() and not waiter.token()
+    assert balanced.start(wait=0, at=lock.members.endpoint(2)).await_end() == TAKEN
+    holder.stop()
+    yield
+    assert waiter.await_lock().token() > holder.token()
+    assert waiter.token() == place or not lock.is_durable
+
+
+def a_lock_outlasts_the_stop_of_its_member(lock, members):
+    yield from outlasts(lock, lambda: members.signal(signal.SIGTERM, 0))
+
+
+def a_lock_outlasts_the_crash_of_its_member(lock, members):
+    yield from outlasts(lock, lambda: members.signal(signal.SIGKILL, 0))
+
+
+def a_lock_outlasts_a_crash_with_an_immediate_restart(lock, members):
+    yield from outlasts(lock, lambda: (members.signal(signal.SIGKILL, 0), members.start(0)))
+
+
+def a_lock_outlasts_the_freeze_of_its_member(lock, members):
+    yield from outlasts(lock, lambda: members.signal(signal.SIGSTOP, 0))
+
+
+def a_lock_and_a_leader_outlast_a_partition_with_a_witness(lock, _members):
+    """The clients still reach the member that is cut off."""
+    members = yield WithWitness
+    leader = lock.another(members).hold(**{} if lock.is_durable else {"TENURE_TABLE": "leader"})
+    yield from outlasts(lock.another(members), lambda: members.relay.cut({0}))
+    assert leader.works()
+    yield members.stop
+
+
+def a_forced_release_outlasts_the_crash_of_the_member(lock, members):
+    """The holder is paused, so it finds its member dead at the next renewal."""
+    holder, waiter = lock.hold(), lock.enqueue(at=members.endpoint(1))
+    yield
+    os.kill(holder.process.pid, signal.SIGSTOP)
+    lock.tool("unlock", "--force", lock.name, *["--durable"] * lock.is_durable)
+    yield lambda: members.signal(signal.SIGKILL, 0)
+    os.kill(holder.process.pid, signal.SIGCONT)
+    yield
+    assert holder.await_end() == LOST
+    assert waiter.await_lock().token() > holder.token()
 
 
 def a_loss_names_the_member_that_is_silent(lock, members):
@@ -347,7 +415,11 @@ TRIALS = [
     a_standby_leaves_a_silent_member,
     a_standby_behind_a_balancer_leaves_a_silent_member,
     a_lock_outlasts_the_stop_of_its_member,
-    only_a_durable_lock_outlasts_the_crash_of_its_member,
+    a_lock_outlasts_the_crash_of_its_member,
+    a_lock_outlasts_a_crash_with_an_immediate_restart,
+    a_lock_outlasts_the_freeze_of_its_member,
+    a_lock_and_a_leader_outlast_a_partition_with_a_witness,
+    a_forced_release_outlasts_the_crash_of_the_member,
     a_loss_names_the_member_that_is_silent,
     a_loss_names_the_lack_of_a_quorum,
     a_renewed_certificate_keeps_the_lock,
