@@ -272,6 +272,10 @@ static void conclude_entry(struct tn__forward *forward, struct tn__forward_entry
         bool is_silent = (tn__forward_place(forward, entry->caller.owner) & silent) != 0;
         entry->member = is_silent ? entry->caller.owner : 0;
         verdict = is_silent ? TN__CLIENT_UNREACHABLE : TN__CLIENT_NOT_OWNER;
+        if (!is_silent && entry->operation == TN_FORWARD_END &&
+            tn__forward_may_be_adopted(forward, entry)) { /* C21 */
+            verdict = TN__CLIENT_UNCONFIRMED;
+        }
     }
     tn__forward_fail(forward, entry, verdict);
 }

@@ -7,6 +7,7 @@
  * the holder's id, and `remaining` is when the holder's time ends. If it was passed on, `member` is
  * its origin, the caller's cookie its number, and `version` its `sent`. */
 #include "base/numbers.h"
+#include "lease/lease_machine.h"
 #include "locks/lease_forward_internal.h"
 
 /* ---- A release at all members ---------------------------------------------------------------- */
@@ -89,6 +90,20 @@ void tn__forward_release_all(struct tn__forward *forward, struct tn__forward_ent
 }
 
 /* ---- An operator's request ------------------------------------------------------------------- */
+
+bool tn__forward_may_be_adopted(const struct tn__forward *forward,
+                                const struct tn__forward_entry *entry)
+{
+    const struct tn__lease_table *table = tn__lease_table_at(forward->options.leases, entry->table);
+    uint32_t slot =
+        tn__lease_table_find(table, tn__lease_table_key(table, entry->name, entry->name_bytes));
+    if (slot == TN__SLOT_NONE) {
+        return false;
+    }
+    const struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
+    return *tn__lease_table_tag(table, slot) != 0 && acceptor->deadline > entry->received &&
+           tn_ballot_node(acceptor->accepted) == entry->caller.owner;
+}
 
 bool tn__forward_defer_end(struct tn__forward *forward, const struct tn__forward_request *request,
                            const struct tn__forward_caller *caller, tn_node_id origin,

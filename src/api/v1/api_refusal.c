@@ -61,7 +61,7 @@ static const struct {
                             ", which decides this request, has no client port, so it accepts no "
                             "operator's request: use the program that runs it"},
     [TN__CLIENT_UNCONFIRMED] = {TN_API_ERROR_NO_QUORUM, false,
-                                " has no majority for ending this lock, so its holder may keep it "
+                                " can't confirm the end of this lock, so its holder may keep it "
                                 "at another member: try again"},
     [TN__CLIENT_CANNOT_ADOPT] =
         {TN_API_ERROR_BUSY, false,
