@@ -18,6 +18,7 @@ struct stage {
     struct tn__lock_clients *clients;
     uint64_t random;
     bool has_late_notes;
+    bool has_late_votes; /* frames of leases are late, doubled or overtaken, too */
 };
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
@@ -25,7 +26,8 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
     struct stage *stage = context;
     struct tn__world *world = stage->script.world;
     tn_time delay = frame->of_lease ? TN_MILLISECOND / 2 : TN_MILLISECOND;
-    if (stage->has_late_notes && !frame->of_lease && tn__random_below(&stage->random, 4) == 0) {
+    if ((frame->of_lease ? stage->has_late_votes : stage->has_late_notes) &&
+        tn__random_below(&stage->random, 4) == 0) {
         tn__world_plan_frame(world, tn__world_copy_frame(world, frame),
                              world->now + tn__random_below(&stage->random, 2 * TN_SECOND));
         delay += tn__random_below(&stage->random, 400 * TN_MILLISECOND);
@@ -101,6 +103,21 @@ static void C1_C4_one_client_at_a_time_acts_on_a_lock_and_tokens_rise(void **sta
     end(&stage);
 }
 
+static void H10_H15_adoptions_are_safe_with_late_votes(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct stage stage;
+        begin(&stage, seed, 0);
+        struct tn__world *world = stage.script.world;
+        stage.has_late_notes = stage.has_late_votes = true;
+        tn__world_wake(world, world->now + 7 * TN_SECOND, crash, world, 1);
+        tn__world_run(world, world->now + 60 * TN_SECOND);
+        assert_no_violation(world);
+        end(&stage);
+    }
+}
+
 static void C1_clients_that_overstay_are_seen(void **state)
 {
     (void)state;
@@ -132,6 +149,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(C1_C4_one_client_at_a_time_acts_on_a_lock_and_tokens_rise),
+        cmocka_unit_test(H10_H15_adoptions_are_safe_with_late_votes),
         cmocka_unit_test(C1_clients_that_overstay_are_seen),
         cmocka_unit_test(C12_C15_a_client_keeps_its_lock_through_any_member),
     };
