@@ -65,7 +65,6 @@ struct tn__client {
     uint8_t lost;           /* holder: the node lost the lease; it stays until its time is over */
     uint8_t tries;          /* waiter: it does not wait */
     uint8_t priority;       /* waiter: H3 */
-    uint8_t is_deferred;    /* waiter: a lease with little time left was not granted to it */
     uint8_t has_ttl;        /* waiter: it has chosen `ttl_ns` */
     uint8_t has_seen_owner; /* C15: a notice has named another owner while it waited */
     uint8_t label_bytes;
@@ -75,6 +74,7 @@ struct tn__client {
     uint8_t certified;
     uint8_t inherited;     /* enum tn__client_inheritance; 0: the lock was granted here */
     uint8_t awaited_by;    /* enum tn__client_awaited, while it INHERITS; 0: not awaited */
+    bool is_deferred : 1;  /* waiter: a lease with little time left was not granted to it */
     bool is_adopted : 1;   /* C19: it is `inherited` by its client's request */
     bool is_adoptable : 1; /* a majority has accepted `tag` with the latest lease */
     bool is_revoked : 1;   /* H15: an operator has ended it, so further Accepts have no tag */

@@ -340,10 +340,10 @@ static void name_activated(struct tn__clients_turn *turn, uint32_t slot,
      * network may never leave more. */
     tn_time lease_ns = turn->clients->options.proposer_ns[name->table];
     struct tn__client *next = tn__clients_client(turn->clients, tn__index_list_first(&name->queue));
-    bool is_short = name->phase == TN__CLIENTS_ASKED && next->is_deferred == 0 &&
+    bool is_short = name->phase == TN__CLIENTS_ASKED && !next->is_deferred &&
                     notice->deadline < turn->now + lease_ns / 3 * 2;
     if (is_short || !tn__notice_serves(notice, next->tag)) { /* H10: a waiter may have left */
-        next->is_deferred = 1;
+        next->is_deferred = true;
         name->phase = TN__CLIENTS_REOPENING;
         tn__clients_request(turn, name, TN_REQUEST_REOPEN);
         return;
