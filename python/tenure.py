@@ -90,7 +90,11 @@ _CHECK_TTL = 0.2
 _CHECK_QUEUE = 0.5
 _CHECK_SECONDS_MAX = 10.0
 _CHECK_PAUSE = 0.05  # from one request to the next
+_CHECK_PATIENCE = 1.0  # for one request. It doubles after each round of silent servers
+_CHECK_PATIENCE_MAX = 8.0
 _CHECK_LABEL = "check of a durable lock"
+_PLACE_TTL = 10  # of the key with which a plain client waits in the queue of a durable lock
+_HEAD_SECONDS = 1.0  # at the head of that queue, it first waits so long for the plain lock
 
 # After these errors, and each with status 503, another server or a later request can succeed.
 _PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stopping", "undecided"}
@@ -259,7 +263,6 @@ os.register_at_fork(after_in_child=_in_child)
 class _Settings(NamedTuple):
     """What a server states in /v1/status. The defaults are for etcd, which has no such path."""
     drift: float = _DRIFT
-    election_timeout: float = 1.0
     tables: tuple[str, ...] = ()  # the default one first. Empty: the server has only durable locks
 
 
@@ -507,10 +510,8 @@ def _stated_settings(response: http.client.HTTPResponse) -> _Settings:
     status = _answer(response)
     if "drift_ppm" not in status and "not_ready" in status:
         raise _Transient("joining", status["not_ready"])
-    drift, tables = max(_DRIFT, status.get("drift_ppm", 0) / 1e6), status.get("tables")
-    if not tables:
-        return _Settings(drift)
-    return _Settings(drift, tables[-1]["proposer_ms"] / 1000, tuple(one["name"] for one in tables))
+    return _Settings(max(_DRIFT, status.get("drift_ppm", 0) / 1e6),
+                     tuple(one["name"] for one in status.get("tables") or ()))
 
 
 def _check_answer(response: http.client.HTTPResponse) -> dict:
@@ -529,9 +530,9 @@ class _Stream(io.RawIOBase):
     Once `when_idle` is set, it is called before each wait. It returns the longest time until its
     next call, or raises."""
 
-    def __init__(self, sock: socket.socket) -> None:
+    def __init__(self, sock: socket.socket, when_idle: Callable[[], float] | None) -> None:
         super().__init__()
-        self.when_idle: Callable[[], float] | None = None
+        self.when_idle = when_idle
         self._sock = sock
         self._keeps_open = sock.makefile("rb", 0)  # a connection closes before its last response
 
@@ -554,8 +555,9 @@ class _Stream(io.RawIOBase):
 
 
 class _StreamResponse(http.client.HTTPResponse):
-    def __init__(self, sock: socket.socket, *arguments: Any, **options: Any) -> None:
-        self.stream = _Stream(sock)
+    def __init__(self, sock: socket.socket, *arguments: Any,
+                 when_idle: Callable[[], float] | None = None, **options: Any) -> None:
+        self.stream = _Stream(sock, when_idle)
         super().__init__(self.stream, *arguments, **options)
 
 
@@ -702,8 +704,11 @@ class Client:
 
     def lead(self, name, **options):
         """The leadership `name`: a lock of the table "leader", whose lease time is short. If the
-        leader crashes, the next one takes over within about a second."""
-        return self.lock(name, table="leader", **options)
+        leader crashes, the next one takes over within about a second. It waits while the name has a
+        durable lock, or a leader of etcd's election, although their clients do not wait for it."""
+        lock = self.lock(name, table="leader", **options)
+        lock._new_claim = functools.partial(lock._new_claim, is_election=True)
+        return lock
 
     def durable_lock(self, name: str, *, wait: float | None = None, shared: bool = False,
                      limit: int | None = None, ttl: float = 10, label: str | None = None,
@@ -872,18 +877,19 @@ def _find_mark(identity: _Identity) -> _Mark | None:
     return mark if len(contexts) > 1 and isinstance(_caller(), threading.Thread) else None
 
 
-def _outer_tables(name: str) -> set[str | None]:
-    """The tables of the locks of this name that the caller holds, also by `tenure lock` around the
-    program. "" stands for a durable lock, and None for the default table."""
+def _outer_locks(name: str) -> dict[str | None, int]:
+    """The locks of this name that the caller holds, also by `tenure lock` around the program. Maps
+    the `table` of each to its `place_lease`."""
     marks = [_find_mark(identity) for identity in list(_marks.get())]
     claims = [mark.record.claim() for mark in marks if mark is not None]
-    tables = {claim.table for claim in claims if claim.name == name and claim.held()}
-    if os.environ.get("TENURE_LOCK_NAME") == name:
-        tables.add(os.environ.get("TENURE_LOCK_TABLE", ""))
+    locks = {one.table: one.place_lease for one in claims if one.name == name and one.held()}
     with contextlib.suppress(ValueError, TypeError, KeyError):  # `tenure lock` has not written it
-        further_out = json.loads(os.environ.get("TENURE_LOCK_OUTER", "[]"))
-        tables |= {lock["table"] for lock in further_out if lock["name"] == name}
-    return tables
+        if _variable("LOCK_NAME") == name:
+            locks[_variable("LOCK_TABLE") or ""] = int(_variable("LOCK_LEASE") or 0)
+        for lock in json.loads(_variable("LOCK_OUTER") or "[]"):
+            if lock["name"] == name:
+                locks[lock["table"]] = int(lock.get("lease") or 0)
+    return locks
 
 
 class Holding:
@@ -1158,6 +1164,7 @@ class _Claim:
 
     TIME_OVER = "its time is over"
     table: str | None = None  # of the lock. None: the default table. "": the lock is durable
+    place_lease = 0  # of a plain lock's key in the queue of the durable lock. 0: it has none
     release_seconds = 10.0  # how long release() waits for _give_back()
 
     def __init__(self, name: str, wait: float | None) -> None:
@@ -1275,6 +1282,7 @@ class _ServerClaim(_Claim):
 
     TIME_OVER = "its time is over, as this program was paused or too busy to renew it"
     NO_TIME = "grants no more time, as without a quorum"
+    LOSS_LEVEL = logging.WARNING
 
     def __init__(self, client: Client, name: str, wait: float | None,
                  on_lost: Callable[[Holding], Any] | None) -> None:
@@ -1285,7 +1293,9 @@ class _ServerClaim(_Claim):
         self._client = client
         self._on_lost = on_lost
         self._until = 0.0
-        self._outer_tables = _outer_tables(name)
+        self._outer_locks = _outer_locks(name)
+        self._has_met_other_kind = False  # an answer has shown what may be one of its clients
+        self._has_warned = False
         self._settings = _Settings()
         self._margin = 0.0  # on_lost runs so many seconds before the end
         self._ttl: float = 0  # seconds; a renewal grants no more
@@ -1316,35 +1326,38 @@ class _ServerClaim(_Claim):
         return False."""
         raise NotImplementedError
 
-    def _extend_before_use(self, timeout: float) -> None:
-        """Renew the lock during the check for the other kind."""
+    def _finds_other_kind(self) -> bool:
         raise NotImplementedError
 
-    def _finds_other_kind(self) -> bool:
+    def _queue_again(self) -> bool:
+        """Give way to the other kind, and take the lock again by the queue of the durable lock.
+        Returns False if that has failed, and the claim is to begin anew."""
         raise NotImplementedError
 
     def _obtain(self) -> None:
         """Take the lock, and check for the other kind. The pauses are those of `tenure lock`."""
-        pause, has_warned = 0.05, False
-        while True:
-            self._take()
-            is_in_use = self._finds_other_kind()
-            if not is_in_use and self._has_time_to_work():
-                self._margin = min(self._time_left(), self._ttl) / 4
-                return
-            self._give_back()
-            if is_in_use and not has_warned:
-                has_warned = True
-                _log.warning('"%s" is in use by lock() and by durable_lock(). The two kinds '
-                             "exclude each other, but their tokens can't be compared, and one "
-                             "kind may wait for ever. Give all its clients durable locks",
-                             self.name)
+        pause = 0.05
+        self._take()
+        while (is_in_use := self._finds_other_kind()) or not self._has_time_to_work():
+            if is_in_use:
+                self._warn_of_both_kinds()
+            if now() < self._wait_until and is_in_use and self._queue_again():
+                continue
             if now() >= self._wait_until:
                 raise (self._taken(f'"{self.name}" is locked by another client') if is_in_use else
                        Error("slow", f'the lock "{self.name}" has ended before it could be used'))
+            self._give_back()
             self.released.wait(min(pause * (1 - secrets.randbelow(500) / 1000),
                                    self._wait_until - now()))
             pause = min(2 * pause, 1.0)
+            self._take()
+        self._margin = min(self._time_left(), self._ttl) / 4
+
+    def _warn_of_both_kinds(self) -> None:
+        if not self._has_warned:
+            _log.warning('"%s" is in use as a plain lock and as a durable lock. Their tokens '
+                         "can't be compared, so use durable_lock() in all its clients", self.name)
+        self._has_warned = True
 
     def _has_time_to_work(self) -> bool:
         """A late answer may have left little of the lock's time."""
@@ -1441,7 +1454,7 @@ class _ServerClaim(_Claim):
         while self.held():
             self.released.wait(min(self.remaining(), 1.0))
         if not self.released.is_set:
-            _log.warning("%s", self.loss())
+            _log.log(self.LOSS_LEVEL, "%s", self.loss())
 
     def _extend(self, until: float) -> None:
         """What is lost stays lost, because another client may have had the lock since."""
@@ -1539,25 +1552,25 @@ class _ServerClaim(_Claim):
 
 class _KindCheck:
     """One check for the other kind of lock, by a claim that has its lock. src/locks/other_kind.h
-    has the rules. A request gets a third of the lock's time at most, and the lock is renewed
-    between two requests."""
+    has the rules. The check borrows the claim's connection. While it waits for an answer, the
+    claim renews its lock on a new one."""
 
     def __init__(self, claim: _ServerClaim) -> None:
         self._claim = claim
         self._server, self._connection = claim._server, claim._connection
-        self._begun = self._silent_since = now()
-        self._unasked = len(claim._client.servers) - 1
-        self._was_in_use = False
-        self._token, self._token_since = 0, 0.0  # of the own lock, when it was last in use
+        claim._connection = claim._server.connect(claim._client.timeout)
+        self._failures, self._silent_since = 0, now()  # since the plain lock was last found held
+        self._check_seen_at = now()  # when the check of another client has last held that lock
+        self._token, self._token_since = 0, 0.0  # of the plain lock's holder
         self._request_id = secrets.token_hex(16)
 
-    def finds_keys(self) -> bool:
-        """For an own lock."""
-        return self._run(self._read_keys)
+    def finds_keys(self, table: str | None) -> bool:
+        """For a plain lock."""
+        return self._run(functools.partial(self._read_keys, table))
 
-    def finds_own_lock(self) -> bool:
+    def finds_plain_lock(self) -> bool:
         """For a durable lock."""
-        return self._run(self._try_own_lock)
+        return self._run(self._ask_acceptors)
 
     def _run(self, ask: Callable[[], bool | None]) -> bool:
         """ask() returns whether the other kind has the name, or None if that is still open."""
@@ -1565,105 +1578,147 @@ class _KindCheck:
         try:
             while now() < claim._until:
                 claim._stop_if_released()
-                asked, failure = now(), None
+                asked = now()
                 try:
                     if (is_in_use := ask()) is not None:
                         return is_in_use
                 except (OSError, http.client.HTTPException, _Transient) as error:
-                    failure = error
-                    self._fail_over()
+                    self._fail_over(error)
                     claim.released.wait(asked + _CHECK_PAUSE - now())
-                except Error:  # not permitted
-                    return self._was_in_use
-                with contextlib.suppress(OSError, http.client.HTTPException, Error):
-                    claim._extend_before_use(self._timeout(math.inf))
-                    claim._learn_settings(self._timeout(now() + 0.25))
-                if failure is not None and now() >= self._deadline():
-                    return self._skip(failure)
-            return False  # the lock has ended
+                self._renew_if_due()
+            return False  # the lock has ended, and is not used
         finally:
-            self._close()
+            if self._server is claim._server and claim._connection.sock is None:
+                claim._connection = self._connection
+            else:
+                self._connection.close()
 
-    def _skip(self, failure: Exception) -> bool:
-        if not self._was_in_use:
-            _log.warning('"%s" is locked, but may also have a holder of the other kind of lock: '
-                         "the check for one got no answer (%r)", self._claim.name, failure)
-        return self._was_in_use
+    def _renew_if_due(self) -> None:
+        claim = self._claim
+        if claim._renew_at <= now() < claim._until and not claim._try_renewal():
+            claim._until = 0.0
 
-    def _deadline(self) -> float:
-        return self._silent_since + self._claim._settings.election_timeout
+    def _silent_rounds(self) -> int:
+        return self._failures // len(self._claim._client.servers)
 
-    def _timeout(self, deadline: float) -> float:
-        return max(0.02, min(deadline - now(), (self._claim._until - now()) / 3))
+    def _fail_over(self, error: Exception) -> None:
+        claim = self._claim
+        self._connection.close()
+        self._failures += 1
+        if (self._silent_rounds() and now() >= self._silent_since + claim._client.timeout
+                if claim._tries_once else now() >= claim._wait_until):
+            raise Error("timeout", f'"{claim.name}" may have a holder of the other kind of lock: '
+                                   f"the check has failed at {self._server.endpoint}: {error}")
+        self._server = claim._endpoints.after_failure(self._server)
+        self._connection = self._server.connect(claim._client.timeout)
 
-    def _close(self) -> None:
-        if self._connection is not self._claim._connection:
-            self._connection.close()
+    def _skip(self, reason: str) -> bool:
+        """One of the two exceptions to the rule that silence does not mean "free" (Y6)."""
+        if self._claim._has_met_other_kind:
+            raise _Transient("no_quorum", reason)
+        _log.warning('"%s" is locked, but may also have a holder of the other kind of lock: the '
+                     "check for one got no answer (%s)", self._claim.name, reason)
+        return False
 
-    def _fail_over(self) -> None:
-        self._close()
-        self._server = self._claim._endpoints.after_failure(self._server)
-        self._connection = self._server.connect(self._claim._client.timeout)
-        if self._unasked > 0:  # each server gets a whole election timeout
-            self._unasked -= 1
-            self._silent_since = max(self._silent_since, now())
+    def _call(self, path: str, body: dict | None = None, wait: float = 0.0) -> dict:
+        """The answer is empty if the request is not offered or not permitted."""
+        claim, connection = self._claim, self._connection
+        patience = min(_CHECK_PATIENCE * 2 ** min(self._silent_rounds(), 10), _CHECK_PATIENCE_MAX)
+        end = now() + wait + patience
 
-    def _call(self, path: str, body: dict | None = None) -> dict:
-        connection = self._connection
-        connection.timeout = self._timeout(self._deadline())
-        if connection.sock is not None:
-            connection.sock.settimeout(connection.timeout)
+        def when_idle() -> float:
+            if now() >= min(end, claim._until) or claim.released.is_set:
+                raise socket.timeout("timed out")
+            self._renew_if_due()
+            return min(end, claim._renew_at, now() + _GIVE_UP_SECONDS / 2) - now()
+
+        connection.response_class = functools.partial(_StreamResponse, when_idle=when_idle)
         try:
-            return self._claim._client._post(connection, path, body, read=_check_answer)[0]
+            _connect(connection, min(patience, claim._step()))
+            return claim._client._post(connection, path, body, read=_check_answer)[0]
         except (OSError, http.client.HTTPException):
             connection.close()
             raise
+        except Error as error:
+            if isinstance(error, _Transient) or error.code in ("held", "timeout"):
+                raise
+            return {}
+        finally:
+            del connection.response_class
 
-    def _ask_about_name(self, path: str, **more: str) -> dict:
-        return self._call(_with_query(path, name=self._claim.name, table=self._claim.table, **more))
+    def _ask_about_name(self, path: str, **more: str | None) -> dict:
+        return self._call(_with_query(path, name=self._claim.name, **more))
 
-    def _read_keys(self) -> bool:
-        return self._ask_about_name("/v1/durable").get("in_use", False)
+    def _read_keys(self, table: str | None) -> bool:
+        """No durable client holds the name while the claim's own key is the first in the queue."""
+        claim = self._claim
+        if claim.place_lease != 0:
+            key = _base64(f"{claim.name}/{claim.place_lease:x}".encode())
+            if self._call("/v3/kv/range", {"key": key}).get("kvs"):
+                return False
+        if (self._failures and not claim._has_met_other_kind and
+                self._ask_about_name("/v1/durable", stalled="1").get("stalled")):
+            return self._skip("the store is stalled")
+        answer = self._ask_about_name("/v1/durable", table=table)
+        claim._has_met_other_kind |= answer.get("in_use", False)
+        return answer.get("in_use", claim._has_met_other_kind)
 
-    def _read_token(self) -> int:
-        """The token of the own lock's holder; 0: none is known. An owner that has no client for
-        the name may keep it for itself, as with --want."""
+    def _ask_acceptors(self) -> bool | None:
+        """Below feature level 6 they can't be asked, and only the plain lock shows a holder."""
+        answer = self._ask_about_name("/v1/plain")
+        if answer.get("restarting") or (
+                not answer and self._silent_rounds() and not self._claim._has_met_other_kind and
+                self._call("/v1/status").get("restart_wait_ms")):
+            return self._skip("the members are in their restart wait")
+        if answer.get("in_use") is False:
+            return False
+        self._claim._has_met_other_kind |= answer.get("in_use", False)
+        return self._try_plain_lock()
+
+    def _try_plain_lock(self) -> bool | None:
+        claim = self._claim
+        if (is_in_use := self._lock_and_unlock(0)) is not None:
+            return is_in_use
+        claim._has_met_other_kind = True
+        self._failures, self._silent_since = 0, now()
+        self._note_holder()
+        if now() >= min(self._token_since + 2 * _CHECK_TTL,
+                        self._check_seen_at + _CHECK_SECONDS_MAX):
+            return True
+        if now() < claim._wait_until or claim._tries_once:
+            return self._lock_and_unlock(_CHECK_QUEUE)
+        if self._token == 0:
+            raise claim._taken(f'"{claim.name}" is locked by another client')
+        return True
+
+    def _note_holder(self) -> None:
+        """The token is 0 if no holder is known. An owner that has no client for the name may keep
+        it for itself, as with --want."""
         who = self._ask_about_name("/v1/who", ask="1")
         who = who or self._ask_about_name("/v1/who")  # 0.4.0 refuses `ask`
-        if "holder" in who:
-            has_holder = who["holder"].get("label") != _CHECK_LABEL
-        else:
-            has_holder = not who.get("missing") and not who.get("waiting")
-        return who.get("token", 0) if has_holder else 0
-
-    def _try_own_lock(self) -> bool | None:
-        try:
-            return self._lock_and_unlock(0)
-        except Error as error:
-            if error.code != "held":
-                raise
-        self._was_in_use = True
-        self._silent_since = now()
-        token = self._read_token()
+        token = who.get("token", 0)
+        if who.get("holder", {}).get("label") == _CHECK_LABEL:
+            token, self._check_seen_at = 0, now()
+        elif "holder" not in who and (who.get("missing") or who.get("waiting")):
+            token = 0
         if token == 0 or token != self._token:
             self._token, self._token_since = token, now()
-        if now() >= min(self._token_since + 2 * _CHECK_TTL, self._begun + _CHECK_SECONDS_MAX):
-            return True
-        self._silent_since = now() + _CHECK_QUEUE
-        try:
-            return self._lock_and_unlock(_CHECK_QUEUE)
-        except Error as error:
-            if error.code != "timeout":
-                raise
-        return None
 
-    def _lock_and_unlock(self, wait: float) -> bool:
-        """Returns whether the name counts as in use. If the release fails, the lock expires."""
-        grant = self._call("/v1/acquire", {
-            "name": self._claim.name, "label": _CHECK_LABEL, "request_id": self._request_id,
-            "ttl_ms": int(_CHECK_TTL * 1000), "wait_ms": int(wait * 1000)})
+    def _lock_and_unlock(self, wait: float) -> bool | None:
+        """Returns whether the name counts as in use; None: the plain lock is held, perhaps by
+        another check. If the release fails, the lock expires."""
+        claim = self._claim
+        try:
+            grant = self._call("/v1/acquire", {
+                "name": claim.name, "label": _CHECK_LABEL, "request_id": self._request_id,
+                "ttl_ms": int(_CHECK_TTL * 1000), "wait_ms": int(wait * 1000)}, wait)
+        except Error as error:
+            if error.code != ("timeout" if wait else "held"):
+                raise _Transient(error.code, str(error)) from None
+            return None
         if not grant:
-            return self._was_in_use
+            claim.released.wait(_CHECK_QUEUE if claim._has_met_other_kind else 0)
+            return claim._has_met_other_kind
         with contextlib.suppress(OSError, http.client.HTTPException, Error):
             self._call("/v1/release", {"holding": grant["holding"]})
         return False
@@ -1751,7 +1806,7 @@ class _LockClaim(_ServerClaim):
     of a wait becomes that of its lock. So it is released only when the request_id is given up."""
 
     def __init__(self, client: Client, body: dict, wait: float | None,
-                 on_lost: Callable[[Holding], Any] | None) -> None:
+                 on_lost: Callable[[Holding], Any] | None, is_election: bool = False) -> None:
         super().__init__(client, body["name"], wait, on_lost)
         self.table = body["table"]
         self._body = {**body, "request_id": secrets.token_hex(16)}
@@ -1762,6 +1817,10 @@ class _LockClaim(_ServerClaim):
         self._needs_member = False
         self._may_be_adopted = False  # then a member may have it under an unknown id
         self._answer_seconds = 0.0  # how long an answer is expected to take
+        self._is_election = is_election
+        self._may_join = not is_election  # its key would block lock() of the same name
+        self._place: _QueuePlace | None = None
+        self._head_seconds = _HEAD_SECONDS
 
     def _ask(self) -> None:
         self._id = None
@@ -1877,11 +1936,48 @@ class _LockClaim(_ServerClaim):
         return grant
 
     def _finds_other_kind(self) -> bool:
-        return "" not in self._outer_tables and _KindCheck(self).finds_keys()
+        if self._is_election:  # members answer for the default table if the request names none
+            return not self._outer_locks and _KindCheck(self).finds_keys(None)
+        return "" not in self._outer_locks and _KindCheck(self).finds_keys(self.table)
 
-    def _extend_before_use(self, timeout: float) -> None:
-        answer, sent = self._call("/v1/renew", {"holding": self._id}, timeout)
-        self._until = max(self._until, sent + answer["valid_ms"] / 1000)
+    def _queue_again(self) -> bool:
+        """The wait at the head is limited, because a durable lock that is nested in the plain
+        holder's may be queued after this claim."""
+        self._give_back()
+        if not self._may_join or not self._reach_head():
+            return False
+        wait_until = self._wait_until
+        self._wait_until = min(wait_until, now() + self._head_seconds)
+        try:
+            self._take()
+            return True
+        except Error:  # a lasting one recurs in the next attempt
+            if self._wait_until == wait_until:
+                raise
+            self._head_seconds *= 2
+            return False
+        finally:
+            self._wait_until = wait_until
+
+    def _reach_head(self) -> bool:
+        place = self._place = _QueuePlace(self._client, self.name, self._wait_until - now(), None,
+                                          _WRITER, _PLACE_TTL, self._body["label"] or "")
+        _Thread(place._run).start()
+        with self.released.calling(place.release):
+            place.decided.wait()
+        self._stop_if_released()
+        if place.failure is not None:
+            _log.debug('the lock "%s" has no place in the queue: %r', self.name, place.failure)
+            self._may_join = False
+            return False
+        self.place_lease = place._lease
+        return True
+
+    def _leave_queue(self) -> None:
+        if self._place is not None:
+            self._place.release()
+            self._place.finished.wait(_GIVE_UP_SECONDS)
+        self._place, self.place_lease = None, 0
 
     def _renew(self) -> bool:
         try:
@@ -1902,7 +1998,8 @@ class _LockClaim(_ServerClaim):
         """Use the time of a renewal, a move or an adoption, and raise if it is too short. The token
         that the program has stays valid, because the old time is not over."""
         valid, holding = answer["valid_ms"] / 1000, answer.get("holding", self._id)
-        self._usual = max(self._usual, valid) if holding == self._id else valid
+        if valid > self._usual or holding != self._id and sent + valid > self._until:
+            self._usual = valid  # another member may have another lease time
         self._id, self._is_adoptable = holding, answer.get("adoptable", False)
         self._answer_seconds = now() - sent
         self._extend(sent + valid)
@@ -1998,6 +2095,7 @@ class _LockClaim(_ServerClaim):
     def _give_back(self) -> None:
         """A grant may have been on its way when a request without an id was given up. The same
         request returns that lock, or else ends the wait."""
+        self._leave_queue()  # first, so that the next plain holder does not find the key
         waits = [one for one in reversed(self._waits) if one != self._id]
         try:
             if self._id is None and waits and self._withdraw(waits.pop(0)):
@@ -2078,6 +2176,8 @@ class _DurableClaim(_ServerClaim):
         self._label = label.encode()
         self._lease = 0  # 0: there is none
         self._has_put = False  # the key may exist
+        # It is revoked once the own key exists, which the key of an outer plain lock would block.
+        self._former_lease = max(self._outer_locks.values(), default=0)
         # The create_revisions of earlier writers that may still exist. None: they are not read yet.
         self._writers: list[int] | None = None
 
@@ -2093,6 +2193,9 @@ class _DurableClaim(_ServerClaim):
                 self._have_lease()
             if self.token == 0:
                 self._put_key()
+            if self._former_lease != 0:
+                self._revoke(self._former_lease, self._waiting_step())
+                self._former_lease = 0
             obstacles, revision = self._read_obstacles()
             if not obstacles:
                 self._usual = self._lease_seconds()
@@ -2293,11 +2396,15 @@ class _DurableClaim(_ServerClaim):
 
     def _finds_other_kind(self) -> bool:
         tables = self._settings.tables
-        return (bool(tables) and not self._outer_tables & {"", None, tables[0]} and
-                _KindCheck(self).finds_own_lock())
+        return (bool(tables) and not self._outer_locks.keys() & {"", None, tables[0]} and
+                _KindCheck(self).finds_plain_lock())
 
-    def _extend_before_use(self, timeout: float) -> None:
-        self._until = self._renew_lease(timeout)
+    def _queue_again(self) -> bool:
+        """Move to the end, so that a lock which is nested in the plain holder's gets its turn. The
+        claim always has a key meanwhile, so no later plain client passes it."""
+        self._former_lease, self._lease = self._lease, 0
+        self._take()
+        return True
 
     def _renew(self) -> bool:
         """The key is read as well. `tenure unlock --force` writes to it."""
@@ -2320,18 +2427,53 @@ class _DurableClaim(_ServerClaim):
     def _fail_over(self) -> None:
         self._use(self._endpoints.after_failure(self._server))
 
-    def _revoke(self) -> None:
+    def _revoke(self, lease: int, timeout: float) -> None:
+        try:
+            self._call("/v3/lease/revoke", {"ID": str(lease)}, timeout)
+        except Error as error:
+            if error.code != "not_found":
+                raise
+
+    def _revoke_all(self) -> None:
         timeout, count = self._client.timeout, len(self._client.servers)
         try:
-            self._call("/v3/lease/revoke", {"ID": str(self._lease)},
-                       max(timeout / count, min(timeout, 1.0)))
+            for lease in filter(None, (self._lease, self._former_lease)):
+                self._revoke(lease, max(timeout / count, min(timeout, 1.0)))
         except (OSError, http.client.HTTPException, _Transient):
             self._fail_over()
             raise
 
     def _give_back(self) -> None:
         """The key goes with its lease. A put that is still on its way then fails."""
-        if self._has_put:
-            self._repeat_release(self._revoke, len(self._client.servers))
-        self._lease, self._has_put = 0, False
+        if self._has_put or self._former_lease != 0:
+            self._repeat_release(self._revoke_all, len(self._client.servers))
+        self._lease, self._former_lease, self._has_put = 0, 0, False
         self._connection.close()
+
+
+class _QueuePlace(_DurableClaim):
+    """The key of a plain client in the queue of the durable lock. It has its own thread, so a slow
+    store delays no renewal of the plain lock. Its loss does not end that lock."""
+
+    LOSS_LEVEL = logging.DEBUG
+
+    def _finds_other_kind(self) -> bool:
+        return False
+
+    def _ask(self) -> None:
+        try:
+            super()._ask()
+        except _Transient as error:
+            if error.code == "limit":  # a plain lock must not wait for room in the store
+                raise Error(error.code, str(error)) from None
+            raise
+
+    def _read_obstacles(self) -> tuple[list[dict], int]:
+        """Data below the name blocks the queue for good, but no plain lock."""
+        pairs, revision = super()._read_obstacles()
+        for pair in pairs:
+            key, lease = base64.b64decode(pair["key"]), int(pair.get("lease", 0))
+            is_writer = lease != 0 and key == self._prefix + b"%x" % lease
+            if not is_writer and _kind_of(self._prefix, pair) == _WRITER:
+                raise Error("conflict", f"the key {key!r} is no lock")
+        return pairs, revision

@@ -174,6 +174,10 @@
 /* From this feature level on, members compare the digests of their states. */
 #define TN_FEATURE_DIGESTS 6U
 
+/* From this feature level on, members answer the checks by which the two kinds of lock exclude each
+ * other (locks/lease_forward_check.c). */
+#define TN_FEATURE_KIND_CHECKS 6U
+
 /* Each member gives a machine with covered() only values that its log has stored. */
 #define TN_FEATURE_LOG_FIRST 6U
 

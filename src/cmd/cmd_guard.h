@@ -72,9 +72,10 @@ struct tn__guard {
     bool shares_group; /* G6 */
 };
 
-/* What the command finds in its environment, as TENURE_LOCK_TOKEN, _ENDPOINT and _TABLE. */
+/* What the command finds in its environment, as TENURE_LOCK_TOKEN, _LEASE, _ENDPOINT, _TABLE. */
 struct tn__guard_lease {
-    uint64_t token; /* 0: none is offered; the variable is empty then */
+    uint64_t token;    /* 0: none is offered; the variable is empty then */
+    int64_t key_lease; /* of a plain lock's key in the durable queue; 0: likewise */
     char endpoint[TN_GUARD_ENDPOINT_BYTES];
     char table[TN_NAME_BYTES_MAX + 1];
     bool has_former_names; /* also as TENURE_TOKEN and TENURE_ENDPOINT */

@@ -103,6 +103,11 @@ static void set_variables(const struct tn__guard_lease *lease)
     if (lease->token != 0) {
         snprintf(token, sizeof(token), "%llu", (unsigned long long)lease->token);
     }
+    char key_lease[24] = "";
+    if (lease->key_lease != 0) {
+        snprintf(key_lease, sizeof(key_lease), "%lld", (long long)lease->key_lease);
+    }
+    setenv("TENURE_LOCK_LEASE", key_lease, 1);
     setenv("TENURE_LOCK_TOKEN", token, 1);
     setenv("TENURE_LOCK_ENDPOINT", lease->endpoint, 1);
     setenv("TENURE_LOCK_TABLE", lease->table, 1);

@@ -75,6 +75,11 @@ struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, siz
     return is_valid ? mode : foreign;
 }
 
+bool tn__durable_is_lock_key(const char *key, size_t key_bytes, size_t name_bytes, int64_t lease)
+{
+    return tn__durable_parse(key, key_bytes, name_bytes, lease).kind != TN_DURABLE_FOREIGN;
+}
+
 /* Read the hexadecimal digits at the key's end, and try both signs. */
 int64_t tn__durable_lease_in(const char *key, size_t key_bytes)
 {

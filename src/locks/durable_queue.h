@@ -35,6 +35,7 @@
 #ifndef TN_LOCKS_DURABLE_QUEUE_H
 #define TN_LOCKS_DURABLE_QUEUE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -87,6 +88,9 @@ size_t tn__durable_name_bytes(const char *key, size_t key_bytes);
  */
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease);
+
+/* Is it the key of a holder or waiter? The parameters are the same. */
+bool tn__durable_is_lock_key(const char *key, size_t key_bytes, size_t name_bytes, int64_t lease);
 
 /* Return the lease id at the end of `key`, or 0 if the key does not have the form of a client's
  * key. */

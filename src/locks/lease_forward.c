@@ -72,7 +72,8 @@ static tn_time patience_for(const struct tn__forward *forward, uint8_t operation
 {
     const struct tn__lease_clients_options *options = &forward->options.clients->options;
     tn_time patience = REPORT_PATIENCE_NS;
-    for (uint32_t i = 0; i < options->tables_count && operation != TN_FORWARD_WHO; i++) {
+    bool is_report = operation == TN_FORWARD_WHO || tn__forward_is_check(operation);
+    for (uint32_t i = 0; i < options->tables_count && !is_report; i++) {
         patience = tn__larger(patience, options->proposer_ns[i] / 8);
     }
     return tn__larger(patience,
@@ -87,12 +88,19 @@ static void copy_forwarded_text(char *to, uint8_t *count, struct tn__span text)
     }
 }
 
+void tn__forward_renumber(struct tn__forward *forward, struct tn__forward_entry *entry)
+{
+    entry->number =
+        1ULL << 63 | ++forward->sequence << ENTRY_INDEX_BITS | index_of_entry(forward, entry);
+}
+
 struct tn__forward_entry *tn__forward_add(struct tn__forward *forward,
                                           const struct tn__forward_request *request,
                                           const struct tn__forward_caller *caller, tn_time now)
 {
     uint8_t operation = request->operation;
-    bool only_looks = operation == TN_FORWARD_WHO || operation == TN_FORWARD_FIND;
+    bool only_looks = operation == TN_FORWARD_WHO || operation == TN_FORWARD_FIND ||
+                      tn__forward_is_check(operation);
     if (forward->count >= forward->options.entries_max / (only_looks ? 2 : 1)) {
         return NULL;
     }
@@ -100,7 +108,6 @@ struct tn__forward_entry *tn__forward_add(struct tn__forward *forward,
     struct tn__forward_entry *entry = &forward->entries[index];
     forward->first_free = entry->next_free;
     *entry = (struct tn__forward_entry){
-        .number = 1ULL << 63 | ++forward->sequence << ENTRY_INDEX_BITS | index,
         .caller = *caller,
         .received = now,
         .deadline = now + patience_for(forward, operation),
@@ -113,6 +120,7 @@ struct tn__forward_entry *tn__forward_add(struct tn__forward *forward,
         .step = operation,
         .table = request->table,
     };
+    tn__forward_renumber(forward, entry);
     copy_forwarded_text(entry->name, &entry->name_bytes, request->name);
     copy_forwarded_text(entry->request_id, &entry->request_bytes, request->request_id);
     tn__heap_insert(forward->timers, index, entry->deadline);
@@ -140,8 +148,8 @@ bool tn__forward_is_on(const struct tn__forward *forward)
     return tn__forward_cluster(forward).level >= TN_FEATURE_FORWARDING;
 }
 
-static void send_forward_request(struct tn__forward *forward, tn_member_set to,
-                                 const struct tn__forward_request *request)
+void tn__forward_send(struct tn__forward *forward, tn_member_set to,
+                      const struct tn__forward_request *request)
 {
     const struct tn__forward_cluster cluster = tn__forward_cluster(forward);
     uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
@@ -174,7 +182,7 @@ bool tn__forward_ask(struct tn__forward *forward, struct tn__forward_entry *entr
     tn_member_set reached = tn__forward_others(forward) & (cluster.connected | cluster.relayed);
     entry->missing |= entry->awaited & ~reached;
     entry->awaited &= reached;
-    send_forward_request(forward, entry->awaited, &request);
+    tn__forward_send(forward, entry->awaited, &request);
     return true;
 }
 
@@ -379,8 +387,8 @@ void tn__forward_gone(struct tn__forward *forward, const struct tn__forward_call
                                                 .connection = (uint32_t)caller->cookie,
                                                 .lock = caller->lock,
                                                 .identity = *identity};
-    send_forward_request(forward, tn__forward_place(forward, tn__lock_id_member(caller->lock)),
-                         &request);
+    tn__forward_send(forward, tn__forward_place(forward, tn__lock_id_member(caller->lock)),
+                     &request);
 }
 
 /* ---- Replies --------------------------------------------------------------------------------- */
@@ -431,8 +439,10 @@ static void take_forward_reply(struct tn__forward *forward, tn_node_id from,
         reply->sent > now) {
         return; /* it is late, or a copy */
     }
-    if (reply->verdict == TN__CLIENT_UNCHECKED && entry->step != TN_FORWARD_WHO &&
-        now + UNCHECKED_PAUSE_NS < entry->deadline) {
+    if (tn__forward_is_check(entry->operation)) {
+        tn__forward_check_reply(forward, entry, from, reply, now);
+    } else if (reply->verdict == TN__CLIENT_UNCHECKED && entry->step != TN_FORWARD_WHO &&
+               now + UNCHECKED_PAUSE_NS < entry->deadline) {
         tn__forward_wake_at(forward, entry, now + UNCHECKED_PAUSE_NS);
     } else if (entry->step == TN_FORWARD_FIND) {
         tn__forward_search_reply(forward, entry, from, reply, now);
@@ -508,7 +518,7 @@ static void announce_end_of_ids(struct tn__forward *forward, tn_member_set to)
 {
     const struct tn__forward_request request = {.operation = TN_FORWARD_STOPPED,
                                                 .version = forward->options.clients->options.run};
-    send_forward_request(forward, to, &request);
+    tn__forward_send(forward, to, &request);
 }
 
 void tn__forward_connected(struct tn__forward *forward, tn_node_id member)
@@ -558,6 +568,8 @@ void tn__forward_timer(struct tn__forward *forward, tn_time now)
             tn__forward_search_timer(forward, entry, now);
         } else if (entry->step == TN_FORWARD_EVENT) {
             tn__forward_answer_end(forward, entry, TN__CLIENT_UNCONFIRMED, now);
+        } else if (tn__forward_is_check(entry->operation)) {
+            tn__forward_check_conclude(forward, entry);
         } else if (now < entry->deadline) { /* after UNCHECKED */
             tn__forward_wake_at(forward, entry, entry->deadline);
             ask_or_conclude(forward, entry, now);

@@ -66,7 +66,7 @@ struct tn__forward_caller {
 
 /* The end of an operation, or an event of a session whose lock another member has. */
 struct tn__forward_outcome {
-    uint8_t operation;     /* RENEW, RELEASE, FIND, WHO, END, MOVE or EVENT */
+    uint8_t operation;     /* RENEW, RELEASE, FIND, WHO, END, MOVE, EVENT, QUERY or STALL */
     bool returns;          /* MOVE: as in the reply */
     tn_node_id member;     /* that has decided, or has not replied; 0: none */
     tn_node_id successor;  /* END, MOVE: as in the request */
@@ -107,6 +107,8 @@ struct tn__forward_host {
                     struct tn__forward_reply *reply);
     /* The reply to WHO follows. The member may lack the long name of this lease (lock_name.h). */
     void (*reveal_name)(void *context, tn_node_id to, struct tn__span name);
+    /* STALL: has this member no store, or a stalled one without a key of this lock? */
+    bool (*is_stalled)(void *context, struct tn__span name);
 };
 
 struct tn__forward_options {
@@ -141,6 +143,20 @@ bool tn__forward_defer_end(struct tn__forward *forward, const struct tn__forward
                            const struct tn__forward_caller *caller, tn_node_id origin,
                            struct tn__forward_reply *reply, tn_time now);
 
+/* Does the feature level allow QUERY and STALL? */
+bool tn__forward_can_check(const struct tn__forward *forward);
+
+/* Begin QUERY, of a lease in the first table, or STALL. False: there is no capacity. Otherwise
+ * finish() follows once, perhaps within this call, with one of these verdicts:
+ *
+ *   OK          QUERY: the name is free
+ *   HELD        QUERY: it may be in use. STALL: a member can read, or has a key
+ *   UNCHECKED   QUERY: too many members are in their restart wait. STALL: the store is stalled
+ *   NO_QUORUM   too few members have replied */
+bool tn__forward_check_name(struct tn__forward *forward, enum tn__forward_operation operation,
+                            struct tn__span name, const struct tn__forward_caller *caller,
+                            tn_time now);
+
 /* C15: tn__lease_clients_acquire() has given `lock` to this client. Call it before the output of
  * that call is carried out. */
 void tn__forward_acquired(struct tn__forward *forward, struct tn__lock_id lock, uint64_t client,
@@ -164,6 +180,11 @@ void tn__forward_gone(struct tn__forward *forward, const struct tn__forward_call
 /* A note of which tn__forward_is_note() is true has arrived. False: it is not valid. */
 bool tn__forward_receive(struct tn__forward *forward, tn_node_id from, struct tn__span note,
                          tn_time now);
+
+/* The reply of a node that has no client port, and so no clients. Empty: the note needs none.
+ * `leases` may be NULL. */
+struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note,
+                                    const struct tn_lease *leases, tn_time now);
 
 /* A member has connected. */
 void tn__forward_connected(struct tn__forward *forward, tn_node_id member);

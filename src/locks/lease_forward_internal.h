@@ -1,12 +1,14 @@
 /* The inside of forwarding, for its own files only.
  *
  *   lease_forward.c          the table, timers, and the operations of an origin     C12-C14 C16
+ *   lease_forward_check.c    the checks for the other kind of lock
  *   lease_forward_search.c   an acquire that looks for itself                       C15
  *   lease_forward_ends.c     releases at all members, and operators that wait       C20 C21
  *   lease_forward_serve.c    the owner's replies                                    C16 C17 */
 #ifndef TN_LOCKS_LEASE_FORWARD_INTERNAL_H
 #define TN_LOCKS_LEASE_FORWARD_INTERNAL_H
 
+#include "lease/lease_query.h"
 #include "locks/lease_clients_internal.h"
 #include "locks/lease_forward.h"
 
@@ -33,7 +35,8 @@ struct tn__forward_entry {
     uint8_t table;
     uint8_t name_bytes;
     uint8_t request_bytes;
-    tn_time remaining; /* FIND: of `refusal` */
+    tn_time remaining;            /* FIND: of `refusal` */
+    struct tn__lease_query query; /* QUERY. STALL uses its voters */
     char name[TN_NAME_BYTES_MAX];
     char request_id[TN_LOCK_REQUEST_BYTES_MAX];
 };
@@ -79,6 +82,12 @@ void tn__forward_drop(struct tn__forward *forward, struct tn__forward_entry *ent
 void tn__forward_wake_at(struct tn__forward *forward, const struct tn__forward_entry *entry,
                          tn_time at);
 
+/* Give the entry a new number, so that no reply to an earlier request matches. */
+void tn__forward_renumber(struct tn__forward *forward, struct tn__forward_entry *entry);
+
+void tn__forward_send(struct tn__forward *forward, tn_member_set to,
+                      const struct tn__forward_request *request);
+
 /* The set with the member's place; empty if it is no member. */
 tn_member_set tn__forward_place(const struct tn__forward *forward, tn_node_id member);
 
@@ -97,6 +106,21 @@ void tn__forward_fail(struct tn__forward *forward, struct tn__forward_entry *ent
                       enum tn__client_verdict verdict);
 void tn__forward_finish(struct tn__forward *forward, struct tn__forward_entry *entry,
                         tn_node_id from, const struct tn__forward_reply *reply);
+
+/* ---- lease_forward_check.c --------------------------------------------------------------- */
+
+/* This member's reply: to QUERY, and to either operation. */
+struct tn__forward_reply tn__forward_query_reply(const struct tn_lease *leases,
+                                                 const struct tn__forward_request *request,
+                                                 tn_time now);
+struct tn__forward_reply tn__forward_check_serve(struct tn__forward *forward,
+                                                 const struct tn__forward_request *request,
+                                                 tn_time now);
+
+/* A member has replied, or no further reply is awaited. */
+void tn__forward_check_reply(struct tn__forward *forward, struct tn__forward_entry *entry,
+                             tn_node_id from, const struct tn__forward_reply *reply, tn_time now);
+void tn__forward_check_conclude(struct tn__forward *forward, struct tn__forward_entry *entry);
 
 /* ---- lease_forward_search.c -------------------------------------------------------------- */
 

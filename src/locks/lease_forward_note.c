@@ -142,8 +142,9 @@ static struct tn__span read_forward_text(struct forward_reader *reader, size_t b
 static bool has_needed_fields(const struct tn__forward_request *request)
 {
     bool needs_name =
-        request->operation == TN_FORWARD_FIND || request->operation == TN_FORWARD_WHO ||
-        request->operation == TN_FORWARD_END || request->operation == TN_FORWARD_RELEASE_ALL;
+        tn__forward_is_check(request->operation) || request->operation == TN_FORWARD_FIND ||
+        request->operation == TN_FORWARD_WHO || request->operation == TN_FORWARD_END ||
+        request->operation == TN_FORWARD_RELEASE_ALL;
     return request->operation != 0 && request->operation != TN_FORWARD_EVENT &&
            (request->name.count > 0 || !needs_name) &&
            (request->request_id.count > 0 || request->operation != TN_FORWARD_FIND) &&
@@ -172,7 +173,9 @@ bool tn__forward_request_read(struct tn__span note, struct tn__forward_request *
     identity->is_certified = (flags & IDENTITY_CERTIFIED) != 0;
     identity->is_derived = (flags & IDENTITY_DERIVED) != 0;
     identity->certificate_id = read_forward_number(&reader, 8, UINT64_MAX);
-    request->name = read_forward_text(&reader, TN_NAME_BYTES_MAX);
+    request->name =
+        read_forward_text(&reader, request->operation == TN_FORWARD_STALL ? TN_LOCK_NAME_BYTES_MAX
+                                                                          : TN_NAME_BYTES_MAX);
     request->request_id = read_forward_text(&reader, TN_LOCK_REQUEST_BYTES_MAX);
     identity->client = read_forward_text(&reader, TN_FORWARD_CLIENT_BYTES_MAX);
     identity->user = read_forward_text(&reader, TN_FORWARD_CLIENT_BYTES_MAX);
@@ -224,20 +227,4 @@ bool tn__forward_reply_read(struct tn__span note, struct tn__forward_reply *repl
     }
     return !reader.has_failed && reader.rest.count == 0 && reply->operation != 0 &&
            (reply->operation == TN_FORWARD_EVENT) == (reply->event > TN__CLIENT_GRANTED);
-}
-
-struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note)
-{
-    struct tn__forward_request request;
-    if (!tn__forward_request_read(note, &request) || request.operation == TN_FORWARD_GONE ||
-        request.operation == TN_FORWARD_STOPPED) {
-        return (struct tn__span){0};
-    }
-    bool is_query = request.operation == TN_FORWARD_WHO || request.operation == TN_FORWARD_LEADER;
-    const struct tn__forward_reply reply = {.operation = request.operation,
-                                            .verdict = is_query ? TN__CLIENT_NO_PORT
-                                                                : TN__CLIENT_NO_HOLDING,
-                                            .number = request.number,
-                                            .sent = request.sent};
-    return tn__forward_reply_write(bytes, &reply);
 }

@@ -51,8 +51,17 @@ enum tn__forward_operation {
     TN_FORWARD_STOPPED,     /* the sender serves no ids of its run any more. There is no reply */
     TN_FORWARD_EVENT,       /* only a reply: for a session at the receiver */
     TN_FORWARD_RELEASE_ALL, /* to all members: release the lock under each of its ids (H14) */
+    /* The reply is a struct tn__query_report: `ttl_ns` has the lease time, `held_ns` the quiet time,
+     * and the verdict NO_QUORUM stands for the restart wait. */
+    TN_FORWARD_QUERY,
+    TN_FORWARD_STALL, /* with the lock's whole name. `is_held`: the member objects */
     TN_FORWARD_OPERATIONS_END,
 };
+
+static inline bool tn__forward_is_check(uint32_t operation)
+{
+    return operation == TN_FORWARD_QUERY || operation == TN_FORWARD_STALL;
+}
 
 /* The client of a request, as the member knows it that has its connection. */
 struct tn__forward_identity {
@@ -119,9 +128,6 @@ struct tn__span tn__forward_request_write(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MA
                                           const struct tn__forward_request *request);
 struct tn__span tn__forward_reply_write(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX],
                                         const struct tn__forward_reply *reply);
-
-/* The reply of a node that has no client port, and so no clients. Empty: the note needs none. */
-struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note);
 
 /* Read a message, whose texts then point into the note. False: it is no valid one of this kind. */
 bool tn__forward_request_read(struct tn__span note, struct tn__forward_request *request);

@@ -10,23 +10,13 @@
 
 _Static_assert(KIND_HOLDER_NS < TN_KIND_QUEUE_NS, "one wait in the queue shows a holder");
 
-struct tn__kind_check tn__kind_check_begin(bool is_durable, tn_time election_ns, tn_time now)
+struct tn__kind_check tn__kind_check_begin(bool is_durable, bool has_met)
 {
     return (struct tn__kind_check){
-        .is_durable = is_durable, .election_ns = election_ns, .begun_at = now, .silent_since = now};
+        .is_durable = is_durable, .has_met = has_met, .gives_up_at = TN_TIME_NEVER};
 }
 
-tn_time tn__kind_check_deadline(const struct tn__kind_check *check)
-{
-    return check->silent_since + check->election_ns;
-}
-
-void tn__kind_check_fail_over(struct tn__kind_check *check, tn_time now)
-{
-    check->silent_since = tn__larger(check->silent_since, now);
-}
-
-/* A durable client has found the own lock in use. */
+/* A durable client has found the plain lock in use. */
 static enum tn__kind_step kind_take_refusal(struct tn__kind_check *check, uint64_t token,
                                             tn_time now)
 {
@@ -34,29 +24,30 @@ static enum tn__kind_step kind_take_refusal(struct tn__kind_check *check, uint64
         check->token = token;
         check->token_since = now;
     }
-    check->was_in_use = true;
-    check->silent_since = now + TN_KIND_QUEUE_NS;
+    check->gives_up_at = tn__smaller(check->gives_up_at, now + TN_KIND_CHECK_NS_MAX);
     bool is_holder = now >= check->token_since + KIND_HOLDER_NS;
-    return is_holder || now >= check->begun_at + TN_KIND_CHECK_NS_MAX ? TN_KIND_GIVE_UP
-                                                                      : TN_KIND_QUEUE;
+    return is_holder || now >= check->gives_up_at ? TN_KIND_GIVE_WAY : TN_KIND_QUEUE;
 }
 
 enum tn__kind_step tn__kind_check_take(struct tn__kind_check *check, enum tn__kind_answer answer,
                                        uint64_t token, tn_time now)
 {
-    if (answer == TN_KIND_FREE) {
+    check->has_met |= answer == TN_KIND_IN_USE || answer == TN_KIND_OTHER_CHECK;
+    switch (answer) {
+    case TN_KIND_FREE:
         return TN_KIND_HOLD;
-    }
-    if (answer == TN_KIND_IN_USE) {
-        return check->is_durable ? kind_take_refusal(check, token, now) : TN_KIND_GIVE_UP;
-    }
-    if (answer == TN_KIND_NO_ANSWER && now < tn__kind_check_deadline(check)) {
+    case TN_KIND_IN_USE:
+        return check->is_durable ? kind_take_refusal(check, token, now) : TN_KIND_GIVE_WAY;
+    case TN_KIND_OTHER_CHECK:
+        check->gives_up_at = TN_TIME_NEVER;
+        return kind_take_refusal(check, 0, now);
+    case TN_KIND_NOT_OFFERED:
+        return check->has_met ? TN_KIND_GIVE_WAY : TN_KIND_HOLD;
+    case TN_KIND_IMPOSSIBLE:
+        return check->has_met ? TN_KIND_ASK : TN_KIND_HOLD_UNCHECKED;
+    default:
         return TN_KIND_ASK;
     }
-    if (check->was_in_use) { /* a check that has met a possible holder is never skipped */
-        return TN_KIND_GIVE_UP;
-    }
-    return answer == TN_KIND_NOT_OFFERED ? TN_KIND_HOLD : TN_KIND_HOLD_UNCHECKED;
 }
 
 tn_time tn__kind_pause(uint32_t count, uint32_t random)

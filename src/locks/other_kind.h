@@ -1,30 +1,27 @@
-/* The check for the other kind of lock, by which an own lock and a durable lock of one name exclude
+/* The check for the other kind of lock, by which a plain lock and a durable lock of one name exclude
  * each other. `tenure lock` runs these decisions, and python/tenure.py has the same.
  *
  * A client first takes its lock, and then checks:
  *
- *   own lock       a linearizable read for the keys of durable holders and waiters
- *   durable lock   when its turn has come, it acquires the own lock of the name, and releases it
+ *   plain lock     a linearizable read for the keys of durable holders and waiters
+ *   durable lock   when its turn has come, a query of the acceptors (lease/lease_query.h). Unless
+ *                  that shows the name as free, it acquires the plain lock, and releases it
  *
- * A takes the own lock, then reads the keys. B puts its key, then tries the own lock. So one of
- * them finds the other. A check counts only for the lock or key that the client had before it.
+ * A takes the plain lock, then reads the keys. B puts its key, then checks the plain lock. So one of
+ * them finds the other (Y4). A check counts only for the lock or key that the client had before it.
  *
- *              no answer yet                 in use, perhaps by another check
+ *                no answer                    in use, perhaps by another check
  *   ASK <--------------------------- answer ----------------------------------> QUEUE
  *                                   /   |   \
  *              free, or not offered     |    in use by a holder
- *             HOLD                      |                GIVE_UP: release, pause, lock again
- *                no answer for an election timeout, at any endpoint
+ *             HOLD                      |                GIVE_WAY
+ *                  the members report that no check is possible (Y6)
  *                                 HOLD_UNCHECKED
  *
- * Several readers check at once, and each holds the own lock for a moment. A check takes it for
- * TN_KIND_TTL_NS and never renews it. So a durable client that is refused waits in the lock's
- * queue, and gives up only if a holder keeps one token for twice that time. A member that stalls
- * keeps the token of a check for longer. So the client asks the owner for the holder, and a token
- * does not count if the holder has the label of a check, or if the owner does not reply.
- *
- * That wait also decides a tie: the own client finds the key and releases its lock, which the
- * durable client then gets. So the two do not both give up.
+ * A check takes the plain lock for TN_KIND_TTL_NS and never renews it. So a durable client that is
+ * refused waits in the lock's queue, and gives way only if a holder without the label of a check
+ * keeps one token for twice that time. That wait also decides a tie: the plain client finds the key
+ * and releases its lock, which the durable client then gets.
  *
  * Pure. tests/unit/other_kind_test.c searches all orders of the steps of a few clients. */
 #ifndef TN_LOCKS_OTHER_KIND_H
@@ -39,51 +36,45 @@
 #define TN_KIND_TTL_NS (200 * TN_MILLISECOND)
 #define TN_KIND_QUEUE_NS (500 * TN_MILLISECOND)
 
-/* A durable client gives up after this time, even if the own lock changes hands all the time. */
+/* A durable client gives way after so long without a sight of another check, even if the plain
+ * lock changes hands all the time, or its holder is unknown. */
 #define TN_KIND_CHECK_NS_MAX (10 * TN_SECOND)
 
 enum tn__kind_answer {
     TN_KIND_NO_ANSWER, /* also a transient error, and the end of a wait in the queue */
     TN_KIND_FREE,
     TN_KIND_IN_USE,
+    TN_KIND_OTHER_CHECK, /* has the plain lock */
     TN_KIND_NOT_OFFERED, /* or not permitted */
+    TN_KIND_IMPOSSIBLE,  /* the store is stalled, or too many members are in their restart wait */
 };
 
 enum tn__kind_step {
-    TN_KIND_ASK,   /* read the keys, or try the own lock once */
-    TN_KIND_QUEUE, /* wait for the own lock */
+    TN_KIND_ASK,
+    TN_KIND_QUEUE, /* wait for the plain lock */
     TN_KIND_HOLD,
     TN_KIND_HOLD_UNCHECKED, /* with a warning */
-    TN_KIND_GIVE_UP,
+    TN_KIND_GIVE_WAY,
 };
 
 struct tn__kind_check {
     bool is_durable;     /* the kind of the client's lock */
-    bool was_in_use;     /* an answer was IN_USE */
-    tn_time election_ns; /* the caller may correct it between two steps */
-    tn_time begun_at;
-    tn_time silent_since; /* from when the time without an answer counts */
-    uint64_t token;       /* of the own lock at the last IN_USE; 0: unknown */
-    tn_time token_since;  /* when that token was first seen */
+    bool has_met;        /* an answer during this wait for the lock has shown the name in use */
+    tn_time gives_up_at; /* TN_TIME_NEVER: the plain lock was not refused yet */
+    uint64_t token;      /* of the plain lock's holder at the last refusal; 0: unknown */
+    tn_time token_since; /* when that token was first seen */
 };
 
 /* Begin a check. Its first step is ASK. */
-struct tn__kind_check tn__kind_check_begin(bool is_durable, tn_time election_ns, tn_time now);
+struct tn__kind_check tn__kind_check_begin(bool is_durable, bool has_met);
 
-/* When the present request counts as unanswered. */
-tn_time tn__kind_check_deadline(const struct tn__kind_check *check);
-
-/* The next request goes to an endpoint that was not asked yet. It gets a whole election timeout,
- * because the one before may have used it up. Call this before tn__kind_check_take(). */
-void tn__kind_check_fail_over(struct tn__kind_check *check, tn_time now);
-
-/* Take the outcome of a request, and return the next step. `token`: with IN_USE, that of the own
- * lock's holder; 0: unknown, or that of another check. */
+/* Take the outcome of a request, and return the next step. `token`: with IN_USE, that of the plain
+ * lock's holder; 0: unknown. */
 enum tn__kind_step tn__kind_check_take(struct tn__kind_check *check, enum tn__kind_answer answer,
                                        uint64_t token, tn_time now);
 
-/* The pause of a client that has given up `count` times before: 25 to 50 ms at first, and half a
- * second to a second in the end. */
+/* The pause of a plain client that can't join the queue, and has given way `count` times before: 25
+ * to 50 ms at first, and half a second to a second in the end. */
 tn_time tn__kind_pause(uint32_t count, uint32_t random);
 
 #endif

@@ -11,7 +11,7 @@
  * The replica may not be entered from within itself. What callbacks of the program and the client
  * API ask for inside a step waits in `requests` and is carried out right after that step. */
 #define _GNU_SOURCE
-#include "locks/lease_forward_note.h"
+#include "locks/lease_forward.h"
 #include "node/node_internal.h"
 #include "node/node_level.h"
 
@@ -221,7 +221,8 @@ static bool world_note(void *context, tn_node_id from, struct tn__span bytes)
         return node->front.on_note(node->front.context, from, bytes);
     }
     uint8_t buffer[TN_FORWARD_NOTE_BYTES_MAX];
-    const struct tn__span reply = tn__forward_decline(buffer, bytes);
+    const struct tn__span reply =
+        tn__forward_decline(buffer, bytes, tn__node_leases_of(node), tn__clock_now());
     if (reply.count > 0) { /* else the other member would wait for it */
         tn__replica_route_note(node->replica, from, reply);
     }

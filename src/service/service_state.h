@@ -374,6 +374,14 @@ struct tn__etcd_counters {
     struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all other versions */
 };
 
+/* See etcd_stall.h. */
+struct tn__etcd_stall {
+    struct tn__etcd_ask ask;
+    tn_time known_until; /* the other fields are valid before this time */
+    tn_time since;       /* the store has made no progress since then */
+    int64_t revision;
+};
+
 #define TN_ETCD_DENIAL_BUCKETS 64U
 
 /*
@@ -429,6 +437,7 @@ struct tn__service {
     struct tn__etcd_call *unticked; /* next call in the periodic check; NULL: it is complete */
 
     struct tn__etcd_timeouts timeouts;
+    struct tn__etcd_stall stall;
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
     struct tn__activity activity;

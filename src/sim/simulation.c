@@ -432,6 +432,7 @@ static void run_calm(struct tn__simulation *simulation)
     }
     try_leaders(simulation);
     tn__jobs_try(simulation->jobs, simulation->service);
+    tn__jobs_try_kinds(simulation->jobs);
 }
 
 static void restart_all(struct tn__simulation *simulation)

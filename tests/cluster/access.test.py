@@ -63,6 +63,7 @@ ROUTES = [
     own("GET /v1/history", ANYONE),
     own("GET /v1/who", ANYONE),
     own("GET /v1/durable", ANYONE),
+    own("GET /v1/plain", ANYONE),
     own("GET /v1/leases", ANYONE),
     own("GET /v1/locks", ANYONE),
     own("GET /v1/watch", ANYONE),

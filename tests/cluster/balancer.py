@@ -7,11 +7,13 @@ import threading
 
 
 class Balancer:
-    """A request that has the bytes `swallows` gets no answer."""
+    """A request that has the bytes `swallows` gets no answer. The path `hides` is unknown, as at
+    a member of a former release."""
 
-    def __init__(self, ports, swallows=None):
+    def __init__(self, ports, swallows=None, hides=None):
         self.ports = ports
         self.swallows = swallows
+        self.hides = hides
         self.turns = itertools.count()
         self.ends = []
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -51,6 +53,8 @@ class Balancer:
                     while source.recv(65536):
                         pass
                     break
+                if self.hides is not None:
+                    data = data.replace(self.hides, self.hides.upper())
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_RDWR)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Readers, durable writers and writers with tenure's own lock compete for one name, in the tool and
+"""Readers, durable writers and writers with a plain lock compete for one name, in the tool and
 in Python, while members are killed. DURATION sets the seconds [300].
 
 Each holder records the times of its work. Only readers may overlap, and clients of different kinds
@@ -26,7 +26,7 @@ from python_uses import Call, tenure  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="two-kinds-fight-"))
 DURATION = float(os.environ.get("DURATION") or 300)
 NAME, UNANSWERED = "schema", "got no answer"
-FLAGS = {"own": [], "writer": ["--durable", "--ttl", "3s"], "reader": ["--shared", "--ttl", "3s"]}
+FLAGS = {"plain": [], "writer": ["--durable", "--ttl", "3s"], "reader": ["--shared", "--ttl", "3s"]}
 STEPS, STEP_SECONDS = 4, 0.03
 WORK = f"for _ in $(seq {STEPS}); do read -r t _ </proc/uptime; echo $t; sleep {STEP_SECONDS}; done"
 suite = tap.Suite()
@@ -53,7 +53,7 @@ def tool(endpoints, kind):
 
 def python(endpoints, kind):
     client, times = tenure.Client(endpoints), []
-    lock = (client.lock(NAME, wait=10) if kind == "own" else
+    lock = (client.lock(NAME, wait=10) if kind == "plain" else
             client.durable_lock(NAME, wait=10, ttl=3, shared=kind == "reader"))
     try:
         with lock:
@@ -102,7 +102,7 @@ def overlaps(works):
 
 
 def is_allowed(one, other):
-    if (one.kind == "own") != (other.kind == "own"):
+    if (one.kind == "plain") != (other.kind == "plain"):
         return one.is_unchecked or other.is_unchecked
     return one.kind == other.kind == "reader"
 

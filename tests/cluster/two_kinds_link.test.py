@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """A member that can't reach the store's first leader still knows that the store is in use.
 
-Otherwise it would answer the check of an own lock without a read, beside a durable holder.
-Without that link the read may get no answer, and then the client warns (Y5)."""
+Otherwise it would answer the check of a plain lock without a read, beside a durable holder.
+Without that link the read may get no answer, which does not let the client in either (Y6)."""
 import pathlib
 import sys
 
@@ -19,10 +19,10 @@ three = ThreeHosts(disk_mib=200)
 
 
 def check(when):
-    status, _, err = three.tool("c", "lock", "--wait", "2s", "schema", "--", "true")
-    waits = status == 124 and "as a durable lock" in err
-    suite.check(f"the_own_lock_waits_or_warns_if_its_member_{when}",
-                waits or "got no answer" in err, f"{status} {err}\n{three.logs()}")
+    status, _, err = three.tool("c", "lock", "--wait", "5s", "schema", "--", "true")
+    waits = "as a durable lock" in err or "got no answer" in err
+    suite.check(f"the_plain_lock_waits_if_its_member_{when}",
+                status == 124 and waits, f"{status} {err}\n{three.logs()}")
 
 
 def begin(stops_c):

@@ -1,7 +1,7 @@
 /* The check for the other kind of lock (locks/other_kind.h), and a search of all orders of the
  * steps of four clients.
  *
- * In the search the own lock and the queue of keys are linearizable objects. A request and its
+ * In the search the plain lock and the queue of keys are linearizable objects. A request and its
  * answer are separate steps. Each request may stay without an answer, and each lock may expire at
  * any moment. A client whose lock has expired does no work. */
 #include <setjmp.h>
@@ -19,9 +19,9 @@
 
 #define CLIENTS 4U
 #define NOBODY CLIENTS
-#define ELECTION_NS TN_SECOND
+#define LATE_NS (3600 * TN_SECOND)
 
-enum kind { OWN, WRITER, READER, ETCD /* a writer that makes no check */ };
+enum kind { PLAIN, WRITER, READER, ETCD /* a writer that makes no check */ };
 
 enum phase { IDLE, WAITS, ASKS, QUEUES, HAS_ANSWER, WORKS, WORKS_UNCHECKED };
 
@@ -32,14 +32,14 @@ struct client {
     uint8_t phase;
     uint8_t answer;     /* HAS_ANSWER */
     uint8_t was_in_use; /* in this check */
-    uint8_t same_token; /* the own lock has not changed hands since the last IN_USE */
+    uint8_t same_token; /* the plain lock has not changed hands since the last IN_USE */
     uint8_t sees_same;  /* HAS_ANSWER, IN_USE: it has the token of the IN_USE before */
-    uint8_t etcd_first; /* OWN: the client of etcd has worked since before this check */
+    uint8_t etcd_first; /* PLAIN: the client of etcd has worked since before this check */
 };
 
 struct state {
     struct client clients[CLIENTS];
-    uint8_t holder; /* of the own lock: an own client, or a durable client's check */
+    uint8_t holder; /* of the plain lock: a plain client, or a durable client's check */
     uint8_t keys_count;
     uint8_t keys[CLIENTS]; /* their clients, the oldest first */
 };
@@ -70,7 +70,7 @@ static void set_holder(struct state *state, uint32_t holder)
     }
 }
 
-/* The client releases its lock, or that expires. A check's own lock stays until it expires, too. */
+/* The client releases its lock, or that expires. A check's plain lock stays until it expires, too. */
 static void leave(const struct model *model, struct state *state, uint32_t i)
 {
     uint8_t kept = 0;
@@ -82,7 +82,7 @@ static void leave(const struct model *model, struct state *state, uint32_t i)
         }
     }
     state->keys_count = kept;
-    if (model->kinds[i] == OWN && state->holder == i) {
+    if (model->kinds[i] == PLAIN && state->holder == i) {
         set_holder(state, NOBODY);
     }
     state->clients[i] = (struct client){.phase = IDLE};
@@ -108,21 +108,21 @@ static bool has_turn(const struct model *model, const struct state *state, uint3
 static void take_lock(struct model *model, struct state state, uint32_t i)
 {
     struct client *client = &state.clients[i];
-    if (model->kinds[i] != OWN && client->phase == IDLE) {
+    if (model->kinds[i] != PLAIN && client->phase == IDLE) {
         state.keys[state.keys_count++] = (uint8_t)i;
         client->phase = WAITS;
         reach(model, &state, "puts its key", i);
-    } else if (model->kinds[i] != OWN && has_turn(model, &state, i)) {
+    } else if (model->kinds[i] != PLAIN && has_turn(model, &state, i)) {
         client->phase = model->kinds[i] == ETCD ? WORKS_UNCHECKED : ASKS;
         reach(model, &state, "has its turn", i);
-    } else if (model->kinds[i] == OWN && state.holder == NOBODY) {
+    } else if (model->kinds[i] == PLAIN && state.holder == NOBODY) {
         set_holder(&state, i);
         client->phase = ASKS;
         for (uint32_t k = 0; k < CLIENTS; k++) {
             client->etcd_first |=
                 model->kinds[k] == ETCD && state.clients[k].phase == WORKS_UNCHECKED;
         }
-        reach(model, &state, "takes the own lock", i);
+        reach(model, &state, "takes the plain lock", i);
     }
 }
 
@@ -138,7 +138,7 @@ static void answer_with(struct model *model, struct state state, uint32_t i,
 static void serve_request(struct model *model, struct state state, uint32_t i)
 {
     struct client *client = &state.clients[i];
-    if (model->kinds[i] == OWN) {
+    if (model->kinds[i] == PLAIN) {
         uint32_t unseen = model->variant == STALE_READ ? 1 : 0;
         answer_with(model, state, i, state.keys_count > unseen ? TN_KIND_IN_USE : TN_KIND_FREE);
     } else if (state.holder == NOBODY) {
@@ -148,7 +148,7 @@ static void serve_request(struct model *model, struct state state, uint32_t i)
         client->sees_same = client->same_token;
         client->same_token = 1;
         answer_with(model, state, i, TN_KIND_IN_USE);
-    } else if (model->kinds[state.holder] == OWN || !client->same_token) {
+    } else if (model->kinds[state.holder] == PLAIN || !client->same_token) {
         /* The wait in the queue is over. It has outlasted a check that held at its beginning. */
         answer_with(model, state, i, TN_KIND_NO_ANSWER);
     }
@@ -158,23 +158,21 @@ static void serve_request(struct model *model, struct state state, uint32_t i)
 static void take_answer(struct model *model, struct state state, uint32_t i, bool is_late)
 {
     struct client *client = &state.clients[i];
-    struct tn__kind_check check = tn__kind_check_begin(model->kinds[i] != OWN, ELECTION_NS, 0);
+    struct tn__kind_check check = tn__kind_check_begin(model->kinds[i] != PLAIN, false);
     if (client->was_in_use) {
         assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 1, 0), TN_KIND_QUEUE);
     }
-    enum tn__kind_step step =
-        tn__kind_check_take(&check, client->answer, client->sees_same ? 1 : 2,
-                            is_late ? tn__kind_check_deadline(&check) : TN_KIND_QUEUE_NS);
-    if (step == TN_KIND_GIVE_UP ||
+    enum tn__kind_step step = tn__kind_check_take(&check, client->answer, client->sees_same ? 1 : 2,
+                                                  is_late ? LATE_NS : TN_KIND_QUEUE_NS);
+    if (step == TN_KIND_GIVE_WAY ||
         (step == TN_KIND_QUEUE && model->variant == REFUSAL_MEANS_HOLDER)) {
         model->gives_up = true;
         leave(model, &state, i);
     } else if (step == TN_KIND_HOLD || step == TN_KIND_HOLD_UNCHECKED) {
-        *client = (struct client){.phase = step == TN_KIND_HOLD ? WORKS : WORKS_UNCHECKED,
-                                  .etcd_first = client->etcd_first};
+        *client = (struct client){.phase = WORKS, .etcd_first = client->etcd_first};
     } else {
         client->phase = step == TN_KIND_QUEUE ? QUEUES : ASKS;
-        client->was_in_use = check.was_in_use;
+        client->was_in_use = check.has_met && check.is_durable;
         client->answer = client->sees_same = 0;
     }
     reach(model, &state, "takes the answer", i);
@@ -183,19 +181,19 @@ static void take_answer(struct model *model, struct state state, uint32_t i, boo
 /* The client loses its lock during the check, and takes it again. */
 static void keep_old_answer(struct model *model, struct state state, uint32_t i)
 {
-    if (model->kinds[i] == OWN && state.holder == i) {
+    if (model->kinds[i] == PLAIN && state.holder == i) {
         set_holder(&state, NOBODY);
-        reach(model, &state, "loses the own lock", i);
-    } else if (model->kinds[i] == OWN && state.holder == NOBODY) {
+        reach(model, &state, "loses the plain lock", i);
+    } else if (model->kinds[i] == PLAIN && state.holder == NOBODY) {
         set_holder(&state, i);
-        reach(model, &state, "takes the own lock again", i);
+        reach(model, &state, "takes the plain lock again", i);
     }
 }
 
 static void expand(struct model *model, const struct state *state, uint32_t i)
 {
     const struct client *client = &state->clients[i];
-    bool has_lock = model->kinds[i] != OWN || state->holder == i;
+    bool has_lock = model->kinds[i] != PLAIN || state->holder == i;
     if (client->phase == IDLE || client->phase == WAITS) {
         take_lock(model, *state, i);
     } else if (client->phase == ASKS || client->phase == QUEUES) {
@@ -217,7 +215,7 @@ static void expand(struct model *model, const struct state *state, uint32_t i)
         leave(model, &next, i);
         reach(model, &next, "releases or loses its lock", i);
     }
-    if (model->kinds[i] != OWN && state->holder == i) {
+    if (model->kinds[i] != PLAIN && state->holder == i) {
         next = *state;
         set_holder(&next, NOBODY);
         reach(model, &next, "releases or loses the lock of its check", i);
@@ -235,7 +233,7 @@ static void judge(struct model *model, const struct state *state)
     }
     uint32_t readers = working[READER];
     model->most_readers = readers > model->most_readers ? readers : model->most_readers;
-    model->overlaps |= working[OWN] + working[WRITER] + (readers > 0) > 1;
+    model->overlaps |= working[PLAIN] + working[WRITER] + (readers > 0) > 1;
 }
 
 static struct model explore(const enum kind kinds[CLIENTS], enum variant variant, bool has_faults)
@@ -264,10 +262,10 @@ static struct model explore(const enum kind kinds[CLIENTS], enum variant variant
 static void clients_whose_checks_were_answered_never_overlap(void **unused)
 {
     (void)unused;
-    static const enum kind mixes[][CLIENTS] = {{OWN, OWN, READER, READER},
-                                               {OWN, WRITER, READER, READER},
-                                               {OWN, OWN, WRITER, ETCD},
-                                               {OWN, READER, READER, ETCD}};
+    static const enum kind mixes[][CLIENTS] = {{PLAIN, PLAIN, READER, READER},
+                                               {PLAIN, WRITER, READER, READER},
+                                               {PLAIN, PLAIN, WRITER, ETCD},
+                                               {PLAIN, READER, READER, ETCD}};
     for (size_t mix = 0; mix < sizeof(mixes) / sizeof(mixes[0]); mix++) {
         struct model model = explore(mixes[mix], SOUND, true);
         assert_false(model.overlaps);
@@ -292,30 +290,38 @@ static void readers_do_not_take_each_other_for_holders(void **unused)
 static void a_check_is_skipped_only_before_it_has_met_a_client(void **unused)
 {
     (void)unused;
-    struct tn__kind_check check = tn__kind_check_begin(true, ELECTION_NS, 0);
+    struct tn__kind_check check = tn__kind_check_begin(true, false);
     assert_int_equal(tn__kind_check_take(&check, TN_KIND_NOT_OFFERED, 0, 0), TN_KIND_HOLD);
-    assert_int_equal(tn__kind_check_take(&check, TN_KIND_NO_ANSWER, 0, ELECTION_NS - 1),
-                     TN_KIND_ASK);
-    assert_int_equal(tn__kind_check_take(&check, TN_KIND_NO_ANSWER, 0, ELECTION_NS),
-                     TN_KIND_HOLD_UNCHECKED);
-    check = tn__kind_check_begin(true, ELECTION_NS, 0);
-    assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 7, 0), TN_KIND_QUEUE);
-    assert_int_equal(tn__kind_check_take(&check, TN_KIND_NOT_OFFERED, 0, 1), TN_KIND_GIVE_UP);
-    assert_int_equal(tn__kind_check_take(&check, TN_KIND_NO_ANSWER, 0, 2 * ELECTION_NS),
-                     TN_KIND_GIVE_UP);
+    assert_int_equal(tn__kind_check_take(&check, TN_KIND_IMPOSSIBLE, 0, 0), TN_KIND_HOLD_UNCHECKED);
+    assert_int_equal(tn__kind_check_take(&check, TN_KIND_NO_ANSWER, 0, LATE_NS), TN_KIND_ASK);
+    assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 7, LATE_NS), TN_KIND_QUEUE);
+    check = tn__kind_check_begin(true, check.has_met);
+    assert_int_equal(tn__kind_check_take(&check, TN_KIND_NOT_OFFERED, 0, 0), TN_KIND_GIVE_WAY);
+    assert_int_equal(tn__kind_check_take(&check, TN_KIND_IMPOSSIBLE, 0, 0), TN_KIND_ASK);
+}
+
+static void other_checks_are_never_a_reason_to_give_way(void **unused)
+{
+    (void)unused;
+    struct tn__kind_check check = tn__kind_check_begin(true, false);
+    for (tn_time now = 0; now < LATE_NS; now += TN_KIND_CHECK_NS_MAX / 2) {
+        assert_int_equal(tn__kind_check_take(&check, TN_KIND_NO_ANSWER, 0, now), TN_KIND_ASK);
+        assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 0, now), TN_KIND_QUEUE);
+        assert_int_equal(tn__kind_check_take(&check, TN_KIND_OTHER_CHECK, 7, now), TN_KIND_QUEUE);
+    }
 }
 
 static void a_check_ends_though_the_lock_changes_hands_or_has_no_token(void **unused)
 {
     (void)unused;
     for (uint64_t rise = 0; rise < 2; rise++) {
-        struct tn__kind_check check = tn__kind_check_begin(true, ELECTION_NS, 0);
+        struct tn__kind_check check = tn__kind_check_begin(true, false);
         tn_time now = 0;
         for (; now < TN_KIND_CHECK_NS_MAX; now += TN_KIND_QUEUE_NS) {
             assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, rise * (now + 1), now),
                              TN_KIND_QUEUE);
         }
-        assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 0, now), TN_KIND_GIVE_UP);
+        assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 0, now), TN_KIND_GIVE_WAY);
     }
 }
 
@@ -335,6 +341,7 @@ int main(void)
         cmocka_unit_test(readers_do_not_take_each_other_for_holders),
         cmocka_unit_test(a_check_is_skipped_only_before_it_has_met_a_client),
         cmocka_unit_test(a_check_ends_though_the_lock_changes_hands_or_has_no_token),
+        cmocka_unit_test(other_checks_are_never_a_reason_to_give_way),
         cmocka_unit_test(pauses_are_random_and_grow_to_a_second),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

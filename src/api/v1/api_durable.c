@@ -1,15 +1,16 @@
-/* GET /v1/durable: the check that the client of an own lock makes (locks/other_kind.h).
+/* The checks for the other kind of lock: see api_durable.h.
  *
- * It is a linearizable read of the keys below NAME/, as a call of the etcd service. It differs from
- * a range of etcd's API in three ways. It opens no store that is not in use. It asks for no read
- * lease, which would make each write wait for this member. And only keys of locks count, so other
- * data below NAME/ blocks no own lock. */
+ * GET /v1/durable is a linearizable read of the keys below NAME/, as a call of the etcd service. It
+ * differs from a range of etcd's API in three ways. It opens no store that is not in use. It asks
+ * for no read lease, which would make each write wait for this member. And only keys of locks
+ * count, so other data below NAME/ blocks no plain lock. */
 #define _GNU_SOURCE
 #include "api/v1/api_durable.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/v1/api_forward.h"
 #include "api/v3/etcd_form.h"
 #include "locks/durable_queue.h"
 #include "service/etcd_internal.h"
@@ -35,15 +36,70 @@ static void answer(struct tn__connection *connection, bool is_in_use)
     tn__api_answer(connection, 200, json_pack("{s:b}", "in_use", is_in_use));
 }
 
+/* ---- Questions to all members ---------------------------------------------------------------- */
+
+static void answer_query(struct tn__connection *connection, enum tn__client_verdict verdict)
+{
+    tn__api_answer(connection, 200,
+                   json_pack("{s:b, s:b}", "in_use", verdict == TN__CLIENT_HELD, "restarting",
+                             verdict == TN__CLIENT_UNCHECKED));
+}
+
+void tn__api_check_finish(struct tn__connection *connection,
+                          const struct tn__forward_outcome *outcome)
+{
+    enum tn__client_verdict verdict = outcome->answer.verdict;
+    if (outcome->operation == TN_FORWARD_STALL) {
+        tn__api_answer(connection, 200,
+                       json_pack("{s:b}", "stalled", verdict == TN__CLIENT_UNCHECKED));
+    } else if (verdict == TN__CLIENT_NO_QUORUM) {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
+                     "too few members have answered whether the name is locked: try again");
+    } else {
+        answer_query(connection, verdict);
+    }
+}
+
+static void ask_members(struct tn__api_call *request, enum tn__forward_operation operation,
+                        const char *name, size_t name_bytes)
+{
+    struct tn__connection *connection = request->connection;
+    if (!tn__forward_can_check(request->api->forward)) {
+        tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
+                     "this request needs feature level %u: upgrade all members",
+                     TN_FEATURE_KIND_CHECKS);
+        return;
+    }
+    const struct tn__forward_caller caller = tn__api_forward_begin(connection);
+    if (!tn__forward_check_name(request->api->forward, operation,
+                                (struct tn__span){(const uint8_t *)name, name_bytes}, &caller,
+                                request->now)) {
+        tn__api_fail(connection, TN_API_ERROR_BUSY, NULL,
+                     "too many requests wait for other members: try again");
+    }
+}
+
+void tn__api_plain(struct tn__api_call *request)
+{
+    struct tn__api_name name;
+    if (!tn__api_take_name(request, &name)) {
+        return;
+    }
+    if (tn__node_lease_is_reserved(name.lease.bytes, name.lease.length)) {
+        answer_query(request->connection, TN__CLIENT_OK); /* its lease is a leader's, and no lock */
+    } else {
+        ask_members(request, TN_FORWARD_QUERY, name.lease.bytes, name.lease.length);
+    }
+}
+
 /* ---- The read -------------------------------------------------------------------------------- */
 
 static bool has_lock_key(const struct tn__etcd_range_response *part, size_t name_bytes)
 {
     for (size_t i = 0; i < part->kvs.count; i++) {
         const struct tn__etcd_pair *pair = &part->kvs.at[i];
-        struct tn__durable_mode mode =
-            tn__durable_parse((const char *)pair->key.at, pair->key.count, name_bytes, pair->lease);
-        if (mode.kind != TN_DURABLE_FOREIGN) {
+        if (tn__durable_is_lock_key((const char *)pair->key.at, pair->key.count, name_bytes,
+                                    pair->lease)) {
             return true;
         }
     }
@@ -123,7 +179,13 @@ void tn__api_durable(struct tn__api_call *request)
     struct tn__connection *connection = request->connection;
     const struct tn__etcd_store *store = request->api->store;
     struct tn__api_name name;
-    if (!tn__api_take_name(request, &name)) {
+    uint64_t asks_stall = 0;
+    if (!tn__api_take_name(request, &name) ||
+        !tn__api_take_number(request, "stalled", 0, 1, &asks_stall)) {
+        return;
+    }
+    if (asks_stall != 0) {
+        ask_members(request, TN_FORWARD_STALL, name.text, name.bytes);
         return;
     }
     /* A member that has the store open tells each other one (tn__hints_announce_store()). A lock is

@@ -6,7 +6,11 @@
 #include <string.h>
 
 #include "api/port/api.h"
+#include "api/v1/api_durable.h"
 #include "api/v3/etcd_host.h"
+#include "locks/durable_queue.h"
+#include "os/clock.h"
+#include "service/etcd_stall.h"
 #include "os/entropy.h"
 #include "os/memory.h"
 #include "replica/peers/replica_relay.h"
@@ -109,6 +113,10 @@ static void finish(void *context, const struct tn__forward_caller *caller,
         break;
     case TN_FORWARD_WHO:
         tn__api_who_finish(connection, outcome);
+        break;
+    case TN_FORWARD_QUERY:
+    case TN_FORWARD_STALL:
+        tn__api_check_finish(connection, outcome);
         break;
     case TN_FORWARD_END:
         tn__api_end_finish(connection, outcome);
@@ -252,6 +260,13 @@ static void reveal_name(void *context, tn_node_id to, struct tn__span lease)
     tn__hints_send_name(context, to, (const char *)lease.at, lease.count);
 }
 
+static bool is_stalled(void *context, struct tn__span name)
+{
+    struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    return store == NULL ||
+           tn__service_is_stalled(&store->service, name, tn__durable_is_lock_key, tn__clock_now());
+}
+
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 int tn__api_forward_open(struct tn__api *api)
@@ -268,7 +283,8 @@ int tn__api_forward_open(struct tn__api *api)
                  .admit = admit,
                  .leader_version = get_leader_version,
                  .operate = operate,
-                 .reveal_name = reveal_name},
+                 .reveal_name = reveal_name,
+                 .is_stalled = is_stalled},
         .clients = api->clients,
         .leases = tn__node_leases_of(api->node),
         .entries_max = TN_FORWARD_ENTRIES_DEFAULT,

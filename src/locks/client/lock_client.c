@@ -29,6 +29,7 @@ struct tn__lock_action *tn__lock_call(struct tn__lock_client *client,
     tn__lock_sleep(client, deadline, handler);
     action->kind = TN_LOCK_DO_CALL;
     action->operation = operation;
+    action->lease = client->lease;
     action->endpoint = client->options.endpoints->current;
     action->uses_stream =
         operation == TN_LOCK_OP_OPEN_SESSION || operation == TN_LOCK_OP_OPEN_WATCH;
@@ -158,7 +159,8 @@ void tn__lock_client_start(struct tn__lock_client *client, tn_time until, tn_tim
     tn_assert(client->action.kind == TN_LOCK_DO_NOTHING || client->action.kind == TN_LOCK_DO_HOLD);
     end_lock_action(client, now);
     client->wait = (struct tn__lock_wait){.until = until};
-    client->check.yields_count = 0;
+    client->check.rule.has_met = client->turns.is_joining = false;
+    client->turns.pauses_count = client->turns.timeouts_count = 0;
     tn__lock_wait_begin(client);
 }
 

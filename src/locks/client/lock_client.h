@@ -133,12 +133,23 @@ struct tn__lock_check {
     enum tn__kind_step step;
     uint32_t endpoint;
     uint32_t asked;         /* the set of endpoints of this round */
-    uint32_t unasked_count; /* endpoints that no round has asked */
-    uint32_t yields_count;  /* how often this wait has given way to the other kind */
-    tn_time election_ns;    /* as the cluster states it; 0: not known yet */
+    uint32_t silent_rounds; /* in which no endpoint has answered */
+    tn_time heard_at;       /* the last refusal of the plain lock, or the beginning */
     bool is_nested;         /* the program runs under the plain lock */
     bool has_warned;
     struct tn__lock_reason failure;
+};
+
+struct tn__lock_turns {
+    bool is_joining; /* a plain client waits in the queue of the durable lock */
+    bool cannot_join;
+    bool reads_early; /* a waiter has found no owner, and reads the keys after its next probe */
+    uint32_t pauses_count;
+    uint32_t timeouts_count; /* of a plain client at the head of the queue */
+    int64_t former_lease;    /* to be revoked once the client has a new key; 0: there is none */
+    tn_time key_due;         /* the next renewal of a plain holder's key */
+    tn_time key_ns;          /* the lease time of that key */
+    tn__lock_step *then;
 };
 
 struct tn__lock_renewal {
@@ -170,7 +181,7 @@ struct tn__lock_client {
     tn_time margin;
     tn_time lease_ns; /* how long a grant lasts at best */
     uint64_t token;   /* 0: none is offered */
-    int64_t lease;    /* of a durable lock's key; 0: there is none */
+    int64_t lease;    /* of the client's key; 0: there is none */
     uint64_t request_id[2];
     char id[TN_LOCK_ID_BYTES];
 
@@ -184,9 +195,16 @@ struct tn__lock_client {
     struct tn__lock_session session;
     struct tn__lock_durable durable;
     struct tn__lock_check check;
+    struct tn__lock_turns turns;
     struct tn__lock_renewal renewal;
     struct tn__lock_release release;
 };
+
+/* Does the client wait as a durable lock does? Its stream is a watch then. */
+static inline bool tn__lock_is_in_queue(const struct tn__lock_client *client)
+{
+    return client->options.is_durable || client->turns.is_joining;
+}
 
 void tn__lock_client_init(struct tn__lock_client *client,
                           const struct tn__lock_client_options *options);

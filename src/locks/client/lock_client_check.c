@@ -1,52 +1,60 @@
 /* The requests of the check for the other kind of lock. other_kind.h has its rules.
  *
- * The lock is held during the check, and may be shorter than an election timeout. So a request gets
- * half of the lock's time at most, and the lock is renewed between two requests. */
+ *   plain lock     KEYS -- no answer --> STALL --> KEYS, at the next endpoint
+ *   durable lock   QUERY -- not free --> ACQUIRE -- held --> HOLDER --> ACQUIRE, waiting --> QUERY
+ *
+ * The lock is held during the check. So a request gets half of the lock's time at most, and the lock
+ * is renewed between two requests. */
 #include "locks/client/lock_client_internal.h"
 
-#define CHECK_ELECTION_NS_DEFAULT TN_SECOND        /* until a server has stated its own */
+/* The timeout of a request doubles after each round of endpoints without an answer. */
+#define CHECK_TIMEOUT_NS TN_SECOND
+#define CHECK_DOUBLINGS_MAX 3U
 #define CHECK_REQUEST_NS_MIN (50 * TN_MILLISECOND) /* from one request to the next */
 
 static tn__lock_step send_kind_check;
 
 static struct tn__lock_action *call_for_check(struct tn__lock_client *client,
-                                              enum tn__lock_operation operation, tn_time deadline,
+                                              enum tn__lock_operation operation,
                                               tn__lock_handler *handler)
 {
-    deadline = tn__smaller(deadline, client->now + tn__lock_left(client, client->deadline) / 2);
-    struct tn__lock_action *action = tn__lock_call(client, operation, deadline, handler);
-    action->endpoint = client->check.endpoint;
+    const struct tn__lock_check *check = &client->check;
+    tn_time timeout = CHECK_TIMEOUT_NS << tn__smaller(check->silent_rounds, CHECK_DOUBLINGS_MAX);
+    timeout += check->step == TN_KIND_QUEUE ? TN_KIND_QUEUE_NS : 0;
+    tn_time left = tn__lock_left(client, client->deadline);
+    timeout = tn__smaller(timeout, left > CHECK_REQUEST_NS_MIN ? left / 2 : left);
+    struct tn__lock_action *action =
+        tn__lock_call(client, operation, client->now + timeout, handler);
+    action->endpoint = check->endpoint;
     return action;
 }
 
-/* ---- The other kind has the name ------------------------------------------------------------- */
+/* ---- Steps ----------------------------------------------------------------------------------- */
 
-static void on_yield_pause(struct tn__lock_client *client, const struct tn__lock_event *event)
+/* A try has no limit of its own, and ends only if no endpoint answers. */
+static bool is_check_overdue(const struct tn__lock_client *client)
 {
-    (void)event;
-    tn__lock_wait_begin(client);
-}
-
-static void yield_to_other_kind(struct tn__lock_client *client)
-{
-    struct tn__lock_check *check = &client->check;
-    tn_time until = client->wait.until;
-    client->phase = TN_LOCK_PHASE_WAITING;
-    client->action.warnings |= check->has_warned ? 0 : TN_LOCK_WARN_TWO_KINDS;
-    check->has_warned = true;
-    if (client->now >= until) {
-        tn__lock_note(client, until == TN_LOCK_ONCE ? TN_LOCK_WHY_HELD : TN_LOCK_WHY_OTHER_KIND,
-                      NULL);
-        client->reason.is_late = until != TN_LOCK_ONCE;
-        tn__lock_withdraw(client);
-        return;
+    const struct tn__lock_check *check = &client->check;
+    if (client->wait.until != TN_LOCK_ONCE) {
+        return client->now >= client->wait.until;
     }
-    uint32_t random = (uint32_t)tn__random_next(&client->random);
-    tn_time pause = tn__kind_pause(check->yields_count++, random);
-    tn__lock_sleep(client, tn__smaller(until, client->now + pause), on_yield_pause);
+    return check->silent_rounds > 0 && client->now >= check->heard_at + client->options.timeout_ns;
 }
 
-/* ---- Answers --------------------------------------------------------------------------------- */
+static void fail_kind_check(struct tn__lock_client *client)
+{
+    const struct tn__lock_check *check = &client->check;
+    if (check->failure.why != TN_LOCK_WHY_NONE) {
+        client->reason = check->failure;
+    } else if (check->rule.token != 0) {
+        tn__lock_give_way(client);
+        return;
+    } else {
+        tn__lock_note(client, TN_LOCK_WHY_NO_HOLDER, NULL);
+    }
+    client->reason.is_late = true;
+    tn__lock_release(client, tn__lock_withdraw);
+}
 
 /* A lock that has ended during the check is not used: tn__lock_hold_begin() waits again. */
 static void continue_kind_check(struct tn__lock_client *client)
@@ -54,14 +62,14 @@ static void continue_kind_check(struct tn__lock_client *client)
     if (client->state == TN_GRANT_LOCKED && client->now >= client->deadline) {
         client->state = TN_GRANT_ENDING;
     }
-    if (client->state != TN_GRANT_LOCKED) {
-        tn__lock_hold_begin(client);
-    } else if (client->check.step == TN_KIND_HOLD_UNCHECKED) {
-        client->action.warnings |= TN_LOCK_WARN_UNCHECKED;
-        tn__lock_hold_begin(client);
-    } else {
+    if (client->state == TN_GRANT_LOCKED) {
         send_kind_check(client);
+        return;
     }
+    if (client->now >= client->locked + TN_KIND_TTL_NS && client->wait.until != TN_LOCK_ONCE) {
+        client->wait.grants_count = 0; /* the check was long, and not the grant short (rule 2) */
+    }
+    tn__lock_hold_begin(client);
 }
 
 static void take_kind_answer(struct tn__lock_client *client, enum tn__kind_answer answer,
@@ -69,54 +77,67 @@ static void take_kind_answer(struct tn__lock_client *client, enum tn__kind_answe
 {
     struct tn__lock_check *check = &client->check;
     check->step = tn__kind_check_take(&check->rule, answer, token, client->now);
-    if (check->step == TN_KIND_HOLD) {
+    if (check->step == TN_KIND_HOLD || check->step == TN_KIND_HOLD_UNCHECKED) {
+        client->action.warnings |= check->step == TN_KIND_HOLD ? 0 : TN_LOCK_WARN_UNCHECKED;
         tn__lock_hold_begin(client);
-    } else if (check->step == TN_KIND_GIVE_UP) {
-        tn__lock_release(client, yield_to_other_kind);
+    } else if (check->step == TN_KIND_GIVE_WAY) {
+        tn__lock_give_way(client);
+    } else if (is_check_overdue(client)) {
+        fail_kind_check(client);
     } else {
         tn__lock_refresh(client, continue_kind_check);
     }
 }
 
-static void take_kind_silence(struct tn__lock_client *client)
+/* ---- No answer (Y6) -------------------------------------------------------------------------- */
+
+static void on_check_excuse(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
-    struct tn__lock_check *check = &client->check;
-    if (check->step == TN_KIND_ASK) {
-        client->action.disconnects |= 1U << check->endpoint;
-        check->endpoint =
-            tn__lock_endpoints_next(client->options.endpoints, check->endpoint, &check->asked);
-        if (check->unasked_count > 0) {
-            check->unasked_count--;
-            tn__kind_check_fail_over(&check->rule, client->now);
-        }
-    }
-    take_kind_answer(client, TN_KIND_NO_ANSWER, 0);
+    take_kind_answer(client, event->is_impossible ? TN_KIND_IMPOSSIBLE : TN_KIND_NO_ANSWER, 0);
 }
 
-static void on_election_timeout(struct tn__lock_client *client, const struct tn__lock_event *event)
+static void ask_check_excuse(struct tn__lock_client *client)
 {
-    if (event->election_ns != 0) {
-        client->check.election_ns = client->check.rule.election_ns = event->election_ns;
-    }
-    take_kind_silence(client);
+    call_for_check(client,
+                   client->options.is_durable ? TN_LOCK_OP_CHECK_STATUS : TN_LOCK_OP_CHECK_STALL,
+                   on_check_excuse);
 }
 
-static void ask_election_timeout(struct tn__lock_client *client)
-{
-    call_for_check(client, TN_LOCK_OP_CHECK_STATUS, client->now + CHECK_ELECTION_NS_DEFAULT / 4,
-                   on_election_timeout);
-}
-
-/* The client of a plain lock needs the election timeout only if its check is slow. */
+/* A member without queries knows only its own restart wait, so all endpoints are tried first. */
 static void on_check_pause(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     (void)event;
-    if (client->check.election_ns == 0) {
-        tn__lock_refresh(client, ask_election_timeout);
+    const struct tn__lock_check *check = &client->check;
+    bool lacks_query = client->last_call.operation == TN_LOCK_OP_CHECK_ACQUIRE;
+    if (!check->rule.has_met &&
+        (!client->options.is_durable || (lacks_query && check->silent_rounds > 0))) {
+        tn__lock_refresh(client, ask_check_excuse);
     } else {
-        take_kind_silence(client);
+        take_kind_answer(client, TN_KIND_NO_ANSWER, 0);
     }
 }
+
+static void on_check_failure(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_check *check = &client->check;
+    if (event->kind == TN_LOCK_GOT_REFUSED) {
+        take_kind_answer(client, TN_KIND_NOT_OFFERED, 0);
+        return;
+    }
+    if (check->step == TN_KIND_ASK) { /* a wait in the queue may end without a fault */
+        if (event->kind != TN_LOCK_GOT_TIMEOUT || check->failure.why == TN_LOCK_WHY_NONE) {
+            tn__lock_fill_reason(client, &check->failure, TN_LOCK_WHY_NO_CHECK, event);
+        }
+        client->action.disconnects |= 1U << check->endpoint;
+        check->endpoint =
+            tn__lock_endpoints_next(client->options.endpoints, check->endpoint, &check->asked);
+        check->silent_rounds += check->asked == 0;
+    }
+    tn_time next = client->called_at + CHECK_REQUEST_NS_MIN;
+    tn__lock_sleep(client, tn__smaller(next, client->last_call.deadline), on_check_pause);
+}
+
+/* ---- With a durable lock --------------------------------------------------------------------- */
 
 /* If the release has failed, the lock of the check expires. */
 static void on_check_released(struct tn__lock_client *client, const struct tn__lock_event *event)
@@ -127,40 +148,78 @@ static void on_check_released(struct tn__lock_client *client, const struct tn__l
 
 static void on_plain_holder(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
-    take_kind_answer(client, TN_KIND_IN_USE, event->token);
+    client->check.heard_at = client->now;
+    client->check.failure.why = TN_LOCK_WHY_NONE;
+    take_kind_answer(client, event->is_check ? TN_KIND_OTHER_CHECK : TN_KIND_IN_USE, event->token);
 }
 
-static void on_kind_check(struct tn__lock_client *client, const struct tn__lock_event *event)
+static void on_check_acquired(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
-    struct tn__lock_check *check = &client->check;
-    if (event->kind == TN_LOCK_GOT_OK && client->options.is_durable) {
-        struct tn__lock_action *release = call_for_check(
-            client, TN_LOCK_OP_CHECK_RELEASE, client->now + TN_KIND_TTL_NS, on_check_released);
+    if (event->kind == TN_LOCK_GOT_OK) {
+        struct tn__lock_action *release =
+            call_for_check(client, TN_LOCK_OP_CHECK_RELEASE, on_check_released);
+        release->deadline = tn__smaller(release->deadline, client->now + TN_KIND_TTL_NS);
         tn__lock_copy_id(release->id, event->id);
-    } else if (event->kind == TN_LOCK_GOT_OK) {
-        take_kind_answer(client, event->is_in_use ? TN_KIND_IN_USE : TN_KIND_FREE, 0);
     } else if (event->kind == TN_LOCK_GOT_HELD) {
-        call_for_check(client, TN_LOCK_OP_CHECK_HOLDER, client->now + check->rule.election_ns,
-                       on_plain_holder);
-    } else if (event->kind == TN_LOCK_GOT_REFUSED) {
-        take_kind_answer(client, TN_KIND_NOT_OFFERED, 0);
+        call_for_check(client, TN_LOCK_OP_CHECK_HOLDER, on_plain_holder);
     } else {
-        if (event->kind != TN_LOCK_GOT_TIMEOUT || check->failure.why == TN_LOCK_WHY_NONE) {
-            tn__lock_fill_reason(client, &check->failure, TN_LOCK_WHY_NO_ANSWER, event);
-        }
-        tn_time next = client->called_at + CHECK_REQUEST_NS_MIN;
-        tn__lock_sleep(client, tn__smaller(next, client->last_call.deadline), on_check_pause);
+        on_check_failure(client, event);
     }
 }
 
+static void on_lease_query(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__kind_check *rule = &client->check.rule;
+    if (event->is_impossible && !rule->has_met) {
+        take_kind_answer(client, TN_KIND_IMPOSSIBLE, 0);
+    } else if (event->is_in_use || event->kind == TN_LOCK_GOT_REFUSED) {
+        rule->has_met |= event->is_in_use;
+        call_for_check(client, TN_LOCK_OP_CHECK_ACQUIRE, on_check_acquired);
+    } else if (event->kind == TN_LOCK_GOT_OK) {
+        take_kind_answer(client, TN_KIND_FREE, 0);
+    } else {
+        on_check_failure(client, event);
+    }
+}
+
+/* ---- With a plain lock ----------------------------------------------------------------------- */
+
+static void on_durable_keys(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->kind == TN_LOCK_GOT_OK) {
+        take_kind_answer(client, event->is_in_use ? TN_KIND_IN_USE : TN_KIND_FREE, 0);
+    } else {
+        on_check_failure(client, event);
+    }
+}
+
+/* The client's key was the first one. If it still exists, no durable client has had its turn. */
+static void on_joined_key(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->kind != TN_LOCK_GOT_OK) {
+        on_check_failure(client, event);
+    } else if (event->version != 0) {
+        take_kind_answer(client, TN_KIND_FREE, 0);
+    } else {
+        client->lease = 0;
+        send_kind_check(client);
+    }
+}
+
+/* ---- The beginning --------------------------------------------------------------------------- */
+
 static void send_kind_check(struct tn__lock_client *client)
 {
-    const struct tn__lock_check *check = &client->check;
-    enum tn__lock_operation operation =
-        client->options.is_durable ? TN_LOCK_OP_CHECK_ACQUIRE : TN_LOCK_OP_CHECK_KEYS;
-    struct tn__lock_action *action =
-        call_for_check(client, operation, tn__kind_check_deadline(&check->rule), on_kind_check);
-    action->wait_ns = check->step == TN_KIND_QUEUE ? TN_KIND_QUEUE_NS : 0;
+    if (client->check.step == TN_KIND_QUEUE) {
+        call_for_check(client, TN_LOCK_OP_CHECK_ACQUIRE, on_check_acquired)->wait_ns =
+            TN_KIND_QUEUE_NS;
+    } else if (client->options.is_durable) {
+        call_for_check(client, TN_LOCK_OP_CHECK_QUERY, on_lease_query);
+    } else if (client->lease != 0) {
+        call_for_check(client, TN_LOCK_OP_READ_KEY, on_joined_key);
+    } else {
+        call_for_check(client, TN_LOCK_OP_CHECK_KEYS, on_durable_keys);
+    }
 }
 
 void tn__lock_check_begin(struct tn__lock_client *client)
@@ -168,17 +227,16 @@ void tn__lock_check_begin(struct tn__lock_client *client)
     const struct tn__lock_client_options *options = &client->options;
     struct tn__lock_check *check = &client->check;
     client->phase = TN_LOCK_PHASE_CHECKING;
-    if ((options->is_durable && !client->durable.is_tenured) || options->has_durable_outer ||
-        check->is_nested) {
+    if ((options->is_durable && (!client->durable.is_tenured || check->is_nested)) ||
+        options->has_durable_outer) {
         tn__lock_hold_begin(client);
         return;
     }
-    tn_time election_ns = check->election_ns != 0 ? check->election_ns : CHECK_ELECTION_NS_DEFAULT;
-    check->rule = tn__kind_check_begin(options->is_durable, election_ns, client->now);
+    check->rule = tn__kind_check_begin(options->is_durable, check->rule.has_met);
     check->step = TN_KIND_ASK;
     check->endpoint = client->home;
-    check->asked = 0;
-    check->unasked_count = options->endpoints->count - 1;
+    check->asked = check->silent_rounds = 0;
+    check->heard_at = client->now;
     check->failure.why = TN_LOCK_WHY_NONE;
     send_kind_check(client);
 }

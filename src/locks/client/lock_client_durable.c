@@ -171,6 +171,10 @@ static void wait_for_blockers(struct tn__lock_client *client, const struct tn__l
 {
     struct tn__lock_durable *durable = &client->durable;
     bool is_foreign = queue->modes[durable->turn.blocker].kind == TN_DURABLE_FOREIGN;
+    if (is_foreign && client->turns.is_joining) { /* other data blocks no plain lock */
+        tn__lock_attempt_end(client, TN_LOCK_FAILED);
+        return;
+    }
     if (durable->horizon == 0 && waits_for_outer(client, queue)) {
         tn__lock_note(client, TN_LOCK_WHY_DEADLOCK, NULL);
         tn__lock_attempt_end(client, TN_LOCK_FAILED);
@@ -195,7 +199,7 @@ static void wait_for_blockers(struct tn__lock_client *client, const struct tn__l
 static void end_durable_attempt(struct tn__lock_client *client, enum tn__lock_outcome outcome)
 {
     outcome = outcome_for_place(client, outcome);
-    if (outcome == TN_LOCK_SUCCEEDED) {
+    if (outcome == TN_LOCK_SUCCEEDED && client->options.is_durable) {
         (void)snprintf(client->id, sizeof(client->id), "%lld", (long long)client->lease);
     }
     tn__lock_attempt_end(client, outcome);
@@ -255,6 +259,16 @@ static void read_queue_turn(struct tn__lock_client *client)
 
 /* ---- A lease and its key --------------------------------------------------------------------- */
 
+static void on_former_revoked(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (!tn__lock_is_answer(event) || event->kind == TN_LOCK_GOT_UNAVAILABLE) {
+        tn__lock_attempt_fail(client, event);
+        return;
+    }
+    client->turns.former_lease = 0;
+    read_queue_turn(client);
+}
+
 static void on_key_put(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     if (event->kind != TN_LOCK_GOT_OK) {
@@ -265,7 +279,12 @@ static void on_key_put(struct tn__lock_client *client, const struct tn__lock_eve
         client->token = event->token;
         client->durable.horizon = 0;
     }
-    read_queue_turn(client);
+    if (client->turns.former_lease != 0) {
+        tn__lock_call(client, TN_LOCK_OP_REVOKE, waiter_deadline(client), on_former_revoked)
+            ->lease = client->turns.former_lease;
+    } else {
+        read_queue_turn(client);
+    }
 }
 
 static tn__lock_handler on_lease_claimed;
@@ -279,6 +298,7 @@ static void claim_key_lease(struct tn__lock_client *client, tn_time deadline)
     /* It has 19 digits, by which `tenure unlock` knows it. */
     client->lease = (int64_t)(tn__random_next(&client->random) >> 1 | 1ULL << 62);
     client->deadline = 0;
+    client->durable.horizon = 0;
     tn__lock_call(client, TN_LOCK_OP_GRANT_LEASE, deadline, on_lease_claimed);
 }
 
@@ -310,7 +330,7 @@ static void on_server_status(struct tn__lock_client *client, const struct tn__lo
     durable->knows_server = true;
     durable->is_tenured = event->is_tenured;
     durable->drift_ppm = event->is_tenured ? event->drift_ppm : ETCD_DRIFT_PPM;
-    client->check.election_ns = event->election_ns;
+    client->turns.former_lease = event->outer_lease;
     client->check.is_nested = event->is_outer;
     claim_key_lease(client, client->last_call.deadline);
 }

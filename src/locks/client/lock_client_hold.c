@@ -354,7 +354,8 @@ static void hold_lock(struct tn__lock_client *client)
     bool renews = client->state == TN_GRANT_LOCKED && !client->options.is_detached &&
                   tn__larger(client->now, client->renewal.due) < tn__lock_client_term_at(client);
     client->phase = TN_LOCK_PHASE_HOLDING;
-    tn__lock_listen(client, renews ? client->renewal.due : TN_TIME_NEVER, on_holder_event);
+    tn_time due = tn__smaller(client->renewal.due, tn__lock_key_due(client));
+    tn__lock_listen(client, renews ? due : TN_TIME_NEVER, on_holder_event);
     client->action.kind = TN_LOCK_DO_HOLD;
 }
 
@@ -390,7 +391,10 @@ static void on_holder_event(struct tn__lock_client *client, const struct tn__loc
     if (event->is_of_stream) {
         take_holder_event(client, event);
     }
-    if (event->kind != TN_LOCK_GOT_TIMEOUT || !renew_lock_if_due(client, plan_lock_renewal)) {
+    if (event->kind == TN_LOCK_GOT_TIMEOUT && client->now >= tn__lock_key_due(client)) {
+        tn__lock_renew_key(client, hold_lock);
+    } else if (event->kind != TN_LOCK_GOT_TIMEOUT ||
+               !renew_lock_if_due(client, plan_lock_renewal)) {
         hold_lock(client);
     }
 }

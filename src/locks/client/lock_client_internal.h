@@ -6,6 +6,7 @@
  *   lock_client_durable.c   lease, key and queue
  *   lock_client_check.c     the check for the other kind
  *   lock_client_hold.c      renewals, moves, adoptions and the margin
+ *   lock_client_turns.c     how the two kinds take turns
  *   lock_client_release.c   the release of a lock or a wait
  *
  * Each path through a step ends in exactly one action, which names the handler of its event. */
@@ -105,6 +106,29 @@ void tn__lock_refresh(struct tn__lock_client *client, tn__lock_step *then);
  * or adopts the lock. The member must answer by `deadline`, and decide by `end`. */
 void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time end,
                      tn__lock_done *done);
+
+/* ---- lock_client_turns.c --------------------------------------------------------------------- */
+
+/* The check has found the other kind. */
+tn__lock_step tn__lock_give_way;
+
+bool tn__lock_may_join(const struct tn__lock_client *client);
+
+/* A waiter has found a key, and has released its wait. */
+tn__lock_handler tn__lock_join_early;
+
+/* The longest wait of the next attempt. */
+tn_time tn__lock_turn_span(const struct tn__lock_client *client);
+
+/* True: the outcome of the attempt was one step of a plain client in the queue, which goes on. */
+bool tn__lock_turn_takes(struct tn__lock_client *client, enum tn__lock_outcome outcome);
+
+/* When a plain holder has to renew its key, or TN_TIME_NEVER. */
+tn_time tn__lock_key_due(const struct tn__lock_client *client);
+void tn__lock_renew_key(struct tn__lock_client *client, tn__lock_step *then);
+
+/* True: a key that is not the lock gets one attempt to revoke it. Then the release begins again. */
+bool tn__lock_revoke_spare_key(struct tn__lock_client *client);
 
 /* ---- lock_client_release.c ------------------------------------------------------------------- */
 

@@ -34,8 +34,8 @@ enum tn__lock_operation {
     TN_LOCK_OP_RELEASE,      /* `id`, of a lock or of a wait */
     TN_LOCK_OP_WHO,          /* is_in_use, is_outer */
 
-    /* A durable lock, with the client's `lease`. */
-    TN_LOCK_OP_STATUS,       /* is_tenured, drift_ppm, election_ns, is_outer */
+    /* A durable lock, with the action's `lease`. */
+    TN_LOCK_OP_STATUS,       /* is_tenured, drift_ppm, is_outer, outer_lease */
     TN_LOCK_OP_GRANT_LEASE,  /* ttl_ns */
     TN_LOCK_OP_KEEP_ALIVE,   /* ttl_ns; 0: the lease has ended */
     TN_LOCK_OP_REVOKE,       /* none */
@@ -47,10 +47,12 @@ enum tn__lock_operation {
 
     /* The check for the other kind. REFUSED: it is not offered, or not permitted. */
     TN_LOCK_OP_CHECK_KEYS,    /* is_in_use */
+    TN_LOCK_OP_CHECK_STALL,   /* is_impossible */
+    TN_LOCK_OP_CHECK_QUERY,   /* is_in_use. UNAVAILABLE: is_impossible */
     TN_LOCK_OP_CHECK_ACQUIRE, /* for TN_KIND_TTL_NS, with `wait_ns`: id */
     TN_LOCK_OP_CHECK_RELEASE, /* `id` */
-    TN_LOCK_OP_CHECK_HOLDER,  /* token; 0: unknown, or that of another check */
-    TN_LOCK_OP_CHECK_STATUS,  /* election_ns */
+    TN_LOCK_OP_CHECK_HOLDER,  /* is_check; token, or 0 if it is unknown */
+    TN_LOCK_OP_CHECK_STATUS,  /* is_impossible */
 };
 
 enum tn__lock_action_kind {
@@ -64,7 +66,7 @@ enum tn__lock_warning {
     TN_LOCK_WARN_RETRY = 1,       /* no endpoint serves, for the client's `reason` */
     TN_LOCK_WARN_FOREIGN_KEY = 2, /* the first blocker has no lease, so it never expires */
     TN_LOCK_WARN_TWO_KINDS = 4,
-    TN_LOCK_WARN_UNCHECKED = 8, /* the check got no answer, for the reason `check.failure` */
+    TN_LOCK_WARN_UNCHECKED = 8, /* the members have reported that no check is possible */
 };
 
 /* The host first warns and closes. Exactly one event ends the action. */
@@ -83,6 +85,7 @@ struct tn__lock_action {
     bool names_lock;  /* RELEASE: add the name, so that each member drops the lock */
     char id[TN_LOCK_ID_BYTES];
     tn_time wait_ns;
+    int64_t lease;
     size_t keys_max;      /* READ_QUEUE: the newest ones; 0: all */
     int64_t revision_max; /* READ_QUEUE: of their creation */
 };
@@ -104,6 +107,7 @@ enum tn__lock_why {
     TN_LOCK_WHY_HELD_ALL_TIME, /* the limit of the wait has passed, and the lock has a holder */
     TN_LOCK_WHY_NO_HOLDER,     /* the same, but no holder is known */
     TN_LOCK_WHY_OTHER_KIND,
+    TN_LOCK_WHY_NO_CHECK, /* the check for the other kind got no answer, as `text` describes */
     TN_LOCK_WHY_DEADLOCK, /* the program runs under this lock */
     TN_LOCK_WHY_OTHER_LIMIT,
     TN_LOCK_WHY_PLACE_LOST, /* the waiter's key or lease is gone */
@@ -187,14 +191,16 @@ struct tn__lock_event {
     uint64_t token;
     tn_time valid_ns;
     tn_time ttl_ns;
-    tn_time election_ns;
+    int64_t outer_lease; /* of the key of the outer plain lock; 0: it has none */
     int64_t version;
     uint32_t drift_ppm;
     uint32_t successor; /* an endpoint; their count: it is none of them */
     enum tn__lock_why why;
     bool is_adoptable;
     bool is_in_use;
-    bool is_outer; /* the program runs under the plain lock of this name */
+    bool is_check;      /* the plain lock is that of another check */
+    bool is_impossible; /* see TN_KIND_IMPOSSIBLE */
+    bool is_outer;      /* the program runs under the plain lock of this name */
     bool is_tenured;
     struct tn__lock_queue queue;
 };

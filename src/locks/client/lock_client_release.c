@@ -131,6 +131,9 @@ void tn__lock_release(struct tn__lock_client *client, tn__lock_step *then)
     client->phase = TN_LOCK_PHASE_RELEASING;
     client->release = (struct tn__lock_release){.end = client->now + LOCK_RELEASE_NS, .then = then};
     client->asked = 0;
+    if (tn__lock_revoke_spare_key(client)) {
+        return;
+    }
     if (client->lease != 0) {
         revoke_lock_lease(client, NULL);
     } else if (!client->options.is_durable &&
@@ -175,8 +178,8 @@ void tn__lock_withdraw(struct tn__lock_client *client)
 {
     client->action.closes_stream = true;
     /* A program that has waited to lengthen an earlier grant keeps that one. */
-    if (client->lease != 0 && client->state == TN_GRANT_NONE) {
-        tn__lock_release(client, tn__lock_finish);
+    if ((client->lease != 0 || client->turns.former_lease != 0) && client->state == TN_GRANT_NONE) {
+        tn__lock_release(client, tn__lock_withdraw);
         return;
     }
     tn_time span = tn__smaller(LOCK_WITHDRAW_NS_MIN + 8 * client->session.trip_ns, LOCK_RELEASE_NS);

@@ -22,7 +22,8 @@ static bool is_lock_wait_over(const struct tn__lock_client *client)
 static void request_lock(struct tn__lock_client *client)
 {
     client->wait.span_ns = tn__smaller(tn__lock_left(client, client->wait.until), LOCK_SPAN_NS_MAX);
-    if (client->options.is_durable) {
+    client->wait.span_ns = tn__smaller(client->wait.span_ns, tn__lock_turn_span(client));
+    if (tn__lock_is_in_queue(client)) {
         tn__lock_durable_attempt(client);
     } else {
         tn__lock_plain_attempt(client);
@@ -60,7 +61,7 @@ static void probe_readiness(struct tn__lock_client *client, enum tn__lock_operat
 {
     tn_time deadline = client->wait.asked_at + client->wait.answer_ns;
     tn__lock_call(client, operation, deadline, on_member_readiness)->uses_stream =
-        !client->options.is_durable;
+        !tn__lock_is_in_queue(client);
 }
 
 /* A member without a majority or a vote lets a request wait until it has them. So the request goes
@@ -119,7 +120,7 @@ static void on_health_at_limit(struct tn__lock_client *client, const struct tn__
     if (event->kind == TN_LOCK_GOT_UNAVAILABLE) {
         tn__lock_note(client, TN_LOCK_WHY_REFUSED, event);
         fail_at_limit(client);
-    } else if (client->options.is_durable) { /* the holder's key was seen */
+    } else if (tn__lock_is_in_queue(client)) { /* the holder's key was seen */
         tn__lock_note(client, TN_LOCK_WHY_HELD_ALL_TIME, NULL);
         fail_at_limit(client);
     } else {
@@ -194,6 +195,9 @@ static void accept_lock_grant(struct tn__lock_client *client)
 void tn__lock_attempt_end(struct tn__lock_client *client, enum tn__lock_outcome outcome)
 {
     const struct tn__lock_wait *wait = &client->wait;
+    if (tn__lock_turn_takes(client, outcome)) {
+        return;
+    }
     if (outcome == TN_LOCK_SUCCEEDED) {
         accept_lock_grant(client);
     } else if (outcome == TN_LOCK_RETRY && wait->is_unanswered && !wait->is_repeated) {

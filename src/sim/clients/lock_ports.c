@@ -8,6 +8,9 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "locks/durable_queue.h"
+#include "service/etcd_stall.h"
+#include "sim/world/world_service.h"
 #include "replica/peers/replica_relay.h"
 #include "sim/clients/lock_clients_internal.h"
 
@@ -302,6 +305,21 @@ static void reveal_name(void *context, tn_node_id to, struct tn__span name)
     (void)context, (void)to, (void)name;
 }
 
+static bool is_stalled(void *context, struct tn__span name)
+{
+    const struct tn__lock_port *port = context;
+    const struct tn__world *world = port->clients->world;
+    struct tn__world_service *host = tn__world_service(world, port->process);
+    if (host == NULL || tn__world_is_witness(world, port->process)) {
+        return true;
+    }
+    tn__sim_service_wake(host, world->now);
+    bool is = tn__service_is_stalled(&host->service, name, tn__durable_is_lock_key,
+                                     tn__lock_port_now(port));
+    tn__sim_service_turned(host, 1);
+    return is;
+}
+
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 void tn__lock_port_open(struct tn__lock_port *port)
@@ -329,7 +347,8 @@ void tn__lock_port_open(struct tn__lock_port *port)
                                                          .keys = get_keys,
                                                          .admit = admit,
                                                          .operate = operate,
-                                                         .reveal_name = reveal_name},
+                                                         .reveal_name = reveal_name,
+                                                         .is_stalled = is_stalled},
                                                 .clients = port->queue,
                                                 .leases = process_of(port)->lease,
                                                 .entries_max = ENTRIES,

@@ -104,6 +104,21 @@ static void send_request(struct tn__job *job)
 
 /* ---- Events ---------------------------------------------------------------------------------- */
 
+/* A client of 0.5.0 joins no queue. With a durable lock it revokes its key before it puts a new one,
+ * so the pause of a move becomes that request. */
+static void give_way_as_formerly(struct tn__lock_client *client)
+{
+    client->turns.cannot_join = true;
+    if (client->action.kind == TN_LOCK_DO_SLEEP && client->turns.former_lease != 0) {
+        client->action.kind = TN_LOCK_DO_CALL;
+        client->action.operation = TN_LOCK_OP_REVOKE;
+        client->action.endpoint = client->home;
+        client->action.deadline = client->now + TN_SECOND;
+        client->action.lease = client->turns.former_lease;
+        client->turns.former_lease = 0;
+    }
+}
+
 static void pass_event(struct tn__job *job, struct tn__lock_event event)
 {
     struct tn__job_request *call = job->call;
@@ -114,6 +129,10 @@ static void pass_event(struct tn__job *job, struct tn__lock_event event)
     job->call = NULL;
     event.now = local_now(job);
     tn__lock_client_take(&job->client, &event);
+    tn__job_judge_skip(job, &event);
+    if (job->plan.is_former) {
+        give_way_as_formerly(&job->client);
+    }
     carry_out(job);
 }
 
@@ -173,7 +192,7 @@ void tn__job_reply(struct tn__job_request *request, struct tn__lock_event event)
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-static void stop_command(struct tn__job *job)
+static void stop_own_command(struct tn__job *job)
 {
     if (job->is_running) {
         tn__job_judge_alone(job);
@@ -181,6 +200,28 @@ static void stop_command(struct tn__job *job)
         job->ends_at = job->jobs->world->now;
     }
     tn__world_plan(job->jobs->world, &job->end, TN_TIME_NEVER, NULL, NULL, 0);
+}
+
+static void kill_program(struct tn__job *job)
+{
+    hang_up(job->call, true);
+    hang_up(job->stream, true);
+    job->call = NULL;
+    job->is_active = false;
+    close_stream(job);
+    plan_wake(job);
+}
+
+/* A nested job is part of the command. */
+static void stop_command(struct tn__job *job)
+{
+    for (struct tn__job *inner = job->jobs->all; inner < job->jobs->all + TN_JOBS_COUNT; inner++) {
+        if (inner->is_active && inner->plan.outer == job) {
+            stop_own_command(inner);
+            kill_program(inner);
+        }
+    }
+    stop_own_command(job);
 }
 
 static void end_command(void *context, uint64_t is_lost)
@@ -245,6 +286,8 @@ void tn__job_repeat(struct tn__job *job)
     struct tn__lock_client_options options = {.endpoints = &job->endpoints,
                                               .timeout_ns = TN_JOBS_TIMEOUT_NS,
                                               .mode = job->plan.mode,
+                                              .has_durable_outer =
+                                                  job->plan.outer != NULL && !job->plan.is_durable,
                                               .is_durable = job->plan.is_durable};
     for (size_t i = 0; i < sizeof(options.random) / sizeof(options.random[0]); i++) {
         options.random[i] = tn__random_next(&job->jobs->random);
@@ -283,10 +326,5 @@ void tn__job_cancel(struct tn__job *job)
 void tn__job_kill(struct tn__job *job)
 {
     stop_command(job);
-    hang_up(job->call, true);
-    hang_up(job->stream, true);
-    job->call = NULL;
-    job->is_active = false;
-    close_stream(job);
-    plan_wake(job);
+    kill_program(job);
 }

@@ -3,11 +3,15 @@
 
 #include "sim/jobs/jobs_internal.h"
 
-/* lock_command.md: if no endpoint answers the check, "the client warns, and uses its lock". */
+/* A nested job makes no check, and relies on that of its outer job. */
 static bool may_run_together(const struct tn__job *one, const struct tn__job *other)
 {
     if (one->plan.is_durable != other->plan.is_durable) {
-        return one->is_unchecked || other->is_unchecked;
+        one = one->plan.outer != NULL ? one->plan.outer : one;
+        other = other->plan.outer != NULL ? other->plan.outer : other;
+    }
+    if (one == other || one->plan.is_durable != other->plan.is_durable) {
+        return one == other || one->is_unchecked || other->is_unchecked;
     }
     return one->plan.mode.kind != TN_DURABLE_WRITER && one->plan.mode.kind == other->plan.mode.kind;
 }
@@ -29,6 +33,15 @@ void tn__job_judge_alone(const struct tn__job *job)
     if (!is_alone || (job->plan.mode.limit != 0 && limited_count > job->plan.mode.limit)) {
         tn__world_object(jobs->world, TN_WORLD_NONE, "job.alone",
                          "job %c runs while another client has its lock", job->name);
+    }
+}
+
+void tn__job_judge_skip(const struct tn__job *job, const struct tn__lock_event *event)
+{
+    if ((job->client.action.warnings & TN_LOCK_WARN_UNCHECKED) != 0 &&
+        (!event->is_impossible || job->client.check.has_warned)) {
+        tn__world_object(job->jobs->world, TN_WORLD_NONE, "job.check",
+                         "job %c skips its check without a reason", job->name);
     }
 }
 

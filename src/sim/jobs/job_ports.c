@@ -113,11 +113,26 @@ static void answer_request(struct tn__job_request *request, const struct tn__cli
     }
 }
 
+static void answer_check(struct tn__job_request *request, enum tn__client_verdict verdict)
+{
+    bool is_known = verdict == TN__CLIENT_OK || verdict == TN__CLIENT_HELD;
+    reply_last(request,
+               (struct tn__lock_event){.kind = is_known ? TN_LOCK_GOT_OK : TN_LOCK_GOT_UNAVAILABLE,
+                                       .is_in_use = verdict == TN__CLIENT_HELD,
+                                       .is_impossible = verdict == TN__CLIENT_UNCHECKED});
+}
+
 static void take_answer(void *jobs, const struct tn__forward_caller *caller,
                         const struct tn__client_answer *answer)
 {
     struct tn__job_request *request = find_request(jobs, caller->cookie);
-    if (!request->has_ended && tn__lock_same_slot(request->lock, caller->lock)) {
+    enum tn__lock_operation operation = request->action.operation;
+    if (request->has_ended || !tn__lock_same_slot(request->lock, caller->lock)) {
+        return;
+    }
+    if (operation == TN_LOCK_OP_CHECK_QUERY || operation == TN_LOCK_OP_CHECK_STALL) {
+        answer_check(request, answer->verdict);
+    } else {
         answer_request(request, answer);
     }
 }
@@ -245,8 +260,21 @@ static void call_by_id(struct tn__job_request *request, enum tn__forward_operati
     tn__lock_port_carry_out(port, &output);
 }
 
-/* The token of a holder that is no check, as the running members would report it. */
-static uint64_t find_holder_token(const struct tn__jobs *jobs)
+static void ask_members(struct tn__job_request *request, enum tn__forward_operation operation)
+{
+    struct tn__lock_port *port = port_of(request);
+    const struct tn__forward_caller caller = {.cookie = request->cookie};
+    if (!tn__forward_can_check(port->forward) || request->job->plan.is_former) {
+        reply_kind(request, TN_LOCK_GOT_REFUSED);
+    } else if (!tn__forward_check_name(port->forward, operation, tn__span_of(TN_JOBS_LOCK), &caller,
+                                       tn__lock_port_now(port))) {
+        reply_kind(request, TN_LOCK_GOT_UNAVAILABLE);
+    }
+    tn__lock_port_plan_timer(port);
+}
+
+/* The holder, as the running members would report it. */
+static struct tn__lock_event find_holder(const struct tn__jobs *jobs)
 {
     for (uint32_t i = 0; i < jobs->world->nodes_count; i++) {
         const struct tn__lock_port *port = &jobs->locks->ports[i];
@@ -254,11 +282,13 @@ static uint64_t find_holder_token(const struct tn__jobs *jobs)
         if (tn__lock_port_serves(port)) {
             tn__lease_clients_who(port->queue, 0, TN_JOBS_LOCK, 1, tn__lock_port_now(port), &view);
         }
-        if (view.held && view.label_bytes == 0) {
-            return view_at(jobs->world, i).token;
+        if (view.held) {
+            return (struct tn__lock_event){.kind = TN_LOCK_GOT_OK,
+                                           .token = view_at(jobs->world, i).token,
+                                           .is_check = view.label_bytes != 0};
         }
     }
-    return 0;
+    return (struct tn__lock_event){.kind = TN_LOCK_GOT_OK};
 }
 
 /* Probes and other requests that change nothing. */
@@ -273,18 +303,21 @@ static void report(struct tn__job_request *request)
     tn_member_set reached = self | process->replica->frames.connected[TN_CHANNEL_CONTROL];
     bool has_majority =
         2 * __builtin_popcount(reached & status.voters) > __builtin_popcount(status.voters);
+    const struct tn__job *outer = operation == TN_LOCK_OP_STATUS ? request->job->plan.outer : NULL;
     bool votes = (status.voters & self) != 0;
     bool passes = operation == TN_LOCK_OP_VOTES ? votes
                   : operation == TN_LOCK_OP_SERVES
                       ? votes && has_majority
                       : has_majority || operation > TN_LOCK_OP_CAN_GRANT;
-    const struct tn__lock_event event = {.kind = passes ? TN_LOCK_GOT_OK : TN_LOCK_GOT_UNAVAILABLE,
-                                         .token = find_holder_token(request->job->jobs),
-                                         .election_ns = process->replica->lease_ns[0],
-                                         .drift_ppm = world->options.lease.drift_ppm,
-                                         .is_in_use = operation == TN_LOCK_OP_WHO &&
-                                                      view_at(world, request->process).node != 0,
-                                         .is_tenured = true};
+    const struct tn__lock_event event = {
+        .kind = passes ? TN_LOCK_GOT_OK : TN_LOCK_GOT_UNAVAILABLE,
+
+        .is_impossible = tn__world_local(world, request->process) < status.restart_wait_end,
+        .drift_ppm = world->options.lease.drift_ppm,
+        .is_in_use = operation == TN_LOCK_OP_WHO && view_at(world, request->process).node != 0,
+        .is_outer = outer != NULL,
+        .outer_lease = outer != NULL && !request->job->plan.is_former ? outer->client.lease : 0,
+        .is_tenured = true};
     reply_last(request, event);
 }
 
@@ -314,6 +347,15 @@ void tn__job_port_serve(void *context, uint64_t unused)
     case TN_LOCK_OP_OPEN_SESSION:
     case TN_LOCK_OP_CHECK_ACQUIRE:
         acquire(request);
+        break;
+    case TN_LOCK_OP_CHECK_QUERY:
+        ask_members(request, TN_FORWARD_QUERY);
+        break;
+    case TN_LOCK_OP_CHECK_STALL:
+        ask_members(request, TN_FORWARD_STALL);
+        break;
+    case TN_LOCK_OP_CHECK_HOLDER:
+        reply_last(request, find_holder(request->job->jobs));
         break;
     case TN_LOCK_OP_RENEW:
         call_by_id(request, TN_FORWARD_RENEW);

@@ -165,7 +165,7 @@ bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns)
     };
     const struct tn__jobs *jobs = request->job->jobs;
     enum tn__lock_operation operation = request->action.operation;
-    int64_t lease = request->job->client.lease;
+    int64_t lease = request->action.lease;
     if (methods[operation] == NULL || jobs->world->options.store == 0) {
         return false;
     }

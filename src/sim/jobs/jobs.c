@@ -18,6 +18,13 @@ static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
     plan.first = (uint32_t)tn__jobs_below(jobs, jobs->world->nodes_count);
     plan.wait_ns = waits[tn__jobs_below(jobs, 4)];
     plan.work_ns = tn__jobs_below(jobs, 3 * lease_ns);
+    plan.is_former = jobs->world->options.store != 0 && tn__jobs_below(jobs, 4) == 0;
+    for (const struct tn__job *job = jobs->all; job < jobs->all + TN_JOBS_COUNT; job++) {
+        if (job->is_running && job->plan.outer == NULL && job->plan.is_durable != plan.is_durable &&
+            tn__jobs_below(jobs, 2) == 0) {
+            plan.outer = job;
+        }
+    }
     return plan;
 }
 

@@ -8,10 +8,14 @@
  * Judged all the time:
  *   job.alone     the processes of two jobs run together only if their modes allow it, or if their
  *                 kinds differ and one has warned that its check got no answer
+ *   job.check     a job skips its check only if the members report that none is possible, and it
+ *                 has not met the other kind. One frozen member is no such case
  *   job.reason    the reason for a lost lock is true
  * Judged in trials, after the faults:
  *   job.standby   a standby runs within a lease time and two seconds of the end of the holder's
  *                 process, whichever member freezes
+ *   job.turn      neither kind starves the other, a nested job gets its lock, and the checks of
+ *                 durable jobs take no lock
  *   job.place     a standby does not leave a member that is well
  *   job.memory    a frozen endpoint costs a program one timeout, however many locks it takes
  *   job.gone      no member keeps the wait of a job that has given up
@@ -33,6 +37,9 @@ struct tn__jobs_counts {
 /* Of a new world. NULL: the swarm has no jobs. Each function below accepts that. */
 struct tn__jobs *tn__jobs_new(struct tn__lock_clients *locks, const struct tn__swarm *swarm);
 void tn__jobs_free(struct tn__jobs *jobs);
+
+/* Run the trials of both kinds on one name, if the world has a store. */
+void tn__jobs_try_kinds(struct tn__jobs *jobs);
 
 /* Cancel all jobs, and start no more. */
 void tn__jobs_stop(struct tn__jobs *jobs);

@@ -5,6 +5,7 @@
  *   job_ports.c     its requests at the ports of locks
  *   job_store.c     its requests at etcd's server
  *   job_judge.c     job.alone and job.reason
+ *   job_kinds.c     job.check and job.turn
  *   job_trials.c    the other rules */
 #ifndef TN_SIM_JOBS_INTERNAL_H
 #define TN_SIM_JOBS_INTERNAL_H
@@ -25,6 +26,8 @@
 struct tn__job_plan {
     bool is_durable;
     bool has_balancer;
+    bool is_former;              /* it behaves as a client of 0.5.0 */
+    const struct tn__job *outer; /* of the other kind, whose command has started this job */
     struct tn__durable_mode mode;
     uint32_t first;  /* the process that it asks first */
     tn_time wait_ns; /* or TN_LOCK_ONCE, TN_TIME_NEVER */
@@ -131,6 +134,7 @@ bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns);
 /* ---- job_judge.c ----------------------------------------------------------------------------- */
 
 void tn__job_judge_alone(const struct tn__job *job);
+void tn__job_judge_skip(const struct tn__job *job, const struct tn__lock_event *event);
 void tn__job_judge_loss(const struct tn__job *job);
 
 #endif

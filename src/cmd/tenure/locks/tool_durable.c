@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/numbers.h"
+#include "cmd/cmd_outer.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/locks/tool_exchange.h"
@@ -95,6 +96,17 @@ static const json_t *call(struct tn__exchange *exchange, const char *path, json_
     return exchange->event.kind == TN_LOCK_GOT_OK ? answer->json : NULL;
 }
 
+/* The answer of /v1/status has the name of the default table. */
+static void find_plain_outer(struct tn__exchange *exchange)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
+    const json_t *table = json_array_get(json_object_get(exchange->answer.json, "tables"), 0);
+    const json_t *outer =
+        tn__outer_find(keeper->outer, keeper->name, tn__tool_text(table, "name", ""));
+    exchange->event.is_outer = outer != NULL;
+    exchange->event.outer_lease = tn__tool_integer(outer, "lease");
+}
+
 /* etcd does not know the path, and a proxy may forbid it. */
 static void read_status(struct tn__exchange *exchange)
 {
@@ -116,18 +128,19 @@ static void read_status(struct tn__exchange *exchange)
         exchange->event.kind = TN_LOCK_GOT_OK;
         exchange->event.is_tenured = drift >= 0;
         exchange->event.drift_ppm = (uint32_t)tn__smaller((uint64_t)drift, TN_DRIFT_PPM_MAX);
-        tn__exchange_tables(exchange);
+        find_plain_outer(exchange);
     }
 }
 
 static void request_lease(struct tn__exchange *exchange)
 {
     const struct tn__flags *options = &exchange->keeper->tool->options;
-    json_t *body = json_pack("{s:I}", "ID", (json_int_t)exchange->keeper->client.lease);
+    json_t *body = json_pack("{s:I}", "ID", (json_int_t)exchange->action->lease);
     const json_t *lease = NULL;
     if (exchange->action->operation == TN_LOCK_OP_GRANT_LEASE) {
-        tn_time ttl =
-            tn__flag_given(options, "ttl") ? tn__flag_duration(options, "ttl") : TTL_NS_DEFAULT;
+        bool has_ttl =
+            tn__flag_given(options, "ttl") && exchange->keeper->client.options.is_durable;
+        tn_time ttl = has_ttl ? tn__flag_duration(options, "ttl") : TTL_NS_DEFAULT;
         json_object_set_new(body, "TTL",
                             json_integer((json_int_t)((ttl + TN_SECOND - 1) / TN_SECOND)));
         lease = call(exchange, "/v3/lease/grant", body);

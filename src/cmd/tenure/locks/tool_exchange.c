@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/cmd_outer.h"
 #include "cmd/tenure/calls/tool_store.h"
 
 void tn__exchange_fail(struct tn__exchange *exchange, enum tn__lock_event_kind kind,
@@ -61,7 +60,7 @@ void tn__exchange_refusal(struct tn__exchange *exchange)
     }
     tn__exchange_fail(
         exchange, may_retry(exchange) ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED,
-        keeper->client.options.is_durable ? "store" : tn__tool_text(error, "error", "unknown"),
+        tn__lock_is_in_queue(&keeper->client) ? "store" : tn__tool_text(error, "error", "unknown"),
         "\"%s\" can't be locked through %.100s: %s%s", keeper->name, exchange->node->endpoint,
         message, lacks_user ? ". Authentication is on: give --user NAME" : "");
 }
@@ -117,16 +116,6 @@ json_t *tn__exchange_request_id(const struct tn__exchange *exchange)
 tn_time tn__exchange_time(const struct tn__exchange *exchange, const char *field)
 {
     return (tn_time)tn__tool_number(exchange->answer.json, field, 0) * TN_MILLISECOND;
-}
-
-void tn__exchange_tables(struct tn__exchange *exchange)
-{
-    const struct tn__keeper *keeper = exchange->keeper;
-    const json_t *tables = json_object_get(exchange->answer.json, "tables");
-    const json_t *last = json_array_get(tables, json_array_size(tables) - 1);
-    const char *first = tn__tool_text(json_array_get(tables, 0), "name", "");
-    exchange->event.election_ns = (tn_time)tn__tool_number(last, "proposer_ms", 0) * TN_MILLISECOND;
-    exchange->event.is_outer = tn__outer_find(keeper->outer, keeper->name, first) != NULL;
 }
 
 /* ---- Probes ---------------------------------------------------------------------------------- */

@@ -48,9 +48,6 @@ json_t *tn__exchange_request_id(const struct tn__exchange *exchange);
 /* A field of the answer that has milliseconds. */
 tn_time tn__exchange_time(const struct tn__exchange *exchange, const char *field);
 
-/* Take the election timeout and the default table from an answer of /v1/status. */
-void tn__exchange_tables(struct tn__exchange *exchange);
-
 /* Each carries out one group of enum tn__lock_operation. */
 void tn__exchange_probe(struct tn__exchange *exchange);
 void tn__exchange_plain(struct tn__exchange *exchange);

@@ -62,7 +62,7 @@ static bool await_readable(int first, int second, tn_time until)
 
 static void read_stream(struct tn__exchange *exchange, int wake, tn_time until)
 {
-    bool is_watch = exchange->keeper->client.options.is_durable;
+    bool is_watch = tn__lock_is_in_queue(&exchange->keeper->client);
     struct tn__http *stream = exchange->node = &exchange->keeper->stream;
     char short_line[8192];
     char *long_line = NULL;
@@ -201,7 +201,7 @@ static void run(struct tn__keeper *keeper, int wake)
         if (phase == TN_LOCK_PHASE_WAITING) {
             tn__waiting_begin_lock((struct tn__awaited_lock){
                 keeper->name, tn__flag_text(&keeper->tool->options, "table"),
-                client->options.is_durable});
+                tn__lock_is_in_queue(client)});
         } else {
             tn__waiting_begin();
         }

@@ -37,6 +37,7 @@ static const struct {
     [TN_LOCK_WHY_HELD_ALL_TIME] = {"timeout", NAME, NULL},
     [TN_LOCK_WHY_NO_HOLDER] = {"timeout", NAME, NULL},
     [TN_LOCK_WHY_OTHER_KIND] = {"timeout", NAME, "is locked by another client"},
+    [TN_LOCK_WHY_NO_CHECK] = {"timeout", NAME, NULL},
     [TN_LOCK_WHY_DEADLOCK] = {"held", NAME,
                               "is locked already by the command that this one runs under, and "
                               "stays so until this one has ended"},
@@ -81,6 +82,10 @@ static void add_sentence(const struct tn__keeper *keeper, struct tn__text *text)
                      "could not be locked within %s, though no client is known to have it: "
                      "perhaps too few members answer",
                      time);
+        break;
+    case TN_LOCK_WHY_NO_CHECK:
+        tn__text_add(text, "may have a holder %s --durable: the check for one got no answer (%s)",
+                     client->options.is_durable ? "without" : "with", client->reason.text);
         break;
     case TN_LOCK_WHY_OTHER_LIMIT:
         tn__text_add(
@@ -172,7 +177,7 @@ void tn__keeper_report(struct tn__keeper *keeper)
     if ((warnings & TN_LOCK_WARN_TWO_KINDS) != 0) {
         tn__cmd_print(stderr,
                       "%stenure: \"%s\" is in use %s. The two kinds of lock exclude each other, "
-                      "but their tokens can't be compared, and one kind may wait for ever. Give "
+                      "but their tokens can't be compared. Give "
                       "--durable to all clients of this name\n",
                       level, keeper->name,
                       client->options.is_durable ? "without --durable" : "as a durable lock");
@@ -182,7 +187,8 @@ void tn__keeper_report(struct tn__keeper *keeper)
                       "%stenure: \"%s\" is locked, but may also have a holder %s --durable: the "
                       "check for one got no answer (%s)\n",
                       level, keeper->name, client->options.is_durable ? "without" : "with",
-                      client->check.failure.text);
+                      client->options.is_durable ? "too many members have just started"
+                                                 : "the store is stalled");
     }
 }
 

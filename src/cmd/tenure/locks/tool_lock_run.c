@@ -116,8 +116,10 @@ static void loop(struct run *run)
 static bool start_command(struct run *run)
 {
     const struct tn__keeper *keeper = run->keeper;
-    struct tn__guard_lease lease = {.token = keeper->client.token,
-                                    .has_former_names = keeper->tool->sets_former_variables};
+    struct tn__guard_lease lease = {
+        .token = keeper->client.token,
+        .key_lease = keeper->client.options.is_durable ? 0 : keeper->client.lease,
+        .has_former_names = keeper->tool->sets_former_variables};
     snprintf(lease.endpoint, sizeof(lease.endpoint), "%s", keeper->calls->endpoint);
     snprintf(lease.table, sizeof(lease.table), "%s", keeper->table);
     run->had_terminal = run->terminal >= 0 && tcgetpgrp(run->terminal) == getpgrp();

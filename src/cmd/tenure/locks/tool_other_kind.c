@@ -32,10 +32,14 @@ static bool try_plain_lock(struct tn__exchange *exchange)
 /* True: the answer is a JSON object. */
 static bool send_request(struct tn__exchange *exchange)
 {
-    const char *table = exchange->keeper->table;
+    const char *table = tn__flag_text(&exchange->keeper->tool->options, "table");
     switch (exchange->action->operation) {
     case TN_LOCK_OP_CHECK_KEYS:
-        return tn__exchange_get(exchange, "/v1/durable?", *table != '\0' ? table : NULL);
+        return tn__exchange_get(exchange, "/v1/durable?", table);
+    case TN_LOCK_OP_CHECK_STALL:
+        return tn__exchange_get(exchange, "/v1/durable?stalled=1&", NULL);
+    case TN_LOCK_OP_CHECK_QUERY:
+        return tn__exchange_get(exchange, "/v1/plain?", NULL);
     case TN_LOCK_OP_CHECK_ACQUIRE:
         return try_plain_lock(exchange);
     case TN_LOCK_OP_CHECK_RELEASE:
@@ -70,10 +74,16 @@ void tn__exchange_check(struct tn__exchange *exchange)
     } else if (status != 200) {
         bool is_held = strcmp(tn__tool_text(json, "error", ""), "held") == 0;
         event->kind = is_held ? TN_LOCK_GOT_HELD : TN_LOCK_GOT_REFUSED;
+    } else if (tn__tool_flag(json, "restarting")) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "",
+                          "too many members have just started");
+        event->is_impossible = true;
     } else {
         event->is_in_use = tn__tool_flag(json, "in_use");
         event->id = tn__tool_text(json, "holding", "");
         event->token = shows_holder(json) ? (uint64_t)tn__tool_number(json, "token", 0) : 0;
-        tn__exchange_tables(exchange);
+        event->is_check = json_object_get(json, "holder") != NULL && !shows_holder(json);
+        event->is_impossible =
+            tn__tool_flag(json, "stalled") || tn__tool_number(json, "restart_wait_ms", 0) > 0;
     }
 }

@@ -1,0 +1,126 @@
+/* The two operations of the check for the other kind of lock (other_kind.h). Both ask this member,
+ * the other ones and the witnesses, and change nothing.
+ *
+ *   QUERY   Has the name no lease? lease/lease_query.h has the rule.
+ *   STALL   Is the whole store stalled, without a key of this lock? That needs the consent of each
+ *           member that replies in time, and these must include a majority of the voters. A member
+ *           that is cut off would otherwise take its own fault for that of the store. */
+#include "base/assert.h"
+#include "lease/quorum.h"
+#include "locks/lease_forward_internal.h"
+
+struct tn__forward_reply tn__forward_query_reply(const struct tn_lease *leases,
+                                                 const struct tn__forward_request *request,
+                                                 tn_time now)
+{
+    const struct tn__query_report report = tn__lease_query_report(
+        leases, request->table, (const char *)request->name.at, (uint32_t)request->name.count, now);
+    return (struct tn__forward_reply){
+        .operation = TN_FORWARD_QUERY,
+        .verdict = report.is_waiting ? TN__CLIENT_NO_QUORUM : TN__CLIENT_OK,
+        .is_held = report.has_lease,
+        .number = request->number,
+        .sent = request->sent,
+        .ttl_ns = report.lease_ns,
+        .held_ns = report.quiet_ns,
+        .version = report.version,
+    };
+}
+
+struct tn__forward_reply tn__forward_check_serve(struct tn__forward *forward,
+                                                 const struct tn__forward_request *request,
+                                                 tn_time now)
+{
+    if (request->operation == TN_FORWARD_QUERY) {
+        return tn__forward_query_reply(forward->options.leases, request, now);
+    }
+    return (struct tn__forward_reply){
+        .operation = TN_FORWARD_STALL,
+        .is_held = !TN__FORWARD_HOST(forward, is_stalled, request->name),
+        .number = request->number,
+        .sent = request->sent,
+    };
+}
+
+/* ---- At the origin --------------------------------------------------------------------------- */
+
+void tn__forward_check_conclude(struct tn__forward *forward, struct tn__forward_entry *entry)
+{
+    const struct tn__lease_query *query = &entry->query;
+    bool is_excused =
+        entry->operation == TN_FORWARD_QUERY
+            ? tn__lease_query_is_restarting(query)
+            : tn__quorum_reached(query->voters & ~entry->awaited & ~entry->missing, query->voters);
+    tn__forward_fail(forward, entry, is_excused ? TN__CLIENT_UNCHECKED : TN__CLIENT_NO_QUORUM);
+}
+
+static void ask_check_round(struct tn__forward *forward, struct tn__forward_entry *entry,
+                            tn_member_set members, struct tn__span name, tn_time now)
+{
+    const struct tn__forward_cluster cluster = tn__forward_cluster(forward);
+    const struct tn__forward_request request = {.operation = entry->operation,
+                                                .table = entry->table,
+                                                .number = entry->number,
+                                                .sent = now,
+                                                .name = name};
+    tn_node_id member = forward->options.clients->options.member;
+    tn_member_set self = tn__forward_place(forward, member);
+    entry->awaited =
+        members & tn__roster_members(cluster.roster) & (self | cluster.connected | cluster.relayed);
+    entry->missing = ~entry->awaited;
+    tn__forward_send(forward, entry->awaited & ~self, &request);
+    if ((entry->awaited & self) != 0) {
+        const struct tn__forward_reply reply = tn__forward_check_serve(forward, &request, now);
+        tn__forward_check_reply(forward, entry, member, &reply, now);
+    } else if (entry->awaited == 0) {
+        tn__forward_check_conclude(forward, entry);
+    }
+}
+
+void tn__forward_check_reply(struct tn__forward *forward, struct tn__forward_entry *entry,
+                             tn_node_id from, const struct tn__forward_reply *reply, tn_time now)
+{
+    const struct tn__query_report report = {.lease_ns = reply->ttl_ns,
+                                            .quiet_ns = reply->held_ns,
+                                            .version = (uint32_t)reply->version,
+                                            .has_lease = reply->is_held,
+                                            .is_waiting = reply->verdict != TN__CLIENT_OK};
+    tn_member_set place = tn__forward_place(forward, from);
+    enum tn__query_outcome outcome = reply->is_held ? TN_QUERY_IN_USE : TN_QUERY_OPEN;
+    if (entry->operation == TN_FORWARD_QUERY) {
+        outcome = tn__lease_query_take(&entry->query, place, &report, now);
+    }
+    entry->awaited &= ~place;
+    if (outcome == TN_QUERY_CONFIRM) {
+        tn__forward_renumber(forward, entry);
+        ask_check_round(forward, entry, entry->query.free,
+                        (struct tn__span){(const uint8_t *)entry->name, entry->name_bytes}, now);
+    } else if (outcome != TN_QUERY_OPEN) {
+        tn__forward_fail(forward, entry,
+                         outcome == TN_QUERY_FREE ? TN__CLIENT_OK : TN__CLIENT_HELD);
+    } else if (entry->awaited == 0) {
+        tn__forward_check_conclude(forward, entry);
+    }
+}
+
+bool tn__forward_can_check(const struct tn__forward *forward)
+{
+    return tn__forward_cluster(forward).level >= TN_FEATURE_KIND_CHECKS;
+}
+
+bool tn__forward_check_name(struct tn__forward *forward, enum tn__forward_operation operation,
+                            struct tn__span name, const struct tn__forward_caller *caller,
+                            tn_time now)
+{
+    tn_assert(tn__forward_can_check(forward) && tn__forward_is_check(operation));
+    bool is_query = operation == TN_FORWARD_QUERY;
+    /* Only a query needs its name again. That of a stall may be too long for an entry. */
+    const struct tn__forward_request request = {.operation = (uint8_t)operation,
+                                                .name = is_query ? name : (struct tn__span){0}};
+    struct tn__forward_entry *entry = tn__forward_add(forward, &request, caller, now);
+    if (entry != NULL) {
+        entry->query = tn__lease_query_begin(forward->options.leases, 0, now);
+        ask_check_round(forward, entry, is_query ? entry->query.voters : UINT32_MAX, name, now);
+    }
+    return entry != NULL;
+}
