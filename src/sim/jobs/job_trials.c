@@ -190,7 +190,7 @@ void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store)
                           .store = store,
                           .holder = &jobs->all[0],
                           .standby = &jobs->all[1]};
-    bool is_sound = world->lasting == 0;
+    bool is_sound = world->lasting == 0 && tn__jobs_store_has_spare(world);
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__lock_trials_is_voter(world, i)) {
             trial.voters[trial.voters_count++] = i;

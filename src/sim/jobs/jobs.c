@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "sim/jobs/jobs_internal.h"
+#include "sim/judges/lock_trials.h"
 
 static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
 {
@@ -80,6 +81,25 @@ void tn__jobs_free(struct tn__jobs *jobs)
         jobs->locks->guests = (struct tn__lock_guests){0};
     }
     free(jobs);
+}
+
+bool tn__jobs_store_has_spare(const struct tn__world *world)
+{
+    uint32_t voters_count = 0;
+    uint32_t absent_count = 0;
+    for (uint32_t i = 0; world->options.store != 0 && i < world->nodes_count; i++) {
+        if (tn__lock_trials_is_voter(world, i)) {
+            const struct tn__replica *replica = world->processes[i].replica;
+            const struct tn__replica_group *group = tn__replica_here(replica, 0);
+            struct tn_log_status status = {0};
+            if (group != NULL) {
+                tn_log_status(group->log, replica->now, &status);
+            }
+            voters_count++;
+            absent_count += status.state == TN_LOG_STATE_DAMAGED;
+        }
+    }
+    return absent_count == 0 || 2 * (absent_count + 1) < voters_count;
 }
 
 void tn__jobs_stop(struct tn__jobs *jobs)

@@ -106,6 +106,10 @@ static inline uint64_t tn__jobs_below(struct tn__jobs *jobs, uint64_t bound)
     return tn__random_below(&jobs->random, bound);
 }
 
+/* Would the store, if there is one, keep its quorum without any one member? A member that has lost
+ * its log may have no vote there. */
+bool tn__jobs_store_has_spare(const struct tn__world *world);
+
 /* ---- job_host.c ------------------------------------------------------------------------------ */
 
 /* Start a new program, or let one that has ended take its lock once more. */
