@@ -45,6 +45,7 @@ static struct cluster cluster;
 static struct member members[3];
 static enum kind kind;
 static bool has_plain_machine; /* one more machine, which needs the whole log */
+static uint32_t accept_loss;
 static char why[TN_WHY_BYTES_MAX + 1];
 
 static int execute(void *data, const struct tn_execution *execution)
@@ -127,6 +128,7 @@ static int try_open(uint32_t index)
     const struct tn_group_options options = {.machines = machines,
                                              .machines_count = has_plain_machine ? 2 : 1,
                                              .window_slots = 8,
+                                             .accept_loss = accept_loss,
                                              .priority = index};
     member->live = member->durable;
     return tn_group_open(cluster.nodes[index].node, &options, &member->group, why, sizeof(why));
@@ -210,6 +212,7 @@ static int end(void **state)
     cluster_end(&cluster);
     memset(members, 0, sizeof(members));
     has_plain_machine = false;
+    accept_loss = 0;
     return 0;
 }
 
@@ -296,16 +299,59 @@ static void G4_once_only_ids_end_only_if_a_machine_is_ahead(void **state)
     assert_string_equal(read_at(0), "abcdX");
 }
 
+/* Change a byte of this value in the WAL of member 0. */
+static void damage_value(const char *value)
+{
+    static char bytes[1 << 20];
+    uint32_t damaged = 0;
+    for (uint32_t segment = 1; segment < 8; segment++) {
+        char path[256];
+        snprintf(path, sizeof(path), "%s/%08u.wal", cluster.nodes[0].data_dir, segment);
+        FILE *file = fopen(path, "r+");
+        if (file == NULL) {
+            continue;
+        }
+        const char *at = memmem(bytes, fread(bytes, 1, sizeof(bytes), file), value, strlen(value));
+        damaged += at != NULL && fseek(file, at - bytes, SEEK_SET) == 0 && fputc('?', file) == '?';
+        assert_int_equal(fclose(file), 0);
+    }
+    assert_true(damaged > 0);
+}
+
+/* The client of "d" has registered before the gap. A replay would refuse "d", and execute "e". */
+static void G4_no_value_is_executed_after_a_gap(void **state)
+{
+    (void)state;
+    const char *lost = "c, which the log loses";
+    struct tn_propose_options options = {.machine = 1, .timeout_ns = CLUSTER_PATIENCE_NS};
+    struct tn_proposal_result result;
+    make(SAVES);
+    assert_int_equal(propose(0, (struct tn_propose_options){.register_client = 1}, &result), TN_OK);
+    assert_int_equal(
+        tn_group_propose_wait(members[0].group, lost, strlen(lost), &options, NULL, 0, NULL),
+        TN_OK);
+    members[0].is_lazy = true;
+    options.client = result.slot;
+    options.sequence = 1;
+    assert_int_equal(propose('d', options, NULL), TN_OK);
+    add("ef");
+    recover();
+    damage_value(lost);
+    accept_loss = 1;
+    start(0);
+    assert_string_equal(read_at(0), "abc");
+}
+
 static void ignore(void *data, const struct tn_proposal_result *result)
 {
     (void)data;
     (void)result;
 }
 
-/* The third founder never starts, so the feature level stays at 1. */
-static void G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer(void **state)
+/* The third founder never starts, so the feature level stays at 1. The survivor's log has "ab" up
+ * to the slot that is returned, and then the unconfirmed "uu". */
+static uint64_t recover_with_unconfirmed_values(void)
 {
-    (void)state;
     const struct tn_propose_options options = {.machine = 1};
     struct tn_group_status status;
     kind = SAVES;
@@ -324,8 +370,29 @@ static void G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer(void *
     }
     cluster_stop(&cluster, 1);
     recover();
-    members[0].durable = (struct database){committed + 1, "abX"};
     cluster.nodes[0].options.bootstrap = 0;
+    return committed;
+}
+
+static void G4_an_interrupted_opening_drops_no_unconfirmed_value(void **state)
+{
+    (void)state;
+    uint64_t committed = recover_with_unconfirmed_values();
+    start_node(0);
+    members[0].save_error = TN_ERROR_DISK_FULL;
+    assert_int_equal(try_open(0), TN_ERROR_DISK_FULL);
+    cluster_stop(&cluster, 0);
+    members[0].save_error = TN_OK;
+    members[0].durable = (struct database){committed + 1, "abu"};
+    start(0);
+    assert_string_equal(read_at(0), "abuu");
+}
+
+static void G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer(void **state)
+{
+    (void)state;
+    uint64_t committed = recover_with_unconfirmed_values();
+    members[0].durable = (struct database){committed + 1, "abX"};
     start(0);
     assert_string_equal(read_at(0), "abX");
 }
@@ -534,6 +601,8 @@ int main(void)
         cmocka_unit_test_teardown(G4_a_former_state_with_the_survivors_slot_is_no_copy, end),
         cmocka_unit_test_teardown(G4_a_member_that_loses_its_first_checkpoint_keeps_its_own_state,
                                   end),
+        cmocka_unit_test_teardown(G4_an_interrupted_opening_drops_no_unconfirmed_value, end),
+        cmocka_unit_test_teardown(G4_no_value_is_executed_after_a_gap, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

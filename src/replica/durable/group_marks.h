@@ -6,8 +6,9 @@
 #include "store/checkpoint.h"
 
 enum tn__group_mark {
-    TN_GROUP_MARK_RECOVERED,   /* survivor.h */
-    TN_GROUP_MARK_FOREIGN,     /* foreign_state.h */
+    TN_GROUP_MARK_RECOVERED, /* survivor.h */
+    TN_GROUP_MARK_REPLAYED,  /* the survivor's machines get the slots up to this one from its log */
+    TN_GROUP_MARK_FOREIGN,   /* foreign_state.h */
     TN_GROUP_MARK_UNVERIFIED,  /* likewise */
     TN_GROUP_MARK_BEGAN_EMPTY, /* likewise */
 };

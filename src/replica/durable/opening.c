@@ -267,6 +267,14 @@ static int start_executor(struct tn__opening *opening, uint64_t committed,
     return error == TN_OK ? load_opened_machines(opening, *executor) : error;
 }
 
+static int unmark_survivor(const struct tn__opening *opening)
+{
+    const struct tn__checkpoint_place *place = &opening->executor.checkpoints.place;
+    uint32_t key = opening->found->key;
+    int error = tn__group_mark_remove(place, TN_GROUP_MARK_REPLAYED, key);
+    return error == TN_OK ? tn__group_mark_remove(place, TN_GROUP_MARK_RECOVERED, key) : error;
+}
+
 /* In a cluster, other members may have the slots that a machine is ahead by. */
 int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor)
 {
@@ -285,8 +293,7 @@ int tn__opening_start(struct tn__opening *opening, struct tn__executor **executo
     }
     /* G4: a damaged group commits nothing. It keeps its mark until the program accepts the loss. */
     return error == TN_OK && opening->is_marked && opening->recovered.damaged == 0
-               ? tn__group_mark_remove(&opening->executor.checkpoints.place,
-                                       TN_GROUP_MARK_RECOVERED, opening->found->key)
+               ? unmark_survivor(opening)
                : error;
 }
 
@@ -321,17 +328,46 @@ static bool should_keep_log(const struct tn__opening *opening, uint64_t kept)
 
 /* Below feature level 6, a machine may have got chosen values that the log had not stored. If it
  * covers an unconfirmed slot, the log may have other values there and after it, which were never
- * chosen. So the prefix then ends with the machine's state. */
-static int execute_kept_prefix(struct tn__opening *opening, struct tn__executor *executor)
+ * chosen. A mark tells that from the slots that an interrupted opening has executed. */
+static int check_machines_follow_log(const struct tn__opening *opening,
+                                     const struct tn__executor *executor, bool *follows)
+{
+    const struct tn__checkpoint_place *place = &opening->executor.checkpoints.place;
+    uint32_t key = opening->found->key;
+    uint64_t kept = opening->survival.kept;
+    uint64_t committed = opening->recovered.committed;
+    *follows = executor->covered_most <= kept;
+    if (!*follows || kept == committed || executor->state.level >= TN_FEATURE_LOG_FIRST) {
+        return TN_OK;
+    }
+    if (executor->covered_most <= committed) {
+        int error = tn__group_mark_remove(place, TN_GROUP_MARK_REPLAYED, key);
+        return error == TN_OK ? tn__group_mark_write(place, TN_GROUP_MARK_REPLAYED, key, kept)
+                              : error;
+    }
+    uint64_t replayed;
+    int error = tn__group_mark_read(place, TN_GROUP_MARK_REPLAYED, key, &replayed);
+    *follows = replayed == kept;
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
+/* The prefix ends with the machines' state, unless the log is known to continue that. It also ends
+ * there after a gap: without the once-only ids of the lost slots, a later value may have another
+ * effect than it had in the former cluster (N4). */
+static int execute_kept_prefix(struct tn__opening *opening, struct tn__executor *executor,
+                               bool has_gap)
 {
     struct tn__survival *survival = &opening->survival;
-    uint64_t committed = opening->recovered.committed;
-    uint64_t chosen = tn__larger(committed, executor->covered_most);
+    uint64_t chosen =
+        tn__larger(has_gap ? 0 : opening->recovered.committed, executor->covered_most);
+    bool follows = false;
     int error = tn__survivor_execute(executor, &opening->source,
                                      tn__smaller(chosen, survival->kept), opening->pause);
-    uint64_t trusted = executor->state.level >= TN_FEATURE_LOG_FIRST ? survival->kept : committed;
-    survival->has_ended_ids = chosen > trusted;
-    if (error == TN_OK && chosen <= trusted) {
+    if (error == TN_OK && !has_gap) {
+        error = check_machines_follow_log(opening, executor, &follows);
+    }
+    survival->has_ended_ids = !follows;
+    if (error == TN_OK && follows) {
         error = tn__survivor_execute(executor, &opening->source, survival->kept, opening->pause);
     }
     survival->kept = executor->state.slot;
@@ -365,11 +401,12 @@ static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor 
 static int restore_in_place(struct tn__opening *opening, struct tn__executor **executor, char *why,
                             size_t why_size)
 {
+    bool has_gap = opening->recovered.applied > opening->state.slot;
     int error = start_executor(opening, opening->survival.kept, executor);
     if (error != TN_OK) {
         return error;
     }
-    error = execute_kept_prefix(opening, *executor);
+    error = execute_kept_prefix(opening, *executor, has_gap);
     opening->refusal = error != TN_OK ? TN_OPENING_NOT_EXECUTED : TN_OPENING_NOT_REFUSED;
     error = error == TN_OK ? checkpoint_survivor(opening, *executor) : error;
     if (error != TN_OK) {

@@ -261,10 +261,7 @@ static void rewind_group(struct tn__log_judge *judge, const struct tn__sight *si
     struct tn__judged_origin origin = {.decided = group->replayed};
     if (found->key == group->key) {
         origin = judge_origin(judge, found);
-        /* `tenure recover` can't see a program's database, which may cover what damage has erased. */
-        if ((judge->harmed >> sight->process & 1U) == 0 || !origin.is_ahead) {
-            origin.kept_max = tn__smaller(origin.kept_max, found->printed);
-        }
+        origin.kept_max = tn__smaller(origin.kept_max, found->printed);
     }
     if (origin.decided > group->replayed) {
         BROKEN("inv.P9", "the survivor has " SLOT ", which was not committed", origin.decided);
