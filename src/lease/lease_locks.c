@@ -6,9 +6,14 @@
 #include "lease/lease_machine.h"
 #include "lease/lease_waits.h"
 
+void tn__lease_read_tags(struct tn_lease *lease)
+{
+    lease->reads_tags = 1;
+}
+
 void tn__lease_use_tags(struct tn_lease *lease)
 {
-    lease->uses_tags = 1;
+    lease->reads_tags = lease->uses_tags = 1;
 }
 
 void tn__lease_set_tag(struct tn__lease_turn *turn, uint32_t table,
@@ -68,7 +73,7 @@ void tn__lease_displace(struct tn__lease_turn *turn, uint32_t table, uint32_t sl
     struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     struct tn__lease_contender *contender =
         tn__lease_table_contender(names, tn__lease_table_name(names, slot));
-    if (contender == NULL || contender->serves_locks == 0 ||
+    if (contender == NULL || contender->serves_locks == 0 || turn->lease->uses_tags == 0 ||
         contender->place == TN__CONTENDER_LEAVING ||
         !tn__lease_proposer_holds(&contender->proposer, turn->now) ||
         tn_ballot_compare(won, contender->proposer.active) <= 0) {

@@ -51,9 +51,9 @@ struct tn_lease {
     uint32_t members_count;
     uint32_t tables_count;
     uint32_t drift_ppm;
-    uint32_t names_times; /* 1: Q1 and Q3 hold */
-    uint32_t uses_tags;   /* 1: all members know H10 to H15 */
-    uint32_t reserved;
+    uint32_t names_times;           /* 1: Q1 and Q3 hold */
+    uint32_t uses_tags;             /* 1: all members know H10 to H15 */
+    uint32_t reads_tags;            /* 1: requests may state tags (lease_locks.h) */
     tn_time reported_wait_ns;       /* Q3: the longest in the reports about the newest version */
     struct tn__voter voter;         /* J4 */
     struct tn__voter_change change; /* J6, and the newest record that was executed */

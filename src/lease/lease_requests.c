@@ -15,6 +15,11 @@ static bool request_names_one(const struct tn_request *request)
     return request->kind >= TN_REQUEST_ACQUIRE && request->kind <= TN_REQUEST_GIVE;
 }
 
+static uint64_t requested_tag(const struct tn__lease_turn *turn, const struct tn_request *request)
+{
+    return turn->lease->reads_tags != 0 ? tn__request_tag(request) : 0;
+}
+
 static uint32_t find_slot(struct tn__lease_turn *turn, const struct tn_request *request, bool add)
 {
     struct tn__lease_table *table = tn__lease_table_at(turn->lease, request->table);
@@ -85,7 +90,8 @@ static void begin_contending(struct tn__lease_turn *turn, const struct tn_reques
 static void acquire(struct tn__lease_turn *turn, const struct tn_request *request)
 {
     struct tn__lease_table *table = tn__lease_table_at(turn->lease, request->table);
-    if (tn__request_adopts(request) && turn->lease->uses_tags == 0) {
+    bool adopts = turn->lease->reads_tags != 0 && tn__request_adopts(request);
+    if (adopts && turn->lease->uses_tags == 0) {
         refuse_acquire(turn, request, TN_REASON_CONFIGURATION);
         return;
     }
@@ -101,7 +107,7 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
     uint8_t former_priority = tn__lease_turns_priority(contender);
     contender->priority = request->priority;
     contender->never_yields = request->never_yields != 0;
-    tn__lease_set_tag(turn, request->table, contender, tn__request_tag(request));
+    tn__lease_set_tag(turn, request->table, contender, requested_tag(turn, request));
     if (!tn_ballot_is_none(request->heir_of) && !tn__lease_is_adopting(&contender->proposer)) {
         inherit(turn, request, contender);
     }
@@ -113,8 +119,8 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
     if (tn__lease_turns_priority(contender) != former_priority) {
         contender->uninformed = UINT16_MAX; /* H7: all waiters must compute the same order */
     }
-    if (tn__request_adopts(request)) {
-        tn__lease_adopt(turn, request->table, contender, tn__request_tag(request));
+    if (adopts) {
+        tn__lease_adopt(turn, request->table, contender, requested_tag(turn, request));
         return;
     }
     tn__lease_renew_tag(turn, request->table, contender);
@@ -158,7 +164,7 @@ static void on_named_request(struct tn__lease_turn *turn, const struct tn_reques
         return;
     }
     if (request->kind == TN_REQUEST_REOPEN) {
-        tn__lease_set_tag(turn, request->table, contender, tn__request_tag(request));
+        tn__lease_set_tag(turn, request->table, contender, requested_tag(turn, request));
         reopen(turn, request, contender);
         return;
     }

@@ -144,6 +144,7 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
         tn_lease_status(replica->lease, 0, &status);
         tn_assert(status.self == options->frames.self);
         tn__replica_begin_times(replica);
+        tn__lease_read_tags(replica->lease);
     }
     return replica;
 }

@@ -2,7 +2,7 @@
  * Searches H10 to H15 exhaustively, with the real acceptor, proposer and rules of adoption.
  *
  * The model. Member a has granted a lock to the client JOB under ballot 1. A configuration names
- * the member of each further ballot: in "ba", b may use ballot 2, and a ballot 3. The attempts start
+ * the member of each further ballot: in "ba", b may use ballot 2, and a ballot 3. Attempts start
  * in any order and at any time. Each one renews, adopts JOB's lock, inherits it (H4), or is for the
  * member's own next client. JOB renews at each member that serves it, and may release its lock.
  * Its requests to adopt may arrive at any time, even after that. A member may lose its lease and
@@ -830,19 +830,40 @@ static void search_each(void **state)
 
 static struct config small_configs[] = {
     {"ba", 1, 0, NO_MUTANT, NULL},
+    {"bb", 1, MOVES | FORCES, NO_MUTANT, NULL},
+    {"b", 2, DRIFT, NO_MUTANT, NULL},
     {0},
 };
 
 static struct config small_mutants[] = {
     {"bc", 1, 0, ANY_TAG_IS_OPEN, "two holders"},
+    {"bc", 1, 0, FAILED_ADOPTER_RELEASES, "two holders"},
+    {"bc", 1, 0, EXPIRY_RELEASES, "two holders"},
+    {"bb", 1, 0, EXPIRY_SERVES_NEXT, "two holders"},
+    {"ab", 1, 0, ACCEPT_LACKS_TAG, "gone"},
+    {"b", 2, DRIFT, NO_DRIFT_MARGIN, "two holders"},
     {0},
 };
 
 static struct config large_configs[] = {
-    {0},
+    {"ba", 2, 0, NO_MUTANT, NULL},           {"bc", 2, 0, NO_MUTANT, NULL},
+    {"baa", 1, 0, NO_MUTANT, NULL},          {"bab", 1, 0, NO_MUTANT, NULL},
+    {"bcc", 1, MOVES, NO_MUTANT, NULL},      {"ab", 2, FORCES, NO_MUTANT, NULL},
+    {"bbc", 1, FORCES, NO_MUTANT, NULL},     {"ba", 1, RESTARTS, NO_MUTANT, NULL},
+    {"bc", 1, LONGER_AT_A, NO_MUTANT, NULL}, {"bbb", 1, LONGER_AT_A, NO_MUTANT, NULL},
+    {"bb", 2, DRIFT, NO_MUTANT, NULL},       {"bc", 1, GROWS, NO_MUTANT, NULL},
+    {"bc", 1, SHRINKS, NO_MUTANT, NULL},     {0},
 };
 
 static struct config large_mutants[] = {
+    {"baa", 1, 0, RENEWAL_ADOPTS, "two holders"},
+    {"bcc", 1, MOVES, MOVE_DROPS_RESERVATION, "two holders"},
+    {"bc", 1, LONGER_AT_A, ACCEPT_SHORTENS, "two holders"},
+    {"bbb", 1, LONGER_AT_A, LATE_RENEWAL_RELEASES, "two holders"},
+    {"ab", 1, 0, NEXT_CLIENT_GETS_OLD_TAG, "two holders"},
+    {"ab", 1, FORCES, FORCE_KEEPS_TAG, "undone"},
+    {"ba", 2, 0, ONE_ROUND_SHOWS_END, "gone"},
+    {"bc", 1, RESTARTS, RESTART_FORGETS_PROMISE, "token"},
     {0},
 };
 

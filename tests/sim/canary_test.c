@@ -8,6 +8,7 @@
 #include <cmocka.h>
 #include <string.h>
 
+#include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
 #include "support/world_script.h"
 
@@ -115,6 +116,39 @@ static void T5_a_clock_that_jumps_ahead_is_seen_by_L1(void **state)
     script_deliver(&script, 6);
     assert_int_equal(script_violations(&script, "inv.L1"), 1);
     script_end(&script);
+}
+
+/* Node 0 has the lock with tag 7, and is cut off. Node 2 wins by an adoption, because acceptor 1 has
+ * a wrong tag, or because that acceptor's clock jumps. Only the first is allowed. */
+static void H14_allows_a_second_owner_only_by_the_adoption_of_the_same_lock(void **state)
+{
+    (void)state;
+    enum { ADOPTS, WRONG_TAG, JUMPS };
+    for (uint32_t way = ADOPTS; way <= JUMPS; way++) {
+        struct world_script script;
+        struct tn__world_options options = three();
+        options.level = TN_FEATURE_ADOPTION;
+        script_begin(&script, &options);
+        struct tn_request request = {.kind = TN_REQUEST_ACQUIRE, .name_bytes = 1, .name = "a"};
+        tn__request_set_tag(&request, 7);
+        tn__world_request(script.world, 0, &request);
+        script_deliver(&script, 3);
+        if (way == JUMPS) {
+            tn__world_jump(script.world, 1, 3 * TN_SECOND);
+        } else {
+            tn__request_set_adopts(&request);
+        }
+        if (way == WRONG_TAG) {
+            *tn__lease_table_tag(tn__lease_table_at(script.world->processes[1].lease, 0), 0) = 8;
+            tn__request_set_tag(&request, 8);
+        }
+        tn__world_request(script.world, 2, &request);
+        script_deliver(&script, 6);
+        assert_true(script_owns(&script, 0, "a") && script_owns(&script, 2, "a"));
+        assert_int_equal(script_violations(&script, "inv.L1"), way != ADOPTS);
+        assert_true(way != ADOPTS || script.world->violations.count == 0);
+        script_end(&script);
+    }
 }
 
 static void T4_an_owner_whose_clock_stands_still_is_seen_by_L1(void **state)
@@ -610,6 +644,7 @@ int main(void)
         cmocka_unit_test(T2_one_step_beyond_rho_gives_two_owners_and_L1_and_L4_see_it),
         cmocka_unit_test(T1_a_time_read_before_the_bytes_is_seen_by_L4),
         cmocka_unit_test(T5_a_clock_that_jumps_ahead_is_seen_by_L1),
+        cmocka_unit_test(H14_allows_a_second_owner_only_by_the_adoption_of_the_same_lock),
         cmocka_unit_test(T4_an_owner_whose_clock_stands_still_is_seen_by_L1),
         cmocka_unit_test(A4_without_restart_wait_a_restart_gives_two_owners_and_L1_sees_it),
         cmocka_unit_test(F1_a_forgotten_ceiling_makes_tokens_fall_and_L11_sees_it),

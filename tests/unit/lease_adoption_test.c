@@ -10,6 +10,7 @@
 
 #include "lease/lease_adoption.h"
 #include "lease/lease_locks.h"
+#include "lease/lease_machine.h"
 #include "support/lease_world.h"
 
 #define D_P (10 * TN_SECOND)
@@ -228,6 +229,39 @@ static void H10_a_lock_gets_its_tag_when_the_level_has_risen(void **state)
     world_free(world);
 }
 
+static void H10_the_request_of_a_program_has_no_tag_whatever_its_unused_fields_hold(void **state)
+{
+    (void)state;
+    struct lease_world *world = locked(false);
+    submit(world, OWNER, TN_REQUEST_RELEASE, 0);
+    world->nodes[THIRD].lease->reads_tags = 0; /* as without a replica */
+    adopt(world, THIRD, TAG);
+    world_run(world, world->now);
+    assert_true(world_owns(world, THIRD, NAME));
+    assert_int_equal(world_last(world, THIRD, TN_NOTICE_OPENED)->epoch, 1);
+    world_free(world);
+}
+
+static void H14_a_late_announcement_of_the_former_owner_displaces_no_member(void **state)
+{
+    (void)state;
+    struct lease_world *world = locked(true);
+    submit(world, OWNER, TN_REQUEST_REOPEN, TAG);
+    while (world->mail[0].message.kind != TN_MESSAGE_LEARN || world->mail[0].to != ADOPTER) {
+        assert_true(world->mail_count > 0);
+        world_deliver(world, 0);
+    }
+    const struct world_mail late = world->mail[0];
+    submit(world, OWNER, TN_REQUEST_RELEASE, 0);
+    submit(world, ADOPTER, TN_REQUEST_ACQUIRE, NEXT_TAG);
+    world_run(world, world->now);
+    world->mail[world->mail_count++] = late;
+    world_deliver_all(world);
+    assert_true(world_owns(world, ADOPTER, NAME));
+    assert_int_equal(world_count(world, ADOPTER, TN_NOTICE_LOST), 0);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +273,8 @@ int main(void)
         cmocka_unit_test(H14_a_displaced_owner_stops_when_it_learns_of_it_and_may_adopt),
         cmocka_unit_test(H15_a_renewal_without_the_tag_prevents_adoption),
         cmocka_unit_test(H10_a_lock_gets_its_tag_when_the_level_has_risen),
+        cmocka_unit_test(H10_the_request_of_a_program_has_no_tag_whatever_its_unused_fields_hold),
+        cmocka_unit_test(H14_a_late_announcement_of_the_former_owner_displaces_no_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
