@@ -71,7 +71,7 @@ static const struct tn__flag option_table[] = {
             "--listen-client]",
             .argument = "URL"),
     TN_FLAG(DURATION, "lease",
-            "lease time of the first table, equal at all\nmembers: if a member fails, others "
+            "lease time of the first table, equal at all\nmembers: if a holder fails, others "
             "can take its\nlocks after this time\n[10s]",
             .least = TN_DURATION_NS_MIN, .most = TN_DURATION_NS_MAX),
     TN_FLAG(TABLE, "table",

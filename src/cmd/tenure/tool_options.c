@@ -519,7 +519,7 @@ static const struct tn__flag option_table[] = {
             "[the lease time]",
             .least = 10 * TN_MILLISECOND, .most = 86400 * TN_SECOND, .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(SWITCH, "durable",
-            "the lock is in the key-value store, so that it\noutlives the restart of any member. "
+            "the lock is in the key-value store, so that it\noutlives a restart of all members. "
             "etcdctl lock uses\nthe same locks",
             .commands = ON(TN_TOOL_LOCK) | ON(TN_TOOL_UNLOCK)),
     TN_FLAG(SWITCH, "durable",
