@@ -171,6 +171,18 @@ def renews_a_late_grant_before_its_use():
         return lock.remaining() > 6, server.calls
 
 
+def adopts_after(renewal):
+    """The outcome of each adoption stays unknown, so only a release with the name can end it."""
+    grant = granted(LEASE_MS, adoptable=True)
+    server = FakeServer(lambda _, body: (503, {}) if "adopt" in body else (200, grant),
+                        renew=lambda _: renewal)
+    lock = tenure.Client(server.endpoint).lock("x")
+    lock.acquire()
+    wait_for(lambda: server.count("/v1/release"))
+    acquire, release = server.bodies("/v1/acquire")[-1], server.bodies("/v1/release")[0]
+    return (acquire.get("adopt"), release.get("name")) == (grant["holding"], "x"), server.calls
+
+
 def main():
     faults = {"503": Members.fail, "404": Members.move, "both": Members.move_and_fail}
     checks = {"Tool opens_a_new_session": (opens_a_new_session,),
@@ -179,6 +191,9 @@ def main():
                for kind in (Tool, Python)}
     checks |= {f"{kind.__name__} goes on after a timeout": (keeps, kind, Members.hang)
                for kind in (Tool, Python)}
+    checks |= {f"Python asks for an adoption after {name}": (adopts_after, renewal)
+               for name, renewal in (("404", (404, {"error": "no_holding"})),
+                                     ("little time", (200, {"valid_ms": 0, "adoptable": True})))}
     for name, fault in faults.items():
         checks |= {f"{kind.__name__} keeps its lock after {name}": (keeps, kind, fault)
                    for kind in (Tool, Python)}

@@ -135,10 +135,26 @@ def a_waiter_needs_no_second_connection(name):
             assert isinstance(error, tenure.LockTaken) and not warnings.threads, error
 
 
+def a_plain_lock_and_a_leader_wait_for_a_durable_lock(name):
+    """The data below the name would block a client that stays in the queue."""
+    with members_of(name, 1, "--election-timeout", "3000") as members:
+        client, warnings = tenure.Client(members.endpoints), Warnings()
+        with client.durable_lock(name):
+            put = [cluster.TENURE, "put", f"{name}/data", "v", "--endpoints", members.endpoints]
+            assert cluster.run(put)[0] == 0
+            assert isinstance(Call(client.lead(name, wait=0).acquire).failure(), tenure.LockTaken)
+            warnings.threads.clear()
+            calls = [Call(take(name).acquire) for take in (client.lock, client.lead)]
+            assert wait_for(lambda: len(warnings.threads) == len(calls))
+            assert all(call.is_alive() for call in calls)
+        expect_success(calls)
+
+
 def main():
     python_uses.run(suite, [a_wait_outlasts_stopped_servers_and_ended_logins,
                             a_wait_outlasts_a_member_that_is_replaced,
                             a_holder_keeps_its_lock_when_no_connection_is_left,
+                            a_plain_lock_and_a_leader_wait_for_a_durable_lock,
                             a_waiter_needs_no_second_connection], "wait")
 
 
