@@ -95,6 +95,7 @@ _CHECK_PATIENCE_MAX = 8.0
 _CHECK_LABEL = "check of a durable lock"
 _PLACE_TTL = 10  # of the key with which a plain client waits in the queue of a durable lock
 _HEAD_SECONDS = 1.0  # at the head of that queue, it first waits so long for the plain lock
+_HEAD_SECONDS_MAX = 4.0
 
 # After these errors, and each with status 503, another server or a later request can succeed.
 _PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stopping", "undecided"}
@@ -144,6 +145,10 @@ class LockLost(Error):
 
 class _Transient(Error):
     """Another server, or the same one a little later, may not have this error."""
+
+
+class _DurableInUse(Exception):
+    """A client that waits for a plain lock has found durable clients, and joins their queue."""
 
 
 class _LoginNeeded(Error):
@@ -1735,6 +1740,7 @@ class _Session:
         self._period = _PROBE_MIN
         self._begun = self._line_at = self._probe_at = now()
         self._reserved: float | None = None  # the time for the probe that is due
+        self._reads_keys = False  # after the next probe, because the name has no owner
 
     def read(self, response: _StreamResponse) -> dict:
         """Returns the grant. Raises socket.timeout if the request is to be repeated."""
@@ -1752,6 +1758,7 @@ class _Session:
                 self._claim._waits = [*self._other_waits()[-_FORMER_WAITS_MAX:], self.id]
                 self._former.close()
                 self._period = min(max(event.get("remaining_ms", 0) / 4000, _PROBE_MIN), _SILENCE)
+                self._reads_keys = not event.get("remaining_ms")
                 response.stream.when_idle = self._when_idle
         raise ConnectionAbortedError("the member has ended the wait")
 
@@ -1779,6 +1786,9 @@ class _Session:
             self._claim._leave_if_unfit(self._period)
             if is_single and not self._is_still_queued():
                 raise socket.timeout("timed out")
+            if self._reads_keys:
+                self._reads_keys = False
+                self._claim._leave_if_durable(self._period)
         return min(self._reserved or self._probe_at + self._period, dead_at) - now()
 
     def _is_still_queued(self) -> bool:
@@ -1936,28 +1946,45 @@ class _LockClaim(_ServerClaim):
         return grant
 
     def _finds_other_kind(self) -> bool:
+        if self._id is None:
+            return True
         if self._is_election:  # members answer for the default table if the request names none
             return not self._outer_locks and _KindCheck(self).finds_keys(None)
         return "" not in self._outer_locks and _KindCheck(self).finds_keys(self.table)
 
     def _queue_again(self) -> bool:
-        """The wait at the head is limited, because a durable lock that is nested in the plain
-        holder's may be queued after this claim."""
         self._give_back()
         if not self._may_join or not self._reach_head():
             return False
-        wait_until = self._wait_until
-        self._wait_until = min(wait_until, now() + self._head_seconds)
         try:
             self._take()
             return True
-        except Error:  # a lasting one recurs in the next attempt
-            if self._wait_until == wait_until:
-                raise
-            self._head_seconds *= 2
+        except LockTaken:
+            self._head_seconds = min(2 * self._head_seconds, _HEAD_SECONDS_MAX)
             return False
+
+    def _ask_at(self, server: _Server) -> None:
+        """At the head of the queue, the wait for a plain holder is limited. A durable lock that is
+        nested in that holder's may be queued after this claim."""
+        wait_until = self._wait_until
+        if self.place_lease != 0:
+            self._wait_until = min(wait_until, now() + self._head_seconds)
+        try:
+            with contextlib.suppress(_DurableInUse):  # the claim then has no id
+                super()._ask_at(server)
         finally:
             self._wait_until = wait_until
+
+    def _leave_if_durable(self, timeout: float) -> None:
+        """Durable locks are granted during the restart wait, and would pass this waiter (Y7)."""
+        if not self._may_join or self.place_lease != 0 or "" in self._outer_locks:
+            return
+        path = _with_query("/v1/durable", name=self.name, table=self.table)
+        with contextlib.closing(self._server.connect(timeout)) as connection, \
+                contextlib.suppress(OSError, http.client.HTTPException, Error):
+            if self._client._post(connection, path, None)[0].get("in_use"):
+                self._has_met_other_kind = True
+                raise _DurableInUse
 
     def _reach_head(self) -> bool:
         place = self._place = _QueuePlace(self._client, self.name, self._wait_until - now(), None,

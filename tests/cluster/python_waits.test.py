@@ -61,13 +61,19 @@ class Warnings(logging.Handler):
 
 
 @contextlib.contextmanager
-def members_of(name, count, *flags):
+def starting_members(name, count, lease, *flags):
     signal.signal(signal.SIGALRM, signal.default_int_handler)  # a test that hangs stops them, too
     (SCRATCH / name).mkdir()
     try:
-        yield cluster.Cluster(count, "3s", flags, SCRATCH / name).start_all().wait_ready()
+        yield cluster.Cluster(count, lease, flags, SCRATCH / name).start_all()
     finally:
         cluster.stop_all()
+
+
+@contextlib.contextmanager
+def members_of(name, count, *flags):
+    with starting_members(name, count, "3s", *flags) as members:
+        yield members.wait_ready()
 
 
 def stop(members, *indexes):
@@ -150,11 +156,24 @@ def a_plain_lock_and_a_leader_wait_for_a_durable_lock(name):
         expect_success(calls)
 
 
+def a_plain_waiter_takes_its_turn_during_the_restart_wait(name):
+    """Only durable locks are granted in that time."""
+    with starting_members(name, 1, "600s") as members:
+        client = tenure.Client(members.endpoints)
+        with client.durable_lock(name, shared=True):
+            writer = Call(client.lock(name, label="writer").acquire)
+            who = [cluster.TENURE, "who", "--durable", name, "--endpoints", members.endpoints]
+            assert wait_for(lambda: "writer" in cluster.run(who)[1])
+        error = failure_of(client.durable_lock(name, shared=True, wait=2).acquire)
+        assert isinstance(error, tenure.LockTaken) and writer.is_alive(), error
+
+
 def main():
     python_uses.run(suite, [a_wait_outlasts_stopped_servers_and_ended_logins,
                             a_wait_outlasts_a_member_that_is_replaced,
                             a_holder_keeps_its_lock_when_no_connection_is_left,
                             a_plain_lock_and_a_leader_wait_for_a_durable_lock,
+                            a_plain_waiter_takes_its_turn_during_the_restart_wait,
                             a_waiter_needs_no_second_connection], "wait")
 
 
