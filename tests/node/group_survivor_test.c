@@ -335,9 +335,13 @@ static void G4_no_value_is_executed_after_a_gap(void **state)
     options.sequence = 1;
     assert_int_equal(propose('d', options, NULL), TN_OK);
     add("ef");
-    recover();
+    cluster_stop(&cluster, 0);
     damage_value(lost);
     accept_loss = 1;
+    start_node(0);
+    assert_int_equal(try_open(0), TN_ERROR_DAMAGED);
+    assert_non_null(strstr(why, "run tenure recover"));
+    recover();
     start(0);
     assert_string_equal(read_at(0), "abc");
 }

@@ -164,21 +164,21 @@ static void W3_a_node_that_is_alone_goes_on_if_the_program_accepts_the_loss(void
 }
 
 /* A single node puts off the mark of a repaired WAL for minutes, but not past an admission. */
-static void W3_an_accepted_loss_is_stored_before_a_member_joins(void **state)
+static void accept_loss_and_admit(bool has_checkpoint)
 {
-    (void)state;
     memset(&cluster, 0, sizeof(cluster));
     cluster_make_founded(&cluster.cluster);
     cluster.options = (struct tn_group_options){.id = 3, .mode = TN_LOG_MODE_FREE};
     cluster.keeps = true;
     group_cluster_start(&cluster, 0);
     (void)group_cluster_add(&cluster, 0, 'a', 1);
-    assert_int_equal(tn_group_checkpoint(cluster.groups[0], CLUSTER_PATIENCE_NS), 0);
+    assert_true(!has_checkpoint ||
+                tn_group_checkpoint(cluster.groups[0], CLUSTER_PATIENCE_NS) == 0);
     for (uint32_t i = 0; i < 60; i++) {
         (void)group_cluster_add(&cluster, 0, 'a', 1);
     }
     group_cluster_stop(&cluster, 0);
-    damage_batch(0, 1, 40); /* a gap after the checkpoint, which the machine covers */
+    damage_batch(0, 1, 40); /* a gap that the machine covers */
     cluster.options.accept_loss = 1;
     group_cluster_start(&cluster, 0);
     cluster.options.accept_loss = 0;
@@ -193,6 +193,13 @@ static void W3_an_accepted_loss_is_stored_before_a_member_joins(void **state)
     assert_int_equal(group_cluster_add(&cluster, 0, 'a', 1), 62);
     assert_int_equal(group_cluster_add(&cluster, 1, 'a', 1), 63);
     group_cluster_end(&cluster);
+}
+
+static void W3_an_accepted_loss_is_stored_before_a_member_joins(void **state)
+{
+    (void)state;
+    accept_loss_and_admit(true);
+    accept_loss_and_admit(false);
 }
 
 static int propose_configuration(struct tn_node *node, void *argument)

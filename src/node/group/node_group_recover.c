@@ -123,6 +123,11 @@ static void explain_refusal(const struct tn_group *group, const struct tn__openi
                             "machine's own state covers: restore the data of the machines, or keep "
                             "this directory and restore a backup into a new one");
         break;
+    case TN_OPENING_LOST_HISTORY:
+        tn__text_add(&text, "the machines have yet to execute values that depend on a lost part of "
+                            "the log. Copy this directory, and restore a backup. Or run tenure "
+                            "recover on it, to continue with the machines' state");
+        break;
     case TN_OPENING_NOT_LOADED:
         tn__group_why_not_loaded(group, opening->machine, error, "the checkpoint", why, why_size);
         break;

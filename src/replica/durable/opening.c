@@ -8,6 +8,7 @@
 #include "base/mark.h"
 #include "base/numbers.h"
 #include "convert/former_groups.h"
+#include "replica/apply/log_envelope.h"
 #include "replica/durable/foreign_state.h"
 #include "replica/durable/group_marks.h"
 
@@ -126,10 +127,50 @@ static int find_log_start(struct tn__opening *opening)
     return error;
 }
 
+/* Is the accepted loss a gap after the checkpoint? Valid until the executor starts. */
+static bool has_accepted_gap(const struct tn__opening *opening)
+{
+    return opening->recovered.applied > opening->state.slot;
+}
+
+/* Can the slots up to `lost` decide whether this value is executed (N4, N7, S2)? The id of a
+ * registered client is the slot of its registration. */
+static bool depends_on_gap(const struct tn_log_entry *entry, const void *bytes, uint64_t lost)
+{
+    struct tn__log_envelope envelope;
+    if (entry->value.kind != TN_LOG_VALUE_PAYLOAD ||
+        tn__log_envelope_read(&envelope, bytes, entry->value.bytes) == 0) {
+        return false;
+    }
+    return (envelope.client != 0 && (envelope.client <= lost || envelope.client >= entry->slot)) ||
+           (envelope.prepared_for != 0 && envelope.prepared_for <= lost) ||
+           envelope.leader_version != 0;
+}
+
+/* A replay that skips or repeats such a value would give a state that has never existed. */
+static int check_values_after_gap(struct tn__opening *opening)
+{
+    const struct tn__recovery_source *source = &opening->source;
+    for (uint64_t slot = source->covered; slot < opening->found->highest; slot++) {
+        const struct tn_log_entry *entry = NULL;
+        const void *bytes = NULL;
+        int error = source->read(opening, opening->found->key, slot + 1, &entry, &bytes);
+        if (error != TN_OK) {
+            return error == TN_ERROR_NOT_FOUND ? TN_OK : error; /* the prefix ends there */
+        }
+        if (depends_on_gap(entry, bytes, opening->recovered.applied)) {
+            opening->refusal = TN_OPENING_LOST_HISTORY;
+            return TN_ERROR_DAMAGED;
+        }
+    }
+    return TN_OK;
+}
+
 int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
 {
     const struct tn__recovery_source *source = &opening->source;
     int error = find_log_start(opening);
+    error = error == TN_OK && has_accepted_gap(opening) ? check_values_after_gap(opening) : error;
     if (error != TN_OK) {
         return error;
     }
@@ -278,7 +319,7 @@ static int unmark_survivor(const struct tn__opening *opening)
 /* In a cluster, other members may have the slots that a machine is ahead by. */
 int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor)
 {
-    bool has_gap = opening->from != NULL && opening->recovered.applied > opening->state.slot;
+    bool has_gap = has_accepted_gap(opening);
     int error = start_executor(opening, opening->recovered.committed, executor);
     if (error == TN_OK && has_gap) { /* W3: only a later checkpoint stores that accepted loss */
         tn__checkpoints_ask(&(*executor)->checkpoints, opening->recovered.applied);
@@ -401,7 +442,7 @@ static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor 
 static int restore_in_place(struct tn__opening *opening, struct tn__executor **executor, char *why,
                             size_t why_size)
 {
-    bool has_gap = opening->recovered.applied > opening->state.slot;
+    bool has_gap = has_accepted_gap(opening);
     int error = start_executor(opening, opening->survival.kept, executor);
     if (error != TN_OK) {
         return error;

@@ -14,6 +14,7 @@ enum tn__opening_refusal {
     TN_OPENING_NOT_REFUSED = 0,
     TN_OPENING_NOT_ALONE,     /* only a member without peers may accept a loss */
     TN_OPENING_LOST_SLOTS,    /* it accepts a loss, but the machines do not cover that */
+    TN_OPENING_LOST_HISTORY,  /* they cover it, but lack a value whose effect depends on it */
     TN_OPENING_NOT_LOADED,    /* `machine` could not be loaded from the checkpoint */
     TN_OPENING_STRAY_FILES,   /* it has files, but this member is new in the group */
     TN_OPENING_FOREIGN_STATE, /* an earlier opening has found that (foreign_state.h) */

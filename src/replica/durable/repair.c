@@ -52,6 +52,20 @@ static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, 
     return tn__wal_doubt(wal, group->key);
 }
 
+/* After a gap, the opening has asked for a checkpoint. Some groups can't make one. */
+static bool awaits_gap_checkpoint(const struct tn__replica_group *group)
+{
+    struct tn_group_status status = {0};
+    if (!tn__replica_is_fragile(group->replica) || !tn__replica_is_alone(group->replica) ||
+        group->executor == NULL) {
+        return false;
+    }
+    tn__executor_status(group->executor, &status);
+    return group->executor->checkpoints.asked > status.checkpoint_slot &&
+           status.checkpoint_obstacle != TN_CHECKPOINT_NO_SAVE &&
+           status.checkpoint_obstacle != TN_CHECKPOINT_NO_MACHINE;
+}
+
 /* A group that is not founded yet may need other members, or an operator. It has no slots. */
 static bool is_storing_loss(const struct tn__replica_group *group)
 {
@@ -64,10 +78,7 @@ static bool is_storing_loss(const struct tn__replica_group *group)
     tn_log_status(group->log, replica->now, &status);
     bool can_commit = status.voters != 0 ||
                       (group->founders == NULL && !tn__replica_awaits_dissolution(group, &former));
-    bool awaits_checkpoint = tn__replica_is_fragile(replica) && tn__replica_is_alone(replica) &&
-                             group->executor != NULL &&
-                             group->executor->checkpoints.asked > group->executor->checkpoints.slot;
-    return (can_commit && tn__log_is_storing_loss(group->log)) || awaits_checkpoint;
+    return (can_commit && tn__log_is_storing_loss(group->log)) || awaits_gap_checkpoint(group);
 }
 
 static bool is_storing_any_loss(const struct tn__replica *replica)
