@@ -48,7 +48,7 @@
  *   1  HELD exactly if the name has a holder
  *   2  a name in use has a holder or a queue
  *   3  every client in use stands in exactly one queue or holds exactly one name
- *   4  while a client holds, each try in the queue has its verdict, unless an adoption is undecided;
+ *   4  while a client holds, each try in the queue has its verdict, except during an adoption;
  *      a queue's counts are right
  *   5  what a holder was told lies within the node's lease as of then, and within its own end
  *   6  every client in use is in the heap of ends

@@ -146,7 +146,7 @@ enum tn__client_verdict tn__clients_adopt(struct tn__clients_turn *turn,
     uint32_t name =
         tn__clients_find_name(clients, acquire->table, acquire->name, acquire->name_bytes);
     struct tn__client *holder = tn__clients_find_tagged(clients, acquire);
-    /* Another lock here does not prove that this one has ended: the node may have been displaced. */
+    /* Another lock here does not prove that this one has ended: the node may be displaced. */
     bool is_taken =
         name != TN__NO_CLIENT && tn__clients_name(clients, name)->phase != TN__CLIENTS_ASKED;
     if (clients->refuses_renewals || (is_taken && holder == NULL)) {
@@ -178,7 +178,7 @@ void tn__clients_fail_adoption(struct tn__clients_turn *turn, uint32_t slot,
     }
 }
 
-/* After any other reason the machine tries again. A holder with time from this node, or from a move,
+/* After any other reason the machine tries again. A holder with time from this node or a move
  * stays for that time unless its lock has certainly ended (C1). */
 void tn__clients_adoption_refused(struct tn__clients_turn *turn, uint32_t slot, uint8_t reason)
 {

@@ -149,8 +149,8 @@ enum tn__client_verdict tn__forward_release_here(struct tn__forward *forward,
                                                  tn_time now,
                                                  struct tn__lease_clients_output *output);
 
-/* No member owns the name of this END. Does the last known owner, which may have restarted, still have a
- * lease with a tag at this member's acceptor? */
+/* No member owns the name of this END. Does the last known owner, which may have restarted, still
+ * have a lease with a tag at this member's acceptor? */
 bool tn__forward_may_be_adopted(const struct tn__forward *forward,
                                 const struct tn__forward_entry *entry);
 

@@ -128,7 +128,7 @@ static void answer_session(struct tn__connection *connection,
 }
 
 /* The client has lost its access, and does not learn of the grant. A new lock without a session is
- * released. Any other one ends with the time that its client was told, here or at another member. */
+ * released. Any other one ends with the time that its client was told, by any member. */
 static void withhold_grant(struct tn__connection *connection,
                            const struct tn__client_answer *answer)
 {
