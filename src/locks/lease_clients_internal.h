@@ -247,7 +247,7 @@ void tn__clients_moved(struct tn__clients_turn *turn, uint32_t name,
                        const struct tn_notice *notice);
 
 /* The node owns a name that has a holder. */
-void tn__clients_own(struct tn__clients_turn *turn, uint32_t name, const struct tn_notice *notice);
+void tn__clients_own(struct tn__clients_turn *turn, uint32_t slot, const struct tn_notice *notice);
 
 /* Make the client in `slot` the holder of the request's name, which has none. The node does not own
  * that name yet. Returns the name's slot. */
@@ -278,14 +278,14 @@ enum tn__client_verdict tn__clients_adopt(struct tn__clients_turn *turn,
                                           struct tn__client_place *place);
 
 /* The adoption for the name's holder has failed. The name may go out of use. */
-void tn__clients_fail_adoption(struct tn__clients_turn *turn, uint32_t name,
+void tn__clients_fail_adoption(struct tn__clients_turn *turn, uint32_t slot,
                                enum tn__client_verdict verdict);
 
 /* An attempt of that adoption has failed. */
-void tn__clients_adoption_refused(struct tn__clients_turn *turn, uint32_t name, uint8_t reason);
+void tn__clients_adoption_refused(struct tn__clients_turn *turn, uint32_t slot, uint8_t reason);
 
 /* H14: another member has won the name, which has a holder here. It may go out of use. */
-void tn__clients_displaced(struct tn__clients_turn *turn, uint32_t name);
+void tn__clients_displaced(struct tn__clients_turn *turn, uint32_t slot);
 
 /* The node has won a lease of the holder's name, with the tag or without. */
 void tn__clients_note_tag(struct tn__clients_turn *turn, struct tn__client *holder,

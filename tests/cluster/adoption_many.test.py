@@ -2,6 +2,7 @@
 """A member with 10,000 locks crashes, and one other member adopts all, with the default lease."""
 # timeout: 180
 import json
+import os
 import pathlib
 import socket
 import sys
@@ -23,7 +24,7 @@ def post_all(port, route, bodies):
     and the end of the time that it grants. http.client would take longer than the members do."""
     streams = [socket.create_connection(("127.0.0.1", port), cluster.PATIENCE).makefile("rwb")
                for _ in range(CONNECTIONS)]
-    answers = []
+    answers, began = [], cluster.now()
     for first in range(0, len(bodies), CONNECTIONS):
         sent = cluster.now()
         for stream, body in zip(streams, map(json.dumps, bodies[first:first + CONNECTIONS])):
@@ -32,10 +33,15 @@ def post_all(port, route, bodies):
             stream.flush()
         for stream in streams:
             answer = json.loads(next(line for line in stream if line.startswith(b"{")))
-            assert "holding" in answer, (len(answers), answer)
+            assert "holding" in answer, (len(answers), f"{cluster.now() - began:.1f} s", answer)
             answers.append({**answer, "got": cluster.now(),
                             "until": sent + answer["valid_ms"] / 1000})
     return answers
+
+
+def processor_seconds(process):
+    fields = pathlib.Path(f"/proc/{process.pid}/stat").read_text().split()
+    return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
 
 
 def main():
@@ -47,11 +53,12 @@ def main():
     locks = post_all(first, "acquire", wishes)
     locks = post_all(first, "renew", [{"holding": lock["holding"]} for lock in locks])
     members.members[0].kill()
-    crashed = cluster.now()
+    crashed, before = cluster.now(), processor_seconds(members.members[1])
     adopted = post_all(second, "acquire",
                        [{**wish, "adopt": lock["holding"]} for wish, lock in zip(wishes, locks)])
     left = min(old["until"] - new["got"] for old, new in zip(locks, adopted))
     print(f"# adopted in {cluster.now() - crashed:.2f} s; each had at least {left:.2f} s left")
+    print(f"# the adopter's processor time: {processor_seconds(members.members[1]) - before:.2f} s")
     suite.check("each_lock_is_adopted_before_its_time_is_over", left > 0, left)
     suite.check("no_other_client_gets_one", call(third, "acquire", name="job0")[0] == 409)
 
