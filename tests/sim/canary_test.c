@@ -118,7 +118,7 @@ static void T5_a_clock_that_jumps_ahead_is_seen_by_L1(void **state)
     script_end(&script);
 }
 
-/* Node 0 has the lock with tag 7, and is cut off. Node 2 wins by an adoption, because acceptor 1 has
+/* Node 0 has the lock with tag 7, and is cut off. Node 2 wins by adopting, because acceptor 1 has
  * a wrong tag, or because that acceptor's clock jumps. Only the first is allowed. */
 static void H14_allows_a_second_owner_only_by_the_adoption_of_the_same_lock(void **state)
 {
