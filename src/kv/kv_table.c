@@ -194,7 +194,7 @@ static const struct tn__kv_row command_rows[] = {
     [TN_KV_ALARM] = {ETCD_TYPE(alarm_request), ETCD_TYPE(alarm_response), tn__kv_run_alarm,
                      .allows = allows_listing_alarms, .runs_if_corrupt = true,
                      .audited = {FOUND_BY(alarm_detail)}},
-    [TN_KV_RAISE] = {&no_fields_type, HEADER, .run = tn__kv_run_raise},
+    [TN_KV_RAISE] = {&no_fields_type, HEADER, .run = tn__kv_run_raise, .runs_if_corrupt = true},
     [TN_KV_RAISE_TO_FLOOR] = {&floor_type, HEADER, tn__kv_run_floor,
                               .level = TN_FEATURE_REVISION_FLOOR, .title = "raising the revision",
                               .runs_if_corrupt = true},

@@ -422,6 +422,23 @@ static void test_a_corrupt_cluster_does_nothing(void **state)
     stage_close(&stage);
 }
 
+static void test_a_recovery_raises_a_corrupt_store_from_level_6_on(void **state)
+{
+    (void)state;
+    struct stage stage;
+    struct tn__kv_status status;
+    const uint8_t raise = TN_KV_RAISE;
+    stage_open(&stage);
+    alarm(&stage, TN_ETCD_ALARM_ACTIVATE, 3, TN_ETCD_ALARM_CORRUPT);
+    for (stage.level = 5; stage.level <= 6; stage.level++) {
+        stage_execute(&stage, &raise, 1);
+        tn__kv_status(stage.kv, &status);
+        assert_int_equal(status.revision, stage.level == 5 ? 1 : 1 + TN_KV_RAISED);
+        assert_true(status.corrupt);
+    }
+    stage_close(&stage);
+}
+
 static void test_bytes_that_are_no_command_change_nothing(void **state)
 {
     (void)state;
@@ -519,6 +536,7 @@ int main(void)
         cmocka_unit_test(test_the_hash_of_a_revision_outlives_compactions),
         cmocka_unit_test(test_a_full_store_refuses_what_needs_space),
         cmocka_unit_test(test_a_corrupt_cluster_does_nothing),
+        cmocka_unit_test(test_a_recovery_raises_a_corrupt_store_from_level_6_on),
         cmocka_unit_test(test_bytes_that_are_no_command_change_nothing),
         cmocka_unit_test(test_an_unknown_command_or_field_is_not_executed),
         cmocka_unit_test(test_an_unknown_enum_value_is_executed_only_if_it_is_a_clients),
