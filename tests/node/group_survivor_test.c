@@ -185,16 +185,21 @@ static void make(enum kind wanted)
     add("ab");
 }
 
-static void recover(void)
+static void recover_stopped(void)
 {
     const struct tn__files files = tn__file_posix();
     struct tn__node_file file;
-    cluster_stop(&cluster, 0);
     assert_int_equal(tn__node_file_look(&file, &files, cluster.nodes[0].data_dir, why, sizeof(why)),
                      TN_OK);
     const struct tn__restored from = {.ceiling = file.record.ceiling + TN_RECOVERY_CEILING};
     assert_int_equal(tn__restore_alone(&file, &from), TN_OK);
     tn__node_file_close(&file);
+}
+
+static void recover(void)
+{
+    cluster_stop(&cluster, 0);
+    recover_stopped();
 }
 
 /* Release 0.5.0 could execute a value that its log never stored. */
@@ -518,9 +523,78 @@ static void G4_copies_of_the_survivors_state_are_accepted(void **state)
     start(1);
     add("c");
     assert_string_equal(read_at(1), "abc");
-    members[2].durable = members[0].durable;
-    start(2);
-    assert_string_equal(read_at(2), "abc");
+}
+
+/* The member must be stopped. In `script`, $d is its data directory. */
+static void change_directory(uint32_t index, const char *script)
+{
+    char command[512];
+    snprintf(command, sizeof(command), "d='%s' && %s", cluster.nodes[index].data_dir, script);
+    assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): its own folder */
+}
+
+static void G4_a_state_of_another_recovery_of_the_same_directory_is_refused(void **state)
+{
+    (void)state;
+    make(SAVES);
+    start_node(2); /* so that the ids of the recovered cluster have a gap */
+    cluster_stop(&cluster, 2);
+    cluster_stop(&cluster, 0);
+    const struct database copied = members[0].durable;
+    change_directory(0, "cp -a \"$d\" \"$d.copy\"");
+    recover_stopped();
+    start(0);
+    add("Y");
+    cluster_stop(&cluster, 0);
+    const struct database former = members[0].durable;
+    members[0].durable = copied;
+    change_directory(0, "rm -r \"$d\" && mv \"$d.copy\" \"$d\"");
+    recover_stopped();
+    start(0);
+    add("cdef");
+    expect_refusal(former);
+}
+
+/* The second recovery keeps the log, because that has a value of a machine that is missing. */
+static void G4_a_former_state_is_refused_after_a_second_recovery_without_a_jump(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    start(0);
+    cluster_stop(&cluster, 0);
+    has_plain_machine = true;
+    start(0);
+    has_plain_machine = false;
+    members[0].is_lazy = true;
+    assert_int_equal(propose('z', (struct tn_propose_options){.machine = 2}, NULL), TN_OK);
+    const struct database former = {executed() + 1, "abY"};
+    recover();
+    start(0);
+    add("cdef");
+    assert_int_equal(executed() / TN_RESTORE_SKIPPED_SLOTS, 2);
+    expect_refusal(former);
+}
+
+static void replace_directory(uint32_t index)
+{
+    cluster_stop(&cluster, index);
+    change_directory(index, "rm -r \"$d\"");
+    start(index);
+}
+
+static void G4_a_replacement_keeps_a_state_of_the_recovered_cluster(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    start(0);
+    start(1);
+    add("c");
+    assert_string_equal(read_at(1), "abc");
+    replace_directory(1);
+    add("d");
+    assert_string_equal(read_at(1), "abcd");
 }
 
 /* ---- Machines with neither save() nor files -------------------------------------------------- */
@@ -566,9 +640,9 @@ static void G4_a_state_that_is_ahead_is_copied_by_hand(void **state)
     refuse_and_copy_by_hand();
     add("c");
     assert_string_equal(read_at(1), "abXc");
-    members[2].durable = members[0].durable; /* its slot shows the new cluster */
-    start(2);
-    assert_string_equal(read_at(2), "abXc");
+    replace_directory(1);
+    add("d");
+    assert_string_equal(read_at(1), "abXcd");
 }
 
 static void G4_a_former_state_with_the_survivors_slot_is_no_copy(void **state)
@@ -600,6 +674,11 @@ int main(void)
         cmocka_unit_test_teardown(
             G4_a_former_state_is_refused_in_a_group_that_the_survivor_never_had, end),
         cmocka_unit_test_teardown(G4_copies_of_the_survivors_state_are_accepted, end),
+        cmocka_unit_test_teardown(G4_a_state_of_another_recovery_of_the_same_directory_is_refused,
+                                  end),
+        cmocka_unit_test_teardown(
+            G4_a_former_state_is_refused_after_a_second_recovery_without_a_jump, end),
+        cmocka_unit_test_teardown(G4_a_replacement_keeps_a_state_of_the_recovered_cluster, end),
         cmocka_unit_test_teardown(G4_a_whole_log_is_replayed, end),
         cmocka_unit_test_teardown(G4_a_state_that_is_ahead_is_copied_by_hand, end),
         cmocka_unit_test_teardown(G4_a_former_state_with_the_survivors_slot_is_no_copy, end),

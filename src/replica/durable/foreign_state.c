@@ -24,9 +24,19 @@ static int saves_same_bytes(const struct tn_state_machine *machine, uint32_t gro
     return error;
 }
 
-static bool may_be_of_former_cluster(uint64_t covered, const struct tn_checkpoint *from)
+/* The epoch whose slots count as this cluster's. 0: none does. */
+static int find_trusted_epoch(const struct tn__checkpoints_options *options,
+                              const struct tn_checkpoint *from, uint64_t *epoch)
 {
-    uint64_t epoch = tn__checkpoint_head(from)->slot / TN_RESTORE_SKIPPED_SLOTS;
+    uint64_t unused;
+    int error =
+        tn__group_mark_read(&options->place, TN_GROUP_MARK_REPLACEMENT, options->key, &unused);
+    *epoch = error == TN_OK ? tn__checkpoint_head(from)->slot / TN_RESTORE_SKIPPED_SLOTS : 0;
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
+static bool may_be_of_former_cluster(uint64_t covered, uint64_t epoch)
+{
     return covered != 0 && (epoch == 0 || covered / TN_RESTORE_SKIPPED_SLOTS != epoch);
 }
 
@@ -44,9 +54,6 @@ static int check_saved_state(struct tn__executor *executor, struct tn_checkpoint
                              uint32_t place)
 {
     const struct tn_state_machine *machine = &executor->machines[place];
-    if (!may_be_of_former_cluster(executor->covered[place], from)) {
-        return TN_OK;
-    }
     bool is_same = false;
     int error = tn__machine_saves(machine)
                     ? saves_same_bytes(machine, executor->options.group, from, &is_same)
@@ -73,17 +80,20 @@ int tn__foreign_state_check(struct tn__executor *executor)
     if (error != TN_OK) {
         return error;
     }
+    uint64_t epoch = 0;
+    error = find_trusted_epoch(options, from, &epoch);
     /* The checkpoint has no bytes to compare with files, or with a state that is copied by hand. */
-    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+    for (uint32_t i = 0; error == TN_OK && i < executor->options.machines_count; i++) {
         const struct tn_state_machine *machine = &executor->machines[i];
         if ((machine->load_files != NULL || !tn__machine_saves(machine)) &&
-            may_be_of_former_cluster(executor->covered[i], from)) {
+            may_be_of_former_cluster(executor->covered[i], epoch)) {
             halt_at_foreign_state(executor, i);
         }
     }
     while (error == TN_OK && (error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
         uint32_t place = tn__executor_find_machine(executor, part);
-        if (place < executor->options.machines_count) {
+        if (place < executor->options.machines_count &&
+            may_be_of_former_cluster(executor->covered[place], epoch)) {
             error = check_saved_state(executor, from, place);
         }
     }
@@ -126,6 +136,14 @@ static int match_or_remove_mark(const struct tn__executor *executor, enum tn__gr
 int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_foreign)
 {
     return match_or_remove_mark(executor, TN_GROUP_MARK_FOREIGN, is_foreign);
+}
+
+int tn__foreign_state_note_replacement(const struct tn__executor *executor)
+{
+    const struct tn__checkpoints_options *options = &executor->checkpoints.options;
+    return executor->options.is_unverified
+               ? tn__group_mark_write(&options->place, TN_GROUP_MARK_REPLACEMENT, options->key, 0)
+               : TN_OK;
 }
 
 int tn__foreign_state_suspect(struct tn__executor *executor, bool is_new)

@@ -5,13 +5,16 @@
  * Three checks find it:
  *   - The opening refuses files at a member that is new in the group (opening.c).
  *   - A read shows that the machine is ahead of the cluster's log (tn__executor_log_ends()).
- *   - A new member compares its machines with its first checkpoint. Each recovery and restore
- *     begins a new *epoch* of TN_RESTORE_SKIPPED_SLOTS slots, so a slot shows its cluster.
- *     A group that the new cluster runs in epoch 0 uses the former cluster's slots again. There a
- *     slot proves nothing, so a new member with a state is also refused if it gets slot 1.
+ *   - A new member compares its machines with its first checkpoint, and is refused if it has a
+ *     state and gets slot 1 instead.
  *
- * The last two halt the executor. Later the log may pass the machine's slot. So a mark records
- * that slot, and the opening refuses the machine while it has it.
+ * A replacement may have inherited a state of this cluster, which differs from the checkpoint. So
+ * it skips the comparison if its slot is in the checkpoint's *epoch* of TN_RESTORE_SKIPPED_SLOTS
+ * slots, unless that is epoch 0. Most recoveries and each restore begin an epoch. But two clusters
+ * can share one, as after two restores of one backup. So no other member trusts a slot.
+ *
+ * The last two checks halt the executor. Later the log may pass the machine's slot. So a mark
+ * records that slot, and the opening refuses the machine while it has it.
  *
  * Another mark records that a new member has opened the group with empty machines. A later state
  * is then its own, even if it loses its log and checkpoint, or is a copy by hand (former.h). */
@@ -24,6 +27,10 @@
  * nothing of the group. A mark keeps that fact, because the log may store slots before the executor
  * halts. Errors: those of the files. */
 int tn__foreign_state_suspect(struct tn__executor *executor, bool is_new);
+
+/* Record, after that call, that the member may be a replacement (base/recoveries.h). Errors: those
+ * of the files. */
+int tn__foreign_state_note_replacement(const struct tn__executor *executor);
 
 /* Halt the executor of a new member if the checkpoint that it has copied shows a foreign state.
  * Call it before that becomes the group's. Errors: as tn__checkpoint_open(). */

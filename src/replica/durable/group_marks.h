@@ -11,6 +11,7 @@ enum tn__group_mark {
     TN_GROUP_MARK_FOREIGN,   /* foreign_state.h */
     TN_GROUP_MARK_UNVERIFIED,  /* likewise */
     TN_GROUP_MARK_BEGAN_EMPTY, /* likewise */
+    TN_GROUP_MARK_REPLACEMENT, /* likewise */
 };
 
 /* Make the mark durable. `slot` 0: the file is empty. */
