@@ -75,6 +75,16 @@ def main():
     revision = put(store.start().wait_open(), "other")
     suite.check("the_revision_rises_at_a_survivor_that_has_missed_a_recovery",
                 revision > new_revision, (revision, new_revision))
+    store.must("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT", memberID=1)
+    store.stop()
+
+    tenure("recover", "--yes", store.directory)
+    store.start()
+    suite.check("a_recovered_store_opens_with_its_alarm", cluster.wait_for(
+        lambda: "corrupt cluster" in store.ask("kv/range", key=text("a")).get("message", "")))
+    ended = store.must("maintenance/alarm", action="DEACTIVATE", alarm="CORRUPT", memberID=1)
+    suite.check("the_alarm_corrupt_can_be_ended_after_a_recovery",
+                "alarms" in ended and put(store, "sound") > revision + 10**9, ended)
     store.stop()
 
     copy = Store(SCRATCH, "b")
