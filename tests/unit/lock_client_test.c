@@ -190,6 +190,22 @@ static void a_silent_member_is_left_after_a_tenth(void **state)
     assert_string_equal(client.action.id, "b");
 }
 
+static void slow_members_get_longer_timeouts(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    ANSWER(RENEW, 0, TIMEOUT);
+    expect_adoption_at_once(1);
+    TAKE(TIMEOUT);
+    expect_adoption_at_once(2);
+    now += LEASE / 8;
+    assert_true(client.action.deadline > now);
+    adopt();
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_RENEW, 2);
+    assert_true(client.action.deadline > now + LEASE / 8);
+}
+
 static void half_of_the_usual_time_starts_an_adoption(void **state)
 {
     (void)state;
@@ -261,6 +277,7 @@ int main(void)
         cmocka_unit_test(the_first_timeout_is_the_reason),
         cmocka_unit_test(a_new_lock_does_not_continue_one_that_has_expired),
         cmocka_unit_test(a_silent_member_is_left_after_a_tenth),
+        cmocka_unit_test(slow_members_get_longer_timeouts),
         cmocka_unit_test(half_of_the_usual_time_starts_an_adoption),
         cmocka_unit_test(an_adoption_does_not_undo_an_end),
         cmocka_unit_test(a_late_adoption_does_not_continue_the_lock),

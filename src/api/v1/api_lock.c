@@ -405,6 +405,10 @@ static bool refuse_without_majority(struct tn__connection *connection)
 {
     struct tn__health_status conditions = {0};
     const char *reason = tn__node_note_no_majority(connection->api->node, &conditions);
+    const struct tn__node_config *config = tn__node_config_of(connection->api->node);
+    if (reason == NULL && (config->roster.voters >> config->self & 1U) == 0) {
+        reason = "it does not vote";
+    }
     if (reason != NULL) {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
                      "this member can't adopt a lock now: ask another one (%s)", reason);

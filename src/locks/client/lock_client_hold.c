@@ -129,6 +129,10 @@ static void on_follow_event(struct tn__lock_client *client, const struct tn__loc
     if (!event->is_of_stream) {
         session->sent = event->sent;
     }
+    if (!event->is_of_stream && event->kind == TN_LOCK_GOT_OK) {
+        /* If all members are slow, the next timeouts are longer, and the adoptions cease. */
+        session->trip_ns = session->renewal_ns = client->now - client->called_at;
+    }
     bool is_dismissed = event->kind == TN_LOCK_GOT_ENDING && event->why != TN_LOCK_WHY_STOPPING;
     if (!tn__lock_ends_acquire(event) && !is_dismissed) {
         tn__lock_listen(client, session->end, on_follow_event);
