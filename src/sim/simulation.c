@@ -459,6 +459,8 @@ static void run_after_faults(struct tn__simulation *simulation)
         run_recovery(simulation);
     }
     run_calm(simulation);
+    tn__jobs_try_outages(simulation->jobs, simulation->faults,
+                         tn__faults_round_trip_ns(&simulation->swarm.faults));
     if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
         restart_all(simulation);
         tn__digest_judge_try(simulation->digests, PATIENCE_NS);

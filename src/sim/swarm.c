@@ -8,6 +8,7 @@
 #include "base/random.h"
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
+#define JOBS_TRIES_MAX 32
 #define JOBS_DRIFT_PPM_MAX 10000U
 
 /* Events under faults. */
@@ -676,12 +677,19 @@ static void draw_options(const struct tn__swarm_request *request, struct tn__swa
 }
 
 /* A job's margin is at least 100 ms, so it needs the lease times and clocks of real clusters. It
- * has no login. */
+ * has no login. An operator stops all jobs before a recovery. */
 static bool suits_jobs(const struct tn__swarm *swarm)
 {
     tn_time lease = swarm->world.lease.tables[0].proposer_ns;
     return lease >= TN_SECOND / 2 && lease <= 10 * TN_SECOND &&
-           swarm->world.lease.drift_ppm <= JOBS_DRIFT_PPM_MAX && swarm->callers.has_auth == 0;
+           swarm->world.lease.drift_ppm <= JOBS_DRIFT_PPM_MAX && swarm->callers.has_auth == 0 &&
+           swarm->losses_count == 0 && !swarm->has_calm_loss;
+}
+
+static bool suits_adoption(const struct tn__world_options *world)
+{
+    return world->level >= TN_FEATURE_ADOPTION && world->nodes_count >= 3 &&
+           (world->has_witnesses == 0 || world->witnesses_count > 0);
 }
 
 static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__swarm *swarm)
@@ -689,13 +697,18 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
     uint64_t random = request->seed;
     struct tn__swarm_request base = *request;
     base.workload = tn__random_below(&random, 2) == 0 ? TN_WORKLOAD_LEASE : TN_WORKLOAD_STORE;
+    if (request->seed % 5 == 0 && request->nodes <= TN_WORLD_NODES_MAX) {
+        base.workload = TN_WORKLOAD_MEMBERS; /* for its witnesses */
+    }
     if (tn__random_below(&random, 4) != 0) { /* the trials need a member to spare */
         base.without |= TN_LASTING_FAULTS | BIT(LOG_LOST);
     }
+    /* Three of four seeds look for such a world, but the request may exclude it. */
+    int tries = request->seed % 4 == 0 ? 0 : JOBS_TRIES_MAX;
     do {
         base.seed = tn__random_next(&random);
         draw_options(&base, swarm);
-    } while (!suits_jobs(swarm));
+    } while (!suits_jobs(swarm) || (!suits_adoption(&swarm->world) && tries-- > 0));
     swarm->has_jobs = true;
     swarm->events = EVENTS_WITH_JOBS;
     swarm->locks.count = 2;

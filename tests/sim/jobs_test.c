@@ -27,6 +27,12 @@ static void jobs_run_alone_and_standbys_take_over(void **state)
         all.runs[1] += result.jobs.runs[1];
         all.losses += result.jobs.losses;
         all.takeovers += result.jobs.takeovers;
+        for (uint32_t i = 0; i < TN_OUTAGES_COUNT; i++) {
+            all.outages[i] += result.jobs.outages[i];
+        }
+    }
+    for (uint32_t i = 0; i < TN_OUTAGES_COUNT; i++) {
+        assert_true(all.outages[i] > 0);
     }
     assert_true(all.runs[0] >= SEEDS && all.runs[1] >= SEEDS);
     assert_true(all.losses >= SEEDS / 4 && all.takeovers >= SEEDS / 4);

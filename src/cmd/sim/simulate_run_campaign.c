@@ -47,6 +47,7 @@ struct totals {
     uint64_t hit_seeds[TN_FAULTS_COUNT];
     uint64_t hits[TN_FAULTS_COUNT];
     struct tn__coverage coverage;
+    struct tn__jobs_counts jobs; /* only the outages */
     double simulated_seconds;
     uint64_t failed[FAILED_SEEDS_MAX];
     uint32_t failed_count;
@@ -120,6 +121,11 @@ static void add_result(struct totals *totals, uint64_t seed,
         totals->hit_seeds[i] += result->counts.hits[i] != 0;
         totals->hits[i] += result->counts.hits[i];
     }
+    for (uint32_t i = 0; i < TN_OUTAGES_COUNT; i++) {
+        totals->jobs.outages[i] += result->jobs.outages[i];
+    }
+    totals->jobs.outages_balanced += result->jobs.outages_balanced;
+    totals->jobs.outages_witnessed += result->jobs.outages_witnessed;
     tn__coverage_add(&totals->coverage, result);
     if (result->violations.count != 0) {
         totals->violations += result->violations.count;
@@ -312,8 +318,21 @@ static void print_json(const struct totals *totals)
     printf("]}\n");
 }
 
+static void print_outages(const struct tn__jobs_counts *jobs)
+{
+    printf("job.keeps has judged %" PRIu64 " crashes, %" PRIu64 " restarts, %" PRIu64
+           " freezes and %" PRIu64 " partitions; %" PRIu64 " with one address, %" PRIu64
+           " with a witness in the majority\n",
+           jobs->outages[TN_OUTAGE_CRASH], jobs->outages[TN_OUTAGE_RESTART],
+           jobs->outages[TN_OUTAGE_FREEZE], jobs->outages[TN_OUTAGE_PARTITION],
+           jobs->outages_balanced, jobs->outages_witnessed);
+}
+
 static void print_totals(const struct totals *totals, double took)
 {
+    if (totals->campaign->request.swarm.workload == TN_WORKLOAD_JOBS) {
+        print_outages(&totals->jobs);
+    }
     printf("hash %016" PRIx64 "%016" PRIx64 "\n", totals->hash[0], totals->hash[1]);
     printf("%" PRIu64 " seeds, %" PRIu64 " events (%.0f %% under faults)", totals->seeds,
            totals->events,

@@ -208,8 +208,8 @@ void tn__faults_operate(struct tn__faults *faults, const struct tn__members_trut
 /* End all faults but the lasting ones, start or resume the nodes, and let each want every name. */
 void tn__faults_heal(struct tn__faults *faults);
 
-/* After healing, for trials: the process gets DISK_HANGS, SLOW_WRITES, SLOW_UPLINK, or one of
- * TN_LINK_FAULTS on its bulk channel, until tn__faults_lift(). */
+/* After healing, for trials: the process gets DEAD, CUT_OFF, DISK_HANGS, SLOW_WRITES, SLOW_UPLINK,
+ * or one of TN_LINK_FAULTS on its bulk channel, until tn__faults_lift(). */
 void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 /* Likewise: each write of a log that begins from now on takes so much longer. */

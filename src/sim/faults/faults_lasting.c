@@ -94,6 +94,13 @@ void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t
     tn_assert(faults->is_calm && !tn__world_stays_faulty(faults->world, process));
     afflict(faults, fault, process);
     pick_links(faults, process, false);
+    if (fault == TN_FAULT_DEAD) {
+        tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
+        tn__faults_watch_connections(faults);
+    } else if (fault == TN_FAULT_CUT_OFF) {
+        faults->world->bad_links |= tn__member_bit(process);
+        tn__faults_watch_connections(faults);
+    }
 }
 
 void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
@@ -103,6 +110,13 @@ void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t p
     faults->ailing[fault] &= ~tn__member_bit(process);
     tn__faults_clear_conditions(faults, process);
     tn__world_show_fault(world, process, "ends");
+    if (fault == TN_FAULT_DEAD) {
+        tn__faults_start(faults, process);
+        if (faults->shape->changes == 0 && (faults->options.faults & TN_MEMBER_FAULTS) != 0) {
+            tn__faults_wake(faults, 1, tn__faults_voters_wake,
+                            0); /* it executes the records again */
+        }
+    }
     for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END && tn__world_runs(world, process); job++) {
         if (job != TN_JOB_SERVE && world->processes[process].jobs[job].at == TN_TIME_NEVER) {
             tn__world_do(world, process, job, &(struct tn__sim_disk_plan){0});

@@ -50,18 +50,19 @@ static void close_stream(struct tn__job *job)
     job->inbox = NULL;
 }
 
-/* The balancer skips members that are down. former_releases.md: below the level of forwarding, all
+/* The balancer skips witnesses, and members that are down. former_releases.md: below the level of forwarding, all
  * requests of a lock must reach one member. */
 static void balance(struct tn__job *job)
 {
     const struct tn__world *world = job->jobs->world;
     const struct tn__lock_port *ports = job->jobs->locks->ports;
-    if (ports[job->balanced].queue != NULL && !tn__forward_is_on(ports[job->balanced].forward)) {
+    if (ports[job->balanced].queue != NULL && tn__world_is_full(world, job->balanced) &&
+        !tn__forward_is_on(ports[job->balanced].forward)) {
         return;
     }
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         job->balanced = (job->balanced + 1) % world->nodes_count;
-        if (ports[job->balanced].queue != NULL) {
+        if (ports[job->balanced].queue != NULL && tn__world_is_full(world, job->balanced)) {
             return;
         }
     }
@@ -94,7 +95,6 @@ static void send_request(struct tn__job *job)
         action->operation == TN_LOCK_OP_OPEN_WATCH) {
         tn_assert(job->stream == NULL);
         job->stream = request;
-        job->streams_count++;
     }
     if (!tn__job_store_send(request, late_ns)) {
         tn__world_wake(jobs->world, request->answerable_at - job->delay_ns, tn__job_port_serve,
@@ -126,6 +126,8 @@ static void pass_event(struct tn__job *job, struct tn__lock_event event)
         job->connected &= ~(1U << call->action.endpoint);
         hang_up(call, false);
     }
+    job->streams_count +=
+        call != NULL && call == job->stream && event.kind != TN_LOCK_GOT_UNREACHABLE;
     job->call = NULL;
     event.now = local_now(job);
     tn__lock_client_take(&job->client, &event);

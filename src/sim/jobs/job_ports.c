@@ -91,6 +91,7 @@ static void answer_request(struct tn__job_request *request, const struct tn__cli
         .token = answer->token,
         .valid_ns = answer->valid_ns,
         .ttl_ns = answer->ttl_ns,
+        .is_adoptable = answer->is_adoptable,
         .successor = port_of(request)->successor,
         .why = answer->kind == TN__CLIENT_RELEASED    ? TN_LOCK_WHY_UNLOCKED
                : answer->verdict == TN__CLIENT_FORCED ? TN_LOCK_WHY_FORCED
@@ -188,17 +189,35 @@ static struct tn_lease_view view_at(const struct tn__world *world, uint32_t proc
     return is_known ? view : (struct tn_lease_view){0};
 }
 
+/* As api_lock.c: a member without a vote refuses an adoption, and also a wait unless it will get
+ * its vote by itself. */
+static bool refuses_without_vote(const struct tn__job_request *request)
+{
+    const struct tn__world *world = request->job->jobs->world;
+    const struct tn__roster *roster = tn__world_roster(world, request->process);
+    struct tn_lease_status status;
+    tn_lease_status(world->processes[request->process].lease,
+                    tn__world_local(world, request->process), &status);
+    tn_member_set self = 1U << status.self;
+    return (status.voters & self) == 0 &&
+           (request->action.id[0] != '\0' || world->options.changes == 0 ||
+            ((roster->followers | roster->held) & self) != 0);
+}
+
 static void acquire(struct tn__job_request *request)
 {
     struct tn__jobs *jobs = request->job->jobs;
     struct tn__lock_port *port = port_of(request);
     bool is_check = request->action.operation == TN_LOCK_OP_CHECK_ACQUIRE;
+    bool adopts = request->action.id[0] != '\0';
+    const struct tn__lock_id fresh = {.high = tn__random_next(&jobs->random)};
     const struct tn__client_acquire call = {
         .cookie = request->cookie,
         .now = tn__lock_port_now(port),
         .wait_ns = request->action.wait_ns,
         .ttl_ns = is_check ? TN_KIND_TTL_NS : 0,
-        .secret = {.high = tn__random_next(&jobs->random)},
+        .secret = adopts ? tn__job_parse_id(request->action.id) : fresh,
+        .adopts = adopts,
         .client = tn__lock_client_key(request->job->name),
         .request = request->request_id,
         .name_bytes = 1,
@@ -241,9 +260,12 @@ static void call_by_id(struct tn__job_request *request, enum tn__forward_operati
     struct tn__lock_id lock = tn__job_parse_id(request->action.id);
     uint64_t key = tn__lock_client_key(request->job->name);
     tn_time now = tn__lock_port_now(port);
-    if (tn__lock_is_foreign(port->queue, lock)) {
-        const struct tn__forward_request forwarded = {.operation = (uint8_t)operation,
-                                                      .lock = lock};
+    bool has_name = request->action.names_lock;
+    if (has_name || tn__lock_is_foreign(port->queue, lock)) {
+        const struct tn__forward_request forwarded = {
+            .operation = (uint8_t)(has_name ? TN_FORWARD_RELEASE_ALL : operation),
+            .lock = lock,
+            .name = {(const uint8_t *)TN_JOBS_LOCK, has_name}};
         const struct tn__forward_caller caller = {.cookie = request->cookie};
         tn__forward_submit(port->forward, &forwarded, &caller, now);
         tn__lock_port_plan_timer(port);
@@ -343,10 +365,19 @@ void tn__job_port_serve(void *context, uint64_t unused)
     if (!reaches_port(request, tn__job_port_serve)) {
         return;
     }
+    if (tn__world_is_witness(request->job->jobs->world, request->process)) {
+        reply_last(request,
+                   (struct tn__lock_event){.kind = TN_LOCK_GOT_UNREACHABLE, .is_witness = true});
+        return;
+    }
     switch (request->action.operation) {
     case TN_LOCK_OP_OPEN_SESSION:
     case TN_LOCK_OP_CHECK_ACQUIRE:
-        acquire(request);
+        if (refuses_without_vote(request)) {
+            reply_kind(request, TN_LOCK_GOT_UNAVAILABLE);
+        } else {
+            acquire(request);
+        }
         break;
     case TN_LOCK_OP_CHECK_QUERY:
         ask_members(request, TN_FORWARD_QUERY);

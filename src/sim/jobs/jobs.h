@@ -16,6 +16,8 @@
  *                 process, whichever member freezes
  *   job.turn      neither kind starves the other, a nested job gets its lock, and the checks of
  *                 durable jobs take no lock
+ *   job.keeps     a holder that reaches a steady majority keeps its plain lock through an outage
+ *                 of its member, if the lease time is at least fifty round trips
  *   job.place     a standby does not leave a member that is well
  *   job.memory    a frozen endpoint costs a program one timeout, however many locks it takes
  *   job.gone      no member keeps the wait of a job that has given up
@@ -28,7 +30,19 @@
 
 struct tn__jobs; /* Opaque. */
 
+enum tn__job_outage {
+    TN_OUTAGE_CRASH,
+    TN_OUTAGE_RESTART, /* a crash with an immediate restart */
+    TN_OUTAGE_FREEZE,
+    TN_OUTAGE_PARTITION, /* from the other members; clients still reach it */
+    TN_OUTAGES_COUNT,
+};
+
 struct tn__jobs_counts {
+    uint64_t outages[TN_OUTAGES_COUNT]; /* to which job.keeps has applied */
+    uint64_t outages_balanced;          /* those of a job with one address */
+    uint64_t outages_witnessed;         /* those in which the majority needed a witness */
+
     uint64_t runs[2]; /* under a plain lock, and under a durable one */
     uint64_t losses;
     uint64_t takeovers; /* trials that have come to their end */
@@ -46,6 +60,9 @@ void tn__jobs_stop(struct tn__jobs *jobs);
 
 /* Run the trials, if the cluster can spare any one member. */
 void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store);
+
+/* Run the trial of job.keeps. `round_trip_ns` is the longest one between sound members. */
+void tn__jobs_try_outages(struct tn__jobs *jobs, struct tn__faults *faults, tn_time round_trip_ns);
 
 struct tn__jobs_counts tn__jobs_counts(const struct tn__jobs *jobs);
 

@@ -6,6 +6,7 @@
  *   job_store.c     its requests at etcd's server
  *   job_judge.c     job.alone and job.reason
  *   job_kinds.c     job.check and job.turn
+ *   job_survival.c  job.keeps
  *   job_trials.c    the other rules */
 #ifndef TN_SIM_JOBS_INTERNAL_H
 #define TN_SIM_JOBS_INTERNAL_H
