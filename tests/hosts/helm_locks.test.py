@@ -3,17 +3,20 @@
 They run on the node, so kube-proxy picks a member for each of their connections."""
 # serial
 # timeout: 3600
+import json
 import os
 import sys
+import time
 
 from helm_world import play_with_helm, the_chart_is_installed
 from kubernetes_world import HOME, SERVICE, SOURCE, cluster, eventually, expect, page
 
 UPGRADES = page("guides/helm.md#upgrade")
-LOCKS_COUNT = 5  # of each kind
+LOCKS_COUNT = 8  # of each kind
+LEASE_SECONDS = 10  # the default
 # Both kinds of job append "begin ROLE" and "end ROLE" to the lock's file, and work until the file
 # "stop ROLE" exists. A job that loses its lock ends sooner, and with another status than 0.
-SHELL_JOB = """echo begin $1 >>$0; until [ -e "stop $1" ]; do sleep 1; done; echo end $1 >>$0"""
+SHELL_JOB = """echo begin $1 >>$0; until [ -e "stop $1" ]; do sleep 2; done; echo end $1 >>$0"""
 PYTHON_JOB = """
 import os, sys, time, tenure
 name, role = sys.argv[1:]
@@ -23,7 +26,7 @@ with client.lock(f"/jobs/{name}") as lock, open(name, "a", buffering=1) as recor
     print("begin", role, file=record)
     while not os.path.exists(f"stop {role}"):
         lock.check()
-        time.sleep(0.2)
+        time.sleep(1)
     print("end", role, file=record)
 """
 NAMES = [f"{kind}-{number}" for kind in ("tool", "python") for number in range(LOCKS_COUNT)]
@@ -80,6 +83,40 @@ def they_keep_them_through_a_rollout(world):
     expect_no_change()
 
 
+def ask_pod(world, pod, command):
+    return json.loads(world.sh(f"kubectl exec {pod} -- tenure {command} --json"))
+
+
+def container_of(world, pod):
+    return world.get(f"pod/{pod}")["status"]["containerStatuses"][0]
+
+
+def kill_pod(world, pod):
+    """SIGKILL gives the member no time to move its locks. The kubelet starts it again."""
+    container = container_of(world, pod)
+    world.sh("ctr --namespace=k8s.io tasks kill --all --signal=SIGKILL "
+             + container["containerID"].removeprefix("containerd://"))
+    eventually(f"{pod} is started again",
+               lambda: container_of(world, pod)["restartCount"] > container["restartCount"])
+    world.sh(f"kubectl wait --for=condition=Ready --timeout=5m pod/{pod}")
+    world.expect_voters(3)
+
+
+def find_tokens(world):
+    return {name: ask_pod(world, "tenure-0", f"who /jobs/{name}")["token"] for name in NAMES}
+
+
+def they_keep_them_while_each_pod_is_killed(world):
+    before = find_tokens(world)
+    for number in range(3):
+        kill_pod(world, f"tenure-{number}")
+        time.sleep(LEASE_SECONDS + 1)  # the restart wait, and longer than a lock lasts unrenewed
+        expect_no_change()
+    after = find_tokens(world)
+    expect(all(after[name] > before[name] for name in NAMES), "each lock was adopted",
+           (before, after))
+
+
 def each_standby_begins_after_its_job(_world):
     (HOME / "stop holder").touch()
     eventually("each job ends well", lambda: expect_statuses(holder=0, standby=None))
@@ -90,4 +127,5 @@ def each_standby_begins_after_its_job(_world):
 
 
 play_with_helm(the_chart_is_installed, jobs_hold_their_locks_and_standbys_wait,
-               they_keep_them_through_a_rollout, each_standby_begins_after_its_job)
+               they_keep_them_through_a_rollout, they_keep_them_while_each_pod_is_killed,
+               each_standby_begins_after_its_job)
