@@ -88,7 +88,7 @@ _RELEASE_PAUSE = 0.05
 # The check for the other kind of lock. src/locks/other_kind.h explains its rules and these times.
 _CHECK_TTL = 0.2
 _CHECK_QUEUE = 0.5
-_CHECK_SECONDS_MAX = 10.0
+_CHECK_REFUSALS_MAX = 20
 _CHECK_PAUSE = 0.05  # from one request to the next
 _CHECK_PATIENCE = 1.0  # for one request. It doubles after each round of silent servers
 _CHECK_PATIENCE_MAX = 8.0
@@ -1565,7 +1565,7 @@ class _KindCheck:
         self._server, self._connection = claim._server, claim._connection
         claim._connection = claim._server.connect(claim._client.timeout)
         self._failures, self._silent_since = 0, now()  # since the plain lock was last found held
-        self._check_seen_at = now()  # when the check of another client has last held that lock
+        self._refusals = 0  # since the check of another client has last held that lock
         self._token, self._token_since = 0, 0.0  # of the plain lock's holder
         self._request_id = secrets.token_hex(16)
 
@@ -1686,9 +1686,7 @@ class _KindCheck:
             return is_in_use
         claim._has_met_other_kind = True
         self._failures, self._silent_since = 0, now()
-        self._note_holder()
-        if now() >= min(self._token_since + 2 * _CHECK_TTL,
-                        self._check_seen_at + _CHECK_SECONDS_MAX):
+        if self._finds_holder() or self._refusals > _CHECK_REFUSALS_MAX:
             return True
         if now() < claim._wait_until or claim._tries_once:
             return self._lock_and_unlock(_CHECK_QUEUE)
@@ -1696,18 +1694,21 @@ class _KindCheck:
             raise claim._taken(f'"{claim.name}" is locked by another client')
         return True
 
-    def _note_holder(self) -> None:
+    def _finds_holder(self) -> bool:
         """The token is 0 if no holder is known. An owner that has no client for the name may keep
         it for itself, as with --want."""
         who = self._ask_about_name("/v1/who", ask="1")
         who = who or self._ask_about_name("/v1/who")  # 0.4.0 refuses `ask`
         token = who.get("token", 0)
         if who.get("holder", {}).get("label") == _CHECK_LABEL:
-            token, self._check_seen_at = 0, now()
+            token, self._refusals = 0, 0
         elif "holder" not in who and (who.get("missing") or who.get("waiting")):
             token = 0
+        self._refusals += 1
         if token == 0 or token != self._token:
             self._token, self._token_since = token, now()
+            return False
+        return now() >= self._token_since + 2 * _CHECK_TTL
 
     def _lock_and_unlock(self, wait: float) -> bool | None:
         """Returns whether the name counts as in use; None: the plain lock is held, perhaps by

@@ -12,8 +12,7 @@ _Static_assert(KIND_HOLDER_NS < TN_KIND_QUEUE_NS, "one wait in the queue shows a
 
 struct tn__kind_check tn__kind_check_begin(bool is_durable, bool has_met)
 {
-    return (struct tn__kind_check){
-        .is_durable = is_durable, .has_met = has_met, .gives_up_at = TN_TIME_NEVER};
+    return (struct tn__kind_check){.is_durable = is_durable, .has_met = has_met};
 }
 
 /* A durable client has found the plain lock in use. */
@@ -24,9 +23,10 @@ static enum tn__kind_step kind_take_refusal(struct tn__kind_check *check, uint64
         check->token = token;
         check->token_since = now;
     }
-    check->gives_up_at = tn__smaller(check->gives_up_at, now + TN_KIND_CHECK_NS_MAX);
+    check->refusals_count++;
     bool is_holder = now >= check->token_since + KIND_HOLDER_NS;
-    return is_holder || now >= check->gives_up_at ? TN_KIND_GIVE_WAY : TN_KIND_QUEUE;
+    return is_holder || check->refusals_count > TN_KIND_REFUSALS_MAX ? TN_KIND_GIVE_WAY
+                                                                     : TN_KIND_QUEUE;
 }
 
 enum tn__kind_step tn__kind_check_take(struct tn__kind_check *check, enum tn__kind_answer answer,
@@ -39,7 +39,7 @@ enum tn__kind_step tn__kind_check_take(struct tn__kind_check *check, enum tn__ki
     case TN_KIND_IN_USE:
         return check->is_durable ? kind_take_refusal(check, token, now) : TN_KIND_GIVE_WAY;
     case TN_KIND_OTHER_CHECK:
-        check->gives_up_at = TN_TIME_NEVER;
+        check->refusals_count = 0;
         return kind_take_refusal(check, 0, now);
     case TN_KIND_NOT_OFFERED:
         return check->has_met ? TN_KIND_GIVE_WAY : TN_KIND_HOLD;

@@ -36,9 +36,10 @@
 #define TN_KIND_TTL_NS (200 * TN_MILLISECOND)
 #define TN_KIND_QUEUE_NS (500 * TN_MILLISECOND)
 
-/* A durable client gives way after so long without a sight of another check, even if the plain
- * lock changes hands all the time, or its holder is unknown. */
-#define TN_KIND_CHECK_NS_MAX (10 * TN_SECOND)
+/* A durable client gives way after so many refusals in a row that show no other check, even if the
+ * plain lock changes hands all the time, or its holder is unknown. It is no time, because a pause of
+ * the members must not count. */
+#define TN_KIND_REFUSALS_MAX 20U
 
 enum tn__kind_answer {
     TN_KIND_NO_ANSWER, /* also a transient error, and the end of a wait in the queue */
@@ -58,11 +59,11 @@ enum tn__kind_step {
 };
 
 struct tn__kind_check {
-    bool is_durable;     /* the kind of the client's lock */
-    bool has_met;        /* an answer during this wait for the lock has shown the name in use */
-    tn_time gives_up_at; /* TN_TIME_NEVER: the plain lock was not refused yet */
-    uint64_t token;      /* of the plain lock's holder at the last refusal; 0: unknown */
-    tn_time token_since; /* when that token was first seen */
+    bool is_durable;         /* the kind of the client's lock */
+    bool has_met;            /* an answer during this wait for the lock has shown the name in use */
+    uint32_t refusals_count; /* since the last sight of another check */
+    uint64_t token;          /* of the plain lock's holder at the last refusal; 0: unknown */
+    tn_time token_since;     /* when that token was first seen */
 };
 
 /* Begin a check. Its first step is ASK. */

@@ -304,7 +304,7 @@ static void other_checks_are_never_a_reason_to_give_way(void **unused)
 {
     (void)unused;
     struct tn__kind_check check = tn__kind_check_begin(true, false);
-    for (tn_time now = 0; now < LATE_NS; now += TN_KIND_CHECK_NS_MAX / 2) {
+    for (tn_time now = 0; now < LATE_NS; now += 60 * TN_SECOND) {
         assert_int_equal(tn__kind_check_take(&check, TN_KIND_NO_ANSWER, 0, now), TN_KIND_ASK);
         assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, 0, now), TN_KIND_QUEUE);
         assert_int_equal(tn__kind_check_take(&check, TN_KIND_OTHER_CHECK, 7, now), TN_KIND_QUEUE);
@@ -317,7 +317,7 @@ static void a_check_ends_though_the_lock_changes_hands_or_has_no_token(void **un
     for (uint64_t rise = 0; rise < 2; rise++) {
         struct tn__kind_check check = tn__kind_check_begin(true, false);
         tn_time now = 0;
-        for (; now < TN_KIND_CHECK_NS_MAX; now += TN_KIND_QUEUE_NS) {
+        for (; now < TN_KIND_REFUSALS_MAX * TN_KIND_QUEUE_NS; now += TN_KIND_QUEUE_NS) {
             assert_int_equal(tn__kind_check_take(&check, TN_KIND_IN_USE, rise * (now + 1), now),
                              TN_KIND_QUEUE);
         }
