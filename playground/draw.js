@@ -126,7 +126,7 @@ function drawLink(cluster, a, b) {
  * What a node is, in a word or two, and the style for it.
  * @param {Member} node
  */
-function standingOf(node) {
+function statusOfMember(node) {
     const {lease, log} = node;
     return node.state !== "up" ? [node.state, node.state] :
         log?.leads ? ["leader", "owner"] :
@@ -150,7 +150,7 @@ function timerOf(lease) {
 /** @param {Cluster} cluster @param {Member} node */
 function drawDisc(cluster, node) {
     const {x, y} = placeOf(cluster, node.id);
-    const [word, style] = standingOf(node);
+    const [word, style] = statusOfMember(node);
     const disc = svg("g", {class: `disc ${style}`, transform: `translate(${x} ${y})`},
         svg("circle", {r: DISC_RADIUS, class: "body"}),
         svg("text", {class: "number", y: 2}, String(node.id)),
@@ -308,7 +308,7 @@ function logFacts(cluster, {promise, slots}) {
 
 /** @param {Cluster} cluster @param {Member} node @param {string} value */
 function drawCard(cluster, node, value) {
-    const [word, style] = standingOf(node);
+    const [word, style] = statusOfMember(node);
     const promise = (node.log ?? node.lease)?.promise;
     return html("li", {id: `node-${node.id}`, class: `card ${style}`},
         html("div", {class: "row"}, html("h3", {}, `Node ${node.id}`),

@@ -78,25 +78,25 @@ static void on_log(void *owner, enum tn_level level, const char *text)
  * reason is logged only once. */
 static void on_stranger(void *owner, const char *client, const char *why)
 {
-    struct tn__lobby *lobby = owner;
+    struct tn__startup_listener *startup = owner;
     uint32_t digest = tn__crc32c(tn__crc32c(0, client, strlen(client)), why, strlen(why));
     uint32_t i = 0;
-    while (i < lobby->refusals_count && lobby->refusals[i] != digest) {
+    while (i < startup->refusals_count && startup->refusals[i] != digest) {
         i++;
     }
-    if (i == lobby->refusals_count && i < TN_LOBBY_REFUSALS_MAX) {
-        lobby->refusals[lobby->refusals_count++] = digest;
-        tn__node_log(lobby->node, TN_LEVEL_WARNING, "connection from %s closed: %s", client, why);
+    if (i == startup->refusals_count && i < TN_STARTUP_REFUSALS_MAX) {
+        startup->refusals[startup->refusals_count++] = digest;
+        tn__node_log(startup->node, TN_LEVEL_WARNING, "connection from %s closed: %s", client, why);
     }
 }
 
 static int on_certificate(void *owner, const struct tn__tls *tls, const struct tn__hello *theirs,
                           struct tn__text *why)
 {
-    const struct tn__lobby *lobby = owner;
-    const struct tn__lobby_wait *wait = lobby->wait;
+    const struct tn__startup_listener *startup = owner;
+    const struct tn__startup_wait *wait = startup->wait;
     (void)theirs;
-    return tn__node_gate_passes(lobby->node, tls, wait->members, wait->hello->members.count, why)
+    return tn__node_gate_passes(startup->node, tls, wait->members, wait->hello->members.count, why)
                ? TN_OK
                : TN_ERROR_WRONG_MEMBER;
 }
@@ -120,13 +120,13 @@ static struct tn__peers_events all_events(struct tn__peers_events events)
 
 static void on_timeout_check(uv_timer_t *timer)
 {
-    struct tn__lobby *lobby = timer->data;
-    const struct tn__node_front *front = &lobby->node->front;
+    struct tn__startup_listener *startup = timer->data;
+    const struct tn__node_front *front = &startup->node->front;
     if (front->context != NULL) {
         front->on_timer(front->context, tn__clock_now());
     }
-    lobby->waited_ms += LOOK_MS;
-    if (lobby->waited_ms >= lobby->wait->ms_max) {
+    startup->waited_ms += LOOK_MS;
+    if (startup->waited_ms >= startup->wait->ms_max) {
         uv_stop(timer->loop);
     }
 }
@@ -134,12 +134,12 @@ static void on_timeout_check(uv_timer_t *timer)
 /* Finish an iteration of the event loop that runs while the starting node waits for its peers.
  * Rebuild the text that tells clients what the node waits for, and send any buffered replies to the
  * clients. Returns true if the node can stop waiting. */
-static bool end_turn(struct tn__lobby *lobby)
+static bool end_turn(struct tn__startup_listener *startup)
 {
-    const struct tn__node_front *front = &lobby->node->front;
+    const struct tn__node_front *front = &startup->node->front;
     struct tn__text why;
-    tn__text_init(&why, lobby->waits_for, sizeof(lobby->waits_for));
-    bool is_over = lobby->wait->on_turn(lobby, &why);
+    tn__text_init(&why, startup->waits_for, sizeof(startup->waits_for));
+    bool is_over = startup->wait->on_turn(startup, &why);
     if (front->context != NULL) {
         front->on_turn_end(front->context);
     }
@@ -155,26 +155,26 @@ static void on_turn(uv_prepare_t *turn)
 
 /* Open the client port while the starting node waits for its peers. Errors: those of the
  * listener. */
-static int open_clients(struct tn__lobby *lobby, char *why, size_t why_size)
+static int open_clients(struct tn__startup_listener *startup, char *why, size_t why_size)
 {
-    struct tn_node *node = lobby->node;
-    node->waits_for = lobby->waits_for;
+    struct tn_node *node = startup->node;
+    node->waits_for = startup->waits_for;
     /* The client API calls tn__node_turn_begin(), which does nothing while this flag is set. That
      * keeps the API away from the node's main event loop, which does not run yet. */
     node->turn_begun = true;
-    uv_prepare_init(&lobby->loop, &lobby->turn);
-    lobby->turn.data = lobby;
-    uv_prepare_start(&lobby->turn, on_turn);
+    uv_prepare_init(&startup->loop, &startup->turn);
+    startup->turn.data = startup;
+    uv_prepare_start(&startup->turn, on_turn);
     return node->config.listen_client[0] != '\0' ? node->open_front(node, why, why_size) : 0;
 }
 
-static void stop_clients(struct tn__lobby *lobby)
+static void stop_clients(struct tn__startup_listener *startup)
 {
-    const struct tn__node_front *front = &lobby->node->front;
+    const struct tn__node_front *front = &startup->node->front;
     if (front->context != NULL) {
         front->on_stop(front->context);
     }
-    uv_close((uv_handle_t *)&lobby->turn, NULL);
+    uv_close((uv_handle_t *)&startup->turn, NULL);
 }
 
 static void free_clients(struct tn_node *node)
@@ -188,10 +188,10 @@ static void free_clients(struct tn_node *node)
 
 /* ---- Waiting --------------------------------------------------------------------------------- */
 
-static int open_peers(struct tn__lobby *lobby, const struct tn__peers_events *events,
+static int open_peers(struct tn__startup_listener *startup, const struct tn__peers_events *events,
                       struct tn__text *why)
 {
-    const struct tn_node *node = lobby->node;
+    const struct tn_node *node = startup->node;
     struct tn__cluster_key key = {.length = 0};
     char trouble[TN_WHY_BYTES_MAX + 1];
     if (node->config.cluster_key_file[0] != '\0') {
@@ -203,67 +203,69 @@ static int open_peers(struct tn__lobby *lobby, const struct tn__peers_events *ev
         }
     }
     const struct tn__peers_options options = {.events = events,
-                                              .owner = lobby,
-                                              .hello = lobby->wait->hello,
-                                              .members = lobby->wait->members,
-                                              .self = lobby->wait->self,
+                                              .owner = startup,
+                                              .hello = startup->wait->hello,
+                                              .members = startup->wait->members,
+                                              .self = startup->wait->self,
                                               .tls = node->peer_tls,
                                               .key = &key,
-                                              .random = lobby->random,
-                                              .counters = &lobby->counters};
-    int error = tn__peers_open(&lobby->peers, node->net, &options);
+                                              .random = startup->random,
+                                              .counters = &startup->counters};
+    int error = tn__peers_open(&startup->peers, node->net, &options);
     tn__cluster_key_forget(&key);
     return error;
 }
 
-int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, struct tn__text *why)
+int tn__startup_wait(struct tn__startup_listener *startup, const struct tn__startup_wait *wait,
+                     struct tn__text *why)
 {
     const struct tn__peers_events events = all_events(wait->events);
     char trouble[TN_WHY_BYTES_MAX + 1] = "";
-    lobby->wait = wait;
-    int error = open_peers(lobby, &events, why);
+    startup->wait = wait;
+    int error = open_peers(startup, &events, why);
     if (error != 0) {
         return error;
     }
-    uv_timer_init(&lobby->loop, &lobby->timer);
-    lobby->timer.data = lobby;
-    error = open_clients(lobby, trouble, sizeof(trouble));
+    uv_timer_init(&startup->loop, &startup->timer);
+    startup->timer.data = startup;
+    error = open_clients(startup, trouble, sizeof(trouble));
     if (error == 0 && wait->listens != NULL) {
-        error = tn__node_listen(lobby->node, lobby->peers, wait->listens, trouble, sizeof(trouble));
+        error =
+            tn__node_listen(startup->node, startup->peers, wait->listens, trouble, sizeof(trouble));
     }
     if (error != 0) {
         tn__text_add(why, "%s", trouble);
     } else {
-        uv_timer_start(&lobby->timer, on_timeout_check, 0, LOOK_MS);
-        tn__peers_start(lobby->peers);
-        tn__loop_run(&lobby->loop);
-        (void)end_turn(lobby);
+        uv_timer_start(&startup->timer, on_timeout_check, 0, LOOK_MS);
+        tn__peers_start(startup->peers);
+        tn__loop_run(&startup->loop);
+        (void)end_turn(startup);
     }
-    uv_close((uv_handle_t *)&lobby->timer, NULL);
-    stop_clients(lobby);
-    tn__peers_close(lobby->peers, wait->linger_ms);
-    tn__loop_run(&lobby->loop); /* runs until libuv has closed the handles above */
-    free_clients(lobby->node);
-    lobby->peers = NULL;
-    lobby->wait = NULL;
+    uv_close((uv_handle_t *)&startup->timer, NULL);
+    stop_clients(startup);
+    tn__peers_close(startup->peers, wait->linger_ms);
+    tn__loop_run(&startup->loop); /* runs until libuv has closed the handles above */
+    free_clients(startup->node);
+    startup->peers = NULL;
+    startup->wait = NULL;
     return error;
 }
 
-int tn__lobby_open(struct tn__lobby *lobby, struct tn_node *node)
+int tn__startup_open(struct tn__startup_listener *startup, struct tn_node *node)
 {
-    int error = tn__entropy_draw(&lobby->random, sizeof(lobby->random));
-    if (error != 0 || tn__loop_init(&lobby->loop) != 0) {
+    int error = tn__entropy_draw(&startup->random, sizeof(startup->random));
+    if (error != 0 || tn__loop_init(&startup->loop) != 0) {
         return TN_ERROR_IO;
     }
-    lobby->node = node;
-    node->net->loop = &lobby->loop; /* the node's own loop does not run yet */
+    startup->node = node;
+    node->net->loop = &startup->loop; /* the node's own loop does not run yet */
     return 0;
 }
 
-void tn__lobby_close(struct tn__lobby *lobby)
+void tn__startup_close(struct tn__startup_listener *startup)
 {
-    tn__loop_run(&lobby->loop);
-    lobby->node->net->loop = &lobby->node->loop;
-    int status = uv_loop_close(&lobby->loop);
+    tn__loop_run(&startup->loop);
+    startup->node->net->loop = &startup->node->loop;
+    int status = uv_loop_close(&startup->loop);
     tn_assert(status == 0);
 }

@@ -14,7 +14,7 @@
 #include "start/start.h"
 
 struct host {
-    struct tn__lobby lobby;
+    struct tn__startup_listener startup;
     struct tn_node *node;
     const struct tn_node_options *options;
     struct tn__node_opening *opening;
@@ -112,7 +112,7 @@ static int configure(struct host *host, struct tn__text *why)
     if (error == TN_OK) {
         /* Restart the join timeout. The node may have just learned the cluster's name from its
          * peers, and then asks to join again with that name. */
-        host->lobby.waited_ms = 0;
+        host->startup.waited_ms = 0;
         fill_settings(host->node, &host->settings);
         tn__start_configured(&host->start, &host->settings);
     }
@@ -166,7 +166,7 @@ static bool on_turn(void *owner, struct tn__text *waits_for)
     struct host *host = owner;
     struct tn__start *start = &host->start;
     for (uint32_t i = 0; i < start->settings.targets_count; i++) {
-        read_reply(host->lobby.peers, i, start);
+        read_reply(host->startup.peers, i, start);
     }
     tn__start_explain(start, waits_for);
     return tn__start_poll(start);
@@ -186,7 +186,7 @@ static int ask(struct host *host, struct tn__text *why)
     host->members[self] = config->members[config->self];
     const char *listens =
         config->listen_peer[0] != '\0' ? config->listen_peer : host->members[self].addresses;
-    const struct tn__lobby_wait wait = {
+    const struct tn__startup_wait wait = {
         .events = {.on_hello = on_hello},
         .hello = &start->hello,
         .members = host->members,
@@ -198,10 +198,10 @@ static int ask(struct host *host, struct tn__text *why)
         .ms_max = self > 0 ? TN_START_ASK_MS : TN_START_ALONE_MS,
     };
     tn__start_begin_round(start);
-    int error = tn__lobby_open(&host->lobby, host->node);
+    int error = tn__startup_open(&host->startup, host->node);
     if (error == TN_OK) {
-        error = tn__lobby_wait(&host->lobby, &wait, why);
-        tn__lobby_close(&host->lobby);
+        error = tn__startup_wait(&host->startup, &wait, why);
+        tn__startup_close(&host->startup);
     }
     return error == TN_OK ? tn__start_end_round(start, why) : error;
 }

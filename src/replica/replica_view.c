@@ -59,8 +59,8 @@ static tn_time round_trip_of(const struct tn__replica *replica, tn_member_set vo
 /* The applier thread first publishes new voters or a new feature level (cluster version), and then
  * advances its applied slot. So the voters and the level in `standing` are at least as new as the
  * applied slot, standing->executed. */
-static void read_standing(const struct tn__replica_group *group, tn_time now,
-                          struct tn__standing *standing)
+static void read_group_status(const struct tn__replica_group *group, tn_time now,
+                              struct tn__standing *standing)
 {
     standing->version = tn__replica_version(group, now);
     standing->resting = tn__log_resting(group->log);
@@ -101,7 +101,7 @@ void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
     if (here == NULL || here->executor == NULL) {
         return;
     }
-    read_standing(here, now, &view->standing);
+    read_group_status(here, now, &view->standing);
     read_log(here, now, view);
     view->term = tn__executor_leader(here->executor, &leader);
     view->level = tn__replica_level(replica);

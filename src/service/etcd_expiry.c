@@ -132,7 +132,7 @@ bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask)
     tn_time due;
     tn__etcd_look_at_standing(service);
     bool is_in_memory = tn__etcd_holds_renewals(service);
-    uint64_t version = tn__etcd_surveyed_version(service); /* Y3 */
+    uint64_t version = tn__etcd_version_with_ages(service); /* Y3 */
     bool may_end = is_in_memory ? version != 0
                                 : tn__etcd_leads(service) &&
                                       service->now >= service->renewals.expiry.not_before;

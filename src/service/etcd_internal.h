@@ -108,7 +108,7 @@ void tn__etcd_try_opening(struct tn__service *service);
  * This member has learned how long ago each lease was renewed. Calls that wait for that at startup
  * can continue.
  */
-void tn__etcd_member_surveyed(struct tn__service *service);
+void tn__etcd_member_has_ages(struct tn__service *service);
 
 /* Check this member's health. Called once a second while the store is open. */
 void tn__etcd_find_fitness(struct tn__service *service);

@@ -5,7 +5,7 @@
  *   READS    catches up by a linearizable read, with retries
  *   RAISES   only after `tenure recover`: raises the revision above the writes that are lost
  *   FLOORS   after that, or after a restore: raises it above all earlier clusters (recoveries.h)
- *   SURVEYS  learns from other members when each lease was last renewed
+ *   QUERIES  learns from other members when each lease was last renewed
  *   OVER     startup is complete
  *
  * Opening. At startup the store is stale or empty. It opens for clients after a linearizable read.
@@ -78,9 +78,9 @@ static void await_age_query(struct tn__service *service)
 {
     struct tn__etcd_own_state *member = &service->member;
     tn_assert(service->is_open && member->try_at == TN_TIME_NEVER);
-    if (service->now < member->surveys_until && !tn__service_is_sure(service)) {
+    if (service->now < member->ages_until && !tn__service_is_sure(service)) {
         if (!tn__etcd_is_led(service)) {
-            member->surveys_until =
+            member->ages_until =
                 tn__smaller(service->now + FIRST_AGE_QUERY_NS, service->opened_at + OPENING_NS);
         }
         member->try_at = service->now + OPENING_PAUSE_NS;
@@ -92,9 +92,9 @@ static void await_age_query(struct tn__service *service)
     }
 }
 
-void tn__etcd_member_surveyed(struct tn__service *service)
+void tn__etcd_member_has_ages(struct tn__service *service)
 {
-    if (service->member.opening == TN_ETCD_OPENING_SURVEYS) {
+    if (service->member.opening == TN_ETCD_OPENING_QUERIES) {
         service->member.try_at = service->now;
     }
 }
@@ -106,7 +106,7 @@ void tn__etcd_member_surveyed(struct tn__service *service)
 static void open_for_clients(struct tn__service *service, bool has_majority)
 {
     tn_assert(!service->is_open && service->member.try_at == TN_TIME_NEVER);
-    service->member.opening = TN_ETCD_OPENING_SURVEYS;
+    service->member.opening = TN_ETCD_OPENING_QUERIES;
     service->member.led_at = service->now;
     service->member.kept_up_at = service->now;
     service->is_open = true;
@@ -118,8 +118,7 @@ static void open_for_clients(struct tn__service *service, bool has_majority)
     tn__etcd_lock(service);
     bool has_leases = tn__kv_lease_after(service->kv, 0) != 0;
     tn__etcd_unlock(service);
-    service->member.surveys_until =
-        has_majority && has_leases ? service->now + FIRST_AGE_QUERY_NS : 0;
+    service->member.ages_until = has_majority && has_leases ? service->now + FIRST_AGE_QUERY_NS : 0;
     await_age_query(service);
     tn__etcd_wake_leader_waiters(service);
 }
@@ -207,7 +206,7 @@ void tn__etcd_try_opening(struct tn__service *service)
 {
     struct tn__etcd_own_state *member = &service->member;
     member->try_at = TN_TIME_NEVER;
-    if (member->opening == TN_ETCD_OPENING_SURVEYS) {
+    if (member->opening == TN_ETCD_OPENING_QUERIES) {
         await_age_query(service);
     } else if (member->opening == TN_ETCD_OPENING_FLOORS) {
         open_above_floor(service, true);
@@ -359,7 +358,7 @@ void tn__etcd_member_check(const struct tn__service *service)
     const struct tn__etcd_own_state *member = &service->member;
     bool opens =
         member->opening != TN_ETCD_OPENING_CLOSED && member->opening != TN_ETCD_OPENING_OVER;
-    tn_assert(service->is_open == (member->opening >= TN_ETCD_OPENING_SURVEYS));
+    tn_assert(service->is_open == (member->opening >= TN_ETCD_OPENING_QUERIES));
     tn_assert(opens || (member->ask.state == TN_ETCD_ASK_IDLE && member->try_at == TN_TIME_NEVER));
     tn_assert(member->ask.state == TN_ETCD_ASK_IDLE || member->try_at == TN_TIME_NEVER);
     tn_assert(service->is_open || (member->last_health == TN_ETCD_FIT && !member->has_had_leader));

@@ -246,7 +246,7 @@ void tn__etcd_renewals_timer(struct tn__service *service)
 void tn__etcd_renewals_check(const struct tn__service *service)
 {
     const struct tn__etcd_renewals *renewals = &service->renewals;
-    const struct tn__etcd_survey *survey = &renewals->survey;
+    const struct tn__etcd_age_query *query = &renewals->survey;
     bool leads = renewals->standing.version != 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         const struct tn__etcd_round *round = &renewals->rounds[i];
@@ -254,10 +254,10 @@ void tn__etcd_renewals_check(const struct tn__service *service)
         tn_assert(round->state != TN_ETCD_ROUND_WAITS || renewals->rounds_at != TN_TIME_NEVER);
         tn_assert((round->state == TN_ETCD_ROUND_HOLDS) == (round->hold.length > 0));
     }
-    tn_assert(survey->state != TN_ETCD_SURVEY_ASKS_VOTERS || leads); /* H1 */
-    tn_assert(survey->state != TN_ETCD_SURVEY_ASKS_LEADER || !leads);
-    tn_assert(survey->page.length == 0 || survey->state >= TN_ETCD_SURVEY_ASKS_LEADER); /* H2 */
-    tn_assert(survey->state == TN_ETCD_SURVEY_IDLE || survey->again_at != TN_TIME_NEVER);
+    tn_assert(query->state != TN_AGE_QUERY_ASKS_VOTERS || leads); /* H1 */
+    tn_assert(query->state != TN_AGE_QUERY_ASKS_LEADER || !leads);
+    tn_assert(query->page.length == 0 || query->state >= TN_AGE_QUERY_ASKS_LEADER); /* H2 */
+    tn_assert(query->state == TN_AGE_QUERY_IDLE || query->again_at != TN_TIME_NEVER);
     tn_assert(renewals->own.length == 0);
     tn__etcd_line_check(service);
 }

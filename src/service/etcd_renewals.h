@@ -9,7 +9,7 @@
  *   client --> member's queue --RENEW---> leader --HOLD--> voters
  *          <--                <-RENEWED--        <-HELD---
  *
- * Learning the ages. A member sends an age query (*survey*, etcd_survey.c), and gets AGES replies.
+ * Learning the ages. A member sends an age query (etcd_age_query.c), and gets AGES replies.
  * A new leader sends ASK_VOTERS, and counts only the voters that know the ages (are *sure*). Other
  * members send ASK_LEADER after a restart, a checkpoint load or a change of the voters.
  *
@@ -147,7 +147,7 @@ void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
  */
 bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask);
 
-/* ---- etcd_survey.c: with the store's lock ---------------------------------------------------- */
+/* ---- etcd_age_query.c: with the store's lock ---------------------------------------------------- */
 
 void tn__etcd_age_query_init(struct tn__service *service);
 /*
@@ -172,6 +172,6 @@ void tn__etcd_age_query_timer(struct tn__service *service);
  * This member's term as leader, once it has learned from the voters when each lease was last
  * renewed. 0: it has not learned that yet, or is not the leader.
  */
-uint64_t tn__etcd_surveyed_version(const struct tn__service *service);
+uint64_t tn__etcd_version_with_ages(const struct tn__service *service);
 
 #endif

@@ -83,7 +83,7 @@ static uint64_t serve_renew_item(struct tn__service *service, struct tn__etcd_ro
         return TN_NOTE_MISSING;
     }
     if (wish.value == TN_NOTE_WISH_LOOK) {
-        return tn__etcd_surveyed_version(service) != 0 ? (uint64_t)seconds : TN_NOTE_LATER;
+        return tn__etcd_version_with_ages(service) != 0 ? (uint64_t)seconds : TN_NOTE_LATER;
     }
     if (tn__kv_is_marked(service->kv, wish.lease, service->renewals.standing.version)) {
         return TN_NOTE_LATER;

@@ -78,16 +78,16 @@ struct tn__etcd_expiry {
     tn_time not_before; /* if renewals go through the log: no lease expires before this time */
 };
 
-enum tn__etcd_survey_state {
-    TN_ETCD_SURVEY_IDLE = 0,
-    TN_ETCD_SURVEY_CATCHES_UP,
-    TN_ETCD_SURVEY_ASKS_LEADER,
-    TN_ETCD_SURVEY_ASKS_VOTERS,
+enum tn__age_query_state {
+    TN_AGE_QUERY_IDLE = 0,
+    TN_AGE_QUERY_CATCHES_UP,
+    TN_AGE_QUERY_ASKS_LEADER,
+    TN_AGE_QUERY_ASKS_VOTERS,
 };
 
-/* The lease age query: a member learns how long ago each lease was renewed (etcd_survey.c). */
-struct tn__etcd_survey {
-    enum tn__etcd_survey_state state;
+/* The lease age query: a member learns how long ago each lease was renewed (etcd_age_query.c). */
+struct tn__etcd_age_query {
+    enum tn__age_query_state state;
     /*
      * This member has learned from other members when each lease was last renewed. A restart or a
      * checkpoint load resets this flag.
@@ -138,7 +138,7 @@ struct tn__etcd_renewals {
     uint64_t questions_count;
     struct tn__buffer own; /* a pending message from this member to itself */
     struct tn__etcd_line line;
-    struct tn__etcd_survey survey;
+    struct tn__etcd_age_query survey;
     /*
      * The batches of renewals that the leader is processing, indexed by the member that sent them.
      */
@@ -188,7 +188,7 @@ enum tn__etcd_opening {
      * The store is open, but calls wait until this member has learned when each lease was last
      * renewed.
      */
-    TN_ETCD_OPENING_SURVEYS,
+    TN_ETCD_OPENING_QUERIES,
     TN_ETCD_OPENING_OVER,
 };
 
@@ -214,7 +214,7 @@ struct tn__etcd_own_state {
      * because in a rolling restart its first response may cause the next member to be stopped. This
      * is the deadline for that wait.
      */
-    tn_time surveys_until;
+    tn_time ages_until;
 
     /* The health check's state. Valid while the store is open. */
     enum tn__etcd_member_health last_health; /* result of the last check */

@@ -35,7 +35,7 @@ struct cluster {
     uint8_t now;
     uint8_t voters;
     uint8_t leader;
-    uint8_t is_surveying;
+    uint8_t queries_ages;
     uint8_t told;       /* the voters that have answered the leader's lease age query */
     uint8_t lowest_age; /* the lowest age in their answers */
     uint8_t is_holding; /* the leader awaits answers to its HOLD */
@@ -72,9 +72,9 @@ static void make_sure(struct cluster *cluster, uint32_t member)
     cluster->changed &= (uint8_t)~BIT(member);
 }
 
-static void begin_survey(struct cluster *cluster)
+static void begin_query(struct cluster *cluster)
 {
-    cluster->is_surveying = 1;
+    cluster->queries_ages = 1;
     cluster->told = 0;
     cluster->lowest_age = UINT8_MAX;
 }
@@ -83,7 +83,7 @@ static void begin_survey(struct cluster *cluster)
 
 static bool renew(struct cluster *cluster, uint32_t member)
 {
-    if (member != cluster->leader || cluster->now != BEFORE || cluster->is_surveying != 0) {
+    if (member != cluster->leader || cluster->now != BEFORE || cluster->queries_ages != 0) {
         return false;
     }
     cluster->renewed_at[member] = cluster->now = RENEWED;
@@ -112,13 +112,13 @@ static bool lead(struct cluster *cluster, uint32_t member)
 {
     cluster->leader = (uint8_t)member;
     cluster->is_holding = cluster->held = 0;
-    begin_survey(cluster);
+    begin_query(cluster);
     return (cluster->voters & ~WITNESSES & BIT(member)) != 0;
 }
 
 static bool tell_age(struct cluster *cluster, uint32_t member)
 {
-    if (cluster->is_surveying == 0 ||
+    if (cluster->queries_ages == 0 ||
         (cluster->voters & (cluster->sure | WITNESSES) & BIT(member)) == 0) {
         return false;
     }
@@ -129,7 +129,7 @@ static bool tell_age(struct cluster *cluster, uint32_t member)
     cluster->told |= BIT(member);
     if (tn__quorum_reached(cluster->told, cluster->voters)) {
         cluster->renewed_at[cluster->leader] = (uint8_t)(cluster->now - cluster->lowest_age);
-        cluster->is_surveying = cluster->told = cluster->lowest_age = 0;
+        cluster->queries_ages = cluster->told = cluster->lowest_age = 0;
         make_sure(cluster, cluster->leader);
     }
     return true;
@@ -139,7 +139,7 @@ static bool ask_leader(struct cluster *cluster, uint32_t member)
 {
     cluster->renewed_at[member] = cluster->renewed_at[cluster->leader];
     make_sure(cluster, member);
-    return cluster->is_surveying == 0 && (WITNESSES & BIT(member)) == 0;
+    return cluster->queries_ages == 0 && (WITNESSES & BIT(member)) == 0;
 }
 
 static bool restart(struct cluster *cluster, uint32_t member)
@@ -158,8 +158,8 @@ static bool change_vote(struct cluster *cluster, uint32_t member)
     cluster->is_holding = cluster->held = 0;
     cluster->sure &= cluster->lack == LACKS_SECOND_CHANGE ? UINT8_MAX : ~cluster->changed;
     cluster->changed = cluster->sure;
-    if (cluster->is_surveying != 0) {
-        begin_survey(cluster);
+    if (cluster->queries_ages != 0) {
+        begin_query(cluster);
     } else {
         make_sure(cluster, cluster->leader);
     }
@@ -193,7 +193,7 @@ static bool explore(enum lack lack)
     search_reach(&search, &cluster, (struct search_step){0});
     for (uint32_t i = 0; i < search.count && !is_broken; i++) {
         cluster = *(const struct cluster *)search_state(&search, i);
-        is_broken = cluster.is_acknowledged != 0 && cluster.is_surveying == 0 &&
+        is_broken = cluster.is_acknowledged != 0 && cluster.queries_ages == 0 &&
                     cluster.renewed_at[cluster.leader] < RENEWED;
         if (is_broken) {
             search_print_trace(&search, i);

@@ -246,7 +246,7 @@ static void a_thread_leaves_its_heap_after_a_checkpoint(void **state)
     AWAIT(heaps_left > 0);
 }
 
-static void a_thread_leaves_its_heap_after_a_relief(void **state)
+static void a_thread_leaves_its_heap_when_it_is_replaced(void **state)
 {
     (void)state;
     tn__memory_allow_leaving(true);
@@ -417,7 +417,7 @@ int main(void)
         WITH_GROUPS(a_group_goes_on_while_all_others_are_inside_execute),
         WITH_GROUPS(no_log_is_opened_with_an_allocator_that_overwrites_memory),
         WITH_GROUPS(a_thread_leaves_its_heap_after_a_checkpoint),
-        WITH_GROUPS(a_thread_leaves_its_heap_after_a_relief),
+        WITH_GROUPS(a_thread_leaves_its_heap_when_it_is_replaced),
         WITH_GROUPS(a_slow_save_holds_up_no_execution_and_no_checkpoint),
         WITH_GROUPS(groups_that_change_threads_execute_each_value_once),
         WITH_GROUPS(one_applier_that_was_asked_for_runs_one_machine_at_a_time),

@@ -139,7 +139,7 @@ static void a_leader_that_hears_nobody_begins_the_time_anew(void **state)
     expect_end();
 }
 
-static void a_member_that_is_behind_answers_a_survey_before_it_stops(void **state)
+static void a_member_that_lags_answers_an_age_query_before_it_stops(void **state)
 {
     (void)state;
     pass(HALF);
@@ -154,7 +154,7 @@ static void a_member_that_is_behind_answers_a_survey_before_it_stops(void **stat
     expect_end_in_time();
 }
 
-static void thousands_of_leases_are_renewed_and_surveyed_in_parts(void **state)
+static void thousands_of_leases_are_renewed_and_queried_in_parts(void **state)
 {
     (void)state;
     enum { COUNT = 2 * TN_NOTE_ITEMS_MAX + 100, FIRST = -1000000 };
@@ -349,7 +349,7 @@ static void Y2_the_leader_still_leads(void **state)
     expect_end_in_time();
 }
 
-static void Y3_a_new_leader_surveys_before_it_ends_a_lease(void **state)
+static void Y3_a_new_leader_queries_ages_before_it_ends_a_lease(void **state)
 {
     (void)state;
     pass(TTL - 1);
@@ -495,7 +495,7 @@ static void Y7_only_sure_voters_tell(void **state)
     expect_end_in_time();
 }
 
-static void Y8_members_survey_after_a_start_and_each_change(void **state)
+static void Y8_members_query_ages_after_a_start_and_each_change(void **state)
 {
     (void)state;
     pass(4);
@@ -539,7 +539,7 @@ static void a_member_answers_when_it_is_sure_or_soon(void **state)
     stop(A);
     restart_b_and_open_it_late();
     pass(4);
-    assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_SURVEYS); /* there is no leader */
+    assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_QUERIES); /* there is no leader */
     pass_ms(1100);
     assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_OVER);
 }
@@ -646,8 +646,8 @@ int main(void)
         STORY(a_rolling_restart_prolongs_nothing),
         STORY(after_a_restart_of_all_the_time_begins_anew_at_once),
         STORY(a_leader_that_hears_nobody_begins_the_time_anew),
-        STORY(a_member_that_is_behind_answers_a_survey_before_it_stops),
-        STORY(thousands_of_leases_are_renewed_and_surveyed_in_parts),
+        STORY(a_member_that_lags_answers_an_age_query_before_it_stops),
+        STORY(thousands_of_leases_are_renewed_and_queried_in_parts),
         STORY(a_lease_that_is_about_to_end_holds_no_other_back),
         STORY(a_member_answers_when_it_is_sure_or_soon),
         STORY(bytes_that_are_no_note_are_refused),
@@ -661,7 +661,7 @@ int main(void)
         STORY(Y2_a_majority_holds),
         STORY(Y2_a_vote_counts_for_its_round),
         STORY(Y2_the_leader_still_leads),
-        STORY(Y3_a_new_leader_surveys_before_it_ends_a_lease),
+        STORY(Y3_a_new_leader_queries_ages_before_it_ends_a_lease),
         STORY(Y7_a_majority_tells),
         STORY(Y3_a_clock_may_gain),
         STORY(Y4_an_end_names_the_version),
@@ -671,7 +671,7 @@ int main(void)
         STORY(Y6_a_touch_outlasts_the_result),
         STORY(Y6_a_grant_of_the_same_version_outlasts_the_result),
         STORY(Y7_only_sure_voters_tell),
-        STORY(Y8_members_survey_after_a_start_and_each_change),
+        STORY(Y8_members_query_ages_after_a_start_and_each_change),
         STORY(Y8_a_member_catches_up_first),
         STORY(Y8_only_a_leader_answers),
         STORY(Y8_only_a_leader_that_has_finished_answers),

@@ -330,7 +330,7 @@ static void Y13_an_outage_lasts_until_the_owner_is_ready(void **state)
 }
 
 /* B learns the ages from A, but A stops before B has seen a renewal of the leader lease. */
-static void Y13_the_outage_of_a_restarted_member_dates_from_its_survey(void **state)
+static void Y13_the_outage_of_a_restarted_member_dates_from_its_age_query(void **state)
 {
     (void)state;
     pass(TTL / 2);
@@ -373,7 +373,7 @@ int main(void)
         STORY(Y13_the_leader_after_next_knows_that_too),
         STORY(Y13_a_member_that_was_paused_has_seen_no_leader),
         STORY(Y13_an_outage_lasts_until_the_owner_is_ready),
-        STORY(Y13_the_outage_of_a_restarted_member_dates_from_its_survey),
+        STORY(Y13_the_outage_of_a_restarted_member_dates_from_its_age_query),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,7 +49,7 @@ struct job {
 };
 
 struct run {
-    struct tn__lobby lobby;
+    struct tn__startup_listener startup;
     struct tn__node_opening *opening;
     const struct tn_node_options *options;
     struct tn__files posix;
@@ -60,7 +60,7 @@ struct run {
     char logged[700];
     /* Length of the last log message (`logged`), without the connection error at its end. */
     size_t logged_own;
-    uint64_t logged_ms; /* lobby.waited_ms when `logged` was written to the log */
+    uint64_t logged_ms; /* startup.waited_ms when `logged` was written to the log */
 
     struct tn__worker worker;
     uv_async_t finished;
@@ -76,7 +76,7 @@ struct run {
 
 static int restore_own(struct run *run)
 {
-    const struct tn__node_config *config = &run->lobby.node->config;
+    const struct tn__node_config *config = &run->startup.node->config;
     const struct job *job = &run->job;
     const struct tn__recovery_ceiling raised = tn__restore_raise(run->ceiling);
     if (raised.ceiling == 0) {
@@ -192,7 +192,7 @@ static void on_finished(uv_async_t *finished)
     int error = run->job.error;
     pthread_mutex_unlock(&run->worker.mutex);
     if (error != TN_OK) {
-        uv_stop(&run->lobby.loop);
+        uv_stop(&run->startup.loop);
         return;
     }
     run->is_busy = false;
@@ -249,17 +249,17 @@ static void send_message(struct run *run)
     tn_member_set to = tn__takeover_next(&run->takeover, frame + TN_FRAME_HEADER_BYTES, &count);
     for (; to != 0; to &= to - 1) {
         uint32_t voter = (uint32_t)__builtin_ctz(to);
-        if (!tn__peers_connected(run->lobby.peers, voter)) {
+        if (!tn__peers_connected(run->startup.peers, voter)) {
             continue;
         }
         struct tn__frame_header header;
-        tn__peers_header(run->lobby.peers, voter, &header);
+        tn__peers_header(run->startup.peers, voter, &header);
         header.kind = TN_FRAME_TAKEOVER;
         header.length = (uint32_t)(TN_FRAME_HEADER_BYTES + count);
         tn__frame_seal(frame, &header);
-        (void)tn__peers_send(run->lobby.peers, voter, frame, header.length);
+        (void)tn__peers_send(run->startup.peers, voter, frame, header.length);
     }
-    tn__peers_flush(run->lobby.peers, 0);
+    tn__peers_flush(run->startup.peers, 0);
 }
 
 /* Describe the takeover's progress in `text`, for the health probes. Log it if it has changed. */
@@ -270,22 +270,22 @@ static void report(struct run *run, struct tn__text *text)
     size_t own = text->length;
     for (tn_member_set left = missing; left != 0 && text->length == own; left &= left - 1) {
         struct tn_node_member_status status;
-        tn__peers_status(run->lobby.peers, (uint32_t)__builtin_ctz(left), &status);
+        tn__peers_status(run->startup.peers, (uint32_t)__builtin_ctz(left), &status);
         if (status.why[0] != '\0') {
             tn__text_add(text, ". %s: %s", status.address, status.why);
         }
     }
     const uint64_t lasting_ms = TN_LASTING_S * UINT64_C(1000);
-    bool warns = text->length > own && run->lobby.waited_ms >= lasting_ms;
+    bool warns = text->length > own && run->startup.waited_ms >= lasting_ms;
     bool is_news = (warns && run->logged_ms < lasting_ms) || own != run->logged_own ||
                    strncmp(text->bytes, run->logged, own) != 0 ||
-                   (run->lobby.waited_ms >= run->logged_ms + REASON_MS &&
+                   (run->startup.waited_ms >= run->logged_ms + REASON_MS &&
                     strcmp(text->bytes, run->logged) != 0);
     if (is_news && run->takeover.state != TN_TAKEOVER_REFUSED) {
         snprintf(run->logged, sizeof(run->logged), "%s", text->bytes);
         run->logged_own = own;
-        run->logged_ms = run->lobby.waited_ms;
-        tn__node_log(run->lobby.node,
+        run->logged_ms = run->startup.waited_ms;
+        tn__node_log(run->startup.node,
                      run->takeover.other[0] != '\0' ? TN_LEVEL_ERROR
                      : warns                        ? TN_LEVEL_WARNING
                                                     : TN_LEVEL_INFO,
@@ -377,10 +377,10 @@ static int find_voters(struct run *run, struct tn__takeover_options *options)
     return error;
 }
 
-static int wait_in_lobby(struct run *run)
+static int wait_with_listener(struct run *run)
 {
     const struct tn__takeover_options *options = &run->takeover.options;
-    const struct tn__lobby_wait wait = {
+    const struct tn__startup_wait wait = {
         .events = {.on_hello = on_hello,
                    .on_agreed = on_agreed,
                    .on_connected = on_connected,
@@ -389,24 +389,24 @@ static int wait_in_lobby(struct run *run)
         .hello = &run->hello,
         .members = run->voters,
         .self = options->self,
-        .listens = options->count > 1 ? run->lobby.node->config.listen_peer : NULL,
+        .listens = options->count > 1 ? run->startup.node->config.listen_peer : NULL,
         .on_turn = on_turn,
         .ms_max = UINT64_MAX,
         .linger_ms = LINGER_MS,
     };
-    tn__node_greeting_hello(run->lobby.node, &run->hello);
+    tn__node_greeting_hello(run->startup.node, &run->hello);
     tn__takeover_hello(&run->takeover, &run->hello);
-    if (uv_async_init(&run->lobby.loop, &run->finished, on_finished) != 0) {
+    if (uv_async_init(&run->startup.loop, &run->finished, on_finished) != 0) {
         return TN_ERROR_IO;
     }
     run->finished.data = run;
     /*
-     * tn__lobby_wait() below runs the event loop until no referenced handle is left. The worker's
+     * tn__startup_wait() below runs the event loop until no referenced handle is left. The worker's
      * wake-up handle stays open during that call, so unreference it.
      */
     uv_unref((uv_handle_t *)&run->finished);
     int error = tn__worker_start(&run->worker, work, run);
-    error = error == TN_OK ? tn__lobby_wait(&run->lobby, &wait, run->why) : error;
+    error = error == TN_OK ? tn__startup_wait(&run->startup, &wait, run->why) : error;
     tn__worker_stop(&run->worker);
     uv_close((uv_handle_t *)&run->finished, NULL);
     if (error == TN_OK && run->takeover.state == TN_TAKEOVER_REFUSED) {
@@ -458,10 +458,10 @@ static int take_over(struct run *run, struct tn_node *node)
     options.stored = run->job.fence.record;
     tn__takeover_init(&run->takeover, &options);
     error = list_voters(run, node);
-    error = error == TN_OK ? tn__lobby_open(&run->lobby, node) : error;
+    error = error == TN_OK ? tn__startup_open(&run->startup, node) : error;
     if (error == TN_OK) {
-        error = wait_in_lobby(run);
-        tn__lobby_close(&run->lobby);
+        error = wait_with_listener(run);
+        tn__startup_close(&run->startup);
     }
     return error;
 }

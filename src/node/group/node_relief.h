@@ -36,7 +36,7 @@
 
 #include <tenure/types.h>
 
-#include "node/group/node_crew.h"
+#include "node/group/node_thread_pool.h"
 
 struct tn_node;
 

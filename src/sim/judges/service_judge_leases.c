@@ -18,7 +18,7 @@
 
 /* A new leader asks the members how long ago each lease was renewed. It waits at most this many
  * election timeouts for a majority that knows these times. Without one, it restarts the TTLs. */
-#define SURVEY_ELECTIONS 5U
+#define AGE_QUERY_ELECTIONS 5U
 
 #define LEASE_BREAKS(rule, format, ...)                                                            \
     tn__world_object(judge->world, TN_WORLD_NONE, rule,                                            \
@@ -252,7 +252,7 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
         const struct tn__judged_member *leader = &judge->members[judge->leader];
         return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
     }
-    tn_time surveyed_at = judge->steady_at + SURVEY_ELECTIONS * tn__judged_election(judge);
+    tn_time queried_at = judge->steady_at + AGE_QUERY_ELECTIONS * tn__judged_election(judge);
     bool is_leader_sure = judge->members[judge->leader].replaced_at < judge->calm_at;
     tn_time held_at = 0; /* X7: for a witness, each lease is as young as its last HOLD */
     for (uint32_t i = 0; i < world->nodes_count; i++) {
@@ -265,8 +265,8 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
         }
     }
     return 2 * __builtin_popcount(sure) > __builtin_popcount(voters)
-               ? tn__smaller(held_at, surveyed_at)
-               : surveyed_at;
+               ? tn__smaller(held_at, queried_at)
+               : queried_at;
 }
 
 void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time interval)
@@ -299,7 +299,7 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
         const struct tn__judged_lease *lease = &judge->leases[i];
         tn_time begins = lease->touched_at >= judge->calm_at
                              ? lease->touched_at
-                             : judge->calm_at + SURVEY_ELECTIONS * tn__judged_election(judge);
+                             : judge->calm_at + AGE_QUERY_ELECTIONS * tn__judged_election(judge);
         begins = lease->unanswered > 0 ? tn__larger(begins, judge->steady_at) : begins;
         begins = tn__larger(begins, lease->learned_by);
         tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);

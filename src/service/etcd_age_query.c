@@ -1,5 +1,5 @@
 /*
- * The lease age query (*survey*): a member learns the *age* of each client lease: the time since
+ * The lease age query: a member learns the *age* of each client lease: the time since
  * its last renewal (Y5 to Y9). See etcd_renewals.h. A query starts and ends in the state IDLE.
  *
  *   A new leader     asks the voters (ASKS_VOTERS).
@@ -70,9 +70,9 @@ static uint32_t count_changes(const struct tn__standing_voters *from,
  */
 static bool is_sure(const struct tn__service *service)
 {
-    const struct tn__etcd_survey *survey = &service->renewals.survey;
-    return survey->has_finished &&
-           count_changes(&survey->voters, &service->renewals.standing.voters) < 2;
+    const struct tn__etcd_age_query *query = &service->renewals.survey;
+    return query->has_finished &&
+           count_changes(&query->voters, &service->renewals.standing.voters) < 2;
 }
 
 bool tn__service_is_sure(const struct tn__service *service)
@@ -82,9 +82,9 @@ bool tn__service_is_sure(const struct tn__service *service)
            (is_sure(service) && standing.loads == service->renewals.standing.loads);
 }
 
-uint64_t tn__etcd_surveyed_version(const struct tn__service *service)
+uint64_t tn__etcd_version_with_ages(const struct tn__service *service)
 {
-    bool asks = service->renewals.survey.state == TN_ETCD_SURVEY_ASKS_VOTERS;
+    bool asks = service->renewals.survey.state == TN_AGE_QUERY_ASKS_VOTERS;
     return asks ? 0 : service->renewals.standing.version;
 }
 
@@ -123,7 +123,7 @@ static bool answer_age_query(struct tn__service *service, tn_node_id from,
         tn__etcd_answer_note(service, from, TN_NOTE_UNSURE, note->id);
         return true;
     }
-    if (note->kind == TN_NOTE_ASK_LEADER && tn__etcd_surveyed_version(service) == 0) { /* Y8 */
+    if (note->kind == TN_NOTE_ASK_LEADER && tn__etcd_version_with_ages(service) == 0) { /* Y8 */
         return true;
     }
     if (service->renewals.standing.executed < note->slot) { /* Y5 */
@@ -148,25 +148,25 @@ static bool answer_age_query(struct tn__service *service, tn_node_id from,
 void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
                                const struct tn__note *note)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
+    struct tn__etcd_age_query *query = &service->renewals.survey;
     if (!answer_age_query(service, from, note) && service->is_open) {
-        tn__note_copy(&survey->early, service->options.memory, note->bytes);
-        survey->early_from = from;
-        survey->again_at = service->now;
+        tn__note_copy(&query->early, service->options.memory, note->bytes);
+        query->early_from = from;
+        query->again_at = service->now;
     }
 }
 
 /* ---- Begin and end --------------------------------------------------------------------------- */
 
-static void enter_age_query_state(struct tn__service *service, enum tn__etcd_survey_state state)
+static void enter_age_query_state(struct tn__service *service, enum tn__age_query_state state)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    tn__note_drop(&survey->page, service->options.memory);
-    survey->state = state;
-    survey->again_at = survey->begun_at = service->now;
-    survey->slot = service->renewals.standing.committed; /* Y5 */
-    survey->last_lease = 0;
-    survey->gives_up = false;
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    tn__note_drop(&query->page, service->options.memory);
+    query->state = state;
+    query->again_at = query->begun_at = service->now;
+    query->slot = service->renewals.standing.committed; /* Y5 */
+    query->last_lease = 0;
+    query->gives_up = false;
 }
 
 /*
@@ -182,19 +182,19 @@ static bool can_end_outage(const struct tn__service *service)
 
 static void finish_age_query(struct tn__service *service)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    if (survey->state == TN_ETCD_SURVEY_ASKS_LEADER) {
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    if (query->state == TN_AGE_QUERY_ASKS_LEADER) {
         /* Each age is now the leader's, or dates from a touch during the query. So none includes
          * an earlier outage, also if this member has not yet seen the leader lease (Y13). */
-        survey->outage_at = tn__larger(survey->outage_at, survey->begun_at);
+        query->outage_at = tn__larger(query->outage_at, query->begun_at);
     }
-    enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
-    survey->has_finished = true;
+    enter_age_query_state(service, TN_AGE_QUERY_IDLE);
+    query->has_finished = true;
     if (can_end_outage(service)) {
-        survey->outage_at = TN_TIME_NEVER;
+        query->outage_at = TN_TIME_NEVER;
     }
-    survey->voters = service->renewals.standing.voters;
-    tn__etcd_member_surveyed(service);
+    query->voters = service->renewals.standing.voters;
+    tn__etcd_member_has_ages(service);
 }
 
 /*
@@ -212,7 +212,7 @@ static void begin_to_lead(struct tn__service *service)
         return;
     }
     tn__kv_begin_survey(service->kv, standing->version);
-    enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
+    enter_age_query_state(service, TN_AGE_QUERY_ASKS_VOTERS);
 }
 
 /*
@@ -223,51 +223,51 @@ static void begin_to_lead(struct tn__service *service)
  */
 static bool note_outage(struct tn__service *service, const struct tn__standing *former)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
+    struct tn__etcd_age_query *query = &service->renewals.survey;
     const struct tn__standing *standing = &service->renewals.standing;
-    bool has_paused = standing->version == 0 && service->now > survey->polled_at + POLL_GAP_NS;
+    bool has_paused = standing->version == 0 && service->now > query->polled_at + POLL_GAP_NS;
     bool has_lapsed = standing->tenure != former->tenure || has_paused;
-    survey->polled_at = service->now;
+    query->polled_at = service->now;
     if (has_lapsed && former->tenure != 0) {
-        survey->outage_at = tn__smaller(survey->outage_at, former->led_at);
+        query->outage_at = tn__smaller(query->outage_at, former->led_at);
     }
     return has_lapsed && standing->tenure != 0;
 }
 
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
+    struct tn__etcd_age_query *query = &service->renewals.survey;
     const struct tn__standing *standing = &service->renewals.standing;
     bool has_loaded = standing->loads != former->loads;
     bool has_other_voters = !are_same_voters(&standing->voters, &former->voters);
     bool is_led_again = note_outage(service, former);
     if (has_loaded) { /* Y9 */
-        survey->has_finished = false;
+        query->has_finished = false;
     }
     if (standing->version != 0) {
         if (standing->version != former->version || has_loaded) {
             begin_to_lead(service);
-        } else if (has_other_voters && survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
+        } else if (has_other_voters && query->state == TN_AGE_QUERY_ASKS_VOTERS) {
             /*
              * The voters have changed, so ask them again for all leases' renewal times. Do not call
              * tn__kv_begin_survey() again: the replies could then overwrite the renewals that this
              * leader has served since it first asked.
              */
-            enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
+            enter_age_query_state(service, TN_AGE_QUERY_ASKS_VOTERS);
         } else if (has_other_voters) {
             finish_age_query(service); /* Y9 */
         }
         return;
     }
     if (former->version != 0 || has_loaded || has_other_voters || is_led_again) {
-        enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
+        enter_age_query_state(service, TN_AGE_QUERY_IDLE);
     }
-    bool awaits_ages = survey->outage_at != TN_TIME_NEVER && can_end_outage(service);
+    bool awaits_ages = query->outage_at != TN_TIME_NEVER && can_end_outage(service);
     bool is_current =
-        survey->has_finished && !awaits_ages && are_same_voters(&survey->voters, &standing->voters);
-    if (survey->state == TN_ETCD_SURVEY_IDLE && !is_current && /* Y8 */
+        query->has_finished && !awaits_ages && are_same_voters(&query->voters, &standing->voters);
+    if (query->state == TN_AGE_QUERY_IDLE && !is_current && /* Y8 */
         tn__etcd_holds_renewals(service) && !standing->is_loading) {
-        enter_age_query_state(service, TN_ETCD_SURVEY_CATCHES_UP);
+        enter_age_query_state(service, TN_AGE_QUERY_CATCHES_UP);
     }
 }
 
@@ -280,9 +280,9 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
 static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__service *service = ask->service;
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    struct tn__buffer early = survey->early;
-    survey->early = (struct tn__buffer){0};
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    struct tn__buffer early = query->early;
+    query->early = (struct tn__buffer){0};
     if (error == TN_ETCD_ERROR_NONE) {
         tn__etcd_lock(service);
         tn__etcd_look_at_standing(service);
@@ -290,13 +290,13 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
          * Replaying a grant from the log makes the lease look just renewed. This member has
          * finished replaying, so it can ask the leader for the true renewal times (Y8).
          */
-        if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) {
+        if (query->state == TN_AGE_QUERY_CATCHES_UP) {
             tn__kv_begin_survey(service->kv, service->renewals.standing.committed);
-            enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
+            enter_age_query_state(service, TN_AGE_QUERY_ASKS_LEADER);
         }
         if (early.length > 0) {
             const struct tn__note note = tn__note_of(&early);
-            tn_maybe(answer_age_query(service, survey->early_from, &note));
+            tn_maybe(answer_age_query(service, query->early_from, &note));
         }
         tn__etcd_unlock(service);
     }
@@ -305,7 +305,7 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 
 void tn__etcd_age_query_init(struct tn__service *service)
 {
-    service->renewals.survey = (struct tn__etcd_survey){
+    service->renewals.survey = (struct tn__etcd_age_query){
         .ask = {.service = service, .done = on_caught_up},
         .again_at = TN_TIME_NEVER,
         .outage_at = 0, /* no leader has been seen yet */
@@ -315,7 +315,7 @@ void tn__etcd_age_query_init(struct tn__service *service)
 /* ---- Pages ----------------------------------------------------------------------------------- */
 
 /*
- * Merge a member's reply into survey->page. For each lease in the pending request, that buffer
+ * Merge a member's reply into query->page. For each lease in the pending request, that buffer
  * holds the lowest age (time since the last renewal) reported so far. The stored ages date from
  * `told_at`, so add the time elapsed since then before comparing. A witness does not know when
  * the group had no leader, so this member's own outage is taken from its ages (X7, Y13).
@@ -323,46 +323,46 @@ void tn__etcd_age_query_init(struct tn__service *service)
 static void note_ages(struct tn__service *service, tn_node_id from, const struct tn__note *ages)
 {
     bool is_witness = tn__roster_names_witness(tn__etcd_view(service).roster, from);
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    const struct tn__note page = tn__note_of(&survey->page);
-    tn_assert(service->now >= survey->told_at);
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    const struct tn__note page = tn__note_of(&query->page);
+    tn_assert(service->now >= query->told_at);
     for (uint32_t i = 0; i < page.count; i++) {
         const struct tn__note_item kept = tn__note_item(&page, i);
-        tn_time lowest = tn__time_after(kept.value, service->now - survey->told_at);
+        tn_time lowest = tn__time_after(kept.value, service->now - query->told_at);
         tn_time age = tn__note_item(ages, i).value;
         age = is_witness ? without_outage(service, age) : age;
-        tn__note_set_value(&survey->page, i, tn__smaller(lowest, age));
+        tn__note_set_value(&query->page, i, tn__smaller(lowest, age));
     }
-    survey->told_at = service->now;
+    query->told_at = service->now;
 }
 
 /*
- * Finish one batch of leases (survey->page). For each lease, store the lowest age (time since its
+ * Finish one batch of leases (query->page). For each lease, store the lowest age (time since its
  * last renewal) that the queried members have reported (Y6). A leader also includes its own ages,
  * if they are up to date (is_sure()).
  */
 static void end_page(struct tn__service *service)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    const struct tn__note page = tn__note_of(&survey->page);
-    bool tells = (survey->told & tn__etcd_voter_bit(service, service->renewals.standing.self)) != 0;
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    const struct tn__note page = tn__note_of(&query->page);
+    bool tells = (query->told & tn__etcd_voter_bit(service, service->renewals.standing.self)) != 0;
     for (uint32_t i = 0; i < page.count; i++) {
         struct tn__note_item result = tn__note_item(&page, i);
         if (tells) {
             result.value = tn__smaller(result.value, reported_age(service, result.lease));
         }
-        tn__kv_set_age(service->kv, result.lease, survey->gives_up ? 0 : result.value);
-        survey->last_lease = result.lease;
+        tn__kv_set_age(service->kv, result.lease, query->gives_up ? 0 : result.value);
+        query->last_lease = result.lease;
     }
-    tn__note_drop(&survey->page, service->options.memory);
-    survey->again_at = service->now + PAGE_PAUSE_NS;
-    if (tn__kv_lease_after(service->kv, survey->last_lease) == 0) {
+    tn__note_drop(&query->page, service->options.memory);
+    query->again_at = service->now + PAGE_PAUSE_NS;
+    if (tn__kv_lease_after(service->kv, query->last_lease) == 0) {
         finish_age_query(service);
     }
 }
 
 /*
- * A new leader asks the voters for the renewal times of one batch of leases (survey->page). Finish
+ * A new leader asks the voters for the renewal times of one batch of leases (query->page). Finish
  * that batch and return true if a majority has reported the times, or if the leader gives up (Y7).
  * It gives up after a timeout, or if too few voters know the times to form a majority. A voter that
  * does not know them replies UNSURE. Waiting for that voter is useless, because it can learn the
@@ -370,15 +370,15 @@ static void end_page(struct tn__service *service)
  */
 static bool end_page_if_answered(struct tn__service *service)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
+    struct tn__etcd_age_query *query = &service->renewals.survey;
     uint32_t voters_count = service->renewals.standing.voters.count;
-    uint32_t unsure_count = (uint32_t)__builtin_popcount(survey->unsure);
-    tn_assert(survey->state == TN_ETCD_SURVEY_ASKS_VOTERS && unsure_count <= voters_count);
-    if (!tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(survey->told))) {
+    uint32_t unsure_count = (uint32_t)__builtin_popcount(query->unsure);
+    tn_assert(query->state == TN_AGE_QUERY_ASKS_VOTERS && unsure_count <= voters_count);
+    if (!tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(query->told))) {
         tn_time patience = PAGE_TIMEOUT_ELECTIONS * service->options.election_ns;
-        survey->gives_up = survey->gives_up || service->now >= survey->asked_at + patience ||
-                           !tn__etcd_is_majority(service, voters_count - unsure_count);
-        if (!survey->gives_up) {
+        query->gives_up = query->gives_up || service->now >= query->asked_at + patience ||
+                          !tn__etcd_is_majority(service, voters_count - unsure_count);
+        if (!query->gives_up) {
             return false;
         }
     }
@@ -392,24 +392,24 @@ static bool end_page_if_answered(struct tn__service *service)
  */
 static bool begin_page(struct tn__service *service)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    bool leads = survey->state == TN_ETCD_SURVEY_ASKS_VOTERS;
-    int64_t lease = tn__kv_lease_after(service->kv, survey->last_lease);
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    bool leads = query->state == TN_AGE_QUERY_ASKS_VOTERS;
+    int64_t lease = tn__kv_lease_after(service->kv, query->last_lease);
     if (lease == 0) {
         return false;
     }
-    tn__note_begin(&survey->page, service->options.memory,
+    tn__note_begin(&query->page, service->options.memory,
                    leads ? TN_NOTE_ASK_VOTERS : TN_NOTE_ASK_LEADER, tn__etcd_new_question(service),
-                   survey->slot);
+                   query->slot);
     for (uint32_t i = 0; i < TN_NOTE_ITEMS_MAX && lease != 0; i++) {
-        tn__note_add(&survey->page, service->options.memory,
+        tn__note_add(&query->page, service->options.memory,
                      (struct tn__note_item){lease, TN_TIME_NEVER});
         lease = tn__kv_lease_after(service->kv, lease);
     }
     tn_member_set self = tn__etcd_voter_bit(service, service->renewals.standing.self);
-    survey->asked_at = survey->told_at = service->now;
-    survey->told = leads && is_sure(service) ? self : 0; /* Y7 */
-    survey->unsure = self & ~survey->told;
+    query->asked_at = query->told_at = service->now;
+    query->told = leads && is_sure(service) ? self : 0; /* Y7 */
+    query->unsure = self & ~query->told;
     return true;
 }
 
@@ -420,46 +420,46 @@ static bool begin_page(struct tn__service *service)
  */
 static void send_age_query(struct tn__service *service)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    if (survey->page.length == 0 && !begin_page(service)) {
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    if (query->page.length == 0 && !begin_page(service)) {
         finish_age_query(service);
         return;
     }
-    survey->again_at = tn__smaller(survey->again_at,
-                                   service->now + FIRST_PAUSE_NS + service->now - survey->asked_at);
-    survey->again_at = tn__larger(survey->again_at, service->now + tn__etcd_answer_ns(service, 0));
-    if (survey->state == TN_ETCD_SURVEY_ASKS_LEADER) {
+    query->again_at = tn__smaller(query->again_at,
+                                  service->now + FIRST_PAUSE_NS + service->now - query->asked_at);
+    query->again_at = tn__larger(query->again_at, service->now + tn__etcd_answer_ns(service, 0));
+    if (query->state == TN_AGE_QUERY_ASKS_LEADER) {
         tn_node_id leader = tn__etcd_likely_leader(service);
         tn__etcd_send_note(service, leader != service->renewals.standing.self ? leader : 0,
-                           &survey->page);
+                           &query->page);
     } else if (!end_page_if_answered(service)) {
-        tn__etcd_send_to_voters(service, survey->told | survey->unsure, &survey->page);
+        tn__etcd_send_to_voters(service, query->told | query->unsure, &query->page);
     }
 }
 
 void tn__etcd_age_query_timer(struct tn__service *service)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    bool is_idle = survey->state == TN_ETCD_SURVEY_IDLE;
-    survey->again_at = is_idle ? TN_TIME_NEVER : service->now + tn__etcd_again_ns(service);
-    if (survey->state >= TN_ETCD_SURVEY_ASKS_LEADER) {
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    bool is_idle = query->state == TN_AGE_QUERY_IDLE;
+    query->again_at = is_idle ? TN_TIME_NEVER : service->now + tn__etcd_again_ns(service);
+    if (query->state >= TN_AGE_QUERY_ASKS_LEADER) {
         send_age_query(service);
     }
     tn__etcd_unlock(service);
-    bool reads = survey->state == TN_ETCD_SURVEY_CATCHES_UP || survey->early.length > 0;
-    if (reads && survey->ask.state == TN_ETCD_ASK_IDLE && service->is_open &&
-        tn__etcd_read(&survey->ask)) {
-        on_caught_up(&survey->ask, TN_ETCD_ERROR_NONE);
+    bool reads = query->state == TN_AGE_QUERY_CATCHES_UP || query->early.length > 0;
+    if (reads && query->ask.state == TN_ETCD_ASK_IDLE && service->is_open &&
+        tn__etcd_read(&query->ask)) {
+        on_caught_up(&query->ask, TN_ETCD_ERROR_NONE);
     }
 }
 
 void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
-    struct tn__etcd_survey *survey = &service->renewals.survey;
-    if (survey->page.length == 0) {
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    if (query->page.length == 0) {
         return;
     }
-    const struct tn__note page = tn__note_of(&survey->page);
+    const struct tn__note page = tn__note_of(&query->page);
     bool has_ages = note->kind == TN_NOTE_AGES && note->count == page.count;
     if (!tn__note_id_equal(page.id, note->id)) { /* Y5 */
         return;
@@ -467,8 +467,8 @@ void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const stru
     if (has_ages) {
         note_ages(service, from, note);
     }
-    if (survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
-        *(has_ages ? &survey->told : &survey->unsure) |= tn__etcd_voter_bit(service, from);
+    if (query->state == TN_AGE_QUERY_ASKS_VOTERS) {
+        *(has_ages ? &query->told : &query->unsure) |= tn__etcd_voter_bit(service, from);
         tn_maybe(end_page_if_answered(service));
     } else if (has_ages) {
         end_page(service);

@@ -5,17 +5,17 @@
  *
  * The owner must signal the threads to return before it joins them.
  */
-#ifndef TN_NODE_NODE_CREW_H
-#define TN_NODE_NODE_CREW_H
+#ifndef TN_NODE_NODE_THREAD_POOL_H
+#define TN_NODE_NODE_THREAD_POOL_H
 
 #include <pthread.h>
 #include <stdbool.h>
 
-struct tn__crew_thread;
+struct tn__pool_thread;
 
 struct tn__crew {
     pthread_mutex_t mutex; /* guards the other fields */
-    struct tn__crew_thread *first;
+    struct tn__pool_thread *first;
     bool is_closed;
 };
 

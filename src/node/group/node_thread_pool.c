@@ -1,6 +1,6 @@
-/* See node_crew.h. */
+/* See node_thread_pool.h. */
 #define _GNU_SOURCE
-#include "node/group/node_crew.h"
+#include "node/group/node_thread_pool.h"
 
 #include <stdlib.h>
 
@@ -8,8 +8,8 @@
 
 #include "os/thread.h"
 
-struct tn__crew_thread {
-    struct tn__crew_thread *next;
+struct tn__pool_thread {
+    struct tn__pool_thread *next;
     pthread_t thread;
 };
 
@@ -20,7 +20,7 @@ void tn__crew_init(struct tn__crew *crew)
 
 int tn__crew_start(struct tn__crew *crew, void *(*run)(void *), void *argument)
 {
-    struct tn__crew_thread *made = malloc(sizeof(*made));
+    struct tn__pool_thread *made = malloc(sizeof(*made));
     if (made == NULL) {
         return TN_ERROR_NO_MEMORY;
     }
@@ -39,12 +39,12 @@ int tn__crew_start(struct tn__crew *crew, void *(*run)(void *), void *argument)
 void tn__crew_join(struct tn__crew *crew)
 {
     pthread_mutex_lock(&crew->mutex);
-    struct tn__crew_thread *one = crew->first;
+    struct tn__pool_thread *one = crew->first;
     crew->first = NULL;
     crew->is_closed = true;
     pthread_mutex_unlock(&crew->mutex);
     while (one != NULL) {
-        struct tn__crew_thread *next = one->next;
+        struct tn__pool_thread *next = one->next;
         pthread_join(one->thread, NULL);
         free(one);
         one = next;
