@@ -16,7 +16,7 @@
 
 /* A plain client at the head waits so long for its lock. Distant members need more, so it doubles. */
 #define TURN_HEAD_NS TN_SECOND
-#define TURN_DOUBLINGS_MAX 2U
+#define HEAD_DOUBLINGS_MAX 2U
 
 #define TURN_REVOKE_NS (500 * TN_MILLISECOND)
 
@@ -95,7 +95,7 @@ void tn__lock_give_way(struct tn__lock_client *client)
 tn_time tn__lock_turn_span(const struct tn__lock_client *client)
 {
     return has_joined_key(client) && client->state == TN_GRANT_NONE
-               ? TURN_HEAD_NS << tn__smaller(client->turns.timeouts_count, TURN_DOUBLINGS_MAX)
+               ? TURN_HEAD_NS << tn__smaller(client->turns.timeouts_count, HEAD_DOUBLINGS_MAX)
                : TN_TIME_NEVER;
 }
 
