@@ -16,6 +16,7 @@ import sys
 import tempfile
 import threading
 import time
+import unittest.mock
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -56,7 +57,7 @@ class Tool:
              "limit": ["--limit", "2"]}
 
     def __init__(self, at, name, kind, wait=None, timeout=60, **options):
-        options |= {"timeout": f"{timeout}s"}
+        options |= {"timeout": f"{timeout}s"} | ({} if kind == "plain" else {"ttl": "120s"})
         options |= {} if wait is None else {"wait": f"{wait}s"}
         self.words = [TENURE, "lock", name, "--endpoints", at, *self.FLAGS[kind],
                       *(f"--{option}={value}" for option, value in options.items())]
@@ -97,7 +98,7 @@ class Python:
         user, password = user.split(":") if user else (None, None)
         client = tenure.Client(at, user=user, password=password, timeout=timeout)
         self.lock = (client.lock(name, wait=wait, **options) if kind == "plain" else
-                     client.durable_lock(name, wait=wait, **self.OPTIONS[kind], **options))
+                     client.durable_lock(name, wait=wait, ttl=120, **self.OPTIONS[kind], **options))
         self.claim = self.lock._new_claim()
         self.lock._new_claim = lambda: self.claim
 
@@ -303,13 +304,19 @@ def a_plain_lock_finds_etcds_lock_among_much_data(members):
 
 
 def readers_check_at_once(members, client, count, hides):
-    """Without /v1/plain each check takes the plain lock."""
+    """Without /v1/plain each check takes the plain lock. Python's readers get no proxy, because
+    they would starve its threads, which are in the same interpreter."""
+    def hidden(path, with_query=tenure._with_query, **fields):
+        return with_query(path.upper() if path.encode() == hides else path, **fields)
+
     name = next(names)
-    fronts = [Balancer([port], hides=hides) for port in members.client_ports]
-    readers = [client(fronts[i % 3].endpoint, name, "reader", 0) for i in range(count)]
+    fronts = [Balancer([port], hides=hides).endpoint if client is Tool else f"127.0.0.1:{port}"
+              for port in members.client_ports]
+    readers = [client(fronts[i % 3], name, "reader", 0) for i in range(count)]
     outcomes = []
-    for call in [Call(lambda r=reader: outcomes.append(r.take())) for reader in readers]:
-        call.failure()
+    with unittest.mock.patch.object(tenure, "_with_query", hidden):
+        for call in [Call(lambda r=reader: outcomes.append(r.take())) for reader in readers]:
+            call.failure()
     for reader in readers:
         reader.release()
     said = "".join(reader.said for reader in readers)
