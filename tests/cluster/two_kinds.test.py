@@ -428,6 +428,12 @@ def a_check_takes_no_read_lease(members):
     def count(name):
         return sum(counter(port, name) for port in members.client_ports)
 
+    def is_quiet():
+        """The opening of the store takes a read lease, which is renewed once after its read."""
+        before = count("log_read_leases")
+        return not wait_for(lambda: count("log_read_leases") != before, 2)
+
+    assert wait_for(is_quiet)
     leases, reads = count("log_read_leases"), count("log_reads") + count("log_local_reads")
     for port in members.client_ports:
         assert not page(port, "/v1/durable?name=unused")["in_use"]
@@ -505,7 +511,7 @@ def main():
     suite.check("the_default_tables_get_no_warning", "the last --table" not in members.log(0))
     for port in members.client_ports:  # waits until the store is open there
         Caller(port).must("kv/put", key=b64("founded"))
-    a_check_takes_no_read_lease(members)  # before any other read has taken one
+    a_check_takes_no_read_lease(members)
     for client, crowd in ((Tool, 20), (Python, 100)):
         kinds_exclude_each_other(members, client)
         a_plain_waiter_keeps_its_place(members, client)
