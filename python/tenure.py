@@ -1557,13 +1557,12 @@ class _ServerClaim(_Claim):
 
 class _KindCheck:
     """One check for the other kind of lock, by a claim that has its lock. src/locks/other_kind.h
-    has the rules. The check borrows the claim's connection. While it waits for an answer, the
-    claim renews its lock on a new one."""
+    has the rules. The check shares the claim's connection, and the lock is renewed between two
+    requests. If one takes a third of the lock's time, the claim renews on a new connection."""
 
     def __init__(self, claim: _ServerClaim) -> None:
         self._claim = claim
         self._server, self._connection = claim._server, claim._connection
-        claim._connection = claim._server.connect(claim._client.timeout)
         self._failures, self._silent_since = 0, now()  # since the plain lock was last found held
         self._refusals = 0  # since the check of another client has last held that lock
         self._token, self._token_since = 0, 0.0  # of the plain lock's holder
@@ -1590,12 +1589,9 @@ class _KindCheck:
                 except (OSError, http.client.HTTPException, _Transient) as error:
                     self._fail_over(error)
                     claim.released.wait(asked + _CHECK_PAUSE - now())
-                self._renew_if_due()
             return False  # the lock has ended, and is not used
         finally:
-            if self._server is claim._server and claim._connection.sock is None:
-                claim._connection = self._connection
-            else:
+            if self._connection is not claim._connection:
                 self._connection.close()
 
     def _renew_if_due(self) -> None:
@@ -1627,15 +1623,19 @@ class _KindCheck:
 
     def _call(self, path: str, body: dict | None = None, wait: float = 0.0) -> dict:
         """The answer is empty if the request is not offered or not permitted."""
+        self._renew_if_due()
         claim, connection = self._claim, self._connection
         patience = min(_CHECK_PATIENCE * 2 ** min(self._silent_rounds(), 10), _CHECK_PATIENCE_MAX)
-        end = now() + wait + patience
+        end, late_at = now() + wait + patience, now() + claim._time_left() / 3
 
         def when_idle() -> float:
             if now() >= min(end, claim._until) or claim.released.is_set:
                 raise socket.timeout("timed out")
-            self._renew_if_due()
-            return min(end, claim._renew_at, now() + _GIVE_UP_SECONDS / 2) - now()
+            if now() >= late_at:
+                if claim._connection is connection:
+                    claim._connection = claim._server.connect(claim._client.timeout)
+                self._renew_if_due()
+            return min(end, max(late_at, claim._renew_at), now() + _GIVE_UP_SECONDS / 2) - now()
 
         connection.response_class = functools.partial(_StreamResponse, when_idle=when_idle)
         try:
