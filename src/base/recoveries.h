@@ -35,9 +35,9 @@ static inline bool tn__roster_may_be_replacement(const struct tn__roster *roster
 }
 
 /* The *revision floor*: the lowest revision that a restored or recovered store may serve. Its data
- * may have no trace of the clusters before it. But its ballot ceiling follows the date, and is above
- * theirs (store/recovery_ceiling.h). The floor rises by 976,000 a second, and stays below 2^51, so
- * that a double holds a revision exactly. */
+ * may have no trace of the clusters before it. But its ballot ceiling follows the date, and is
+ * above theirs (store/recovery_ceiling.h). The floor rises by 976,000 a second, and stays below
+ * 2^51, so that a double holds a revision exactly. */
 static inline int64_t tn__roster_revision_floor(const struct tn__roster *roster)
 {
     return (int64_t)(roster->ceiling >> 12);

@@ -1,7 +1,7 @@
 /* The locks under which this program runs: a command started by `tenure lock` may call it again.
  *
- * The command finds its lock in TENURE_LOCK_NAME, _TABLE, _TOKEN, _ENDPOINT and _LEASE, and the locks
- * further out in TENURE_LOCK_OUTER, a JSON array of objects with these fields. A lock that is
+ * The command finds its lock in TENURE_LOCK_NAME, _TABLE, _TOKEN, _ENDPOINT and _LEASE, and the
+ * locks further out in TENURE_LOCK_OUTER, a JSON array of objects with these fields. A lock that is
  * held further out can never be granted to the inner call, so it is refused at once instead of
  * waited for. No option of `tenure` reads a variable of these names. */
 #ifndef TN_CMD_CMD_OUTER_H

@@ -51,8 +51,8 @@ enum tn__forward_operation {
     TN_FORWARD_STOPPED,     /* the sender serves no ids of its run any more. There is no reply */
     TN_FORWARD_EVENT,       /* only a reply: for a session at the receiver */
     TN_FORWARD_RELEASE_ALL, /* to all members: release the lock under each of its ids (H14) */
-    /* The reply is a struct tn__query_report: `ttl_ns` has the lease time, `held_ns` the quiet time,
-     * and the verdict NO_QUORUM stands for the restart wait. */
+    /* The reply is a struct tn__query_report: `ttl_ns` has the lease time, `held_ns` the quiet
+     * time, and the verdict NO_QUORUM stands for the restart wait. */
     TN_FORWARD_QUERY,
     TN_FORWARD_STALL, /* with the lock's whole name. `is_held`: the member objects */
     TN_FORWARD_OPERATIONS_END,

@@ -1,5 +1,5 @@
-/* The check for the other kind of lock, by which a plain lock and a durable lock of one name exclude
- * each other. `tenure lock` runs these decisions, and python/tenure.py has the same.
+/* The check for the other kind of lock, by which a plain lock and a durable lock of one name
+ * exclude each other. `tenure lock` runs these decisions, and python/tenure.py has the same.
  *
  * A client first takes its lock, and then checks:
  *
@@ -7,8 +7,9 @@
  *   durable lock   when its turn has come, a query of the acceptors (lease/lease_query.h). Unless
  *                  that shows the name as free, it acquires the plain lock, and releases it
  *
- * A takes the plain lock, then reads the keys. B puts its key, then checks the plain lock. So one of
- * them finds the other (Y4). A check counts only for the lock or key that the client had before it.
+ * A takes the plain lock, then reads the keys. B puts its key, then checks the plain lock. So one
+ * of them finds the other (Y4). A check counts only for the lock or key that the client had before
+ * it.
  *
  *                no answer                    in use, perhaps by another check
  *   ASK <--------------------------- answer ----------------------------------> QUEUE
@@ -37,8 +38,8 @@
 #define TN_KIND_QUEUE_NS (500 * TN_MILLISECOND)
 
 /* A durable client gives way after so many refusals in a row that show no other check, even if the
- * plain lock changes hands all the time, or its holder is unknown. It is no time, because a pause of
- * the members must not count. */
+ * plain lock changes hands all the time, or its holder is unknown. It is no time, because a pause
+ * of the members must not count. */
 #define TN_KIND_REFUSALS_MAX 20U
 
 enum tn__kind_answer {

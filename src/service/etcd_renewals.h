@@ -147,7 +147,8 @@ void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
  */
 bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask);
 
-/* ---- etcd_age_query.c: with the store's lock ---------------------------------------------------- */
+/* ---- etcd_age_query.c: with the store's lock
+ * ---------------------------------------------------- */
 
 void tn__etcd_age_query_init(struct tn__service *service);
 /*

@@ -2,7 +2,8 @@
  * durable locks (locks/other_kind.h).
  *
  * The first question starts a linearizable read. The store is *stalled* once no such read has
- * succeeded, and its revision has not changed, for as long as a client's read waits for a leader. */
+ * succeeded, and its revision has not changed, for as long as a client's read waits for a
+ * leader. */
 #ifndef TN_SERVICE_ETCD_STALL_H
 #define TN_SERVICE_ETCD_STALL_H
 

@@ -2,8 +2,8 @@
  *
  * A client uses a lock all the time, so the query must never find the name free. The model allows
  * each history in which a majority has a lease or is in its restart wait at each instant: any
- * acceptor may accept, lose its lease, or restart. That covers renewals, moves and adoptions. A report
- * and its arrival are separate steps. */
+ * acceptor may accept, lose its lease, or restart. That covers renewals, moves and adoptions. A
+ * report and its arrival are separate steps. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

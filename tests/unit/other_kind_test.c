@@ -70,7 +70,8 @@ static void set_holder(struct state *state, uint32_t holder)
     }
 }
 
-/* The client releases its lock, or that expires. A check's plain lock stays until it expires, too. */
+/* The client releases its lock, or that expires. A check's plain lock stays until it expires,
+ * too. */
 static void leave(const struct model *model, struct state *state, uint32_t i)
 {
     uint8_t kept = 0;

@@ -3,8 +3,8 @@
  *   plain lock     KEYS -- no answer --> STALL --> KEYS, at the next endpoint
  *   durable lock   QUERY -- not free --> ACQUIRE -- held --> HOLDER --> ACQUIRE, waiting --> QUERY
  *
- * The lock is held during the check. So a request gets half of the lock's time at most, and the lock
- * is renewed between two requests. */
+ * The lock is held during the check. So a request gets half of the lock's time at most, and the
+ * lock is renewed between two requests. */
 #include "locks/client/lock_client_internal.h"
 
 /* The timeout of a request doubles after each round of endpoints without an answer. */

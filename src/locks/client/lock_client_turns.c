@@ -6,15 +6,16 @@
  *
  * The key only keeps later clients in order. The lock is the plain one, which outlives the key.
  *
- * A plain holder may start a nested durable lock, whose key is the last one. That client revokes the
- * key of its outer lock. The clients before it wait for the outer lock, so they step aside:
+ * A plain holder may start a nested durable lock, whose key is the last one. That client revokes
+ * the key of its outer lock. The clients before it wait for the outer lock, so they step aside:
  *
  *   a durable one   moves to the end: it puts a new key, and then revokes the *former* one. So the
  *                   queue is never empty, and no later plain client passes its check
  *   a plain one     leaves the queue, and waits for the plain lock */
 #include "locks/client/lock_client_internal.h"
 
-/* A plain client at the head waits so long for its lock. Distant members need more, so it doubles. */
+/* A plain client at the head waits so long for its lock. Distant members need more, so it
+ * doubles. */
 #define TURN_HEAD_NS TN_SECOND
 #define HEAD_DOUBLINGS_MAX 2U
 

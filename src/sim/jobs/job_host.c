@@ -50,8 +50,8 @@ static void close_stream(struct tn__job *job)
     job->inbox = NULL;
 }
 
-/* The balancer skips witnesses, and members that are down. former_releases.md: below the level of forwarding, all
- * requests of a lock must reach one member. */
+/* The balancer skips witnesses, and members that are down. former_releases.md: below the level of
+ * forwarding, all requests of a lock must reach one member. */
 static void balance(struct tn__job *job)
 {
     const struct tn__world *world = job->jobs->world;
@@ -104,8 +104,8 @@ static void send_request(struct tn__job *job)
 
 /* ---- Events ---------------------------------------------------------------------------------- */
 
-/* A client of 0.5.0 joins no queue. With a durable lock it revokes its key before it puts a new one,
- * so the pause of a move becomes that request. */
+/* A client of 0.5.0 joins no queue. With a durable lock it revokes its key before it puts a new
+ * one, so the pause of a move becomes that request. */
 static void give_way_as_formerly(struct tn__lock_client *client)
 {
     client->turns.cannot_join = true;

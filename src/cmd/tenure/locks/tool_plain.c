@@ -171,7 +171,8 @@ static void release(struct tn__exchange *exchange)
 
 /* An outer lock is compared with the table's name and the token that the server has, because the
  * first table may go unnamed, and another cluster may know the same name. A move or an adoption
- * changes the token and the member, so each endpoint of this program identifies the cluster, too. */
+ * changes the token and the member, so each endpoint of this program identifies the cluster,
+ * too. */
 static void ask_who(struct tn__exchange *exchange)
 {
     const struct tn__keeper *keeper = exchange->keeper;
