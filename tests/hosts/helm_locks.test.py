@@ -33,19 +33,18 @@ NAMES = [f"{kind}-{number}" for kind in ("tool", "python") for number in range(L
 jobs = {}  # by the lock's name and the role
 
 
-def start_jobs(role):
+def start_job(name, role):
     variables = cluster.environment(
         TENURE_ENDPOINTS=f"https://{SERVICE}:2379", TENURE_CA="clients/cluster-ca.pem",
         TENURE_CERT="clients/client.pem", TENURE_KEY="clients/client.key",
         PYTHONPATH=os.fspath(SOURCE / "python"))
     tool = os.fspath(cluster.BUILD / "static/tenure")
-    for name in NAMES:
-        (HOME / name).touch()
-        command = ([tool, "lock", f"/jobs/{name}", "--", "sh", "-c", SHELL_JOB]
-                   if name.startswith("tool") else [sys.executable, "-c", PYTHON_JOB])
-        with open(HOME / f"{name}.{role}.log", "w", encoding="utf-8") as log:
-            jobs[name, role] = cluster.start([*command, name, role], cwd=HOME, env=variables,
-                                             stdout=log, stderr=log)
+    (HOME / name).touch()
+    command = ([tool, "lock", f"/jobs/{name}", "--", "sh", "-c", SHELL_JOB]
+               if name.startswith("tool") else [sys.executable, "-c", PYTHON_JOB])
+    with open(HOME / f"{name}.{role}.log", "w", encoding="utf-8") as log:
+        jobs[name, role] = cluster.start([*command, name, role], cwd=HOME, env=variables,
+                                         stdout=log, stderr=log)
 
 
 def expect_records(*lines):
@@ -69,10 +68,11 @@ def expect_no_change():
 
 
 def jobs_hold_their_locks_and_standbys_wait(world):
-    start_jobs("holder")
-    eventually("each job begins", lambda: expect_records("begin holder"))
-    start_jobs("standby")
+    """One after the other, because they share the node's processors with the pods."""
     for name in NAMES:
+        start_job(name, "holder")
+        eventually(f"{name} begins", (HOME / name).read_text)
+        start_job(name, "standby")
         eventually(f"the standby waits for {name}", lambda name=name: "waiting: " in world.sh(
             f"kubectl exec tenure-0 -- tenure who /jobs/{name}"))
     expect_no_change()
