@@ -84,6 +84,20 @@ static int check_segment_identity(struct tn__wal_scan *scan, const struct tn__wa
     return TN_ERROR_NOT_EMPTY;
 }
 
+#define SMALL_BLOCK_BYTES 512U
+
+/* Without the header, the place of the first batch shows the size of the blocks. */
+static bool has_small_blocks(const struct tn__wal_scan *scan,
+                             const struct tn__wal_scan_segment *segment, const uint8_t *bytes,
+                             uint64_t length)
+{
+    struct tn__wal_batch_head first;
+    const struct tn__wal_place place = {segment->number, SMALL_BLOCK_BYTES};
+    return length >= place.offset + TN_WAL_BATCH_BYTES &&
+           tn__wal_batch_head_decode(bytes + place.offset, scan->seed, place, SMALL_BLOCK_BYTES,
+                                     &first);
+}
+
 /* Read what the segment begins with: its header, and that of its first batch. */
 static int segment_look(struct tn__wal_scan *scan, struct tn__wal_scan_segment *segment)
 {
@@ -118,6 +132,8 @@ static int segment_look(struct tn__wal_scan *scan, struct tn__wal_scan_segment *
         segment->batch_last = head.batch_last;
         segment->head_whole =
             tn__wal_zeros(bytes + TN_WAL_HEAD_BYTES, head.block_bytes - TN_WAL_HEAD_BYTES);
+    } else if (has_small_blocks(scan, segment, bytes, length)) {
+        segment->block_bytes = SMALL_BLOCK_BYTES;
     }
     segment->begins = segment->batch_first;
     segment->vouched = segment->batch_last;

@@ -15,6 +15,7 @@
 #include "replica/durable/prefix_cut.h"
 #include "replica/durable/prefix_scan.h"
 #include "sim/world/sim_disk.h"
+#include "store/node_file.h"
 #include "store/wal_codec.h"
 
 enum {
@@ -31,6 +32,8 @@ static struct tn__wal *wal;
 static struct tn__wal_report report;
 static struct tn__recovery recovery;
 static struct tn__roster roster;
+static const struct tn__node_record node_record = {.disk_id = {7}};
+static uint32_t block_bytes = 512;
 static tn_node_id leader;
 static struct tn_log_value values[SLOTS_MAX + 1]; /* the last one written to each slot */
 
@@ -52,7 +55,8 @@ static int start(void)
     const struct tn__wal_options options = {.files = place.files,
                                             .directory = place.directory,
                                             .segment_bytes = 65536,
-                                            .block_bytes = 512,
+                                            .block_bytes = block_bytes,
+                                            .disk_id = {7},
                                             .value_bytes_max = 100,
                                             .allocate = tn__memory_resize};
     char why[TN_WHY_BYTES_MAX + 1];
@@ -172,7 +176,7 @@ static struct tn__scanned_group expect_scan(uint64_t kept, uint64_t dropped)
     struct tn__prefix_scan scan;
     tn__text_init(&why, bytes, sizeof(bytes));
     stop(TN_SIM_DISK_LOSE_ALL);
-    assert_int_equal(tn__prefix_scan(&scan, &place, 0, &why), TN_OK);
+    assert_int_equal(tn__prefix_scan(&scan, &place, &node_record, &why), TN_OK);
     assert_int_equal(scan.groups_count, 1);
     const struct tn__scanned_group group = *tn__prefix_scan_group(&scan, GROUP);
     tn__prefix_scan_free(&scan);
@@ -376,6 +380,30 @@ static void G4_a_log_counts_only_with_its_checkpoint(void **state)
     expect_scan(0, 1);
 }
 
+static void G4_the_scan_reads_a_segment_whose_header_is_damaged(void **state)
+{
+    (void)state;
+    for (uint32_t round = 0; round < 2; round++) {
+        block_bytes = round == 0 ? 4096 : 512;
+        begin(1);
+        accept_log("1111", 3);
+        assert_int_equal(tn__wal_seal(wal), TN_OK);
+        assert_true(tn__sim_disk_flip(disk, "00000001.wal", 200));
+        expect_scan(4, 0);
+    }
+}
+
+static void G4_a_checkpoint_under_a_later_key_is_found(void **state)
+{
+    (void)state;
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    begin(1);
+    tn__checkpoint_name(name, GROUP + TN_GROUP_KEY_STEP, "");
+    tn__sim_disk_put(disk, name, "x", 1);
+    assert_int_equal(tn__recovery_find_restored(&recovery, &place.files, place.directory), TN_OK);
+    assert_int_equal(tn__recovery_group(&recovery, GROUP)->key, GROUP + TN_GROUP_KEY_STEP);
+}
+
 static void G4_a_deleted_group_has_no_entries(void **state)
 {
     (void)state;
@@ -401,6 +429,8 @@ int main(void)
         cmocka_unit_test(G4_an_accepted_loss_executes_no_value_that_damage_has_uncovered),
         cmocka_unit_test(G4_a_log_counts_only_with_its_checkpoint),
         cmocka_unit_test(G4_a_deleted_group_has_no_entries),
+        cmocka_unit_test(G4_the_scan_reads_a_segment_whose_header_is_damaged),
+        cmocka_unit_test(G4_a_checkpoint_under_a_later_key_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, end);
 }

@@ -7,6 +7,7 @@
 
 #include "base/feature_level.h"
 #include "base/numbers.h"
+#include "store/node_file.h"
 #include "store/wal_index.h"
 #include "store/wal_scan.h"
 #include "store/wal_states.h"
@@ -297,7 +298,7 @@ static void *allocate_for_scan(void *context, void *block, size_t bytes, bool al
 }
 
 int tn__prefix_scan(struct tn__prefix_scan *scan, const struct tn__checkpoint_place *place,
-                    uint64_t log_segment, struct tn__text *why)
+                    const struct tn__node_record *record, struct tn__text *why)
 {
     struct tn__prefix_reader *reader =
         place->memory.allocate(place->memory.context, NULL, sizeof(*reader));
@@ -314,11 +315,13 @@ int tn__prefix_scan(struct tn__prefix_scan *scan, const struct tn__checkpoint_pl
         .window = {.files = place->files, .memory = reader->memory, .file = TN_FILE_NONE},
         .visitor = {.context = reader, .record = index_scanned_record},
         .why = why,
-        .segment_known = log_segment,
+        .segment_known = record->log_segment,
         .block_bytes = TN_WAL_BLOCK_BYTES_MAX,
         .read_mode = TN_FILE_READ,
         .any_identity = true,
     };
+    memcpy(reader->wal.cluster_id, record->cluster_id, sizeof(reader->wal.cluster_id));
+    memcpy(reader->wal.disk_id, record->disk_id, sizeof(reader->wal.disk_id));
     int error = tn__wal_scan_run(&reader->wal);
     scan->is_damaged = reader->wal.damaged;
     return error == TN_OK ? scan_groups(scan, why) : error;

@@ -29,10 +29,13 @@ struct tn__prefix_scan {
     struct tn__prefix_reader *reader; /* opaque */
 };
 
-/* `log_segment` is that of the node file. Free the scan also after an error. Errors: those of
+struct tn__node_record;
+
+/* `record` is that of the node file. Its ids are needed where a segment's header is damaged.
+ * Free the scan also after an error. Errors: those of
  * tn__wal_scan_run() and tn__prefix_checkpoint(); `why` may get a sentence. */
 int tn__prefix_scan(struct tn__prefix_scan *scan, const struct tn__checkpoint_place *place,
-                    uint64_t log_segment, struct tn__text *why);
+                    const struct tn__node_record *record, struct tn__text *why);
 void tn__prefix_scan_free(struct tn__prefix_scan *scan);
 
 /* NULL: the directory has nothing of the group with this id. */

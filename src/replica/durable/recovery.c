@@ -145,6 +145,8 @@ static struct tn__recovery_group *find_group_of_key(struct tn__recovery *recover
         group->key = key;
         group->highest = 0;
         group->changes_count = 0;
+        bool is_doubtful = group->recovered.damaged != 0; /* V4 */
+        group->recovered = (struct tn_log_recovered){.damaged = is_doubtful ? 2 : 0};
     }
     return key == group->key ? group : NULL;
 }
@@ -243,12 +245,15 @@ struct restored_search {
     int error;
 };
 
+/* A survivor may have copied a checkpoint under a key that its log does not have yet. If that key
+ * were founded again, the next start would load the state of the lost cluster. */
 static bool note_restored(void *visitor, const char *name)
 {
     struct restored_search *search = visitor;
     uint32_t key;
     const char *suffix;
-    if (tn__checkpoint_is_name(name, &key, &suffix) && suffix[0] == '\0' && key < TN_STORE_GROUP) {
+    if (tn__checkpoint_is_name(name, &key, &suffix) && suffix[0] == '\0' &&
+        (key & TN_GROUP_ID_MAX) < TN_STORE_GROUP) {
         struct tn__recovery_group *group = find_group_of_key(search->recovery, key, &search->error);
         if (group != NULL) {
             group->is_restored = true;

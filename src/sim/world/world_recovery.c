@@ -47,7 +47,7 @@ static uint64_t scan_index(const struct tn__node_file *file, uint32_t group)
     char bytes[TN_WHY_BYTES_MAX + 1];
     tn__text_init(&why, bytes, sizeof(bytes));
     const struct tn__checkpoint_place place = place_of(file);
-    tn_assert(tn__prefix_scan(&scan, &place, file->record.log_segment, &why) == TN_OK);
+    tn_assert(tn__prefix_scan(&scan, &place, &file->record, &why) == TN_OK);
     const struct tn__scanned_group *found = tn__prefix_scan_group(&scan, group);
     uint64_t index = found != NULL ? found->kept : 0;
     tn__prefix_scan_free(&scan);
@@ -155,6 +155,8 @@ static void read_origins(const struct tn__world_process *process,
     tn_assert(tn__wal_open(&copy->wal, &options, &visitor, &copy->report, why, sizeof(why)) ==
               TN_OK);
     tn__recovery_finish(&copy->recovery, copy->wal);
+    tn_assert(tn__recovery_find_restored(&copy->recovery, &options.files, options.directory) ==
+              TN_OK);
     for (uint32_t g = 0; g < groups_count; g++) {
         const struct tn__world_database *database = &process->data.databases[g];
         read_origin(copy, tn__recovery_group(&copy->recovery, g), &origins[g]);

@@ -284,13 +284,14 @@ static int open_log(struct tn__world_process *process, char *why, size_t why_siz
         const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
         error = tn__prefix_cut(&process->recovery, process->wal, &record->members, &place, why,
                                why_size);
-        if (error == TN_OK) {
-            error = tn__survivor_mark_groups(&process->recovery, &record->members, &place);
-        }
     }
     if (error == TN_OK && record->members.founded > 1 && world->options.store == 0 &&
         record->members.voters == 1U << process->member) {
         error = tn__recovery_find_restored(&process->recovery, &options.files, process->directory);
+    }
+    if (error == TN_OK) {
+        const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
+        error = tn__survivor_mark_groups(&process->recovery, &record->members, &place);
     }
     for (uint32_t g = 0; g < world->options.groups_count && error == TN_OK; g++) {
         const struct tn__recovery_group *found = process->recovery.groups[g];

@@ -182,7 +182,7 @@ static int read_all(struct reader *reader, struct tn__salvage *salvage, struct t
     }
     tn__text_init(&text, why, why_size);
     const struct tn__checkpoint_place place = place_of(reader);
-    error = tn__prefix_scan(&reader->scan, &place, reader->file.record.log_segment, &text);
+    error = tn__prefix_scan(&reader->scan, &place, &reader->file.record, &text);
     salvage->is_damaged = reader->scan.is_damaged;
     const struct tn__scanned_group *store = tn__prefix_scan_group(&reader->scan, TN_STORE_GROUP);
     if (error == TN_OK && store == NULL) {
