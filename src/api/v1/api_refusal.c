@@ -62,7 +62,7 @@ static const struct {
                             "operator's request: use the program that runs it"},
     [TN__CLIENT_UNCONFIRMED] = {TN_API_ERROR_NO_QUORUM, false,
                                 " can't confirm the end of this lock, so its holder may keep it "
-                                "at another member: try again"},
+                                "at another member: try again if it still has the same holder"},
     [TN__CLIENT_CANNOT_ADOPT] =
         {TN_API_ERROR_BUSY, false,
          " can't adopt this lock, because it has the name for another client, or leaves the "

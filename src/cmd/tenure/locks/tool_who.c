@@ -231,7 +231,7 @@ static void show_all_of_name(const json_t *locks, const json_t *durable)
         tn__cmd_print(stdout,
                       "tenure lock and Python check for the other kind of lock before they use "
                       "theirs,\nso one of these clients has not begun, unless it has skipped that "
-                      "check.\n");
+                      "check,\nor they are one client that holds both kinds.\n");
     }
 }
 
