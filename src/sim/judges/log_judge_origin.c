@@ -204,6 +204,27 @@ static bool may_end_with_machine(const struct tn__judged_group *group)
     return group->origin.is_ahead && group->level < TN_FEATURE_LOG_FIRST;
 }
 
+/* Replay what the survivor's log has in the next slot. An earlier start may have written that slot,
+ * so the entries of this opening count before the leftovers. False: neither has it. */
+static bool replay_next_kept(struct tn__log_judge *judge, const struct tn__sight *sight,
+                             const struct tn__judged_group *group)
+{
+    for (uint32_t i = 0; i < sight->entries_count; i++) {
+        const struct tn_log_entry *entry = &sight->entries[i];
+        if (entry->slot == group->replayed + 1) {
+            tn__judge_kept(judge, sight, tn__log_value_digest(&entry->value));
+            tn__judge_replay_value(judge, sight, tn__judged_value_of(judge, &entry->value));
+            return true;
+        }
+    }
+    const struct tn__judged_leftover *leftover = find_leftover(&group->origin, group->replayed + 1);
+    if (leftover != NULL) {
+        tn__judge_kept(judge, sight, leftover->digest);
+        tn__judge_replay_value(judge, sight, leftover->value);
+    }
+    return leftover != NULL;
+}
+
 /* The low bits of the checkpoint's slot are those of the last slot that it claims to include. */
 void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t slot)
 {
@@ -212,11 +233,7 @@ void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, 
         return;
     }
     uint64_t last = slot - tn__world_first_slot(slot) + tn__world_first_slot(group->replayed);
-    const struct tn__judged_leftover *leftover;
-    while (group->replayed < last &&
-           (leftover = find_leftover(&group->origin, group->replayed + 1)) != NULL) {
-        tn__judge_kept(judge, sight, leftover->digest);
-        tn__judge_replay_value(judge, sight, leftover->value);
+    while (group->replayed < last && replay_next_kept(judge, sight, group)) {
     }
     if (group->replayed < group->origin.kept_min && !may_end_with_machine(group)) {
         BROKEN("G4.kept", SLOT " of group %u is lost", group->origin.kept_min, sight->group);
