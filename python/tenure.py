@@ -38,6 +38,7 @@ import os
 import queue
 import re
 import secrets
+import select
 import signal
 import socket
 import ssl
@@ -505,6 +506,14 @@ def _decode(text: bytes, status: int) -> dict:
 
 def _answer(response: http.client.HTTPResponse) -> dict:
     return _decode(response.read(), response.status)
+
+
+def _late_answer(response: http.client.HTTPResponse) -> dict:
+    """Of a renewal. If it asks for a login, or belongs to one, the renewal is still to be made."""
+    with contextlib.suppress(_LoginNeeded):
+        if "valid_ms" in (answer := _answer(response)):
+            return answer
+    raise ConnectionAbortedError("the login is slow")
 
 
 def _stated_settings(response: http.client.HTTPResponse) -> _Settings:
@@ -1486,10 +1495,11 @@ class _ServerClaim(_Claim):
 
     def _call(self, path: str, body: dict | None, timeout: float,
               read: Callable[[http.client.HTTPResponse], Any] = _answer,
-              patience: float | None = None) -> tuple[Any, float]:
+              patience: float | None = None, may_be_late: bool = False) -> tuple[Any, float]:
         """Call _server. A kept connection may have ended: then make a new one. The call after a
         failure gets a new one, too, so that a load balancer can choose another member.
-        `patience` replaces the timeout for all steps but a login, which is slow."""
+        `patience` replaces the timeout for all steps but a login, which is slow. If the answer
+        `may_be_late`, a timeout leaves the connection open."""
         while True:
             connection = self._connection
             is_kept = connection.sock is not None
@@ -1497,8 +1507,9 @@ class _ServerClaim(_Claim):
                 _connect(connection, patience or timeout)
                 connection.timeout = timeout
                 return self._client._post(connection, path, body, patience, read)
-            except (_Transient, socket.timeout):
-                connection.close()
+            except (_Transient, socket.timeout) as error:
+                if not may_be_late or isinstance(error, _Transient):
+                    connection.close()
                 self._endpoints.has_failed(self._server)
                 raise
             except (OSError, http.client.HTTPException):
@@ -1805,11 +1816,26 @@ class _Session:
                 return True
 
 
+class _Home(NamedTuple):
+    """The connection to a lock's member, while others are asked to adopt the lock."""
+    server: _Server
+    connection: http.client.HTTPConnection
+    sent: float | None  # of the outstanding renewal. None: it was answered, with little time
+
+    def has_late_answer(self) -> bool:
+        poll = select.poll()
+        poll.register(self.connection.sock, select.POLLIN)
+        return self.sent is not None and bool(poll.poll(0))
+
+
 class _LockClaim(_ServerClaim):
     """A claim by the calls below /v1/. The holder's steps are those of `tenure lock`:
 
         renewing --a failure, silence, or less than half of the usual time--> needs a member
            ^-------------a member has adopted the lock, or has got it by a move------'
+
+    All members may be slow, and a new connection takes several round trips. So the one to the
+    lock's member stays open meanwhile, and the late answer of a renewal counts.
 
     A lock that is not adoptable, as in a cluster of 0.5.0, can only follow a move.
 
@@ -1826,6 +1852,7 @@ class _LockClaim(_ServerClaim):
         self._waits: list[str] = []  # the ids of the last waits, which may still be queued
         self._is_adoptable = False
         self._needs_member = False
+        self._home: _Home | None = None
         self._may_be_adopted = False  # then a member may have it under an unknown id
         self._answer_seconds = 0.0  # how long an answer is expected to take
         self._is_election = is_election
@@ -2008,19 +2035,48 @@ class _LockClaim(_ServerClaim):
         self._place, self.place_lease = None, 0
 
     def _renew(self) -> bool:
+        if self._return_home() if self._needs_member else self._renew_at_server():
+            return True
+        return self._find_member(self._adoption_step if self._is_adoptable else self._step)
+
+    def _renew_at_server(self, sent: float | None = None) -> bool:
+        """Send a renewal, or read the answer of the one that was `sent`."""
+        began, self._needs_member = sent or now(), False
         try:
-            if not self._needs_member:
+            if sent is None:
                 patience = self._patience(10) if self._is_adoptable else None
                 self._apply(*self._call("/v1/renew", {"holding": self._id}, self._step(),
-                                        patience=patience))
-                return True
+                                        patience=patience, may_be_late=self._is_adoptable))
+            else:
+                with self._connection.getresponse() as response:
+                    self._apply(_late_answer(response), sent)
+            return True
         except Exception as error:
             code = getattr(error, "code", "")
             if code == "ending" or self._is_adoptable and code in ("forbidden", "unauthorized"):
                 self._connection.close()  # a new one may have a renewed certificate
                 raise
             self._note_failure(error)
-        return self._find_member(self._adoption_step if self._is_adoptable else self._step)
+            is_late, sock = isinstance(error, socket.timeout), self._connection.sock
+        if (is_late or self._needs_member) and sock is not None and sock.fileno() >= 0:
+            self._home = _Home(self._server, self._connection, began if is_late else None)
+            self._connection = self._server.connect(self._client.timeout)
+        self._needs_member = self._is_adoptable
+        return False
+
+    def _return_home(self) -> bool:
+        """Renew at the lock's member after all, unless it is still silent."""
+        home = self._home
+        if home is None or home.sent is not None and not home.has_late_answer():
+            return False
+        self._connection.close()
+        self._server, self._connection, self._home = home.server, home.connection, None
+        return self._renew_at_server(home.sent)
+
+    def _leave_home(self) -> None:
+        if self._home is not None:
+            self._home.connection.close()
+            self._home = None
 
     def _apply(self, answer: dict, sent: float) -> None:
         """Use the time of a renewal, a move or an adoption, and raise if it is too short. The token
@@ -2059,10 +2115,13 @@ class _LockClaim(_ServerClaim):
             except Error as error:
                 if self._is_adoptable and not isinstance(error, _Transient):
                     self._needs_member = False  # a renewal may show the reason
+                    self._leave_home()
                     self._use(home)
                     raise
                 if self._is_adoptable and error.code != "witness":
                     self._note_failure(error)
+            if self._return_home():
+                return True
         self._connection.close()
         return False
 
@@ -2071,19 +2130,29 @@ class _LockClaim(_ServerClaim):
         if self._is_adoptable:
             self._probe()
             body["adopt"], self._may_be_adopted = self._id, True
-        self._apply(*self._call("/v1/acquire", body, timeout()))
+        grant = self._call("/v1/acquire", body, timeout())
+        self._leave_home()
+        self._apply(*grant)
 
     def _probe(self) -> None:
         """An adoption needs time for a vote, which a silent member must not cost. A load balancer
         may choose that member again, so it gets less time. Each timeout adds half to the next."""
         patience = self._patience(10 if len(self._client.servers) > 1 else 40)
+        if self._home is not None and self._time_left() > self._margin:
+            patience = min(patience, max((self._time_left() - self._margin) / 2, 0.02))
         try:
             _connect(self._connection, patience)
+            self._stop_if_renewed()
             self._connection.request("GET", "/livez")
             self._connection.getresponse().read()
+            self._stop_if_renewed()
         except socket.timeout:
             self._answer_seconds = 0.75 * patience
             raise
+
+    def _stop_if_renewed(self) -> None:
+        if self._home is not None and self._home.has_late_answer():
+            raise InterruptedError("the lock's member has answered first")
 
     def _release_at_server(self, patience: float | None = None) -> None:
         """With the name, a release also ends an adoption whose answer was lost."""
@@ -2124,6 +2193,7 @@ class _LockClaim(_ServerClaim):
         """A grant may have been on its way when a request without an id was given up. The same
         request returns that lock, or else ends the wait."""
         self._leave_queue()  # first, so that the next plain holder does not find the key
+        self._leave_home()
         waits = [one for one in reversed(self._waits) if one != self._id]
         try:
             if self._id is None and waits and self._withdraw(waits.pop(0)):

@@ -98,6 +98,7 @@ void tn__http_disconnect(struct tn__http *http)
     }
     http->socket = -1;
     http->used = false;
+    http->late_sent = 0;
     http->input_start = http->input_end = http->line_bytes = 0;
 }
 
@@ -441,6 +442,9 @@ static int begin_request(struct tn__http *http, const char *method, const char *
 {
     memset(answer, 0, sizeof(*answer));
     http->is_witness = false;
+    if (http->late_sent != 0) {
+        tn__http_disconnect(http);
+    }
     for (int attempt = 0;; attempt++) {
         bool kept = http->used;
         report_wait(http);
@@ -451,14 +455,18 @@ static int begin_request(struct tn__http *http, const char *method, const char *
         }
         if (status == TN_OK) {
             status = receive_head(http, deadline);
+            if (status == TN_ERROR_TIMEOUT && http->allows_late &&
+                strcmp(path, TN_HTTP_LOGIN_PATH) != 0) {
+                http->late_sent = answer->sent;
+            }
         }
         if (status == TN_OK && http->response.status == 503) {
             status = check_for_witness(http, deadline);
         }
         report_end();
         answer->status = http->response.status;
-        if (status == TN_OK) {
-            return TN_OK;
+        if (status == TN_OK || http->late_sent != 0) {
+            return status;
         }
         bool unanswered = http->response.head_bytes == 0;
         tn__http_disconnect(http);
@@ -466,6 +474,28 @@ static int begin_request(struct tn__http *http, const char *method, const char *
             return status;
         }
     }
+}
+
+int tn__http_resume(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer)
+{
+    *answer = (struct tn__http_answer){.sent = http->late_sent};
+    if (http->late_sent == 0) {
+        return fail(http, TN_ERROR_CLOSED, "the connection to %s is closed", http->endpoint);
+    }
+    int status = TN_OK;
+    while (status == TN_OK && http->response.state != TN_RESPONSE_DONE &&
+           http->line_bytes < TN_HTTP_LINE_BYTES_MAX) {
+        status = pump(http, http->lines, TN_HTTP_LINE_BYTES_MAX, &http->line_bytes, deadline);
+    }
+    if (status == TN_OK) {
+        http->late_sent = 0;
+        answer->status = http->response.status;
+        return tn__http_rest(http, deadline, answer);
+    }
+    if (status != TN_ERROR_TIMEOUT) {
+        tn__http_disconnect(http);
+    }
+    return status;
 }
 
 bool tn__http_login_keep(struct tn__http_login *login, const char *token)

@@ -71,6 +71,8 @@ struct tn__http {
     bool is_witness;       /* a witness has refused the last request */
     void *session;         /* TLS of this connection */
     size_t body_bytes_max; /* of an answer: a power of two; at first TN_HTTP_BODY_BYTES_MAX */
+    bool allows_late;      /* a request stays outstanding if the head of its answer is late */
+    tn_time late_sent;     /* when the outstanding request was sent; 0: there is none */
     struct tn__response response;
     size_t input_start; /* received, not yet decoded: input[start..end) */
     size_t input_end;
@@ -128,6 +130,10 @@ int tn__http_call(struct tn__http *http, const char *method, const char *path, c
  * was needed and is refused, that refusal is the answer. */
 int tn__http_begin(struct tn__http *http, const char *method, const char *path, const char *body,
                    tn_time deadline, struct tn__http_answer *answer);
+
+/* Wait again for the whole outstanding answer. Any other request ends that connection.
+ * Errors: as above; TN_ERROR_CLOSED if no request is outstanding. */
+int tn__http_resume(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer);
 
 /* The whole body of an answer that tn__http_begin() has begun. Errors: as above. */
 int tn__http_rest(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer);

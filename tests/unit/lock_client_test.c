@@ -172,6 +172,56 @@ static void adopt(void)
          .is_adoptable = true);
 }
 
+static void find_no_late_answer(void)
+{
+    assert_true(client.action.resumes && client.action.deadline == now);
+    ANSWER(RENEW, 0, TIMEOUT);
+}
+
+static void expect_connections_to_home(void)
+{
+    assert_false(client.action.closes_stream);
+    assert_int_equal(client.action.disconnects & 1U, 0);
+}
+
+static void the_late_answer_of_a_renewal_counts(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    struct tn__lock_event late = {
+        .kind = TN_LOCK_GOT_OK, .sent = now, .valid_ns = LEASE, .is_adoptable = true};
+    assert_true(client.action.may_be_late);
+    ANSWER(RENEW, 0, TIMEOUT);
+    expect_adoption_at_once(1);
+    expect_connections_to_home();
+    TAKE(TIMEOUT);
+    expect_connections_to_home();
+    assert_true(client.action.resumes);
+    late.now = now;
+    tn__lock_client_take(&client, &late);
+    assert_int_equal(client.deadline, late.sent + LEASE);
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_RENEW, 0);
+    assert_false(client.action.resumes);
+    assert_true(client.action.deadline - now > late.now - late.sent);
+}
+
+static void a_member_with_little_time_is_asked_again_if_others_are_slow(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 2 - 1, .is_adoptable = true);
+    expect_adoption_at_once(1);
+    expect_connections_to_home();
+    TAKE(TIMEOUT);
+    expect_connections_to_home();
+    assert_false(client.action.resumes);
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 3, .is_adoptable = true);
+    expect_adoption_at_once(2);
+    adopt();
+    assert_int_equal(client.action.disconnects, 1U);
+}
+
 static void a_silent_member_is_left_after_a_tenth(void **state)
 {
     (void)state;
@@ -180,6 +230,7 @@ static void a_silent_member_is_left_after_a_tenth(void **state)
     ANSWER(RENEW, 0, TIMEOUT);
     expect_adoption_at_once(1);
     TAKE(UNREACHABLE, .is_witness = true);
+    find_no_late_answer();
     expect_adoption_at_once(2);
     tn_time sent = now;
     adopt();
@@ -197,6 +248,7 @@ static void slow_members_get_longer_timeouts(void **state)
     ANSWER(RENEW, 0, TIMEOUT);
     expect_adoption_at_once(1);
     TAKE(TIMEOUT);
+    find_no_late_answer();
     expect_adoption_at_once(2);
     now += LEASE / 8;
     assert_true(client.action.deadline > now);
@@ -277,6 +329,8 @@ int main(void)
         cmocka_unit_test(the_first_timeout_is_the_reason),
         cmocka_unit_test(a_new_lock_does_not_continue_one_that_has_expired),
         cmocka_unit_test(a_silent_member_is_left_after_a_tenth),
+        cmocka_unit_test(the_late_answer_of_a_renewal_counts),
+        cmocka_unit_test(a_member_with_little_time_is_asked_again_if_others_are_slow),
         cmocka_unit_test(slow_members_get_longer_timeouts),
         cmocka_unit_test(half_of_the_usual_time_starts_an_adoption),
         cmocka_unit_test(an_adoption_does_not_undo_an_end),

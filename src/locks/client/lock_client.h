@@ -2,7 +2,7 @@
  * gives up. It has no socket and no clock. Its *host* is `tenure lock` or the simulator.
  *
  * Each function leaves one action in `action`. The host carries it out, and passes the event that
- * ends it to tn__lock_client_take(). So there is one request at a time, and one stream.
+ * ends it to tn__lock_client_take(). So it waits for one request at a time, and one stream.
  *
  *           start            granted              no other kind, enough time
  *     IDLE -------> WAITING ---------> CHECKING ----------------------------> HOLDING
@@ -94,6 +94,13 @@ struct tn__lock_wait {
     uint32_t probed;        /* the set of endpoints that a search for a better one has asked */
 };
 
+/* The connection for renewals, while the client asks for an adoption. */
+enum tn__home_link {
+    TN_HOME_USELESS,
+    TN_HOME_ANSWERS, /* the last renewal has succeeded */
+    TN_HOME_IS_LATE, /* it is outstanding */
+};
+
 struct tn__lock_session {
     tn_time sent;     /* of the acquire */
     tn_time trip_ns;  /* from then to the first answer */
@@ -112,6 +119,8 @@ struct tn__lock_session {
     tn_time usual_ns;    /* the most time that one answer has given to `id` */
     tn_time renewal_ns;  /* how long the last successful renewal took */
     tn_time silence_ns;  /* the last timeout of an adoption; 0 after a success */
+    tn_time renewed_at;  /* when the last renewal at `home` began */
+    enum tn__home_link link;
 };
 
 struct tn__lock_durable {

@@ -7,9 +7,13 @@
  *
  * If the lock is adoptable, the repeated acquire asks the member to adopt it (H11). The client then
  * also follows after a renewal that is slow or gives little time. It asks one endpoint after the
- * other without renewals in between, because a frozen `home` would use up the time.
+ * other, and does not wait for a silent `home`, which would use up the time.
  *
- * That time, in lease times: a sound member grants at least 0.67, and the margin is 0.25. After a
+ * But all members may be slow, and a new connection takes several round trips. So the session and
+ * the connection to `home` stay open. After a failed attempt the client looks for the late answer
+ * of its renewal. If `home` has answered, and an attempt has timed out, it renews there again.
+ *
+ * The time, in lease times: a sound member grants at least 0.67, and the margin is 0.25. After a
  * third of the rest and a timeout of 0.1, 0.18 are left. A member that is cut off is noticed when
  * it grants less than 0.5, which leaves about as much. An adoption takes three round trips. */
 #include <string.h>
@@ -104,6 +108,10 @@ static void take_followed_lock(struct tn__lock_client *client, const struct tn__
         session->usual_ns = 0; /* this member may have another lease time */
     }
     rate_granted_time(session, event);
+    if (session->link != TN_HOME_USELESS) {
+        client->action.disconnects |= 1U << client->home;
+        session->link = TN_HOME_USELESS;
+    }
     client->lease_ns = event->ttl_ns;
     client->home = client->options.endpoints->current;
     tn__lock_copy_id(client->id, event->id);
@@ -123,16 +131,23 @@ static void note_failed_adoption(struct tn__lock_client *client, const struct tn
     }
 }
 
+static bool may_return_home(const struct tn__lock_client *client)
+{
+    return client->session.link != TN_HOME_USELESS && client->phase == TN_LOCK_PHASE_HOLDING &&
+           client->state == TN_GRANT_LOCKED;
+}
+
+static void keep_home_connections(struct tn__lock_client *client)
+{
+    if (may_return_home(client)) {
+        client->action.disconnects &= ~(1U << client->home);
+        client->action.closes_stream = false;
+    }
+}
+
 static void on_follow_event(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     struct tn__lock_session *session = &client->session;
-    if (!event->is_of_stream) {
-        session->sent = event->sent;
-    }
-    if (!event->is_of_stream && event->kind == TN_LOCK_GOT_OK) {
-        /* If all members are slow, the next timeouts are longer, and the adoptions cease. */
-        session->trip_ns = session->renewal_ns = client->now - client->called_at;
-    }
     bool is_dismissed = event->kind == TN_LOCK_GOT_ENDING && event->why != TN_LOCK_WHY_STOPPING;
     if (!tn__lock_ends_acquire(event) && !is_dismissed) {
         tn__lock_listen(client, session->end, on_follow_event);
@@ -149,6 +164,18 @@ static void on_follow_event(struct tn__lock_client *client, const struct tn__loc
     }
 }
 
+static void on_follow_answer(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    struct tn__lock_session *session = &client->session;
+    session->sent = event->sent;
+    if (event->kind == TN_LOCK_GOT_OK) {
+        /* If all members are slow, the next timeouts are longer, and the adoptions cease. */
+        session->trip_ns = session->renewal_ns = client->now - client->called_at;
+    }
+    on_follow_event(client, event);
+    keep_home_connections(client);
+}
+
 void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time end,
                      tn__lock_done *done)
 {
@@ -156,10 +183,11 @@ void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time e
     session->done = done;
     session->end = end;
     client->action.closes_stream = true;
+    keep_home_connections(client);
     if (client->options.is_detached) {
-        tn__lock_call(client, TN_LOCK_OP_ACQUIRE, end, on_follow_event);
+        tn__lock_call(client, TN_LOCK_OP_ACQUIRE, end, on_follow_answer);
     } else {
-        tn__lock_call(client, TN_LOCK_OP_OPEN_SESSION, deadline, on_follow_event);
+        tn__lock_call(client, TN_LOCK_OP_OPEN_SESSION, deadline, on_follow_answer);
     }
     if (session->is_adoptable) {
         session->may_be_adopted = true;
@@ -195,6 +223,9 @@ static void settle_at_home(struct tn__lock_client *client)
     }
 }
 
+static tn__lock_step look_for_late_renewal;
+static void renew_at_home(struct tn__lock_client *client, tn_time timeout_ns);
+
 static void after_holder_follow(struct tn__lock_client *client, enum tn__lock_outcome outcome)
 {
     struct tn__lock_session *session = &client->session;
@@ -205,7 +236,14 @@ static void after_holder_follow(struct tn__lock_client *client, enum tn__lock_ou
             session->has_moved || (session->is_adoptable && outcome == TN_LOCK_RETRY);
         tn__lock_note(client, TN_LOCK_WHY_NOT_RETURNED, NULL);
     }
-    end_lock_renewal(client, outcome == TN_LOCK_SUCCEEDED);
+    if (may_return_home(client) && session->link == TN_HOME_IS_LATE) {
+        look_for_late_renewal(client);
+    } else if (may_return_home(client) && session->silence_ns != 0 && !session->has_moved) {
+        client->asked |= 1U << client->options.endpoints->current;
+        renew_at_home(client, tn__lock_left(client, tn__lock_client_term_at(client)) / 2);
+    } else {
+        end_lock_renewal(client, outcome == TN_LOCK_SUCCEEDED);
+    }
 }
 
 static void after_holder_refresh(struct tn__lock_client *client, enum tn__lock_outcome outcome)
@@ -236,6 +274,10 @@ static void on_news_of_unknown_id(struct tn__lock_client *client,
 static void on_plain_renewal(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     struct tn__lock_session *session = &client->session;
+    session->link = !client->last_call.may_be_late       ? TN_HOME_USELESS
+                    : event->kind == TN_LOCK_GOT_OK      ? TN_HOME_ANSWERS
+                    : event->kind == TN_LOCK_GOT_TIMEOUT ? TN_HOME_IS_LATE
+                                                         : TN_HOME_USELESS;
     if (event->kind == TN_LOCK_GOT_NOT_FOUND) {
         tn__lock_note(client, TN_LOCK_WHY_UNKNOWN_ID, NULL);
         session->has_moved = session->must_follow = true;
@@ -245,8 +287,9 @@ static void on_plain_renewal(struct tn__lock_client *client, const struct tn__lo
     if (event->kind == TN_LOCK_GOT_OK) {
         /* An answer without more time is no failure: the member renews its lease soon. */
         client->deadline = tn__larger(client->deadline, event->sent + event->valid_ns);
-        session->renewal_ns = client->now - client->called_at;
+        session->renewal_ns = client->now - session->renewed_at;
         rate_granted_time(session, event);
+        session->must_follow |= session->has_moved;
         settle_at_home(client);
     } else if (event->kind == TN_LOCK_GOT_ENDING) {
         end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_OPERATOR, NULL);
@@ -254,6 +297,26 @@ static void on_plain_renewal(struct tn__lock_client *client, const struct tn__lo
         session->must_follow = tn__lock_note_failure(client, event) == TN_LOCK_RETRY;
     }
     end_lock_renewal(client, event->kind == TN_LOCK_GOT_OK);
+}
+
+static void on_late_renewal(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (tn__lock_is_answer(event)) {
+        client->renewal.begun_at = client->session.renewed_at;
+        on_plain_renewal(client, event);
+    } else {
+        client->session.link =
+            event->kind == TN_LOCK_GOT_TIMEOUT ? TN_HOME_IS_LATE : TN_HOME_USELESS;
+        end_lock_renewal(client, false);
+    }
+}
+
+static void look_for_late_renewal(struct tn__lock_client *client)
+{
+    struct tn__lock_action *renew =
+        tn__lock_call(client, TN_LOCK_OP_RENEW, client->now, on_late_renewal);
+    renew->endpoint = client->home;
+    renew->may_be_late = renew->resumes = true;
 }
 
 /* A member that has answered gets all the time but that for one more attempt, because two members
@@ -264,8 +327,9 @@ static void request_adoption(struct tn__lock_client *client, tn_time timeout_ns)
     const struct tn__lock_session *session = &client->session;
     tn_time tenth = session->usual_ns / 10;
     tn_time left = tn__lock_left(client, tn__lock_client_term_at(client));
+    tn_time connection_ns = tn__larger(2 * session->trip_ns, 4 * session->renewal_ns);
     tn_time answer_ns = tn__larger(client->options.endpoints->count > 1 ? tenth : tenth / 4,
-                                   tn__larger(2 * session->trip_ns, session->silence_ns / 2 * 3));
+                                   tn__larger(connection_ns, session->silence_ns / 2 * 3));
     tn_time decision_ns = left > 2 * tenth ? left - tenth : tn__smaller(left, tenth);
     answer_ns = tn__smaller(tn__larger(answer_ns, HOLD_RETRY_NS_MIN), timeout_ns);
     tn__lock_follow(client, client->now + answer_ns,
@@ -290,8 +354,10 @@ static void follow_at_next_endpoint(struct tn__lock_client *client, tn_time time
 
 static void renew_at_home(struct tn__lock_client *client, tn_time timeout_ns)
 {
-    const struct tn__lock_session *session = &client->session;
-    if (session->is_adoptable && client->phase == TN_LOCK_PHASE_HOLDING) {
+    struct tn__lock_session *session = &client->session;
+    bool may_be_late = session->is_adoptable && client->phase == TN_LOCK_PHASE_HOLDING;
+    session->renewed_at = client->now;
+    if (may_be_late) {
         /* H11, unless the member is known to be more distant. */
         timeout_ns =
             tn__smaller(timeout_ns, tn__larger(session->usual_ns / 10, 2 * session->renewal_ns));
@@ -299,6 +365,7 @@ static void renew_at_home(struct tn__lock_client *client, tn_time timeout_ns)
     struct tn__lock_action *renew =
         tn__lock_call(client, TN_LOCK_OP_RENEW, client->now + timeout_ns, on_plain_renewal);
     renew->endpoint = client->home;
+    renew->may_be_late = may_be_late;
     tn__lock_copy_id(renew->id, client->id);
 }
 
@@ -353,12 +420,18 @@ void tn__lock_refresh(struct tn__lock_client *client, tn__lock_step *then)
 
 static tn__lock_handler on_holder_event;
 
+/* The key's renewal could take the connection of an outstanding one. */
+static tn_time holder_key_due(const struct tn__lock_client *client)
+{
+    return client->session.link == TN_HOME_IS_LATE ? TN_TIME_NEVER : tn__lock_key_due(client);
+}
+
 static void hold_lock(struct tn__lock_client *client)
 {
     bool renews = client->state == TN_GRANT_LOCKED && !client->options.is_detached &&
                   tn__larger(client->now, client->renewal.due) < tn__lock_client_term_at(client);
     client->phase = TN_LOCK_PHASE_HOLDING;
-    tn_time due = tn__smaller(client->renewal.due, tn__lock_key_due(client));
+    tn_time due = tn__smaller(client->renewal.due, holder_key_due(client));
     tn__lock_listen(client, renews ? due : TN_TIME_NEVER, on_holder_event);
     client->action.kind = TN_LOCK_DO_HOLD;
 }
@@ -395,7 +468,7 @@ static void on_holder_event(struct tn__lock_client *client, const struct tn__loc
     if (event->is_of_stream) {
         take_holder_event(client, event);
     }
-    if (event->kind == TN_LOCK_GOT_TIMEOUT && client->now >= tn__lock_key_due(client)) {
+    if (event->kind == TN_LOCK_GOT_TIMEOUT && client->now >= holder_key_due(client)) {
         tn__lock_renew_key(client, hold_lock);
     } else if (event->kind != TN_LOCK_GOT_TIMEOUT ||
                !renew_lock_if_due(client, plan_lock_renewal)) {

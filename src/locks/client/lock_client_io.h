@@ -1,7 +1,13 @@
 /* What the client of a lock (lock_client.h) and its host exchange: actions, events and reasons.
  *
  * The host has one connection for calls to each endpoint, and one *stream*: the session of a plain
- * lock, or the watch of a durable one. It encodes and decodes, and logs in where that is needed. */
+ * lock, or the watch of a durable one. It encodes and decodes, and logs in where that is needed.
+ *
+ * A holder's new session replaces its stream with the answer OK, and not before.
+ *
+ * A renewal that `may_be_late` stays *outstanding* after its timeout, until its connection is
+ * closed or gets another request. When its answer arrives, the host may cancel an adoption that it
+ * has not sent yet. */
 #ifndef TN_LOCKS_LOCK_CLIENT_IO_H
 #define TN_LOCKS_LOCK_CLIENT_IO_H
 
@@ -83,6 +89,8 @@ struct tn__lock_action {
     uint32_t endpoint;
     bool uses_stream; /* send the request on the stream's connection */
     bool names_lock;  /* RELEASE: add the name, so that each member drops the lock */
+    bool may_be_late; /* RENEW: it stays outstanding after a timeout */
+    bool resumes; /* RENEW: send nothing, and read the outstanding answer. CLOSED: there is none */
     char id[TN_LOCK_ID_BYTES];
     tn_time wait_ns;
     int64_t lease;

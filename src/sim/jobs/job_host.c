@@ -50,6 +50,15 @@ static void close_stream(struct tn__job *job)
     job->inbox = NULL;
 }
 
+static void drop_late_renewal(struct tn__job *job, uint32_t endpoints)
+{
+    if (job->late != NULL && (endpoints >> job->late->action.endpoint & 1U) != 0) {
+        job->connected &= ~(1U << job->late->action.endpoint);
+        hang_up(job->late, false);
+        job->late = NULL;
+    }
+}
+
 /* The balancer skips witnesses, and members that are down. former_releases.md: below the level of
  * forwarding, all requests of a lock must reach one member. */
 static void balance(struct tn__job *job)
@@ -73,6 +82,7 @@ static void send_request(struct tn__job *job)
     struct tn__jobs *jobs = job->jobs;
     const struct tn__lock_action *action = &job->client.action;
     struct tn__job_request *request = tn__arena_take(&jobs->world->parcels, sizeof(*request));
+    drop_late_renewal(job, action->uses_stream ? 0 : 1U << action->endpoint);
     bool is_new = action->uses_stream || (job->connected >> action->endpoint & 1U) == 0;
     tn_time late_ns = is_new ? job->resolve_ns : 0;
     if (is_new && job->plan.has_balancer) {
@@ -91,8 +101,9 @@ static void send_request(struct tn__job *job)
     };
     job->call = jobs->newest = request;
     job->connected |= action->uses_stream ? 0 : 1U << action->endpoint;
-    if (action->operation == TN_LOCK_OP_OPEN_SESSION ||
-        action->operation == TN_LOCK_OP_OPEN_WATCH) {
+    if ((action->operation == TN_LOCK_OP_OPEN_SESSION ||
+         action->operation == TN_LOCK_OP_OPEN_WATCH) &&
+        job->client.phase != TN_LOCK_PHASE_HOLDING) {
         tn_assert(job->stream == NULL);
         job->stream = request;
     }
@@ -119,15 +130,33 @@ static void give_way_as_formerly(struct tn__lock_client *client)
     }
 }
 
+static void replace_job_session(struct tn__job *job, bool is_opened)
+{
+    if (is_opened) {
+        close_stream(job);
+        job->stream = job->call;
+    } else {
+        hang_up(job->call, false);
+    }
+}
+
 static void pass_event(struct tn__job *job, struct tn__lock_event event)
 {
     struct tn__job_request *call = job->call;
-    if (call != NULL && (event.is_of_stream || event.kind < TN_LOCK_GOT_OK)) {
+    if (call != NULL && call->action.may_be_late && event.kind == TN_LOCK_GOT_TIMEOUT) {
+        job->late = call;
+        job->late_answer = NULL;
+    } else if (call != NULL && call->action.uses_stream &&
+               job->client.phase == TN_LOCK_PHASE_HOLDING) {
+        replace_job_session(job, event.kind == TN_LOCK_GOT_OK);
+    } else if (call != NULL && (event.is_of_stream || event.kind < TN_LOCK_GOT_OK)) {
         job->connected &= ~(1U << call->action.endpoint);
         hang_up(call, false);
     }
     job->streams_count +=
-        call != NULL && call == job->stream && event.kind != TN_LOCK_GOT_UNREACHABLE;
+        call != NULL &&
+        (call == job->stream || call->action.operation == TN_LOCK_OP_OPEN_SESSION) &&
+        event.kind != TN_LOCK_GOT_UNREACHABLE;
     job->call = NULL;
     event.now = local_now(job);
     tn__lock_client_take(&job->client, &event);
@@ -147,6 +176,12 @@ static void wake(void *context, uint64_t unused)
     if (job->inbox != NULL && job->client.action.listens) {
         event = job->inbox->event;
         job->inbox = job->inbox->next;
+    } else if (job->client.action.resumes && job->late == NULL) {
+        event.kind = TN_LOCK_GOT_CLOSED;
+    } else if (job->client.action.resumes && job->late_answer != NULL) {
+        event = job->late_answer->event;
+        drop_late_renewal(job, event.kind < TN_LOCK_GOT_OK ? UINT32_MAX : 0);
+        job->late = NULL;
     } else if (job->call != NULL) {
         job->timeouts_counts[job->call->process]++;
         event.text = job->jobs->world->now <= job->call->answerable_at ? TN_JOBS_HASTY : NULL;
@@ -169,6 +204,8 @@ static void receive(void *context, uint64_t unused)
     struct tn__job *job = message->request->job;
     if (message->request == job->call) {
         pass_event(job, message->event);
+    } else if (message->request == job->late) {
+        job->late_answer = message;
     } else if (message->request == job->stream && !message->request->is_closed) {
         struct tn__job_message **end = &job->inbox;
         while (*end != NULL) {
@@ -207,8 +244,9 @@ static void stop_own_command(struct tn__job *job)
 static void kill_program(struct tn__job *job)
 {
     hang_up(job->call, true);
+    hang_up(job->late, true);
     hang_up(job->stream, true);
-    job->call = NULL;
+    job->call = job->late = NULL;
     job->is_active = false;
     close_stream(job);
     plan_wake(job);
@@ -270,10 +308,11 @@ static void carry_out(struct tn__job *job)
     job->is_unchecked &= job->client.phase != TN_LOCK_PHASE_WAITING;
     job->is_unchecked |= (action->warnings & TN_LOCK_WARN_UNCHECKED) != 0;
     job->connected &= ~action->disconnects;
+    drop_late_renewal(job, job->is_active ? action->disconnects : UINT32_MAX);
     if (action->closes_stream) {
         close_stream(job);
     }
-    if (action->kind == TN_LOCK_DO_CALL) {
+    if (action->kind == TN_LOCK_DO_CALL && !action->resumes) {
         send_request(job);
     } else if (action->kind == TN_LOCK_DO_HOLD) {
         guard_command(job);

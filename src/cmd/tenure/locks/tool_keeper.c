@@ -95,6 +95,37 @@ static void await_event(struct tn__exchange *exchange, int wake, tn_time until)
     exchange->event.kind = is_woken ? TN_LOCK_GOT_CANCELLED : TN_LOCK_GOT_TIMEOUT;
 }
 
+/* A descriptor that is readable when one of the two is. -1: epoll has failed. */
+static int open_either(int first, int second)
+{
+    struct epoll_event readable = {.events = EPOLLIN};
+    int either = epoll_create1(EPOLL_CLOEXEC);
+    if (either >= 0 && (epoll_ctl(either, EPOLL_CTL_ADD, first, &readable) != 0 ||
+                        epoll_ctl(either, EPOLL_CTL_ADD, second, &readable) != 0)) {
+        (void)close(either);
+        return -1;
+    }
+    return either;
+}
+
+/* An adoption displaces the lock's member, even if the client does not wait for the answer. So it
+ * is sent only to a member that answers before the outstanding renewal does. */
+static bool overtakes_renewal(struct tn__exchange *exchange, int wake)
+{
+    struct tn__http *node = exchange->node;
+    struct tn__http_answer answer = {0};
+    tn_time deadline = exchange->action->deadline;
+    int either = open_either(wake, exchange->keeper->calls->socket);
+    node->wake = either >= 0 ? either : wake;
+    int result = node->secure ? tn__http_connect(node, deadline)
+                              : tn__http_call(node, "GET", "/livez", NULL, deadline, &answer);
+    free(answer.body);
+    if (either >= 0) {
+        (void)close(either);
+    }
+    return tn__exchange_result(exchange, result);
+}
+
 static void call(struct tn__exchange *exchange, int wake)
 {
     struct tn__keeper *keeper = exchange->keeper;
@@ -106,6 +137,10 @@ static void call(struct tn__exchange *exchange, int wake)
         return;
     }
     exchange->node = action->uses_stream ? &keeper->stream : node;
+    if (action->uses_stream && keeper->client.phase == TN_LOCK_PHASE_HOLDING &&
+        keeper->calls->late_sent != 0 && !overtakes_renewal(exchange, wake)) {
+        return;
+    }
     exchange->node->wake = wake;
     if (action->operation >= TN_LOCK_OP_CHECK_KEYS) {
         tn__exchange_check(exchange);
@@ -126,17 +161,30 @@ static void call_and_listen(struct tn__exchange *exchange, int wake)
     if (exchange->event.kind != TN_LOCK_GOT_TIMEOUT) {
         return;
     }
-    struct epoll_event readable = {.events = EPOLLIN};
-    int either = epoll_create1(EPOLL_CLOEXEC);
-    bool has_both = either >= 0 && epoll_ctl(either, EPOLL_CTL_ADD, wake, &readable) == 0 &&
-                    epoll_ctl(either, EPOLL_CTL_ADD, exchange->node->socket, &readable) == 0;
-    call(exchange, has_both ? either : wake);
+    int either = open_either(wake, exchange->node->socket);
+    call(exchange, either >= 0 ? either : wake);
     if (either >= 0) {
         (void)close(either);
     }
     if (exchange->event.kind == TN_LOCK_GOT_CANCELLED) {
         read_stream(exchange, wake, exchange->action->deadline);
     }
+}
+
+/* The former session stays unless the new one is opened. */
+static void replace_session(struct tn__exchange *exchange, int wake)
+{
+    struct tn__http *stream = &exchange->keeper->stream;
+    struct tn__http former = *stream;
+    *stream = (struct tn__http){.socket = -1};
+    call(exchange, wake);
+    if (exchange->event.kind == TN_LOCK_GOT_OK) {
+        tn__http_close(&former);
+        return;
+    }
+    memcpy(former.why, stream->why, sizeof(former.why)); /* the event points there */
+    tn__http_close(stream);
+    *stream = former;
 }
 
 /* The client has chosen its next action: do the parts that take no time. */
@@ -179,6 +227,8 @@ static void carry_out(struct tn__keeper *keeper, int wake)
         await_event(&exchange, wake, action->deadline);
     } else if (action->listens) {
         call_and_listen(&exchange, wake);
+    } else if (action->uses_stream && phase == TN_LOCK_PHASE_HOLDING) {
+        replace_session(&exchange, wake);
     } else {
         call(&exchange, wake);
     }

@@ -1,5 +1,6 @@
 /* The requests and the session of a plain lock (api.md): see tool_exchange.h. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/cmd_outer.h"
@@ -133,11 +134,32 @@ static void acquire(struct tn__exchange *exchange, bool is_session)
     }
 }
 
+static bool send_renewal(struct tn__exchange *exchange)
+{
+    exchange->node->allows_late = exchange->action->may_be_late;
+    bool is_answered = tn__exchange_call(exchange, "/v1/renew",
+                                         json_pack("{s:s}", "holding", exchange->action->id));
+    exchange->node->allows_late = false;
+    return is_answered;
+}
+
+static bool resume_renewal(struct tn__exchange *exchange)
+{
+    struct tn__http_answer late;
+    int result = tn__http_resume(exchange->node, exchange->action->deadline, &late);
+    exchange->answer = (struct tn__tool_answer){.status = late.status, .sent = late.sent};
+    if (result == TN_OK) {
+        exchange->answer.json = json_loadb(late.body, late.body_bytes, 0, NULL);
+        result = json_is_object(exchange->answer.json) ? TN_OK : TN_ERROR_MALFORMED;
+        free(late.body);
+    }
+    return tn__exchange_result(exchange, result);
+}
+
 static void renew(struct tn__exchange *exchange)
 {
     const struct tn__tool_answer *answer = &exchange->answer;
-    json_t *body = json_pack("{s:s}", "holding", exchange->action->id);
-    if (!tn__exchange_call(exchange, "/v1/renew", body)) {
+    if (!(exchange->action->resumes ? resume_renewal : send_renewal)(exchange)) {
         return;
     }
     if (answer->status == 200) {
