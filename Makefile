@@ -149,7 +149,7 @@ playground: ## build/playground.html: the simulated cluster in a browser, to pla
 
 explore: simulator ## search every configuration of the lease protocol exhaustively
 	@build/bin/tenure-sim explore
-	@cmake --build build -j $(JOBS) --target lease_adoption_search_test
+	@cmake --build build -j $(JOBS) --target tests/lease_adoption_search_test
 	@build/tests/lease_adoption_search_test --long
 
 mutants: build ## put faults into the code, one at a time, and show that each is caught
