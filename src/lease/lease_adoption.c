@@ -47,7 +47,7 @@ static enum tn__lease_outcome confirm_end(struct tn__lease_proposer *proposer,
                                           const struct tn__lease_answer *answer, uint64_t tag)
 {
     proposer->open |= (uint16_t)tn__member_bit(answer->member);
-    if (tag == lock->tag || answer->now >= proposer->attempt_deadline) {
+    if (tag == lock->tag) {
         tn__lease_proposer_abandon(proposer);
     } else if (proposer->open == proposer->untagged) {
         tn__lease_adoption_cancel(proposer, lock);
@@ -66,6 +66,10 @@ enum tn__lease_outcome tn__lease_adoption_answer(struct tn__lease_proposer *prop
     if (proposer->phase != TN__LEASE_PREPARING || (silent & member) == 0 ||
         !tn_ballot_equal(proposer->ballot, answer->ballot)) {
         return TN__LEASE_NOTHING;
+    }
+    if (answer->now >= proposer->attempt_deadline) { /* P5, T1 */
+        tn__lease_proposer_abandon(proposer);
+        return TN__LEASE_ABANDONED;
     }
     if (tn__lease_confirms_end(proposer)) {
         return confirm_end(proposer, lock, answer, tag);

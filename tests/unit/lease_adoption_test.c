@@ -262,12 +262,26 @@ static void H14_a_late_announcement_of_the_former_owner_displaces_no_member(void
     world_free(world);
 }
 
+/* A paused member reads its messages before its timer fires. */
+static void H12_an_answer_after_the_deadline_starts_no_second_round(void **state)
+{
+    (void)state;
+    struct lease_world *world = locked(true);
+    adopt(world, ADOPTER, NEXT_TAG);
+    world->now += D_P;
+    world_deliver_all(world);
+    assert_int_equal(world_count(world, ADOPTER, TN_NOTICE_FAILED), 1);
+    assert_false(world_owns(world, ADOPTER, NAME));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(H12_a_member_adopts_the_lock_of_a_crashed_one),
         cmocka_unit_test(H12_neither_another_lock_nor_a_free_name_is_adopted),
         cmocka_unit_test(H12_of_two_adopters_one_keeps_the_lock),
+        cmocka_unit_test(H12_an_answer_after_the_deadline_starts_no_second_round),
         cmocka_unit_test(H12_no_accept_shortens_a_lease),
         cmocka_unit_test(H13_a_cancelled_adoption_frees_nothing),
         cmocka_unit_test(H14_a_displaced_owner_stops_when_it_learns_of_it_and_may_adopt),
