@@ -114,12 +114,26 @@ void tn__kv_set_needs_floor(struct tn__kv *kv, bool needs_floor)
     kv->store->needs_floor = needs_floor;
 }
 
+int64_t tn__kv_jump_before_floor(int64_t revision)
+{
+    const int64_t lowest_floor = 1LL << 44; /* that of the first valid date */
+    return revision < lowest_floor ? TN_KV_RAISED : 1;
+}
+
 enum tn__etcd_error tn__kv_run_floor(const struct tn__kv_run *run)
 {
     const struct tn__kv_floor *request = run->request;
     struct tn__kv_store *store = run->kv->store;
     if (store->needs_floor && request->revision > store->revision) {
         tn__kv_raise(run->kv, request->revision - store->revision);
+    } else if (store->needs_floor && request->revision < store->revision) {
+        /* The floor does not cover a store that --bump-revision has taken beyond it. A store that
+         * has only repeated its raise is just above the floor, and must stay near it. */
+        int64_t lead = store->revision - request->revision;
+        int64_t jump = lead < TN_KV_RAISED ? lead : TN_KV_RAISED;
+        if (store->revision <= INT64_MAX - jump) {
+            tn__kv_raise(run->kv, jump);
+        }
     }
     store->needs_floor = false;
     return TN_ETCD_ERROR_NONE;
@@ -133,8 +147,10 @@ enum tn__etcd_error tn__kv_run_raise(const struct tn__kv_run *run)
         tn__kv_is_raised(run->kv->store, TN_ETCD_ALARM_CORRUPT)) {
         return TN_ETCD_ERROR_CORRUPT;
     }
-    tn__kv_raise(run->kv, TN_KV_RAISED);
-    run->kv->store->needs_floor |= run->kv->store->command.level >= TN_FEATURE_REVISION_FLOOR;
+    bool has_floor = run->kv->store->command.level >= TN_FEATURE_REVISION_FLOOR;
+    tn__kv_raise(run->kv,
+                 has_floor ? tn__kv_jump_before_floor(run->kv->store->revision) : TN_KV_RAISED);
+    run->kv->store->needs_floor |= has_floor;
     if (run->kv->store->command.level >= TN_FEATURE_NEW_SECRETS) {
         tn__kv_forget_secret(run->kv);
     }

@@ -100,7 +100,7 @@ enum tn__kv_command {
     TN_KV_ROLE_REVOKE_PERMISSION = 20,
     TN_KV_RESERVE = 21,   /* a place for a new member; its message is struct tn__kv_reservation */
     TN_KV_UNRESERVE = 22, /* the same: the place is not wanted any more, or its member has gone */
-    TN_KV_RAISE = 23,     /* tn__kv_raise() by TN_KV_RAISED; it has no message */
+    TN_KV_RAISE = 23,     /* tn__kv_raise() after a recovery; it has no message */
     TN_KV_TAKE = 24,      /* tn__kv_reservation: `member` takes the free place with this address */
     TN_KV_LEASE_END =
         25,            /* as TN_KV_LEASE_EXPIRE, but proposed for one version of the leader (Y4) */
@@ -549,6 +549,10 @@ void tn__kv_forget_members(struct tn__kv *kv);
 #define TN_KV_RAISED 1000000000 /* more than clients may have seen and this state has not */
 
 void tn__kv_raise(struct tn__kv *kv, int64_t revisions);
+
+/* What a restore or a recovery adds to `revision` if TN_KV_RAISE_TO_FLOOR follows. It is 1 for a
+ * revision that follows the date already: TN_KV_RAISED would take that 17 minutes ahead. */
+int64_t tn__kv_jump_before_floor(int64_t revision);
 
 /* Record in the state whether TN_KV_RAISE_TO_FLOOR must come before the first client. A restore
  * can't apply the floor itself: members that restore one backup at different times must get equal

@@ -79,6 +79,7 @@ struct tn_lease *tn__own_lease_init(void *memory, const struct tn_lease_options 
         .voter = {.version = options->configuration, .moving = options->configuration}, /* J7 */
         .change = {.newest = {.version = 1, .voters = options->voters}},
         .restart_word = options->restart_word,
+        .stride = tn__stride_begin(options->ceiling, now),
         .random = options->random,
         .vanished_ns = options->vanished_restart_wait_ns,
         .vanished_end = end_of_wait(now, options->vanished_restart_wait_ns),
@@ -203,6 +204,14 @@ static void forget_vanished(struct tn__lease_turn *turn)
     }
 }
 
+/* G4: call this before a new ceiling is computed. */
+static void update_stride(struct tn__lease_turn *turn, uint64_t counter)
+{
+    struct tn_lease *lease = turn->lease;
+    uint64_t reached = tn__voters_exceed(&lease->change.newest, counter);
+    lease->ceiling.stride = tn__stride_update(&lease->stride, reached, turn->now);
+}
+
 static void raise_ceiling(struct tn__lease_turn *turn, uint64_t wanted)
 {
     turn->lease->counters.ceilings++;
@@ -214,6 +223,7 @@ bool tn__lease_cover(struct tn__lease_turn *turn, uint64_t counter, uint64_t *af
 {
     struct tn__ceiling *ceiling = &turn->lease->ceiling;
     uint64_t wanted = 0;
+    update_stride(turn, counter);
     enum tn__ceiling_verdict verdict = tn__ceiling_cover(ceiling, counter, after, &wanted);
     if (verdict == TN__CEILING_ASK) {
         raise_ceiling(turn, wanted);
@@ -562,6 +572,7 @@ static void tell_returned(struct tn__lease_turn *turn, uint32_t from)
 static void on_timer(struct tn__lease_turn *turn)
 {
     struct tn_lease *lease = turn->lease;
+    update_stride(turn, lease->counter_seen);
     for (uint32_t i = 0; i < lease->tables_count; i++) {
         tn__lease_endings_due(turn, i);
         tn__lease_attempts_due(turn, i);
@@ -581,7 +592,8 @@ static void on_timer(struct tn__lease_turn *turn)
     if (lease->ceiling.retry_at != 0 && turn->now >= lease->ceiling.retry_at) {
         uint64_t room = UINT64_MAX - lease->ceiling.durable;
         uint64_t step = lease->ceiling.stride < room ? lease->ceiling.stride : room;
-        raise_ceiling(turn, lease->ceiling.durable + step); /* F4: try again */
+        wanted = tn__smaller(lease->ceiling.durable + step, tn__stride_ceiling_max(&lease->stride));
+        raise_ceiling(turn, wanted); /* F4: try again */
     }
 }
 

@@ -27,6 +27,7 @@
 #include "base/round_trips.h"
 #include "lease/ceiling.h"
 #include "lease/lease_table.h"
+#include "lease/stride.h"
 #include "lease/voter_change.h"
 
 #define TN__LEASE_PRIORITY_MAX 15U /* H3: the least preferred */
@@ -65,6 +66,7 @@ struct tn_lease {
     uint64_t writes;       /* numbers given to records so far */
     uint64_t written;      /* every write up to this number is durable */
     struct tn__ceiling ceiling;
+    struct tn__stride stride;
     struct tn_ballot floor;  /* F2: under the promises of names that are not remembered */
     uint64_t random;         /* state of the jitter; stirred by every event */
     tn_time incident_at[32]; /* by reason: when it was last reported, so that floods are not */

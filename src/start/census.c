@@ -86,7 +86,7 @@ int tn__census_answer(struct tn__census *census, const char *name,
         add_backup(why, name, theirs);
         tn__text_add(why, ", ");
         add_backup(why, census->roster.names[census->self], &census->restored);
-        tn__text_add(why, ". Restore the same file with the same --bump-revision");
+        tn__text_add(why, ". Restore the same file with the same --bump-revision and release");
         return TN_ERROR_WRONG_CONFIGURATION;
     }
     if (goes_before(census, name, theirs)) {

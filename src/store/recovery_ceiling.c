@@ -7,14 +7,17 @@
 #include "base/numbers.h"
 #include "store/node_record.h"
 
-#define FIRST_DATE_NS (1577836800ULL * TN_SECOND) /* 2020-01-01 */
+/* 2019-12-31. Releases up to 0.5.0 count from a day later, and begin a cluster up to 20.2 hours
+ * ahead of their clock ceiling. So their clusters are below this one. */
+#define FIRST_DATE_NS (1577750400ULL * TN_SECOND)
 #define COUNTERS_PER_NS 4U
 #define CLOCK_CEILING_MAX (3ULL << 61)
 
-/* A restored cluster must start above all ballots of earlier clusters, which a backup does not
- * record. So its first ballot is derived from the clock, unless the backup's ballot ceiling (a
- * bound above its ballots) is more than LEAD_MAX ahead of ceiling_of_date(). The first ballot is
- * also at least RAISE_MIN above the backup's ceiling. */
+/* A member reserves its first counters at its start, before the date has reached them. So a stored
+ * ceiling may be this far ahead of a correct clock. */
+#define RESERVED_MAX (COUNTERS_PER_NS * TN_SECOND)
+
+/* A stored ceiling that is further ahead, up to LEAD_MAX, is raised by at least RAISE_MIN. */
 #define LEAD_MAX (TN_CEILING_STRIDE << 10)
 #define RAISE_MIN (TN_CEILING_STRIDE << 5)
 
@@ -48,6 +51,9 @@ struct tn__recovery_ceiling tn__recovery_ceiling(uint64_t known, uint64_t date_n
     if (clock < TN_RECOVERY_CEILING || known > clock + LEAD_MAX) {
         return (struct tn__recovery_ceiling){known + TN_RECOVERY_CEILING + clock / SLOWER, false};
     }
-    uint64_t raised = known + RAISE_MIN + (clock + LEAD_MAX - known) / 2;
-    return (struct tn__recovery_ceiling){raised > clock ? raised : clock, true};
+    if (known > clock + RESERVED_MAX) {
+        uint64_t raised = known + RAISE_MIN + (clock + LEAD_MAX - known) / 2;
+        return (struct tn__recovery_ceiling){raised, false};
+    }
+    return (struct tn__recovery_ceiling){tn__larger(clock, known + 1), true};
 }

@@ -5,22 +5,21 @@
  * cluster, and of any cluster that was restored or recovered from the same data earlier. A backup
  * has no record of those ballots, so the wall clock orders the clusters. Each point in time maps to
  * a number, the *clock ceiling*, at which a new cluster normally begins. That number rises by
- * 61,000 ballots a second. A cluster that uses ballots more slowly on average stays below the clock
- * ceiling of any later restore. Each start of a member and each change of voters skips
- * TN_CEILING_STRIDE numbers, which equals 69 s of the clock ceiling's rise.
+ * 61,000 ballots a second. Restarts and changes of voters skip at most a quarter of that, and 4,096
+ * ballots each (lease/stride.h). So a cluster that averages up to 45,000 ballots a second stays
+ * below the clock ceiling of any later restore.
  *
  * The result depends on how the *stored ceiling*, from the backup or the data directory, compares
  * with the clock ceiling. In this table, an "hour" is the amount by which the clock ceiling rises
  * in one hour:
  *
  *   the stored ceiling is              the new ceiling is
- *   21 hours or more behind            the clock ceiling, whichever backup is used
- *   21 hours behind to 19 hours ahead  the average of the two ceilings, plus about 10 hours
+ *   behind, or up to 1 s ahead         the higher of the two
+ *   up to 19 hours ahead               the average of the two ceilings, plus about 10 hours
  *   further ahead, or no valid date    at least TN_RECOVERY_CEILING above the stored ceiling
  *
- * The second row is for a cluster that is lost on the day of its own restore, when its first starts
- * may have taken it ahead of the clock. In that row, the new ceiling is above both the stored
- * ceiling and the clock ceiling. A date is valid from 2021 to 2074. In 2074 the clock ceiling
+ * The last two rows are for a wrong clock or a faster cluster. They leave a margin for the ballots
+ * of lost members, and the caller warns. A date is valid from 2021 to 2074. In 2074 the clock ceiling
  * reaches three quarters of the largest ballot number. So even a cluster that was restored with a
  * clock far in the future has a quarter of all ballot numbers left. */
 #ifndef TN_STORE_RECOVERY_CEILING_H
@@ -34,7 +33,7 @@ struct tn__recovery_ceiling {
      * are too close to the maximum, so no new cluster can follow it. */
     uint64_t ceiling;
     /* True if `ceiling` is derived from the current date. False if the date is invalid, or maps to
-     * a number far below the stored ceiling. In that case, a cluster from an earlier restore may
+     * a number below the stored ceiling. In that case, a cluster from an earlier restore may
      * have issued fencing tokens (ballot numbers) above `ceiling`. */
     bool is_by_clock;
 };

@@ -15,6 +15,7 @@ from single_store import Store, tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="backup-later-"))
 suite = tap.Suite()
+revisions = []
 
 
 def tokens_of(store):
@@ -22,7 +23,7 @@ def tokens_of(store):
     store.start().wait_open()
     command = ("lock", "job", "--", "sh", "-c", "echo $TENURE_LOCK_TOKEN")
     tokens = [int(store.tenure(*command)[1]) for _ in range(3)]
-    store.put("key")
+    revisions.append(int(store.put("key")["header"]["revision"]))
     store.tenure("backup", SCRATCH / "last")
     store.stop()
     return tokens
@@ -52,6 +53,10 @@ def tokens_rise():
     (SCRATCH / "last").rename(SCRATCH / "second")
     rises("tokens_rise_by_a_backup_of_the_new_cluster", restore("second"))
     rises("tokens_rise_by_a_second_restore_of_that", restore("second"))
+    rises("tokens_rise_by_a_recovery_of_that", tenure("recover", store.directory, "--yes"))
+    seen.extend(tokens_of(store))
+    rises("tokens_rise_by_the_oldest_backup_after_a_restart", restore("first"))
+    suite.check("revisions_rise_each_time", revisions == sorted(set(revisions)), revisions)
 
 
 def goes_on_after_a_wrong_clock():

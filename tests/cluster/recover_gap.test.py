@@ -84,7 +84,7 @@ def main():
         lambda: "corrupt cluster" in store.ask("kv/range", key=text("a")).get("message", "")))
     ended = store.must("maintenance/alarm", action="DEACTIVATE", alarm="CORRUPT", memberID=1)
     suite.check("the_alarm_corrupt_can_be_ended_after_a_recovery",
-                "alarms" in ended and put(store, "sound") > revision + 10**9, ended)
+                "alarms" in ended and put(store, "sound") > revision + 1000, ended)
     store.stop()
 
     copy = Store(SCRATCH, "b")

@@ -86,6 +86,17 @@ def make_backups():
         assert puts(0, name) and tenure(0, "backup", SCRATCH / name)[0] == 0, logs()
 
 
+def a_store_that_needs_its_floor_has_another_identity():
+    """Release 0.5.0 names each restore by the file's digest, and its store needs no floor."""
+    digest = (SCRATCH / "monday").read_bytes()[-32:-16]
+    found = []
+    for words in (["--bump-revision", "0"], []):
+        restore(0, "monday", *words)
+        files = (SCRATCH / members.names[0]).glob("words.*")
+        found.append(any(digest in file.read_bytes() for file in files))
+    suite.check("only_an_equal_state_has_the_former_identity", found == [True, False], found)
+
+
 def different_restores_are_refused():
     restore(0, "monday")
     restore(1, "monday")
@@ -172,11 +183,18 @@ def revisions_rise_from_cluster_to_cluster():
                 seen)
     restore(0, "raised", "--bump-revision", str(2**50))
     start(0, alone=True)
-    suite.check("a_larger_bump_counts", revision_at(0) == seen[-2] + 2**50 and puts(0, "x"), logs())
+    suite.check("a_larger_bump_counts",
+                revision_at(0) == seen[-2] + 2**50 + 10**9 and puts(0, "x"), logs())
+    before = revision_at(0)
+    stop(0)
+    assert run([TENURE, "recover", "--yes", str(SCRATCH / members.names[0])])[0] == 0
+    start(0, alone=True)
+    suite.check("a_recovery_raises_a_store_beyond_the_floor", revision_at(0) > before + 10**9)
 
 
 def main():
     make_backups()
+    a_store_that_needs_its_floor_has_another_identity()
     different_restores_are_refused()
     the_same_backup_gives_one_cluster()
     a_running_cluster_takes_no_restored_directory()

@@ -124,6 +124,7 @@ static uint32_t store_machine(struct explorer *explorer)
 {
     explorer->lease->counters = (struct tn_lease_counters){0};
     explorer->lease->random = 0;
+    explorer->lease->stride = tn__stride_begin(0, 0);
     return search_reach(&explorer->machines, explorer->lease, (struct search_step){0});
 }
 

@@ -10,6 +10,7 @@
 #include <tenure/limits.h>
 #include <tenure/types.h>
 
+#include "lease/stride.h"
 #include "store/node_record.h"
 #include "store/recovery_ceiling.h"
 
@@ -37,16 +38,61 @@ static void G4_a_later_restore_is_above_the_tokens_of_an_earlier_one(void **stat
     assert_true(by_clock(0, TODAY + DAY + TN_SECOND) > second + 60000 * ATTEMPT);
 }
 
-static void G4_a_cluster_that_is_lost_on_its_first_day_is_restored_again_and_again(void **state)
+/* Three members restart in turn, each after it has reserved all that it may. */
+static void G4_a_busy_cluster_with_restarts_stays_below_the_date(void **state)
 {
     (void)state;
-    uint64_t known = by_clock(0, TODAY) + 9 * TN_CEILING_STRIDE;
-    uint64_t before = known + 32 * TN_CEILING_STRIDE;
-    for (uint64_t date = TODAY + TN_SECOND; date < TODAY + 2 * DAY; date += TN_SECOND) {
-        uint64_t ceiling = by_clock(known, date);
-        assert_true(ceiling > before + 30000 * ATTEMPT);
-        before = ceiling;
+    const tn_time tick = 10 * TN_MILLISECOND;
+    for (tn_time period = 10 * TN_SECOND; period < HOUR; period *= 3) {
+        uint64_t counter = by_clock(0, TODAY);
+        struct tn__stride members[3];
+        members[0] = members[1] = members[2] = tn__stride_begin(counter, 0);
+        for (tn_time now = tick; now < HOUR; now += tick) {
+            uint64_t strides[3];
+            counter += 450 * ATTEMPT;
+            for (uint32_t i = 0; i < 3; i++) {
+                strides[i] = tn__stride_update(&members[i], counter, now);
+            }
+            if (now % period == 0) {
+                counter += strides[now / period % 3];
+                members[now / period % 3] = tn__stride_begin(counter, now);
+            }
+            assert_int_equal(by_clock(counter, TODAY + now), by_clock(0, TODAY + now));
+        }
     }
+}
+
+static void F1_the_stride_becomes_full_under_any_load(void **state)
+{
+    (void)state;
+    uint64_t counter = by_clock(0, TODAY);
+    struct tn__stride stride = tn__stride_begin(0, 0);
+    assert_int_equal(tn__stride_update(&stride, 1000 * TN_CEILING_STRIDE, 0), TN_CEILING_STRIDE);
+    uint64_t length = tn__stride_update(&stride, counter, 0);
+    assert_int_equal(length, TN_STRIDE_MIN);
+    for (tn_time now = 0; now < 275 * TN_SECOND; now += TN_MILLISECOND) {
+        counter += 200 * ATTEMPT;
+        length = tn__stride_update(&stride, counter, now);
+    }
+    assert_int_equal(length, TN_CEILING_STRIDE);
+}
+
+static void G4_the_date_is_above_each_cluster_of_a_former_release(void **state)
+{
+    (void)state;
+    uint64_t former_clock = (TODAY - 1577836800 * TN_SECOND) * 4;
+    uint64_t highest_start = former_clock + (1024 + 32) * TN_CEILING_STRIDE;
+    assert_true(by_clock(0, TODAY) > highest_start + 200 * TN_CEILING_STRIDE);
+}
+
+static void G4_a_late_clock_leaves_a_margin_and_warns(void **state)
+{
+    (void)state;
+    uint64_t known = by_clock(0, TODAY) + TN_STRIDE_MIN;
+    assert_int_equal(by_clock(known, TODAY), known + 1);
+    struct tn__recovery_ceiling raised = tn__recovery_ceiling(known, TODAY - HOUR);
+    assert_false(raised.is_by_clock);
+    assert_in_range(raised.ceiling, by_clock(0, TODAY + HOUR), by_clock(0, TODAY + DAY));
 }
 
 static void G4_a_restore_each_day_for_40_years_leaves_counters(void **state)
@@ -96,7 +142,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G4_a_new_member_has_the_ceiling_of_its_roster),
         cmocka_unit_test(G4_a_later_restore_is_above_the_tokens_of_an_earlier_one),
-        cmocka_unit_test(G4_a_cluster_that_is_lost_on_its_first_day_is_restored_again_and_again),
+        cmocka_unit_test(G4_a_busy_cluster_with_restarts_stays_below_the_date),
+        cmocka_unit_test(F1_the_stride_becomes_full_under_any_load),
+        cmocka_unit_test(G4_the_date_is_above_each_cluster_of_a_former_release),
+        cmocka_unit_test(G4_a_late_clock_leaves_a_margin_and_warns),
         cmocka_unit_test(G4_a_restore_each_day_for_40_years_leaves_counters),
         cmocka_unit_test(G4_a_wrong_date_raises_by_the_constant),
         cmocka_unit_test(G4_no_ceiling_passes_the_highest_counter),

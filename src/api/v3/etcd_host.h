@@ -108,7 +108,7 @@ void tn__etcd_store_free(struct tn__etcd_store *store);
 
 /* Mark a data directory from which `tenure recover` makes a one-member cluster. Its store may lack
  * writes that clients have seen, so the next opening of the store raises the revision by
- * TN_KV_RAISED. The node must not be running. */
+ * TN_KV_RAISE. The node must not be running. */
 int tn__etcd_store_recover(tn__file directory);
 
 /* Start opening the store's replicated log in the background, unless that is already requested. Any

@@ -14,6 +14,7 @@
 #include "base/numbers.h"
 #include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
+#include "sim/world/world_date.h"
 
 #define NAMES_MAX 32U
 #define ADOPTIONS_ROOM 64U  /* of one name: the latest locks that were adopted */
@@ -458,6 +459,11 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
                            notice->token == notice->ballot.counter;
     if (is_diskless(judge) ? notice->token != 0 : !rises) {
         BROKEN("inv.L11", "a token that does not rise, or that no disk vouches for",
+               notice->ballot);
+    }
+    if (judge->world->clusters_lost > 0 &&
+        notice->token > tn__world_next_ceiling(judge->world, 0)) {
+        BROKEN("G4.date", "a token that would fall if an old backup were restored now",
                notice->ballot);
     }
     judged->token = notice->token > judged->token ? notice->token : judged->token;

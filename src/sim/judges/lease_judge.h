@@ -20,6 +20,7 @@
  *   inv.L11  tokens rise in the real order of tenures; a cluster without disks offers none
  *   inv.L12  the certificates of one name's leases, each and the next, share a member
  *            unless the voters have changed twice or more: then the earlier one is over (J6)
+ *   G4.date  no token is above the ceiling that a restore of the oldest backup would pick now
  *   F1       nothing leaves for a ballot at or above the ceiling that is durable
  *   A5       a process is said to have ended only when it has
  *   P6       no Release leaves before the time that clients were told

@@ -181,6 +181,8 @@ static void follow_floor(struct tn__kv_model *model, struct tn__kv *kv,
     tn__kv_status(kv, &status);
     if (status.revision > model->revision && request->revision > model->revision) {
         tn__kv_model_raise(model, request->revision - model->revision);
+    } else if (status.revision > model->revision) { /* after a repeated TN_KV_RAISE */
+        tn__kv_model_raise(model, model->revision - request->revision);
     }
 }
 
@@ -211,7 +213,7 @@ static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t 
     case TN_KV_LEASE_REVOKE_USER:
         return agrees_on_revoking_user(judge, result);
     case TN_KV_RAISE:
-        tn__kv_model_raise(model, TN_KV_RAISED);
+        tn__kv_model_raise(model, tn__kv_jump_before_floor(model->revision));
         tn__judge_rights_changed(judge, command, request);
         return tn__judged_has_keys_of(judge, kv, model->revision);
     case TN_KV_RAISE_TO_FLOOR:

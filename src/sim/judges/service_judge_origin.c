@@ -2,7 +2,9 @@
  *
  * The model goes back to the last state that the survivor had as committed. The commands that the
  * survivor keeps beyond that are executed like new ones. log_judge.h checks which these may be. */
+#include "base/recoveries.h"
 #include "sim/judges/service_judge_internal.h"
+#include "sim/world/world_date.h"
 
 static void rewind_leases(struct tn__service_judge *judge)
 {
@@ -68,6 +70,12 @@ void tn__judge_new_revision(struct tn__service_judge *judge, const struct tn__ju
     int64_t lowest = has_events ? changes->events.at[0].kv->mod_revision : header->revision;
     if (header->revision > judge->shown_revision) {
         judge->shown_revision = header->revision;
+        const struct tn__roster next = {.ceiling = tn__world_next_ceiling(judge->world, 0)};
+        if (header->revision >= tn__roster_revision_floor(&next)) {
+            CALL_BREAKS("G4.revision",
+                        "revision %" PRId64 " would fall if an old backup were restored now",
+                        header->revision);
+        }
     }
     if (lowest <= judge->lost_revision) {
         CALL_BREAKS("G4.revision", "revision %" PRId64 ", and a lost cluster had %" PRId64, lowest,

@@ -12,16 +12,12 @@
 #include "base/bytes.h"
 #include "check/growing_array.h"
 #include "replica/durable/prefix_scan.h"
+#include "sim/world/world_date.h"
 #include "sim/world/world_internal.h"
 #include "start/founding.h"
 #include "start/restored_group.h"
 #include "store/machine_files.h"
 #include "store/recovery_ceiling.h"
-
-#define FIRST_DATE_NS (1800000000 * TN_SECOND) /* since 1970, when the world begins */
-
-/* after_restore.md: "let ten minutes pass between two restores". Only the date skips them. */
-#define PAUSE_NS (600 * TN_SECOND)
 
 /* ---- What a directory has -------------------------------------------------------------------- */
 
@@ -220,8 +216,8 @@ static int go_alone(struct tn__world *world, struct tn__node_file *file, struct 
 {
     uint8_t cluster_id[16] = {1};
     tn__put_u64(cluster_id + 8, tn__random_next(&world->random));
-    tn_time date = FIRST_DATE_NS + world->now + world->clusters_lost++ * PAUSE_NS;
-    from.ceiling = tn__recovery_ceiling(from.ceiling, date).ceiling;
+    world->clusters_lost++;
+    from.ceiling = tn__world_next_ceiling(world, from.ceiling);
     const struct tn__files files = file->files;
     char why[TN_WHY_BYTES_MAX + 1];
     int error = tn__founding_go_alone(file, &from, cluster_id);
@@ -314,7 +310,10 @@ void tn__world_restore(struct tn__world *world, uint32_t process)
     make_directory(world);
     look_at(backups, &lost);
     look_at(world->processes[0].data.disk, &file);
-    const struct tn__restored from = {.ceiling = tn__stored_ceiling(&lost.record), .revision = 1};
+    /* An old backup has no trace of the later ceilings. */
+    bool is_old = tn__random_next(&world->random) % 2 == 0;
+    const struct tn__restored from = {.ceiling = is_old ? 0 : tn__stored_ceiling(&lost.record),
+                                      .revision = 1};
     tn_assert(go_alone(world, &file, from) == TN_OK);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         /* The checkpoint of a machine with files lacks its state, so it is no backup. */

@@ -102,6 +102,9 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
         return result;
     }
     tn__kv_status(kv, &status);
+    if (!tn__flag_given(&tool->options, "bump-revision")) {
+        raise = tn__kv_jump_before_floor(status.revision);
+    }
     if (status.revision > INT64_MAX - raise) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "--bump-revision is too large for a backup at revision %lld",
@@ -113,6 +116,9 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     tn__kv_set_needs_floor(kv, raise > 0);
     tn__kv_status(kv, &status);
     memcpy(restore->from.backup, file.digest, sizeof(restore->from.backup));
+    /* Releases up to 0.5.0 restore the same file to a state that needs no floor. The members must
+     * see that the two differ (start/census.h). */
+    restore->from.backup[sizeof(restore->from.backup) - 1] ^= status.needs_floor ? 1U : 0U;
     restore->from.revision = (uint64_t)status.revision;
     int error = tn__restore_directory(restore, tn__restore_write_store, kv, why, sizeof(why));
     if (error != TN_OK) {

@@ -1,0 +1,16 @@
+/* The date of the simulated world, by which restores and recoveries order their clusters (G4). */
+#ifndef TN_SIM_WORLD_DATE_H
+#define TN_SIM_WORLD_DATE_H
+
+#include "sim/world/world.h"
+#include "store/recovery_ceiling.h"
+
+#define TN_WORLD_FIRST_DATE_NS (1800000000 * TN_SECOND) /* since 1970, when the world begins */
+
+/* The ceiling that a restore would pick now, for a backup with the ceiling `known`. */
+static inline uint64_t tn__world_next_ceiling(const struct tn__world *world, uint64_t known)
+{
+    return tn__recovery_ceiling(known, TN_WORLD_FIRST_DATE_NS + world->now).ceiling;
+}
+
+#endif
