@@ -183,18 +183,6 @@ static uint64_t sequence_beyond(const struct tn__wal *wal, const struct tn__wal_
     return found > given ? found : given;
 }
 
-/* The first segment that is kept. Where the one that the batches name is gone, but nothing missing,
- * a copy of what it held stands below it still: that is kept then. */
-static uint64_t first_kept(const struct tn__wal_scan *scan)
-{
-    uint64_t i = 0;
-    while (i < scan->segments_count && scan->segments[i].number < scan->segment_first) {
-        i++;
-    }
-    bool there = i < scan->segments_count && scan->segments[i].number == scan->segment_first;
-    return there || i == 0 ? scan->segment_first : scan->segments[0].number;
-}
-
 /* Number, size and sequence of the segment this run begins with. */
 static int begin_first(struct tn__wal *wal, const struct tn__wal_scan *scan,
                        const struct tn__wal_batch *tail)
@@ -215,8 +203,9 @@ static int begin_first(struct tn__wal *wal, const struct tn__wal_scan *scan,
     /* If even the first segment is rewritten as a whole, no other is needed any more: its name may
      * never have been durable. */
     bool all_new = scan->segments_count == 0 || scan->segments[0].begins > scan->mark;
-    wal->segment_first =
-        scan->segment_first == 0 || (all_new && !scan->damaged) ? number : first_kept(scan);
+    wal->segment_first = scan->segment_first == 0 || (all_new && !scan->damaged)
+                             ? number
+                             : tn__wal_scan_first_kept(scan);
     wal->oldest = scan->segments_count > 0 && scan->segments[0].number < wal->segment_first
                       ? scan->segments[0].number
                       : wal->segment_first;
@@ -409,7 +398,7 @@ static int finish_recovery(struct tn__wal *wal, struct tn__wal_scan *scan,
             tn__wal_states_doubt(&wal->states, gap->last);
         }
     }
-    tn__wal_index_purge(&wal->index, first_kept(scan));
+    tn__wal_index_purge(&wal->index, tn__wal_scan_first_kept(scan));
     int error = rewrite(wal, scan, report);
     if (error == TN_OK) {
         error = clean_up(wal, scan);

@@ -492,6 +492,16 @@ int tn__wal_scan_run(struct tn__wal_scan *scan)
     return error;
 }
 
+uint64_t tn__wal_scan_first_kept(const struct tn__wal_scan *scan)
+{
+    uint64_t i = 0;
+    while (i < scan->segments_count && scan->segments[i].number < scan->segment_first) {
+        i++;
+    }
+    bool there = i < scan->segments_count && scan->segments[i].number == scan->segment_first;
+    return there || i == 0 ? scan->segment_first : scan->segments[0].number;
+}
+
 void tn__wal_scan_free(struct tn__wal_scan *scan)
 {
     const struct tn__wal_memory *memory = &scan->window.memory;

@@ -117,6 +117,10 @@ struct tn__wal_scan {
 int tn__wal_scan_run(struct tn__wal_scan *scan);
 void tn__wal_scan_free(struct tn__wal_scan *scan);
 
+/* The first segment that a start uses. Earlier files only wait to be removed or reused. If the
+ * segment that the batches name is gone, an earlier one may have a copy of it, so all are kept. */
+uint64_t tn__wal_scan_first_kept(const struct tn__wal_scan *scan);
+
 /* The first gap that counts, in a sentence. */
 void tn__wal_scan_describe(const struct tn__wal_scan *scan, struct tn__text *why);
 

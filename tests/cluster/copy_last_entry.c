@@ -57,7 +57,7 @@ int main(int argc, char **argv)
     struct tn__prefix_scan scan;
     struct tn__text text;
     tn__text_init(&text, why, sizeof(why));
-    tn_assert(tn__prefix_scan(&scan, &place, &from.record, &text) == TN_OK);
+    tn_assert(tn__prefix_scan(&scan, &place, &from.record, TN_SCAN_KEPT_SEGMENTS, &text) == TN_OK);
     uint64_t last = tn__prefix_scan_group(&scan, TN_STORE_GROUP)->highest;
     const struct tn_log_entry *entry;
     const void *bytes;

@@ -169,20 +169,26 @@ static void damage_slot(uint64_t slot)
     assert_true(tn__sim_disk_flip(disk, name, 8 * (position.offset + position.bytes - 1)));
 }
 
-static struct tn__scanned_group expect_scan(uint64_t kept, uint64_t dropped)
+static struct tn__scanned_group expect_scan_of(enum tn__scan_extent extent, uint64_t kept,
+                                               uint64_t dropped)
 {
     char bytes[TN_WHY_BYTES_MAX + 1];
     struct tn__text why;
     struct tn__prefix_scan scan;
     tn__text_init(&why, bytes, sizeof(bytes));
     stop(TN_SIM_DISK_LOSE_ALL);
-    assert_int_equal(tn__prefix_scan(&scan, &place, &node_record, &why), TN_OK);
+    assert_int_equal(tn__prefix_scan(&scan, &place, &node_record, extent, &why), TN_OK);
     assert_int_equal(scan.groups_count, 1);
     const struct tn__scanned_group group = *tn__prefix_scan_group(&scan, GROUP);
     tn__prefix_scan_free(&scan);
     assert_int_equal(group.kept, kept);
     assert_int_equal(group.dropped, dropped);
     return group;
+}
+
+static struct tn__scanned_group expect_scan(uint64_t kept, uint64_t dropped)
+{
+    return expect_scan_of(TN_SCAN_KEPT_SEGMENTS, kept, dropped);
 }
 
 static void expect_after_start(const char *expected)
@@ -232,6 +238,21 @@ static void G4_a_start_cuts_what_the_scan_has_announced(void **state)
             expect_after_start(rows[i].cut);
         }
     }
+}
+
+/* The checkpoint that has replaced the first three slots is lost. */
+static void G4_a_released_segment_counts_only_for_a_backup(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_log("111", 2);
+    assert_int_equal(tn__wal_seal(wal), TN_OK);
+    expect_after_start("111"); /* it begins the second segment */
+    tn__wal_retain(wal, GROUP, 4);
+    accept_log("...111", 5);
+    expect_scan_of(TN_SCAN_ALL_SEGMENTS, 6, 0);
+    expect_scan(0, 3);
+    expect_after_start("...111");
 }
 
 /* The first start that succeeds admits a member, so no later one cuts. */
@@ -419,6 +440,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G4_a_start_cuts_what_the_scan_has_announced),
+        cmocka_unit_test(G4_a_released_segment_counts_only_for_a_backup),
         cmocka_unit_test(G4_the_cut_survives_a_crash_at_each_step),
         cmocka_unit_test(G4_dropped_entries_stay_away_when_the_gap_is_filled),
         cmocka_unit_test(G4_a_dropped_configuration_is_forgotten),

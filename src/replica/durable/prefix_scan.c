@@ -298,7 +298,8 @@ static void *allocate_for_scan(void *context, void *block, size_t bytes, bool al
 }
 
 int tn__prefix_scan(struct tn__prefix_scan *scan, const struct tn__checkpoint_place *place,
-                    const struct tn__node_record *record, struct tn__text *why)
+                    const struct tn__node_record *record, enum tn__scan_extent extent,
+                    struct tn__text *why)
 {
     struct tn__prefix_reader *reader =
         place->memory.allocate(place->memory.context, NULL, sizeof(*reader));
@@ -324,6 +325,9 @@ int tn__prefix_scan(struct tn__prefix_scan *scan, const struct tn__checkpoint_pl
     memcpy(reader->wal.disk_id, record->disk_id, sizeof(reader->wal.disk_id));
     int error = tn__wal_scan_run(&reader->wal);
     scan->is_damaged = reader->wal.damaged;
+    if (error == TN_OK && extent == TN_SCAN_KEPT_SEGMENTS) {
+        tn__wal_index_purge(&reader->index, tn__wal_scan_first_kept(&reader->wal));
+    }
     return error == TN_OK ? scan_groups(scan, why) : error;
 }
 

@@ -29,13 +29,21 @@ struct tn__prefix_scan {
     struct tn__prefix_reader *reader; /* opaque */
 };
 
+/* A segment that the log has released stays on the disk for a while. After damage, it may have
+ * entries that are missing elsewhere. */
+enum tn__scan_extent {
+    TN_SCAN_KEPT_SEGMENTS, /* those that a start uses */
+    TN_SCAN_ALL_SEGMENTS,  /* the released ones, too */
+};
+
 struct tn__node_record;
 
 /* `record` is that of the node file. Its ids are needed where a segment's header is damaged.
  * Free the scan also after an error. Errors: those of
  * tn__wal_scan_run() and tn__prefix_checkpoint(); `why` may get a sentence. */
 int tn__prefix_scan(struct tn__prefix_scan *scan, const struct tn__checkpoint_place *place,
-                    const struct tn__node_record *record, struct tn__text *why);
+                    const struct tn__node_record *record, enum tn__scan_extent extent,
+                    struct tn__text *why);
 void tn__prefix_scan_free(struct tn__prefix_scan *scan);
 
 /* NULL: the directory has nothing of the group with this id. */

@@ -43,7 +43,7 @@ static uint64_t scan_index(const struct tn__node_file *file, uint32_t group)
     char bytes[TN_WHY_BYTES_MAX + 1];
     tn__text_init(&why, bytes, sizeof(bytes));
     const struct tn__checkpoint_place place = place_of(file);
-    tn_assert(tn__prefix_scan(&scan, &place, &file->record, &why) == TN_OK);
+    tn_assert(tn__prefix_scan(&scan, &place, &file->record, TN_SCAN_KEPT_SEGMENTS, &why) == TN_OK);
     const struct tn__scanned_group *found = tn__prefix_scan_group(&scan, group);
     uint64_t index = found != NULL ? found->kept : 0;
     tn__prefix_scan_free(&scan);

@@ -220,7 +220,7 @@ int tn__tool_recover(struct tn__tool *tool)
         tn__text_init(&text, why, sizeof(why));
         const struct tn__checkpoint_place place = {
             .files = files, .directory = file->directory, .memory = tn__memory_heap};
-        error = tn__prefix_scan(&scan, &place, &file->record, &text);
+        error = tn__prefix_scan(&scan, &place, &file->record, TN_SCAN_KEPT_SEGMENTS, &text);
         status = error == TN_OK ? recover(tool, file, &scan) : status;
         tn__node_file_close(file);
     }

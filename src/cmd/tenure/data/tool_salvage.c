@@ -2,8 +2,8 @@
  *
  *   checkpoint --> store at its slot --> the log after it, slot by slot --> the end of its prefix
  *
- * The prefix is the one that `tenure recover` keeps (prefix.h). The executor (executor.h) is the
- * one that a member uses. */
+ * The prefix follows the rule of `tenure recover` (prefix.h), but released segments of the log
+ * count, too. The executor (executor.h) is the one that a member uses. */
 #define _GNU_SOURCE
 #include "cmd/tenure/data/tool_salvage.h"
 
@@ -182,7 +182,8 @@ static int read_all(struct reader *reader, struct tn__salvage *salvage, struct t
     }
     tn__text_init(&text, why, why_size);
     const struct tn__checkpoint_place place = place_of(reader);
-    error = tn__prefix_scan(&reader->scan, &place, &reader->file.record, &text);
+    error =
+        tn__prefix_scan(&reader->scan, &place, &reader->file.record, TN_SCAN_ALL_SEGMENTS, &text);
     salvage->is_damaged = reader->scan.is_damaged;
     const struct tn__scanned_group *store = tn__prefix_scan_group(&reader->scan, TN_STORE_GROUP);
     if (error == TN_OK && store == NULL) {
