@@ -281,7 +281,10 @@ bool tn__operator_move_aside(struct tn__faults *faults, uint32_t process)
         const struct tn__executor *executor = own->groups[g].executor;
         bool is_refused = (own->refused_groups >> g & 1U) != 0 ||
                           (executor != NULL && tn__executor_halted(executor) == TN_HALT_AHEAD);
-        if (is_refused && tn__world_has_former(&own->data, g)) {
+        /* A disk can lose a copied checkpoint before the log has any record of the group. */
+        bool is_orphan = (faults->hurt >> process & own->stray_groups >> g & 1U) != 0 &&
+                         own->data.databases[g].slot != 0;
+        if (is_refused && (tn__world_has_former(&own->data, g) || is_orphan)) {
             tn__world_crash(faults->world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
             move_database(&own->data, g);
             faults->world->counts.changes[TN_CHANGE_FORMER_DATABASE]++;

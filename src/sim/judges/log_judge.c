@@ -11,6 +11,7 @@
 #include "check/growing_array.h"
 #include "replica/apply/replica_values.h"
 #include "sim/judges/log_judge_internal.h"
+#include "sim/world/world_service.h"
 
 uint64_t tn__log_value_digest(const struct tn_log_value *value)
 {
@@ -280,8 +281,11 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
             ? own->registers /* it is judged when the log has reached its slot */
             : tn__judged_slot_at(judge, own->key, ahead)->state;
     struct tn__judged_slot *slot = tn__judged_slot_at(judge, own->key, number);
-    uint64_t digest =
-        has_lost_results(judge, &system->once) ? slot->digest : digest_of(judge, system);
+    /* The system state has the results of once-only requests, which may show a flipped bit. */
+    bool is_flipped = own->service != NULL && own->service->has_flipped_bit;
+    uint64_t digest = is_flipped || has_lost_results(judge, &system->once)
+                          ? slot->digest
+                          : digest_of(judge, system);
     bool differs = memcmp(&expected, &own->registers, sizeof(expected)) != 0;
     const char *part = number > judged->replayed || system->slot != number         ? "slot"
                        : slot->checksum != 0 && slot->checksum != system->checksum ? "checksum"
@@ -302,9 +306,10 @@ static void see_started(struct tn__log_judge *judge, const struct tn__sight *sig
         const struct tn__world_group *own = &judge->world->processes[sight->process].groups[g];
         const struct tn__judged_node *node =
             &tn__judged_group_of(judge, own->key)->nodes[sight->process];
-        bool is_accepted = /* by accept_loss */
-            own->log != NULL && own->process->recovery.groups[g]->recovered.damaged != 0;
-        is_whole = is_whole && !node->was_damaged && !is_accepted;
+        /* No opening has shown this damage if the group is closed, or has accept_loss. */
+        const struct tn__recovery_group *found = own->process->recovery.groups[g];
+        bool has_damage = found != NULL && found->recovered.damaged != 0;
+        is_whole = is_whole && !node->was_damaged && !has_damage;
         if (node->executed != 0 && own->log != NULL) {
             judge_state(judge, sight, g, "K1");
         }

@@ -252,6 +252,8 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
     const struct tn__world_parcel *parcel = sight->parcel;
     note_lost_leader(judge);
     struct tn__judged_call *call = &judge->calls[sight->word];
+    const struct tn__world_service *host = tn__world_service(judge->world, sight->process);
+    call->is_lost |= host != NULL && host->has_flipped_bit && parcel->kind == TN_PARCEL_MESSAGE;
     if (parcel->kind == TN_PARCEL_GONE || call->is_lost) {
         return;
     }

@@ -40,7 +40,10 @@ struct tn__judged_state {
     uint64_t revoked;      /* those that have counted */
     uint8_t password;
     bool has_auth;
-    bool is_granted; /* the test user may access the guarded keys, which need an extra permission */
+    /* A recovery can lose any step of the administrator's setup. */
+    bool has_role;             /* the test user has the test role */
+    bool has_basic_permission; /* that role may access the keys that are not guarded */
+    bool is_granted;           /* it may access the guarded keys, which need an extra permission */
     /* True once the checker has matched a client's response with `result`, the result of the
      * command that produced this state. Each command may justify only one response. */
     bool is_claimed;
@@ -96,7 +99,7 @@ struct tn__judged_call {
     /* Hash of the log command that the request becomes; 0: the request is not itself a command. */
     uint64_t digest;
     bool is_refused; /* the call was refused, so its command must never be executed */
-    bool is_lost;    /* it had reached a cluster that is lost */
+    bool is_lost;    /* it had reached a cluster that is lost, or a store with a flipped bit */
 
     struct tn__judged_request *requests; /* on a stream: the requests that get one response each */
     uint32_t requests_count;

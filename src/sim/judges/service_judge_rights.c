@@ -81,6 +81,10 @@ void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
         set_password(state, changed->name, changed->hashed_password);
     } else if (command == TN_KV_ROLE_GRANT_PERMISSION) {
         state->is_granted |= tn__judged_need_of(granted->perm->key) == TN_NEED_GUARDED;
+        state->has_basic_permission |= tn__judged_need_of(granted->perm->key) == TN_NEED_USER;
+    } else if (command == TN_KV_USER_GRANT_ROLE) {
+        state->has_role |=
+            is_user(((const struct tn__etcd_user_grant_role_request *)request)->user);
     } else if (command == TN_KV_ROLE_REVOKE_PERMISSION) {
         state->is_granted = false;
     }
@@ -208,7 +212,8 @@ static bool allows(const struct tn__judged_state *state, const struct tn__judged
         return true;
     }
     return login->token.count > 0 && state->passwords <= login->passwords &&
-           (need == TN_NEED_USER || (need == TN_NEED_GUARDED && state->is_granted));
+           (need == TN_NEED_USER ||
+            (need == TN_NEED_GUARDED && state->has_role && state->is_granted));
 }
 
 void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_call *call,
@@ -291,7 +296,12 @@ static bool may_have_old_token(const struct tn__service_judge *judge,
     return call->login.token.count > 0 && (state->logins > call->login.logins || lacks_tag);
 }
 
-/* While the user's permission for some keys is revoked, any request may be denied, because it may
+static bool has_all_permissions(const struct tn__judged_state *state)
+{
+    return state->has_role && state->has_basic_permission && state->is_granted;
+}
+
+/* While the user's permission for some keys is missing, any request may be denied, because it may
  * use a lease with one of those keys. etcd_compatibility.md: "Transactions within a transaction are
  * checked, too, and so are `prev_kv` and the lease of a put in all of them". */
 static bool may_lack_permission(const struct tn__judged_call *call, bool was_revoked)
@@ -311,7 +321,7 @@ void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_c
         lacked_certificate = lacked_certificate || tn__judged_is_revoked(&judge->states[i], call);
         was_on = was_on || judge->states[i].has_auth;
         was_off = was_off || !judge->states[i].has_auth;
-        was_revoked = was_revoked || !judge->states[i].is_granted;
+        was_revoked = was_revoked || !has_all_permissions(&judge->states[i]);
     }
     bool is_due = error == TN_ETCD_ERROR_USER_EMPTY      ? may_be_anonymous(call, was_off)
                   : error == TN_ETCD_ERROR_INVALID_TOKEN ? may_have_old_token(judge, call)

@@ -444,6 +444,7 @@ struct tn__world_process {
     uint32_t level_known;    /* by its program; a plan of faults changes it while it is down */
     uint32_t late_groups;    /* groups that its program does not open at a start, a bit each */
     uint32_t refused_groups; /* those whose last opening has ended with TN_ERROR_DAMAGED */
+    uint32_t stray_groups;   /* those of them whose machines have files that the log lacks */
 
     uint64_t restart_word;       /* 0: down */
     struct tn__replica *replica; /* NULL: down */

@@ -216,6 +216,8 @@ int tn__sim_store_open_group(struct tn__world_group *group)
     tn__opening_end(&opening);
     process->refused_groups &= ~(1U << group->index);
     process->refused_groups |= error == TN_ERROR_DAMAGED ? 1U << group->index : 0;
+    process->stray_groups &= ~(1U << group->index);
+    process->stray_groups |= opening.refusal == TN_OPENING_STRAY_FILES ? 1U << group->index : 0;
     return error;
 }
 
