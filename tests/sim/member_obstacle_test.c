@@ -11,6 +11,8 @@
 
 #include <tenure/error.h>
 
+#include "replica/peers/replica_delays.h"
+#include "replica/peers/replica_links.h"
 #include "log/log_machine.h"
 #include "replica/members/replica_copies.h"
 #include "replica/members/replica_placements.h"
@@ -280,6 +282,64 @@ static tn_time slow_disks(void *context, uint32_t process, enum tn__world_job jo
     (void)process;
     (void)faults;
     return job == TN_JOB_WRITE ? due + 50 * TN_MILLISECOND : due;
+}
+
+/* A member that has lost the lead measures the backlog of its links by bulk pings. */
+static void Z4_a_ping_that_was_lost_long_ago_is_no_backlog(void **state)
+{
+    (void)state;
+    begin(3, "");
+    struct tn__replica *replica = story.world->processes[0].replica;
+    tn__bulk_pings_request(&replica->links.pings, 1, replica->now);
+    replica->links.pings.due = 0; /* it is lost */
+    story_pass(&story, 20 * TN_SECOND);
+    tn__replica_doubt_links(replica, 0);
+    story_pass(&story, TN_SECOND);
+    replica->links.lacking_bytes = TN_PROBE_BYTES; /* as if the speed test had failed */
+    story_pass(&story, 2 * TN_SECOND);
+    assert_int_equal(tn__replica_slow_links(replica, 0), 0);
+    story_end(&story);
+}
+
+/* Process 0 never opens group 0. */
+static void begin_with_unopened_group(uint32_t founders)
+{
+    story_begin_unjudged(&story, founders, 0);
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
+    }
+    story.world->processes[0].late_groups = 1;
+    story_start(&story, founders);
+    story_pass(&story, 10 * TN_SECOND);
+}
+
+static void expect_may_stop_until_opened(tn_member_set expected)
+{
+    assert_int_equal(story_roster(&story)->voters, 7);
+    assert_int_equal(tn__replica_may_stop(story.world->processes[0].replica), expected);
+    assert_true(tn__world_settle_group(story.world, 0, 0, false));
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(tn__replica_may_stop(story.world->processes[0].replica), 7);
+    story_end(&story);
+}
+
+static void Z5_a_group_that_only_others_have_opened_needs_its_quorum(void **state)
+{
+    (void)state;
+    begin_with_unopened_group(3);
+    assert_true(tn__world_log_status(story.world, 1, 0).committed > 1);
+    expect_may_stop_until_opened(1);
+}
+
+static void Z5_a_group_that_only_others_have_opened_needs_its_first_voter(void **state)
+{
+    (void)state;
+    begin_with_unopened_group(1);
+    story_join(&story, "b");
+    story_join(&story, "c");
+    story_pass(&story, 30 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, 1, 0).voters, 1);
+    expect_may_stop_until_opened(0);
 }
 
 static void Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that(void **state)
@@ -1153,6 +1213,9 @@ int main(void)
         cmocka_unit_test(S4_a_proposal_of_an_isolated_member_ends_with_that_cause),
         cmocka_unit_test(Z4_each_member_names_the_link_that_a_newcomer_lacks),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
+        cmocka_unit_test(Z4_a_ping_that_was_lost_long_ago_is_no_backlog),
+        cmocka_unit_test(Z5_a_group_that_only_others_have_opened_needs_its_quorum),
+        cmocka_unit_test(Z5_a_group_that_only_others_have_opened_needs_its_first_voter),
         cmocka_unit_test(Z4_a_member_that_lags_does_not_count_voters_that_have_left),
         cmocka_unit_test(Z4_a_member_that_lags_counts_the_newest_voters_that_are_reported),
         cmocka_unit_test(C1_a_group_that_is_founded_anew_has_no_commit_index_of_the_former_one),

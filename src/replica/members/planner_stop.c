@@ -143,7 +143,8 @@ static bool is_applied(const struct tn__seen_group *group)
     if (is_placed(group)) {
         return group->placement.is_followed != 0;
     }
-    return !log->is_open || (log->is_followed && log->is_in_force && log->is_known);
+    return log->is_open ? log->is_followed && log->is_in_force && log->is_known
+                        : log->voters == group->placement.voters;
 }
 
 /* Record the members that the group needs now. Until the voters have stored a change, they may also
@@ -189,7 +190,7 @@ static void need_for_all(const struct tn__seen *seen, struct tn__obstacle why[TN
         need(why, voters,
              tn__obstacle_of(seen, TN_OBSTACLE_CLOSED, seen->closed_of_all, seen->own));
     }
-    for (uint32_t i = 0; i < seen->groups_count; i++) {
+    for (uint32_t i = 0; i < seen->groups_count + seen->unopened_count; i++) {
         const struct tn__seen_group *group = &seen->groups[i];
         if (is_placed(group)) {
             need_for_group(seen, group, find_upcoming(seen, group), why);

@@ -68,12 +68,14 @@ bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
                                       tn__member_bit(tn__replica_self(replica)), &log);
 }
 
-static enum tn__obstacle_kind read_settings(const struct tn__replica_group *here)
+/* The log may have got its record since the last comparison (G7). */
+static enum tn__obstacle_kind read_settings(const struct tn__replica_group *here,
+                                            const struct tn_log_status *status)
 {
     if (!here->is_disputed) {
         return TN_OBSTACLE_NONE;
     }
-    bool differ = tn__comparison_other_settings(&here->comparison) != 0;
+    bool differ = status->recorded == 0 && tn__comparison_other_settings(&here->comparison) != 0;
     return differ ? TN_OBSTACLE_SETTINGS : TN_OBSTACLE_UNDER_WAY;
 }
 
@@ -89,7 +91,6 @@ static const struct tn__own_log *read_own_log(const struct tn__replica_group *he
         .placement = here->placement,
         .newest = tn__replica_newest_configuration(here),
         .state = tn__replica_own_state(here).state,
-        .settings = read_settings(here),
         .holders = tn__log_holders(here->log),
         .stored = here->executor != NULL ? here->executor->positions.holders : 0,
         .peers = here->peers,
@@ -97,6 +98,7 @@ static const struct tn__own_log *read_own_log(const struct tn__replica_group *he
         .is_resting = here->is_witnessed && tn__log_resting(here->log) != 0,
         .is_in_use = here->proposals != NULL && here->peers != 0 && !tn__replica_is_dormant(here)};
     tn_log_status(here->log, replica->now, &log->status);
+    log->settings = read_settings(here, &log->status);
     log->ahead = tn__log_committed_by(here->log, log->status.committed + 1);
     log->informed = tn__log_committed_by(here->log, log->newest.first_slot - 1);
     log->lacks_dropped = tn__log_witnesses_ahead(here->log, &log->unheard) != 0;
@@ -328,11 +330,42 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     return tn__plan_group_status(seen, &group, tn__replica_serves_former(replica, placement->key));
 }
 
+/* A witness opens its groups on demand (X9), so its report does not show that one is in use. */
+static bool is_open_elsewhere(const struct tn__seen *seen, uint32_t key)
+{
+    for (uint32_t i = 0; i < seen->roster->count; i++) {
+        if (seen->group_reports[i].count == 0 || tn__roster_is_witness(seen->roster, i)) {
+            continue;
+        }
+        enum tn__group_state state = tn__group_report_find(seen->group_reports[i], key).state;
+        if (state != TN_GROUP_CLOSED && state != TN_GROUP_ERASED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* see_groups() has allocated an entry for each group of the table. */
+static void see_unopened_groups(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__group_table *table = replica->members.placements;
+    for (uint32_t i = 0; i < tn__group_table_count(table) && seen->is_current; i++) {
+        uint32_t key = table->entries[i].key;
+        if (table->entries[i].placement.version == 0 && tn__replica_here(replica, key) == NULL &&
+            is_open_elsewhere(seen, key)) {
+            const struct tn__placement all = tn__placement_of_all(seen->roster, key);
+            seen->groups[seen->groups_count + seen->unopened_count++] =
+                tn__replica_see_group(replica, seen, &all);
+        }
+    }
+}
+
 tn_member_set tn__replica_explain_may_stop(const struct tn__replica *replica,
                                            struct tn__obstacle why[TN_MEMBERS_MAX])
 {
     struct tn__seen seen;
     tn__replica_see(replica, &seen);
+    see_unopened_groups(replica, &seen);
     tn_member_set members = tn__plan_may_stop(&seen, why);
     tn__replica_free_seen(replica, &seen);
     return members;

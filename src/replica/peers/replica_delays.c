@@ -165,7 +165,11 @@ static bool write_test_record(struct tn__replica *replica)
 static void measure_backlog(struct tn__replica *replica, uint32_t member, tn_time lease_ns)
 {
     struct tn__bulk_pings *pings = &replica->links.pings;
-    const struct tn__bulk_ping *ping = &pings->to[member];
+    struct tn__bulk_ping *ping = &pings->to[member];
+    if (replica->links.to[member].receipt.stamp >
+        ping->last_at + tn__larger(lease_ns, PING_GAP_NS)) {
+        ping->first_at = 0; /* a much later probe has arrived, so that ping is lost */
+    }
     tn_time since =
         ping->first_at != 0 ? tn__larger(ping->first_at, ping->confirmed) : replica->now;
     tn_time backlog_ns =
