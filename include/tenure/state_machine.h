@@ -113,8 +113,8 @@ struct tn_state_machine {
      * open the group. A member of a cluster reports an error when it learns where the log ends, and
      * executes nothing more, also after a restart. Then move the machine's state aside, and open
      * the group again. If this log has passed that slot before, only a member that is new in the
-     * group notices a state of another log: any in a machine with files, and one from before a
-     * recovery or restore in a machine with save().
+     * group notices a state of another log: it refuses any in a machine with files. In a recovered
+     * or restored cluster it refuses each state but that of the checkpoint that it copies.
      *
      * After `tenure recover`, the survivor's state counts. Its first tn_group_open() executes the
      * rest of the log and makes a checkpoint. It calls the machines on its own thread, and their

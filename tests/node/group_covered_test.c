@@ -184,7 +184,7 @@ static void a_state_that_was_ahead_stays_refused_when_the_log_has_passed_it(void
     make(MEMBERS);
     databases[0].slot = MANY;
     start_all();
-    cluster_await_log(&cluster, 0, "Its state is of another log");
+    cluster_await_log(&cluster, 0, "Its state may be of another log");
     cluster_stop(&cluster, 0);
     while (databases[1].slot <= MANY) {
         assert_int_equal(add(1), TN_OK);

@@ -35,6 +35,7 @@ struct database {
 struct member {
     struct database live;
     struct database durable; /* it outlives the data directory */
+    uint64_t unsaved_slot;   /* if not 0, covered() returns it */
     bool is_lazy;            /* an execution does not change `durable` */
     uint32_t retries;        /* that execute() still asks for */
     int save_error;
@@ -63,8 +64,9 @@ static int execute(void *data, const struct tn_execution *execution)
 
 static uint64_t covered(void *data, uint32_t group)
 {
+    const struct member *member = data;
     (void)group;
-    return ((struct member *)data)->durable.slot;
+    return member->unsaved_slot != 0 ? member->unsaved_slot : member->durable.slot;
 }
 
 static int save(void *data, void *pinned, struct tn_checkpoint *to)
@@ -425,15 +427,20 @@ static void G4_the_log_stays_for_a_machine_that_is_not_registered(void **state)
 
 /* ---- New members ----------------------------------------------------------------------------- */
 
-static void expect_refusal(struct database former)
+static void expect_halt(void)
 {
-    members[1].durable = former;
-    start(1);
     assert_int_equal(tn_group_read_wait(members[1].group, TN_READ_STALE, CLUSTER_PATIENCE_NS, NULL),
                      TN_ERROR_DAMAGED);
     cluster_await_log(&cluster, 1, "Move that state aside");
     assert_int_equal(tn_group_read_wait(members[1].group, TN_READ_LATEST, 0, NULL),
                      TN_ERROR_DAMAGED);
+}
+
+static void expect_refusal(struct database former)
+{
+    members[1].durable = former;
+    start(1);
+    expect_halt();
     cluster_stop(&cluster, 1);
     start_node(1);
     assert_int_equal(try_open(1), TN_ERROR_DAMAGED);
@@ -533,12 +540,23 @@ static void change_directory(uint32_t index, const char *script)
     assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): its own folder */
 }
 
+static void lose_directory(uint32_t index)
+{
+    cluster_stop(&cluster, index);
+    change_directory(index, "rm -r \"$d\"");
+}
+
+static void expect_refusal_at_a_replacement(struct database former)
+{
+    start_node(1);
+    lose_directory(1);
+    expect_refusal(former);
+}
+
 static void G4_a_state_of_another_recovery_of_the_same_directory_is_refused(void **state)
 {
     (void)state;
     make(SAVES);
-    start_node(2); /* so that the ids of the recovered cluster have a gap */
-    cluster_stop(&cluster, 2);
     cluster_stop(&cluster, 0);
     const struct database copied = members[0].durable;
     change_directory(0, "cp -a \"$d\" \"$d.copy\"");
@@ -552,7 +570,7 @@ static void G4_a_state_of_another_recovery_of_the_same_directory_is_refused(void
     recover_stopped();
     start(0);
     add("cdef");
-    expect_refusal(former);
+    expect_refusal_at_a_replacement(former);
 }
 
 /* The second recovery keeps the log, because that has a value of a machine that is missing. */
@@ -573,28 +591,66 @@ static void G4_a_former_state_is_refused_after_a_second_recovery_without_a_jump(
     start(0);
     add("cdef");
     assert_int_equal(executed() / TN_RESTORE_SKIPPED_SLOTS, 2);
-    expect_refusal(former);
+    expect_refusal_at_a_replacement(former);
 }
 
-static void replace_directory(uint32_t index)
-{
-    cluster_stop(&cluster, index);
-    change_directory(index, "rm -r \"$d\"");
-    start(index);
-}
-
-static void G4_a_replacement_keeps_a_state_of_the_recovered_cluster(void **state)
+/* The machine would skip "c". */
+static void G4_equal_bytes_with_a_later_slot_are_refused(void **state)
 {
     (void)state;
     make(SAVES);
     recover();
     start(0);
+    const struct database saved = members[0].durable;
+    add("c");
+    members[1].durable = saved;
+    members[1].unsaved_slot = members[0].durable.slot;
+    start(1);
+    expect_halt();
+}
+
+/* As when a program has two databases, and only the newer one is moved aside. */
+static void G4_a_second_former_state_is_refused_too(void **state)
+{
+    (void)state;
+    make(COPIED_BY_HAND);
+    recover();
+    start(0);
+    add("cd");
+    members[1].durable = (struct database){members[0].durable.slot, "abYZ"};
+    start(1);
+    expect_halt();
+    cluster_stop(&cluster, 1);
+    expect_refusal((struct database){members[0].durable.slot - 1, "abY"});
+}
+
+static void G4_a_verified_state_outlives_the_log_and_the_checkpoint(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    start(0);
+    members[1].durable = members[0].durable;
     start(1);
     add("c");
     assert_string_equal(read_at(1), "abc");
-    replace_directory(1);
+    cluster_stop(&cluster, 1);
+    change_directory(1, "cd \"$d\" && rm *.wal 00000000.checkpoint");
+    start(1);
     add("d");
     assert_string_equal(read_at(1), "abcd");
+}
+
+static void G4_a_replacement_keeps_its_state_in_a_cluster_that_was_never_recovered(void **state)
+{
+    (void)state;
+    make(SAVES);
+    start(1);
+    assert_string_equal(read_at(1), "ab");
+    lose_directory(1);
+    start(1);
+    add("c");
+    assert_string_equal(read_at(1), "abc");
 }
 
 /* ---- Machines with neither save() nor files -------------------------------------------------- */
@@ -640,7 +696,9 @@ static void G4_a_state_that_is_ahead_is_copied_by_hand(void **state)
     refuse_and_copy_by_hand();
     add("c");
     assert_string_equal(read_at(1), "abXc");
-    replace_directory(1);
+    lose_directory(1);
+    start(1);
+    refuse_and_copy_by_hand();
     add("d");
     assert_string_equal(read_at(1), "abXcd");
 }
@@ -678,7 +736,11 @@ int main(void)
                                   end),
         cmocka_unit_test_teardown(
             G4_a_former_state_is_refused_after_a_second_recovery_without_a_jump, end),
-        cmocka_unit_test_teardown(G4_a_replacement_keeps_a_state_of_the_recovered_cluster, end),
+        cmocka_unit_test_teardown(G4_equal_bytes_with_a_later_slot_are_refused, end),
+        cmocka_unit_test_teardown(G4_a_second_former_state_is_refused_too, end),
+        cmocka_unit_test_teardown(G4_a_verified_state_outlives_the_log_and_the_checkpoint, end),
+        cmocka_unit_test_teardown(
+            G4_a_replacement_keeps_its_state_in_a_cluster_that_was_never_recovered, end),
         cmocka_unit_test_teardown(G4_a_whole_log_is_replayed, end),
         cmocka_unit_test_teardown(G4_a_state_that_is_ahead_is_copied_by_hand, end),
         cmocka_unit_test_teardown(G4_a_former_state_with_the_survivors_slot_is_no_copy, end),

@@ -13,7 +13,6 @@
 #include <tenure/error.h>
 
 #include "base/feature_level.h"
-#include "base/recoveries.h"
 #include "replica/members/membership.h"
 
 static void *resize(void *context, void *block, size_t bytes)
@@ -316,39 +315,6 @@ static void G5_a_newcomer_after_a_recovery_names_the_same_founders(void **state)
     assert_int_equal(blocks, 0);
 }
 
-static bool admits_replacement(struct tn__roster *roster, const char *name)
-{
-    const struct tn__members_view view = {.connected = roster->voters, .places = TN_MEMBERS_MAX};
-    const struct tn__roster before = *roster;
-    assert_int_equal(admit(&before, name, name, (uint8_t)before.last_id, &view, roster), TN_OK);
-    return tn__roster_may_be_replacement(roster,
-                                         (uint32_t)tn__roster_find(roster, roster->last_id));
-}
-
-static void G4_only_a_member_that_follows_a_departure_may_be_a_replacement(void **state)
-{
-    (void)state;
-    const uint8_t cluster_id[16] = {1};
-    for (uint32_t count = 1; count <= 3; count++) {
-        const struct tn__roster lost = founded_by(count);
-        struct tn__roster roster;
-        tn__members_recover(&lost, count / 2, 0, cluster_id, &roster);
-        if (count == 1) { /* as release 0.5.0 has restored it */
-            memset(roster.cluster_id, 0x5a, sizeof(roster.cluster_id));
-        }
-        assert_true(tn__roster_may_be_replacement(&roster, count / 2));
-        assert_false(admits_replacement(&roster, "x"));
-        assert_false(admits_replacement(&roster, "y"));
-        assert_true(admits_replacement(&roster, "y"));
-        assert_false(
-            tn__roster_may_be_replacement(&roster, (uint32_t)tn__roster_find_name(&roster, "x")));
-        roster.ids[__builtin_ctz(roster.leaving)] = 0; /* it has left */
-        roster.leaving = 0;
-        assert_true(
-            tn__roster_may_be_replacement(&roster, (uint32_t)tn__roster_find_name(&roster, "y")));
-    }
-}
-
 static void only_a_member_that_was_added_to_vote_awaits_its_vote(void **state)
 {
     (void)state;
@@ -390,7 +356,6 @@ int main(void)
         cmocka_unit_test(U3_a_level_counts_for_the_newest_roster_only),
         cmocka_unit_test(G5_the_cluster_log_names_who_founds_a_group),
         cmocka_unit_test(G5_a_newcomer_after_a_recovery_names_the_same_founders),
-        cmocka_unit_test(G4_only_a_member_that_follows_a_departure_may_be_a_replacement),
         cmocka_unit_test(only_a_member_that_was_added_to_vote_awaits_its_vote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

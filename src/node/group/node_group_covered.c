@@ -29,8 +29,9 @@ void tn__group_report_covered(struct tn_group *group)
         }
         tn__node_log(
             group->node, TN_LEVEL_ERROR,
-            "group %u: state machine %u has covered slot %llu. Its state is of another log, "
-            "such as a former cluster's, so this member executes nothing. " TN_MOVE_STATE_ASIDE,
+            "group %u: state machine %u has covered slot %llu. Its state may be of another log, "
+            "such as a former cluster's, so this member executes nothing. " TN_MOVE_STATE_ASIDE
+                TN_STATE_IS_COPIED,
             group->id, executor->machines[place].id, (unsigned long long)executor->covered[place]);
     }
     /* Warn that the members' states may diverge. At feature level (cluster version) 1, the

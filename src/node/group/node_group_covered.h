@@ -8,6 +8,9 @@
 #define TN_MOVE_STATE_ASIDE                                                                        \
     "Move that state aside, as it may have the only copy of some writes, and open the group again"
 
+/* It follows that remedy if the group has other members. */
+#define TN_STATE_IS_COPIED ". A replacement does that too, and copies the others' state"
+
 /* Log each inconsistency between a state machine's persisted state and the replicated log, at most
  * once after each tn_group_open(). Call it on the thread that applies the entries of `group`. */
 void tn__group_report_covered(struct tn_group *group);

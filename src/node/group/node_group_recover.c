@@ -141,8 +141,8 @@ static void explain_refusal(const struct tn_group *group, const struct tn__openi
         break;
     case TN_OPENING_FOREIGN_STATE:
         tn__text_add(&text,
-                     "state machine %u has covered slot %llu. Its state is of another log, such as "
-                     "a former cluster's. " TN_MOVE_STATE_ASIDE,
+                     "state machine %u has covered slot %llu. Its state may be of another "
+                     "log. " TN_MOVE_STATE_ASIDE TN_STATE_IS_COPIED,
                      opening->machine, slot);
         break;
     case TN_OPENING_AHEAD_ALONE:

@@ -186,7 +186,8 @@ tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
     }
     loading->is_switched = loading->is_switched || error == TN_OK;
     if (error == TN_OK) {
-        error = load(executor, from, &state);
+        error = tn__foreign_state_accept(executor);
+        error = error == TN_OK ? load(executor, from, &state) : error;
         tn__checkpoint_close(from);
     }
     if (error != TN_OK) {

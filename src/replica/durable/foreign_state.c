@@ -4,6 +4,9 @@
 #include "base/mark.h"
 #include "replica/durable/group_marks.h"
 
+/* The number in the origin mark is twice the roster's `founded`, plus this bit. */
+#define ORIGIN_VERIFIED 1U
+
 /* Does the machine save exactly the bytes of the current part? */
 static int saves_same_bytes(const struct tn_state_machine *machine, uint32_t group,
                             struct tn_checkpoint *from, bool *is_same)
@@ -24,81 +27,59 @@ static int saves_same_bytes(const struct tn_state_machine *machine, uint32_t gro
     return error;
 }
 
-/* The epoch whose slots count as this cluster's. 0: none does. */
-static int find_trusted_epoch(const struct tn__checkpoints_options *options,
-                              const struct tn_checkpoint *from, uint64_t *epoch)
+/* Set is_equal[i] if machine i has the checkpoint's state. An equal slot proves nothing, because
+ * another cluster may have chosen another value there. Equal bytes do, unless the machine would
+ * then skip slots after the checkpoint. */
+static int compare_with_checkpoint(const struct tn__executor *executor, struct tn_checkpoint *from,
+                                   bool *is_equal)
 {
-    uint64_t unused;
-    int error =
-        tn__group_mark_read(&options->place, TN_GROUP_MARK_REPLACEMENT, options->key, &unused);
-    *epoch = error == TN_OK ? tn__checkpoint_head(from)->slot / TN_RESTORE_SKIPPED_SLOTS : 0;
+    uint32_t part = 0;
+    int error = TN_OK;
+    while (error == TN_OK && (error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
+        uint32_t i = tn__executor_find_machine(executor, part);
+        if (i == executor->options.machines_count || executor->covered[i] == 0 ||
+            executor->covered[i] > tn__checkpoint_head(from)->slot) {
+            continue;
+        }
+        const struct tn_state_machine *machine = &executor->machines[i];
+        if (machine->load_files == NULL && tn__machine_saves(machine)) {
+            error = saves_same_bytes(machine, executor->options.group, from, &is_equal[i]);
+        }
+    }
     return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
-static bool may_be_of_former_cluster(uint64_t covered, uint64_t epoch)
+static bool awaits_verification(const struct tn__executor *executor)
 {
-    return covered != 0 && (epoch == 0 || covered / TN_RESTORE_SKIPPED_SLOTS != epoch);
-}
-
-static void halt_at_foreign_state(struct tn__executor *executor, uint32_t place)
-{
-    tn_mark("newcomer: its state is of the former cluster");
-    executor->loading.foreign_machine = executor->machines[place].id;
-    tn__executor_halt(executor, TN_HALT_AHEAD);
-}
-
-/* A machine keeps its slot of the former epoch until it executes a value. So the survivor's own
- * state, or a copy of it, may have such a slot. An equal slot proves nothing, because the former
- * cluster may have chosen another value there. Equal bytes do. */
-static int check_saved_state(struct tn__executor *executor, struct tn_checkpoint *from,
-                             uint32_t place)
-{
-    const struct tn_state_machine *machine = &executor->machines[place];
-    bool is_same = false;
-    int error = tn__machine_saves(machine)
-                    ? saves_same_bytes(machine, executor->options.group, from, &is_same)
-                    : TN_OK;
-    if (error == TN_OK && !is_same) {
-        halt_at_foreign_state(executor, place);
-    }
-    return error;
+    return executor->options.is_unverified && executor->state.slot == 0;
 }
 
 int tn__foreign_state_check(struct tn__executor *executor)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
-    if (!executor->options.is_unverified || executor->state.slot != 0) {
+    if (!awaits_verification(executor)) {
         return TN_OK;
     }
     char name[TN_CHECKPOINT_NAME_BYTES];
     char why[TN_WHY_BYTES_MAX + 1];
     struct tn_checkpoint *from = NULL;
-    uint32_t part = 0;
     tn__checkpoint_name(name, options->key, TN_CHECKPOINT_RECEIVED);
     int error = tn__checkpoint_begin_reading(&from, &options->place, name, options->cluster_id,
                                              options->key, why, sizeof(why));
     if (error != TN_OK) {
         return error;
     }
-    uint64_t epoch = 0;
-    error = find_trusted_epoch(options, from, &epoch);
-    /* The checkpoint has no bytes to compare with files, or with a state that is copied by hand. */
-    for (uint32_t i = 0; error == TN_OK && i < executor->options.machines_count; i++) {
-        const struct tn_state_machine *machine = &executor->machines[i];
-        if ((machine->load_files != NULL || !tn__machine_saves(machine)) &&
-            may_be_of_former_cluster(executor->covered[i], epoch)) {
-            halt_at_foreign_state(executor, i);
-        }
-    }
-    while (error == TN_OK && (error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
-        uint32_t place = tn__executor_find_machine(executor, part);
-        if (place < executor->options.machines_count &&
-            may_be_of_former_cluster(executor->covered[place], epoch)) {
-            error = check_saved_state(executor, from, place);
-        }
-    }
+    bool is_equal[TN_MACHINES_MAX] = {0};
+    error = compare_with_checkpoint(executor, from, is_equal);
     tn__checkpoint_close(from);
-    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+    for (uint32_t i = 0; error == TN_OK && i < executor->options.machines_count; i++) {
+        if (executor->covered[i] != 0 && !is_equal[i]) {
+            tn_mark("newcomer: its state is of the former cluster");
+            executor->loading.foreign_machine = executor->machines[i].id;
+            tn__executor_halt(executor, TN_HALT_AHEAD);
+        }
+    }
+    return error;
 }
 
 uint32_t tn__foreign_state_machine(const struct tn__executor *executor)
@@ -120,57 +101,61 @@ int tn__foreign_state_mark(const struct tn__executor *executor)
                                 executor->covered_most);
 }
 
-static int match_or_remove_mark(const struct tn__executor *executor, enum tn__group_mark mark,
-                                bool *matches)
+int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_foreign)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
     uint64_t slot = 0;
-    int error = tn__group_mark_read(&options->place, mark, options->key, &slot);
-    *matches = slot != 0 && slot == executor->covered_most;
-    if (error == TN_OK && !*matches) {
-        return tn__group_mark_remove(&options->place, mark, options->key);
+    int error = tn__group_mark_read(&options->place, TN_GROUP_MARK_FOREIGN, options->key, &slot);
+    *is_foreign = slot != 0 && slot == executor->covered_most;
+    if (error == TN_OK && !*is_foreign) {
+        return tn__group_mark_remove(&options->place, TN_GROUP_MARK_FOREIGN, options->key);
     }
     return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
-int tn__foreign_state_recall(const struct tn__executor *executor, bool *is_foreign)
-{
-    return match_or_remove_mark(executor, TN_GROUP_MARK_FOREIGN, is_foreign);
-}
-
-int tn__foreign_state_note_replacement(const struct tn__executor *executor)
+/* 0: there is no mark, or a crash has left it empty. */
+static int read_origin_mark(const struct tn__executor *executor, uint64_t *origin)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
-    return executor->options.is_unverified
-               ? tn__group_mark_write(&options->place, TN_GROUP_MARK_REPLACEMENT, options->key, 0)
-               : TN_OK;
+    int error = tn__group_mark_read(&options->place, TN_GROUP_MARK_ORIGIN, options->key, origin);
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
-int tn__foreign_state_suspect(struct tn__executor *executor, bool is_new)
+/* The file is made anew, because the name of an earlier one may never have reached the disk. */
+static int write_origin_mark(const struct tn__executor *executor, uint64_t origin)
 {
     const struct tn__checkpoints_options *options = &executor->checkpoints.options;
-    uint64_t unused;
-    int error =
-        tn__group_mark_read(&options->place, TN_GROUP_MARK_BEGAN_EMPTY, options->key, &unused);
-    if (is_new && executor->covered_most == 0) { /* an earlier mark may not be durable */
-        error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_BEGAN_EMPTY, options->key);
-        error = error == TN_OK ? tn__group_mark_write(&options->place, TN_GROUP_MARK_BEGAN_EMPTY,
-                                                      options->key, 0)
-                               : error;
+    int error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_ORIGIN, options->key);
+    return error == TN_OK
+               ? tn__group_mark_write(&options->place, TN_GROUP_MARK_ORIGIN, options->key, origin)
+               : error;
+}
+
+int tn__foreign_state_suspect(struct tn__executor *executor, uint32_t founded, bool is_new)
+{
+    const uint64_t unverified = 2 * (uint64_t)founded;
+    const uint64_t verified = unverified | ORIGIN_VERIFIED;
+    uint64_t origin = 0;
+    int error = read_origin_mark(executor, &origin);
+    if (error != TN_OK) {
+        return error;
     }
-    if (error != TN_ERROR_NOT_FOUND) {
-        return error == TN_OK
-                   ? tn__group_mark_remove(&options->place, TN_GROUP_MARK_UNVERIFIED, options->key)
-                   : error;
+    bool has_state = executor->covered_most != 0;
+    if (origin == verified) { /* it is rewritten only while a crash without it does no harm */
+        return is_new && !has_state ? write_origin_mark(executor, verified) : TN_OK;
     }
-    if (!is_new) {
-        return match_or_remove_mark(executor, TN_GROUP_MARK_UNVERIFIED,
-                                    &executor->options.is_unverified);
+    bool was_unverified = origin != 0 && (origin & ORIGIN_VERIFIED) == 0;
+    executor->options.is_unverified =
+        has_state && executor->state.slot == 0 && (is_new || was_unverified);
+    if (!executor->options.is_unverified) {
+        return write_origin_mark(executor, verified);
     }
-    executor->options.is_unverified = true;
-    /* The name of an earlier mark may never have reached the disk. */
-    error = tn__group_mark_remove(&options->place, TN_GROUP_MARK_UNVERIFIED, options->key);
-    return error == TN_OK ? tn__group_mark_write(&options->place, TN_GROUP_MARK_UNVERIFIED,
-                                                 options->key, executor->covered_most)
-                          : error;
+    return is_new ? write_origin_mark(executor, unverified) : TN_OK;
+}
+
+int tn__foreign_state_accept(const struct tn__executor *executor)
+{
+    uint64_t origin = 0;
+    int error = awaits_verification(executor) ? read_origin_mark(executor, &origin) : TN_OK;
+    return origin != 0 ? write_origin_mark(executor, origin | ORIGIN_VERIFIED) : error;
 }

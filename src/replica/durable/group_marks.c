@@ -19,10 +19,7 @@ static struct group_mark_name name_group_mark(enum tn__group_mark mark, uint32_t
         tn__checkpoint_name(name.text, key, ".replayed");
     } else {
         snprintf(name.text, sizeof(name.text), "%08x.%s", (unsigned)(key & TN_GROUP_ID_MAX),
-                 mark == TN_GROUP_MARK_FOREIGN       ? "ahead"
-                 : mark == TN_GROUP_MARK_UNVERIFIED  ? "unverified"
-                 : mark == TN_GROUP_MARK_REPLACEMENT ? "replacement"
-                                                     : "began-empty");
+                 mark == TN_GROUP_MARK_FOREIGN ? "ahead" : "origin");
     }
     return name;
 }

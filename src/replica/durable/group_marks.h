@@ -9,9 +9,7 @@ enum tn__group_mark {
     TN_GROUP_MARK_RECOVERED, /* survivor.h */
     TN_GROUP_MARK_REPLAYED,  /* the survivor's machines get the slots up to this one from its log */
     TN_GROUP_MARK_FOREIGN,   /* foreign_state.h */
-    TN_GROUP_MARK_UNVERIFIED,  /* likewise */
-    TN_GROUP_MARK_BEGAN_EMPTY, /* likewise */
-    TN_GROUP_MARK_REPLACEMENT, /* likewise */
+    TN_GROUP_MARK_ORIGIN,    /* likewise; it has another number in place of a slot */
 };
 
 /* Make the mark durable. `slot` 0: the file is empty. */

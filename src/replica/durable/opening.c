@@ -7,7 +7,6 @@
 
 #include "base/mark.h"
 #include "base/numbers.h"
-#include "base/recoveries.h"
 #include "convert/former_groups.h"
 #include "replica/apply/log_envelope.h"
 #include "replica/durable/foreign_state.h"
@@ -261,10 +260,7 @@ static int check_own_states(struct tn__opening *opening, struct tn__executor *ex
         /* A damaged log without a trace of the group may be that of a new member, too. */
         bool is_new = executor->options.committed == 0 && !tn__recovery_has_begun(opening->found) &&
                       !opening->is_checkpoint_damaged;
-        error = tn__foreign_state_suspect(executor, is_new);
-        if (error == TN_OK && tn__roster_may_be_replacement(opening->roster, opening->log.self)) {
-            error = tn__foreign_state_note_replacement(executor);
-        }
+        error = tn__foreign_state_suspect(executor, opening->roster->founded, is_new);
     }
     return is_foreign ? refuse_machine(opening, TN_OPENING_FOREIGN_STATE, executor,
                                        tn__foreign_state_machine(executor))

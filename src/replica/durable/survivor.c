@@ -265,8 +265,9 @@ bool tn__survivor_can_drop_log(const struct tn__executor *executor)
     return tn__executor_passed_over(executor) == 0;
 }
 
-/* A restore takes the next epoch, and each member of the lost cluster takes another one. So the
- * state of a first attempt is foreign, too, if the operator then recovers a different survivor. */
+/* A restore takes the next epoch, and each member of the lost cluster takes another one. So ids and
+ * leader versions of a first attempt are not used again if the operator then recovers a different
+ * survivor. */
 int tn__survivor_begin_epoch(struct tn__executor *executor, const struct tn__roster *roster)
 {
     uint64_t skipped = (2U + (uint32_t)__builtin_ctz(roster->founders)) * TN_RESTORE_SKIPPED_SLOTS;

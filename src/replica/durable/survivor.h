@@ -8,8 +8,8 @@
  *   the first opening of a marked group         executes the kept prefix (prefix.h), writes a
  *                                               checkpoint in a new epoch, and removes the mark
  *
- * The log continues after that checkpoint. So new members copy the state and replay no old slot,
- * and a slot of the former cluster is recognized (foreign_state.h).
+ * The log continues after that checkpoint. So new members copy the state and replay no old slot.
+ * They refuse any other state (foreign_state.h).
  *
  * A machine with neither save() nor files can only be copied by hand (former.h). Its group keeps
  * the log instead, if that is whole and has all that the machine has.

@@ -267,7 +267,6 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
     to->founders = to->voters = tn__member_bit(place);
     to->followers = to->ready = to->leaving = to->held = to->wanted = to->pinned = 0;
     memcpy(to->cluster_id, cluster_id, sizeof(to->cluster_id));
-    tn__put_u16(to->cluster_id + TN_RECOVERY_LAST_ID_OFFSET, from->last_id);
     for (uint32_t i = 0; i < from->count; i++) {
         if (i != place) {
             clear_place(to, i);
