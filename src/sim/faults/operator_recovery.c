@@ -5,8 +5,9 @@
  *           '--> or restore a backup <-- else                                          |
  *                       '--------------------------------------------------------------'
  *
- * A new member may get a machine that still has a database of the lost cluster. The operator moves
- * that aside only when the member refuses it. */
+ * A new member may get a machine that still has a database: of the lost cluster, of this one, or of
+ * a rehearsal of the same recovery. The operator moves that aside only when the member refuses
+ * it. */
 #include <string.h>
 
 #include "replica/members/obstacle_text.h"
@@ -254,6 +255,23 @@ bool tn__operator_regrow(struct tn__faults *faults, uint32_t process)
     return tn__operator_has_room(faults, roster) && tn__operator_introduce(faults, roster, -1);
 }
 
+/* Databases with the slots of the running cluster. A rehearsal on a copy of the directory or backup
+ * has used those slots for other values. It is not run: its result is a member's state with one
+ * register changed. */
+static void bring_current_slots(struct tn__faults *faults, struct tn__world_directory *brought)
+{
+    uint32_t member = tn__world_someone(faults->world, &faults->random);
+    if (member == TN_WORLD_NONE) {
+        return;
+    }
+    bool is_of_rehearsal = tn__faults_below(faults, 4) != 0;
+    *brought = faults->world->processes[member].data;
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        struct tn__world_database *database = &brought->databases[g];
+        database->registers.counters[0] += is_of_rehearsal && database->slot != 0;
+    }
+}
+
 void tn__operator_reuse_machine(struct tn__faults *faults, uint32_t process)
 {
     struct tn__world *world = faults->world;
@@ -265,6 +283,10 @@ void tn__operator_reuse_machine(struct tn__faults *faults, uint32_t process)
     if (world->clusters_lost == 0 || tn__world_is_witness(world, process) ||
         tn__faults_below(faults, 2) == 0) {
         return;
+    }
+    if (world->options.covers != 0 &&
+        (former->databases[0].slot == 0 || tn__faults_below(faults, 3) == 0)) {
+        bring_current_slots(faults, former);
     }
     for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
         data->database_keys[g] = former->database_keys[g];

@@ -204,6 +204,10 @@ static bool work_on_disk(struct tn__world_group *group)
             return false;
         }
     }
+    uint64_t *former_slot = &process->data.former_slots[group->index];
+    if (group->executor->state.slot >= *former_slot) { /* from here on it is judged as its own */
+        *former_slot = 0;
+    }
     if (tn__executor_halted(group->executor) == TN_HALT_AHEAD) {
         tn_maybe(tn__foreign_state_mark(group->executor) == TN_OK);
         if (!tn__sim_survives(process)) {
@@ -306,10 +310,12 @@ void tn__sim_save_crash(struct tn__world_group *group)
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 /* The program has one database for each key of a group. A member that has lost its log opens the
- * first key again. It must find the newest database when it returns to that key's checkpoint. */
+ * first key again. It must find the newest database when it returns to that key's checkpoint.
+ * A database that was on the machine before stays in place, whichever key is opened. */
 static void select_database(struct tn__world_directory *data, uint32_t index, uint32_t key)
 {
-    if (data->database_keys[index] == key) {
+    if (data->database_keys[index] == key || tn__world_has_former(data, index)) {
+        data->database_keys[index] = key;
         return;
     }
     if (data->database_keys[index] > key && data->database_keys[index] >= data->kept_keys[index]) {
