@@ -41,7 +41,7 @@ MANUAL = ("internals/lease.md", "internals/log.md", "internals/simulation.md")
 # calls one.
 SOURCES = ("base/*.c", "wire/*.c", "store/*.c", "lease/*.c", "log/*.c", "convert/*.c",
            "replica/**/*.c", "check/growing_text.c", "check/sequence.c", "check/linear*.c",
-           "sim/scenario/*.c", "sim/world/*.c", "sim/judges/lease_judge.c",
+           "sim/scenario/*.c", "sim/world/*.c", "sim/judges/lease_judge*.c",
            "sim/judges/log_judge*.c", "sim/judges/members_truth.c", "locks/lease_forward_note.c")
 LEFT_OUT = ("world_service*.c", "world_streams*.c")
 

@@ -55,10 +55,38 @@ static enum tn__lease_outcome confirm_end(struct tn__lease_proposer *proposer,
     return proposer->phase == TN__LEASE_IDLE ? TN__LEASE_ABANDONED : TN__LEASE_COUNTED;
 }
 
+/* The Accept will replace the reported lease, if any, so its remaining time is reserved (H13). */
+static enum tn__lease_outcome count_open(struct tn__lease_proposer *proposer,
+                                         struct tn__lease_lock *lock,
+                                         const struct tn__lease_answer *answer)
+{
+    struct tn__lease_answer open = *answer;
+    open.reported = (struct tn_ballot){0};
+    lock->granted_until =
+        tn__larger(lock->granted_until, tn__time_after(answer->now, answer->remaining));
+    return tn__lease_proposer_promise(proposer, &open);
+}
+
+/* The reported ballot may prove that the leases in earlier answers have ended (inv. 3). */
+static enum tn__lease_outcome count_tagged(struct tn__lease_proposer *proposer,
+                                           struct tn__lease_lock *lock,
+                                           const struct tn__lease_answer *answer)
+{
+    uint16_t blocked = 0;
+    if (answer->fenced != 0 && tn_ballot_compare(answer->reported, proposer->heir_of) > 0 &&
+        tn_ballot_compare(answer->reported, proposer->ballot) < 0) {
+        proposer->heir_of = answer->reported;
+        blocked = proposer->closed & proposer->untagged;
+        proposer->closed &= (uint16_t)~blocked;
+    }
+    enum tn__lease_outcome outcome = count_open(proposer, lock, answer);
+    return outcome == TN__LEASE_COUNTED && blocked != 0 ? TN__LEASE_ASK_AGAIN : outcome;
+}
+
 enum tn__lease_outcome tn__lease_adoption_answer(struct tn__lease_proposer *proposer,
                                                  struct tn__lease_lock *lock,
                                                  const struct tn__lease_answer *answer,
-                                                 uint64_t tag)
+                                                 uint64_t tag, bool is_promise)
 {
     tn_assert(tn__lease_is_adopting(proposer) && proposer->lease_deadline == 0);
     tn_member_set member = tn__member_bit(answer->member);
@@ -74,20 +102,20 @@ enum tn__lease_outcome tn__lease_adoption_answer(struct tn__lease_proposer *prop
     if (tn__lease_confirms_end(proposer)) {
         return confirm_end(proposer, lock, answer, tag);
     }
-    struct tn__lease_answer counted = *answer;
     if (tag == lock->tag) {
-        counted.reported = (struct tn_ballot){0}; /* H12: open */
-        lock->granted_until =
-            tn__larger(lock->granted_until, tn__time_after(answer->now, answer->remaining));
-    } else {
-        proposer->untagged |= (uint16_t)member;
+        return count_tagged(proposer, lock, answer);
     }
+    proposer->untagged |= (uint16_t)member;
     if (tn__lease_confirms_end(proposer)) { /* the second round waits for exactly these members */
         proposer->open = 0;
         proposer->closed = (uint16_t)(proposer->voters & ~(tn_member_set)proposer->untagged);
-        return TN__LEASE_CONFIRM;
+        return TN__LEASE_ASK_AGAIN;
     }
-    return tn__lease_proposer_promise(proposer, &counted);
+    if (tn_ballot_compare(answer->reported, proposer->heir_of) > 0) {
+        return tn__lease_proposer_closed(proposer, answer);
+    }
+    /* A Closed has answered a Prepare that lacked this `heir_of`, and promises nothing (A1). */
+    return is_promise ? count_open(proposer, lock, answer) : TN__LEASE_ASK_AGAIN;
 }
 
 tn_time tn__lease_adoption_win(struct tn__lease_proposer *proposer, struct tn__lease_lock *lock)

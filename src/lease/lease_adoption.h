@@ -1,6 +1,7 @@
 /*
  * The rules of tags and adoption (H10 to H13): pure functions around the acceptor and the proposer.
- * An adopting attempt is the heir (H4) of each lease that has its tag.
+ * An adopting attempt is the heir (H4) of each lease that has its tag, and of each older one. Its
+ * `heir_of` is the highest ballot that its Promises have shown with the tag.
  *
  *           _begin                a majority has accepted
  *   NONE ----------> UNDER_WAY ---------------------------> WON
@@ -13,6 +14,9 @@
  *   2  While a client may use a lock, a majority has leases that outlast the client's time, or is
  *      in its restart wait. An adopter's Promises include one of these leases, so their longest
  *      remaining time covers each grant under a lower ballot (H13). D_A includes the drift.
+ *   3  When an Accept with a tag is sent, all time that other locks have got under lower ballots is
+ *      over or released, and they can get no more. This holds only if its Promises survive a restart
+ *      (F2). Such an Accept is marked as fenced, and so is a Promise that reports its lease.
  *
  * tests/explore/lease_adoption_search_test.c searches these rules.
  */
@@ -27,7 +31,7 @@
 
 /* What a Prepare or Accept states about the lock that it is for. */
 struct tn__lease_claim {
-    struct tn_ballot heir_of; /* H4; none: the lock does not move */
+    struct tn_ballot heir_of; /* H4, H12; none: it replaces no lease because of its ballot */
     uint64_t tag;             /* 0: none */
     bool adopts;
 };
@@ -36,7 +40,10 @@ struct tn__lease_claim {
 static inline struct tn_ballot tn__lease_replaces(const struct tn__lease_acceptor *acceptor,
                                                   uint64_t tag, const struct tn__lease_claim *claim)
 {
-    return claim->adopts && tag != 0 && tag == claim->tag ? acceptor->accepted : claim->heir_of;
+    bool replaces =
+        claim->adopts && ((tag != 0 && tag == claim->tag) ||
+                          tn_ballot_compare(acceptor->accepted, claim->heir_of) <= 0); /* inv. 3 */
+    return replaces ? acceptor->accepted : claim->heir_of;
 }
 
 /* A2, with H10 and H12. `*tag` is that of the acceptor's lease, and is valid while that is live. */
@@ -92,15 +99,28 @@ static inline bool tn__lease_confirms_end(const struct tn__lease_proposer *propo
     return tn__quorum_reached(proposer->untagged, proposer->voters);
 }
 
+/* H12: the members whose answers lacked the tag, and that have to answer again. */
+static inline tn_member_set tn__lease_adoption_asks(const struct tn__lease_proposer *proposer)
+{
+    return proposer->untagged & ~(tn_member_set)(proposer->open | proposer->closed);
+}
+
 /* H12: a Promise or a Closed has answered an adopting attempt. `tag` is that of the reported lease.
  * While the attempt confirms the lock's end, pass only answers to its second round. If these lack
  * the tag, too, the outcome is ABANDONED, and the adoption is cancelled. */
 enum tn__lease_outcome tn__lease_adoption_answer(struct tn__lease_proposer *proposer,
                                                  struct tn__lease_lock *lock,
                                                  const struct tn__lease_answer *answer,
-                                                 uint64_t tag);
+                                                 uint64_t tag, bool is_promise);
 
 /* H13: the adopting attempt has won. Returns until when the name is reserved for its client. */
 tn_time tn__lease_adoption_win(struct tn__lease_proposer *proposer, struct tn__lease_lock *lock);
+
+/* H15: does a lease without the tag, won until `deadline`, prevent each adoption while the client
+ * has time? Outside its majority, an acceptor may keep the tag under a longer lease time (Q1). */
+static inline bool tn__lease_prevents_adoption(tn_time deadline, tn_time granted_until)
+{
+    return deadline >= granted_until;
+}
 
 #endif

@@ -286,6 +286,9 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         tn__lease_table_touch(table, slot, turn->now);
         sent = answer_message(turn, message, slot, TN_MESSAGE_PROMISE);
         sent->token = tag; /* H12 */
+        if (tag != 0 && tn__lease_table_name(table, slot)->is_fenced == 0) {
+            sent->flags &= (uint8_t)~TN_MESSAGE_FENCED;
+        }
         break;
     case TN__LEASE_CLOSED:
         tn_assert(!tn_ballot_same_owner(acceptor->accepted, message->ballot));
@@ -335,7 +338,8 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         note_unanswered(turn, message, table);
         return;
     }
-    struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
+    struct tn__lease_name *name = tn__lease_table_name(table, slot);
+    struct tn__lease_acceptor *acceptor = &name->acceptor;
     bool was_free = !tn__lease_acceptor_is_live(acceptor, turn->now);
     struct tn_message *sent = NULL;
     const struct tn__lease_claim claim = claim_of(message);
@@ -366,6 +370,9 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         report(sent, acceptor, turn->now);
         hide_open_attempt(sent, turn, table, slot);
         break;
+    }
+    if (tn_ballot_equal(acceptor->accepted, message->ballot)) { /* also a refused renewal (A2) */
+        name->is_fenced = (message->flags & TN_MESSAGE_FENCED) != 0;
     }
     sent->after = after; /* F1 */
     tn__lease_waits_on_message(turn, message, slot);

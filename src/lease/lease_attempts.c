@@ -233,6 +233,7 @@ static void send_accept(struct tn__lease_turn *turn, uint32_t table,
     message->remaining = tn__lease_named_time(turn, table, proposer->attempt_deadline); /* Q1 */
     message->token = tn__lease_lock_proposed(&contender->lock, proposer);               /* H10 */
     message->flags = tn__lease_is_adopting(proposer) ? TN__MESSAGE_ADOPTS : 0;
+    message->flags |= message->token != 0 && proposer->weak_promise == 0 ? TN_MESSAGE_FENCED : 0;
     message->after = after;
 }
 
@@ -281,6 +282,7 @@ void tn__lease_attempt_start(struct tn__lease_turn *turn, uint32_t table,
     struct tn_ballot ballot = {.counter = counter, .restart_word = lease->restart_word};
     tn__lease_proposer_start(proposer, ballot, &lease->change.newest, turn->now,
                              tn__lease_table_attempt_ns(place, turn->now)); /* P1 */
+    proposer->weak_promise = 0;
     if (!tn_ballot_is_none(contender->heir_of)) {
         tn__lease_proposer_inherit(proposer, contender->heir_of);
     }
@@ -345,7 +347,7 @@ static void lease_activated(struct tn__lease_turn *turn, uint32_t table,
     if (place->options.observe != TN_OBSERVE_OWNER && others != 0) {
         tn__lease_tell(turn, table, contender, others); /* P4: inform learners */
     }
-    tn__lease_renew_tag(turn, table, contender);
+    tn__lease_renew_tag(turn, table, contender, 0);
 }
 
 static enum tn__lease_outcome give_to_proposer(struct tn__lease_contender *contender,
@@ -353,6 +355,7 @@ static enum tn__lease_outcome give_to_proposer(struct tn__lease_contender *conte
                                                const struct tn__lease_answer *answer)
 {
     struct tn__lease_proposer *proposer = &contender->proposer;
+    proposer->weak_promise |= message->kind == TN_MESSAGE_PROMISE && answer->fenced == 0;
     if (tn__lease_is_adopting(proposer) &&
         (message->kind == TN_MESSAGE_PROMISE || message->kind == TN_MESSAGE_CLOSED)) {
         if (tn__lease_confirms_end(proposer) && (message->flags & TN__MESSAGE_CONFIRMS) == 0) {
@@ -360,7 +363,8 @@ static enum tn__lease_outcome give_to_proposer(struct tn__lease_contender *conte
         }
         struct tn__lease_answer whole = *answer;
         whole.remaining = message->remaining; /* H13: the lease may have a longer time (Q1) */
-        return tn__lease_adoption_answer(proposer, &contender->lock, &whole, message->token);
+        return tn__lease_adoption_answer(proposer, &contender->lock, &whole, message->token,
+                                         message->kind == TN_MESSAGE_PROMISE);
     }
     switch ((enum tn_message_kind)message->kind) {
     case TN_MESSAGE_PROMISE:
@@ -439,8 +443,9 @@ static void count_answer(struct tn__lease_turn *turn, const struct tn_message *m
             tn__lease_waits_shorten(turn, message->table, contender);
         }
         break;
-    case TN__LEASE_CONFIRM:
-        send_prepare(turn, message->table, contender, contender->proposer.untagged, 0);
+    case TN__LEASE_ASK_AGAIN:
+        send_prepare(turn, message->table, contender, tn__lease_adoption_asks(&contender->proposer),
+                     0);
         wait_for_answers(turn, message->table, contender, 0);
         break;
     case TN__LEASE_PROPOSE: /* P3: broadcast Accept */

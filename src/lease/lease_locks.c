@@ -28,11 +28,18 @@ void tn__lease_set_tag(struct tn__lease_turn *turn, uint32_t table,
 }
 
 void tn__lease_renew_tag(struct tn__lease_turn *turn, uint32_t table,
-                         struct tn__lease_contender *contender)
+                         struct tn__lease_contender *contender, tn_time until)
 {
-    if (contender->place == TN__CONTENDER_RENEWING && turn->lease->uses_tags != 0 &&
-        contender->lock.proposed_tag != contender->lock.tag) {
+    if (contender->place != TN__CONTENDER_RENEWING || turn->lease->uses_tags == 0) {
+        return;
+    }
+    if (contender->lock.proposed_tag != contender->lock.tag) {
         tn__lease_attempt_start(turn, table, contender);
+    } else if (contender->serves_locks != 0 && contender->proposer.lease_deadline < until) {
+        struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+        tn_time start = until - tn__smaller(until, names->options.proposer_ns);
+        tn__lease_table_place(names, contender, TN__CONTENDER_RENEWING,
+                              tn__smaller(start, contender->wake));
     }
 }
 

@@ -203,9 +203,10 @@ void tn__lease_tell(struct tn__lease_turn *turn, uint32_t table,
 void tn__lease_set_tag(struct tn__lease_turn *turn, uint32_t table,
                        struct tn__lease_contender *contender, uint64_t tag);
 
-/* H15: if the contender's lease has another tag than was requested, renew it now. */
+/* H15: if the contender's lease has another tag than was requested, renew it now. If it ends
+ * before `until`, renew it as soon as the new lease would last that long. */
 void tn__lease_renew_tag(struct tn__lease_turn *turn, uint32_t table,
-                         struct tn__lease_contender *contender);
+                         struct tn__lease_contender *contender, tn_time until);
 
 /* H11: adopt the lock with this tag. The contender is wanted. */
 void tn__lease_adopt(struct tn__lease_turn *turn, uint32_t table,

@@ -44,7 +44,7 @@ enum tn__lease_adoption { TN__ADOPTION_NONE = 0, TN__ADOPTION_UNDER_WAY, TN__ADO
 struct tn__lease_proposer {
     struct tn_ballot ballot;  /* of the attempt in flight; none: idle */
     struct tn_ballot base;    /* P1: the renewal base, or none */
-    struct tn_ballot heir_of; /* H4: the attempt takes over leases up to this one; none */
+    struct tn_ballot heir_of; /* H4, H12: the attempt takes over leases up to this one; none */
     struct tn_ballot active;  /* of the lease held, or none */
     tn_time attempt_deadline; /* t_d of the attempt, set at P1 before Prepare leaves (T1) */
     tn_time lease_deadline;   /* t_d of the lease held; 0: none */
@@ -61,7 +61,8 @@ struct tn__lease_proposer {
     uint8_t reopen;           /* the next activation gets a token of its own */
     uint8_t adoption;         /* enum tn__lease_adoption */
     uint16_t untagged;        /* H12: members that have no lease with the adopted lock's tag */
-    uint8_t reserved[2];
+    uint8_t weak_promise;     /* H12: a Promise for the latest attempt was not fenced */
+    uint8_t reserved[1];
 };
 
 _Static_assert(sizeof(struct tn__lease_proposer) == 120, "no padding: states are hashed as bytes");
@@ -74,7 +75,7 @@ enum tn__lease_outcome {
     TN__LEASE_RENEWED,     /* P4: owner; the tenure goes on */
     TN__LEASE_REOPENED,    /* P4: owner; the tenure goes on under a token of its own */
     TN__LEASE_ABANDONED,   /* P5: idle again, what is held is kept */
-    TN__LEASE_CONFIRM,     /* H12: send Prepare again, to the members in `untagged` */
+    TN__LEASE_ASK_AGAIN,   /* H12: repeat Prepare to tn__lease_adoption_asks() */
 };
 
 /* Is the lease held at `now`? The only test of ownership. */

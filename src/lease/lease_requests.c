@@ -123,7 +123,7 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
         tn__lease_adopt(turn, request->table, contender, requested_tag(turn, request));
         return;
     }
-    tn__lease_renew_tag(turn, request->table, contender);
+    tn__lease_renew_tag(turn, request->table, contender, request->not_before);
     if (request->turn == TN_TURN_TRY && tn__lease_refusals_probe(turn, request->table, contender)) {
         return;
     }

@@ -43,10 +43,11 @@
 /* The hot record of a name: one cache line. */
 struct tn__lease_name {
     struct tn__lease_acceptor acceptor;
-    tn_time kept_until;  /* last promise or accept + D_A: not dropped before (F2) */
-    struct tn__link age; /* in `ages` */
-    uint32_t hash;       /* of the spelling; its place in the index follows from it */
-    uint32_t contender;  /* index + 1 of this node's contender; 0: not wanted here */
+    tn_time kept_until;      /* last promise or accept + D_A: not dropped before (F2) */
+    struct tn__link age;     /* in `ages` */
+    uint32_t hash;           /* of the spelling; its place in the index follows from it */
+    uint32_t contender : 31; /* index + 1 of this node's contender; 0: not wanted here */
+    uint32_t is_fenced : 1;  /* H12, for a lease with a tag: its Accept had TN_MESSAGE_FENCED */
 };
 
 _Static_assert(sizeof(struct tn__lease_name) == 64, "a name's hot record is one cache line");

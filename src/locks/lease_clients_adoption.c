@@ -17,6 +17,7 @@
 
 #include "base/numbers.h"
 #include "base/siphash.h"
+#include "lease/lease_adoption.h"
 #include "locks/lease_clients_internal.h"
 
 /* ---- Tags ------------------------------------------------------------------------------------ */
@@ -54,6 +55,11 @@ void tn__clients_note_tag(struct tn__clients_turn *turn, struct tn__client *hold
 {
     const struct tn__clients_name *name = tn__clients_name(turn->clients, holder->name);
     bool was_adoptable = holder->is_adoptable;
+    if (tn__client_awaits_untagging(holder) &&
+        !tn__lease_prevents_adoption(notice->deadline, holder->told)) {
+        tn__clients_request(turn, name, TN_REQUEST_ACQUIRE)->not_before = holder->told; /* H15 */
+        return;
+    }
     holder->is_adoptable = tn__notice_tag(notice) == holder->tag;
     if (!holder->is_revoked || holder->is_adoptable == was_adoptable) {
         return;

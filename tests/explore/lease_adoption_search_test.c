@@ -20,6 +20,7 @@
  *   token         A client's token is above all that other clients have got before.
  *   gone          An adoption reports a lock as gone only if it has ended, or is forced to.
  *   undone        After a forced release is acknowledged, no new adoption continues the lock.
+ *   blocked       No lease keeps a majority from promising to adopt a lock that is in use.
  *
  * With --long it searches more ballots.
  */
@@ -45,10 +46,12 @@ enum feature {
     MOVES = 1,
     FORCES = 2,
     RESTARTS = 4,
-    LONGER_AT_A = 8, /* a's lease time is one tick longer */
-    DRIFT = 16,      /* each member's clock, and that of all acceptors, may run twice as fast */
-    GROWS = 32,      /* an attempt may ask four voters */
-    SHRINKS = 64,    /* or two */
+    LONGER_AT_A = 8,   /* a's lease time is one tick longer */
+    DRIFT = 16,        /* each member's clock, and that of all acceptors, may run twice as fast */
+    GROWS = 32,        /* an attempt may ask four voters */
+    SHRINKS = 64,      /* or two */
+    FORMER_LOCK = 128, /* ballot 1 is that of a released lock, and JOB has got ballot 2 */
+    IN_USE = 256,      /* search only until JOB's lock ends, which allows more ballots */
 };
 
 enum mutant {
@@ -67,6 +70,10 @@ enum mutant {
     ONE_ROUND_SHOWS_END,
     RESTART_FORGETS_PROMISE,
     NO_DRIFT_MARGIN,
+    SHORT_LEASE_CONFIRMS_FORCE,
+    OLDER_LEASE_BLOCKS,
+    NEWER_LEASE_IS_OPEN,
+    CLOSED_IS_A_PROMISE,
 };
 
 struct config {
@@ -86,6 +93,7 @@ struct acceptor {
 struct member {
     uint8_t ballot, base, heir_of, active, attempt_left, lease_left, token, voters, phase, reopen;
     uint8_t adoption, tag, proposed;
+    uint8_t newest;   /* the `heir_of` of its adopting attempt */
     uint8_t last;     /* the highest ballot that it has used */
     uint8_t holder;   /* the client that it serves; 0: none */
     uint8_t reserved; /* C1, H13: time that the holder may have */
@@ -108,8 +116,8 @@ struct state {
     uint8_t violation;
 };
 
-enum { TWO_HOLDERS = 1, TOKEN, GONE, UNDONE };
-static const char *const violations[] = {NULL, "two holders", "token", "gone", "undone"};
+enum { TWO_HOLDERS = 1, TOKEN, GONE, UNDONE, BLOCKED };
+static const char *const violations[] = {NULL, "two holders", "token", "gone", "undone", "blocked"};
 
 /* One step: the next state, and the rule objects of the member that acts. */
 struct step {
@@ -217,6 +225,7 @@ static void load_member(struct step *step, uint32_t index)
     step->lock = (struct tn__lease_lock){.tag = member->tag, .proposed_tag = member->proposed};
     if (tn__lease_is_adopting(&step->proposer)) {
         step->lock.granted_until = deadline_of(member->proposed);
+        step->proposer.heir_of = ballot_of(step->config, member->newest);
     }
 }
 
@@ -236,6 +245,7 @@ static void store_member(struct step *step)
     member->phase = proposer->phase;
     member->reopen = proposer->reopen;
     member->adoption = proposer->adoption;
+    member->newest = tn__lease_is_adopting(proposer) ? number_of(proposer->heir_of) : 0;
     member->tag = (uint8_t)step->lock.tag;
     member->proposed = (uint8_t)(accepts ? step->lock.proposed_tag : 0);
     if (tn__lease_is_adopting(proposer)) {
@@ -431,6 +441,7 @@ static bool fail_attempt(struct step *step)
     if (is_mutant(step,
                   tn__lease_is_adopting(&seen) ? FAILED_ADOPTER_RELEASES : LATE_RENEWAL_RELEASES)) {
         seen.adoption = TN__ADOPTION_NONE;
+        seen.heir_of = ballot_of(step->config, step->member->heir_of);
     }
     uint8_t votes = number_of(tn__lease_proposer_votes_to_release(&seen, NOW));
     step->state.ballots[votes].is_released = votes != 0;
@@ -454,7 +465,7 @@ static bool propose(struct step *step)
     *ballot = (struct ballot){.is_proposed = 1,
                               .tag = (uint8_t)tn__lease_lock_proposed(&step->lock, &step->proposer),
                               .adopts = claims_adoption(step),
-                              .heir_of = step->member->heir_of};
+                              .heir_of = number_of(step->proposer.heir_of)};
     return true;
 }
 
@@ -479,7 +490,10 @@ static bool count_votes(struct step *step)
         step->state.violation = undoes ? UNDONE : 0;
     }
     bool has_tag = step->lock.proposed_tag == step->lock.tag;
-    step->state.is_acknowledged |= member->is_forced != 0 && has_tag;
+    bool lasts =
+        is_mutant(step, SHORT_LEASE_CONFIRMS_FORCE) ||
+        tn__lease_prevents_adoption(step->proposer.lease_deadline, deadline_of(member->reserved));
+    step->state.is_acknowledged |= member->is_forced != 0 && has_tag && lasts;
     if (member->holder == 0 && outcome != TN__LEASE_RENEWED &&
         (has_tag || is_mutant(step, NEXT_CLIENT_GETS_OLD_TAG))) {
         grant(step, (uint8_t)step->lock.tag);
@@ -495,7 +509,30 @@ static uint64_t tag_at(const struct step *step, const struct acceptor *at)
     return is_mutant(step, ANY_TAG_IS_OPEN) && at->tag != 0 ? JOB : at->tag;
 }
 
-static bool deliver_prepare(struct step *step, uint32_t ballot, uint32_t place)
+static void answer_adopter(struct step *step, struct tn__lease_answer answer, uint64_t tag,
+                           bool is_promise)
+{
+    struct tn__lease_proposer *proposer = &step->proposer;
+    bool is_in_use = (step->state.has_ended | step->state.is_forced) == 0;
+    answer.fenced = !is_mutant(step, OLDER_LEASE_BLOCKS);
+    if (is_mutant(step, NEWER_LEASE_IS_OPEN) && tag == JOB) {
+        answer.reported = ballot_of(step->config, step->member->ballot - 1U);
+    }
+    (void)tn__lease_adoption_answer(proposer, &step->lock, &answer, tag,
+                                    is_promise || is_mutant(step, CLOSED_IS_A_PROMISE));
+    if (!tn__lease_is_adopting(proposer) ||
+        (is_mutant(step, ONE_ROUND_SHOWS_END) && tn__lease_confirms_end(proposer))) {
+        step->state.violation = is_in_use ? GONE : 0;
+        drop_holder(step);
+    } else if (is_in_use && proposer->phase == TN__LEASE_PREPARING &&
+               !tn__lease_confirms_end(proposer) &&
+               tn__quorum_reached(proposer->open | proposer->closed, proposer->voters)) {
+        step->state.violation = BLOCKED;
+    }
+}
+
+/* `heir_of` is what the Prepare states. */
+static bool prepare(struct step *step, uint32_t ballot, uint32_t place, struct tn_ballot heir_of)
 {
     struct acceptor *at = &step->state.acceptors[place];
     struct tn__lease_proposer *proposer = &step->proposer;
@@ -503,18 +540,13 @@ static bool deliver_prepare(struct step *step, uint32_t ballot, uint32_t place)
         return false;
     }
     struct tn__lease_acceptor rules = load_acceptor(step->config, at);
-    const struct tn__lease_claim claim = {proposer->heir_of, step->lock.tag, claims_adoption(step)};
+    const struct tn__lease_claim claim = {heir_of, step->lock.tag, claims_adoption(step)};
     enum tn__lease_verdict verdict = tn__lease_acceptor_prepare(
         &rules, proposer->ballot, NOW, false, tn__lease_replaces(&rules, tag_at(step, at), &claim));
     store_acceptor(at, &rules, at->tag);
     struct tn__lease_answer answer = {proposer->ballot, rules.accepted, at->left, NOW, place, 1};
     if (verdict != TN__LEASE_REJECTED && tn__lease_is_adopting(proposer)) {
-        (void)tn__lease_adoption_answer(proposer, &step->lock, &answer, tag_at(step, at));
-        if (!tn__lease_is_adopting(proposer) ||
-            (is_mutant(step, ONE_ROUND_SHOWS_END) && tn__lease_confirms_end(proposer))) {
-            step->state.violation = (step->state.has_ended | step->state.is_forced) == 0 ? GONE : 0;
-            drop_holder(step);
-        }
+        answer_adopter(step, answer, tag_at(step, at), verdict == TN__LEASE_PROMISED);
         return true;
     }
     if (verdict == TN__LEASE_PROMISED) {
@@ -523,6 +555,17 @@ static bool deliver_prepare(struct step *step, uint32_t ballot, uint32_t place)
         proposer->closed = 0; /* that answer is lost */
     }
     return verdict == TN__LEASE_PROMISED;
+}
+
+static bool deliver_prepare(struct step *step, uint32_t ballot, uint32_t place)
+{
+    return prepare(step, ballot, place, step->proposer.heir_of);
+}
+
+/* An adopter has sent it before any answer has shown the tag. */
+static bool deliver_first_prepare(struct step *step, uint32_t ballot, uint32_t place)
+{
+    return step->member->newest != 0 && prepare(step, ballot, place, (struct tn_ballot){0});
 }
 
 static bool deliver_accept(struct step *step, uint32_t number, uint32_t place)
@@ -628,8 +671,10 @@ static const struct {
 static const struct {
     const char *text;
     bool (*run)(struct step *step, uint32_t ballot, uint32_t place);
-} deliveries[] = {
-    {"Prepare", deliver_prepare}, {"Accept", deliver_accept}, {"Release", deliver_release}};
+} deliveries[] = {{"Prepare", deliver_prepare},
+                  {"the first Prepare", deliver_first_prepare},
+                  {"Accept", deliver_accept},
+                  {"Release", deliver_release}};
 
 enum event_kind { BEGINS, ACTS, DELIVERS, TICKS, JOB_RELEASES, ACCEPTOR_RESTARTS };
 
@@ -666,7 +711,7 @@ static void member_successors(const struct config *config, const struct state *f
     uint32_t places = (config->features & GROWS) != 0 ? 4 : 3;
     for (uint32_t ballot = 1; ballot <= from->members[index].last; ballot++) {
         for (uint32_t place = 0; place < places && member_of(config, ballot) == index; place++) {
-            for (uint32_t row = 0; row < 3 && from->acceptors[place].restart_wait == 0; row++) {
+            for (uint32_t row = 0; row < 4 && from->acceptors[place].restart_wait == 0; row++) {
                 if (deliveries[row].run(&step, ballot, place)) { /* else it has changed nothing */
                     emit_step(&step, from, event_of(DELIVERS, row, ballot, place), emit, sink);
                     step = loaded;
@@ -697,27 +742,42 @@ static void successors(void *context, const void *bytes, tn__explore_emit *emit,
     }
 }
 
-/* Member a has won at two acceptors. JOB has got its id, with all the time or with none. */
+/* Only one acceptor still has a's former lock. Its Release is in flight. */
+static void add_former_lock(struct step *step, uint32_t place)
+{
+    step->state.members[0].last = 1;
+    step->state.ballots[1] =
+        (struct ballot){.is_proposed = 1, .tag = NEXT_CLIENT, .is_released = 1};
+    load_member(step, 0);
+    (void)deliver_accept(step, 1, place);
+}
+
+/* JOB's member has won at two acceptors. JOB has got its id, with all the time or with none. */
 static void initial(void *context, tn__explore_emit *emit, void *sink)
 {
     const struct config *config = context;
+    uint8_t first = (config->features & FORMER_LOCK) != 0 ? 2 : 1;
+    uint32_t owner = member_of(config, first);
     for (uint32_t choice = 0; choice < ((config->features & DRIFT) != 0 ? 96U : 6U); choice++) {
         uint32_t fast = choice / 6;
         struct step step = {.config = config, .state = {.acceptors_are_fast = fast >> MEMBERS & 1}};
-        step.state.members[0] = (struct member){.active = 1,
-                                                .lease_left = lease_ticks(config, 0),
-                                                .token = 1,
-                                                .last = 1,
-                                                .holder = JOB};
+        if (first == 2) {
+            add_former_lock(&step, (choice + 2) % 3);
+        }
+        step.state.members[owner] = (struct member){.active = first,
+                                                    .lease_left = lease_ticks(config, owner),
+                                                    .token = first,
+                                                    .last = first,
+                                                    .holder = JOB};
         for (uint32_t i = 0; i < MEMBERS; i++) {
-            step.state.members[i].tag = (uint8_t)(i == 0 ? JOB : NEXT_CLIENT + i);
+            step.state.members[i].tag = (uint8_t)(i == owner ? JOB : NEXT_CLIENT + i);
             step.state.members[i].is_fast = fast >> i & 1;
         }
-        step.state.ballots[1] = (struct ballot){.is_proposed = 1, .tag = JOB};
-        load_member(&step, 0);
-        (void)deliver_accept(&step, 1, choice % 3);
-        (void)deliver_accept(&step, 1, (choice + 1) % 3);
-        step.state.top_token = 1;
+        step.state.ballots[first] = (struct ballot){.is_proposed = 1, .tag = JOB};
+        load_member(&step, owner);
+        (void)deliver_accept(&step, first, choice % 3);
+        (void)deliver_accept(&step, first, (choice + 1) % 3);
+        step.state.top_token = first;
         step.state.has_ended = choice % 2 != 0 || !renew_job(&step);
         emit(sink, &step.state, event_of(BEGINS, 0, 0, choice));
     }
@@ -768,10 +828,11 @@ static const char *check(void *context, const void *state)
     return found != NULL && (sought == NULL || strcmp(found, sought) == 0) ? found : NULL;
 }
 
-static bool is_sound(void *context, const void *state)
+static bool goes_on(void *context, const void *bytes)
 {
-    (void)context;
-    return ((const struct state *)state)->violation == 0;
+    const struct config *config = context;
+    const struct state *state = bytes;
+    return state->violation == 0 && ((config->features & IN_USE) == 0 || state->has_ended == 0);
 }
 
 static void print_trace(const struct tn__explore_trace *trace)
@@ -802,7 +863,7 @@ static bool has_expected_result(struct config config)
                                             .initial = initial,
                                             .successors = successors,
                                             .canonicalise = canonicalise,
-                                            .constraint = is_sound,
+                                            .constraint = goes_on,
                                             .check = check};
     struct tn__explore_result result;
     tn__explore(&model, &(struct tn__explore_options){0}, &result);
@@ -832,6 +893,7 @@ static struct config small_configs[] = {
     {"ba", 1, 0, NO_MUTANT, NULL},
     {"bb", 1, MOVES | FORCES, NO_MUTANT, NULL},
     {"b", 2, DRIFT, NO_MUTANT, NULL},
+    {"bc", 2, FORMER_LOCK, NO_MUTANT, NULL},
     {0},
 };
 
@@ -842,17 +904,30 @@ static struct config small_mutants[] = {
     {"bb", 1, 0, EXPIRY_SERVES_NEXT, "two holders"},
     {"ab", 1, 0, ACCEPT_LACKS_TAG, "gone"},
     {"b", 2, DRIFT, NO_DRIFT_MARGIN, "two holders"},
+    {"bc", 1, FORMER_LOCK, OLDER_LEASE_BLOCKS, "blocked"},
+    {"bc", 1, 0, NEWER_LEASE_IS_OPEN, "two holders"},
     {0},
 };
 
 static struct config large_configs[] = {
-    {"ba", 2, 0, NO_MUTANT, NULL},           {"bc", 2, 0, NO_MUTANT, NULL},
-    {"baa", 1, 0, NO_MUTANT, NULL},          {"bab", 1, 0, NO_MUTANT, NULL},
-    {"bcc", 1, MOVES, NO_MUTANT, NULL},      {"ab", 2, FORCES, NO_MUTANT, NULL},
-    {"bbc", 1, FORCES, NO_MUTANT, NULL},     {"ba", 1, RESTARTS, NO_MUTANT, NULL},
-    {"bc", 1, LONGER_AT_A, NO_MUTANT, NULL}, {"bbb", 1, LONGER_AT_A, NO_MUTANT, NULL},
-    {"bb", 2, DRIFT, NO_MUTANT, NULL},       {"bc", 1, GROWS, NO_MUTANT, NULL},
-    {"bc", 1, SHRINKS, NO_MUTANT, NULL},     {0},
+    {"ba", 2, 0, NO_MUTANT, NULL},
+    {"bc", 2, 0, NO_MUTANT, NULL},
+    {"baa", 1, 0, NO_MUTANT, NULL},
+    {"bab", 1, 0, NO_MUTANT, NULL},
+    {"bcc", 1, MOVES, NO_MUTANT, NULL},
+    {"ab", 2, FORCES, NO_MUTANT, NULL},
+    {"bbc", 1, FORCES, NO_MUTANT, NULL},
+    {"ba", 1, RESTARTS, NO_MUTANT, NULL},
+    {"bc", 1, LONGER_AT_A, NO_MUTANT, NULL},
+    {"bbb", 1, LONGER_AT_A, NO_MUTANT, NULL},
+    {"bb", 2, DRIFT, NO_MUTANT, NULL},
+    {"bc", 1, GROWS, NO_MUTANT, NULL},
+    {"bc", 1, SHRINKS, NO_MUTANT, NULL},
+    {"aab", 2, FORMER_LOCK, NO_MUTANT, NULL},
+    {"bca", 1, FORMER_LOCK | RESTARTS, NO_MUTANT, NULL},
+    {"bbc", 1, FORMER_LOCK | FORCES | MOVES, NO_MUTANT, NULL},
+    {"bbb", 1, FORCES | LONGER_AT_A | IN_USE, NO_MUTANT, NULL},
+    {0},
 };
 
 static struct config large_mutants[] = {
@@ -864,6 +939,8 @@ static struct config large_mutants[] = {
     {"ab", 1, FORCES, FORCE_KEEPS_TAG, "undone"},
     {"ba", 2, 0, ONE_ROUND_SHOWS_END, "gone"},
     {"bc", 1, RESTARTS, RESTART_FORGETS_PROMISE, "token"},
+    {"bbb", 1, FORCES | LONGER_AT_A | IN_USE, SHORT_LEASE_CONFIRMS_FORCE, "undone"},
+    {"aabb", 2, FORMER_LOCK | IN_USE, CLOSED_IS_A_PROMISE, "two holders"},
     {0},
 };
 

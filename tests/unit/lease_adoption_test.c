@@ -146,6 +146,63 @@ static void H12_of_two_adopters_one_keeps_the_lock(void **state)
     }
 }
 
+/* `former` has had a lock, and THIRD has missed its Release. OWNER has granted the next one, and
+ * has crashed. */
+static struct lease_world *with_missed_release(uint32_t former, bool owner_has_disk)
+{
+    static const struct tn_lease_table_options table = {.proposer_ns = D_P, .names_max = 64};
+    struct lease_world *world = world_new(3, &table, true);
+    if (!owner_has_disk) {
+        memset(&world->nodes[OWNER].lease->ceiling, 0, sizeof(world->nodes[OWNER].lease->ceiling));
+    }
+    use_tags(world);
+    submit(world, former, TN_REQUEST_ACQUIRE, TAG);
+    world_run(world, world->now + TN_SECOND);
+    world->cut = 1U << THIRD;
+    submit(world, former, TN_REQUEST_RELEASE, 0);
+    submit(world, OWNER, TN_REQUEST_ACQUIRE, NEXT_TAG);
+    world_run(world, world->now + TN_SECOND);
+    assert_true(world_owns(world, OWNER, NAME));
+    world_crash(world, OWNER);
+    world->cut = 0;
+    return world;
+}
+
+static void H12_a_missed_release_does_not_block_the_adoption_of_the_next_lock(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 4; i++) {
+        struct lease_world *world = with_missed_release(i / 2 == 0 ? OWNER : ADOPTER, true);
+        uint32_t adopter = i % 2 == 0 ? ADOPTER : THIRD;
+        adopt(world, adopter, NEXT_TAG);
+        world_run(world, world->now + D_P / 8);
+        assert_true(world_owns(world, adopter, NAME));
+        world_run(world, world->now + 2 * D_P);
+        assert_int_equal(world_count(world, adopter, TN_NOTICE_LOST), 0);
+        world_free(world);
+    }
+}
+
+static void H12_an_ended_lock_does_not_replace_the_next_one(void **state)
+{
+    (void)state;
+    struct lease_world *world = with_missed_release(OWNER, true);
+    adopt(world, THIRD, TAG);
+    world_run(world, world->now + D_P / 2);
+    assert_int_equal(world_count(world, THIRD, TN_NOTICE_OPENED), 0);
+    world_free(world);
+}
+
+static void H12_after_a_diskless_promise_a_lower_ballot_proves_nothing(void **state)
+{
+    (void)state;
+    struct lease_world *world = with_missed_release(OWNER, false);
+    adopt(world, THIRD, NEXT_TAG);
+    world_run(world, world->now + D_P / 2);
+    assert_int_equal(world_count(world, THIRD, TN_NOTICE_OPENED), 0);
+    world_free(world);
+}
+
 static void H12_no_accept_shortens_a_lease(void **state)
 {
     (void)state;
@@ -209,6 +266,21 @@ static void H15_a_renewal_without_the_tag_prevents_adoption(void **state)
     assert_false(tn__notice_serves(world_last(world, OWNER, TN_NOTICE_RENEWED), TAG));
     world_crash(world, OWNER);
     assert_gone(world, TAG);
+    world_free(world);
+}
+
+static void H15_an_owner_renews_as_soon_as_its_lease_can_last_long_enough(void **state)
+{
+    (void)state;
+    struct lease_world *world = locked(true);
+    submit(world, OWNER, TN_REQUEST_ACQUIRE, 0);
+    world_run(world, world->now);
+    struct tn_request request = request_with(TN_REQUEST_ACQUIRE, 0);
+    request.not_before = world->now + D_P + TN_MILLISECOND;
+    world_submit(world, OWNER, &request);
+    world_run(world, world->now + TN_SECOND);
+    assert_int_equal(world_count(world, OWNER, TN_NOTICE_RENEWED), 2);
+    assert_int_equal(world_last(world, OWNER, TN_NOTICE_RENEWED)->deadline, request.not_before);
     world_free(world);
 }
 
@@ -282,10 +354,14 @@ int main(void)
         cmocka_unit_test(H12_neither_another_lock_nor_a_free_name_is_adopted),
         cmocka_unit_test(H12_of_two_adopters_one_keeps_the_lock),
         cmocka_unit_test(H12_an_answer_after_the_deadline_starts_no_second_round),
+        cmocka_unit_test(H12_a_missed_release_does_not_block_the_adoption_of_the_next_lock),
+        cmocka_unit_test(H12_an_ended_lock_does_not_replace_the_next_one),
+        cmocka_unit_test(H12_after_a_diskless_promise_a_lower_ballot_proves_nothing),
         cmocka_unit_test(H12_no_accept_shortens_a_lease),
         cmocka_unit_test(H13_a_cancelled_adoption_frees_nothing),
         cmocka_unit_test(H14_a_displaced_owner_stops_when_it_learns_of_it_and_may_adopt),
         cmocka_unit_test(H15_a_renewal_without_the_tag_prevents_adoption),
+        cmocka_unit_test(H15_an_owner_renews_as_soon_as_its_lease_can_last_long_enough),
         cmocka_unit_test(H10_a_lock_gets_its_tag_when_the_level_has_risen),
         cmocka_unit_test(H10_the_request_of_a_program_has_no_tag_whatever_its_unused_fields_hold),
         cmocka_unit_test(H14_a_late_announcement_of_the_former_owner_displaces_no_member),

@@ -228,6 +228,24 @@ static void H15_a_forced_lock_stays_until_its_tag_is_gone(void **state)
     asks(stage, "r");
 }
 
+static void H15_the_lease_without_the_tag_must_outlast_the_time_of_the_client(void **state)
+{
+    struct stage *stage = *state;
+    struct tn__lock_id id = adopt(stage, former_id, TN__CLIENT_OK);
+    win(stage, TN_NOTICE_OPENED, tag_of(stage, id), LEASE + LEASE / 4); /* a longer lease time */
+    tn_time remaining;
+    assert_int_equal(tn__lease_clients_hand_over(stage->clients, 0, "n", 1, 0, stage->now,
+                                                 &remaining, &stage->out),
+                     TN__CLIENT_ENDING);
+    win(stage, TN_NOTICE_RENEWED, 0, 0);
+    tells(stage, 0, NOBODY);
+    asks(stage, "a");
+    assert_int_equal(stage->out.requests[0].not_before, stage->now + remaining);
+    stage->now += LEASE / 3;
+    win(stage, TN_NOTICE_RENEWED, 0, 0);
+    tells(stage, TN__CLIENT_UNTAGGED, id);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,6 +260,7 @@ int main(void)
         STORY(C20_a_release_during_an_adoption_frees_the_name_when_that_is_won),
         STORY(H14_a_displaced_owner_reports_a_move_and_serves_no_waiter),
         STORY(H15_a_forced_lock_stays_until_its_tag_is_gone),
+        STORY(H15_the_lease_without_the_tag_must_outlast_the_time_of_the_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,7 +27,8 @@ void tn__lock_judge_adoption(struct tn__lock_clients *clients,
                          "an adoption returns another lock");
     }
     if (answer->kind == TN__CLIENT_FAILED && answer->verdict == TN__CLIENT_NO_HOLDING &&
-        client->until > clients->world->now && client->forced_use != client->use) {
+        client->until > clients->world->now &&
+        !tn__lock_same_secret(client->forced, client->adoptable)) {
         tn__world_object(clients->world, client->process, "lock.H12",
                          "an adoption reports the end of a lock whose time is not over");
     }
@@ -39,7 +40,8 @@ void tn__lock_note_end(struct tn__lock_clients *clients, struct tn__lock_call *c
     for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX; i++) {
         struct tn__hostile_client *client = &clients->clients[i];
         if (tn__lock_same_secret(client->adoptable, lock)) {
-            call->ended_use = client->forced_use = client->use;
+            client->forced = lock; /* a late answer may begin another use of it */
+            call->ended_use = client->use;
         }
     }
 }

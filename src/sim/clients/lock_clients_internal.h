@@ -45,8 +45,8 @@ struct tn__hostile_client {
     struct tn__lock_id adoptable; /* the last id that was granted as adoptable; or none */
     bool adopts;                  /* its last acquire is an adoption */
     uint64_t use; /* a number for its present unbroken use of a lock, unique among all clients */
-    uint64_t forced_use;  /* the last use whose lock an operator's request has reached */
-    tn_time forced_until; /* real: the end of `use` that an operator was promised; 0: none */
+    struct tn__lock_id forced; /* its last lock that an operator's request has reached */
+    tn_time forced_until;      /* real: the end of `use` that an operator was promised; 0: none */
 };
 
 /* A request other than an acquire. Its number is the cookie. */

@@ -14,96 +14,8 @@
 #include "base/numbers.h"
 #include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
+#include "sim/judges/lease_judge_internal.h"
 #include "sim/world/world_date.h"
-
-#define NAMES_MAX 32U
-#define ADOPTIONS_ROOM 64U  /* of one name: the latest locks that were adopted */
-#define VERSIONS_ROOM 1024U /* of the voters; more are never decided */
-
-struct attempt {
-    struct tn_ballot ballot;          /* none: none is in flight */
-    tn_time prepared;                 /* local, when its first Prepare was sent */
-    uint64_t grants;                  /* the machine's count of grants then */
-    uint32_t version;                 /* of the voters that it asks */
-    tn_member_set accepted;           /* nodes, as are all sets here */
-    uint32_t sources[TN_MEMBERS_MAX]; /* which process said so, by node */
-};
-
-struct held {
-    struct tn_ballot ballot; /* none: nothing is held */
-    tn_time deadline;
-    tn_time leaves; /* P6: when it is to be released, as the node says; 0: it is not */
-    uint64_t token;
-    uint64_t lock; /* H10: the tag of the lock that it serves; 0: none */
-};
-
-struct adoption {
-    uint64_t tag;
-    uint64_t counter; /* the highest of its adopting ballots */
-    bool has_ended;   /* a member has stopped serving the lock since its first adoption */
-};
-
-/* To another node. */
-struct grant {
-    struct tn_ballot ballot;  /* none: nothing is granted, or it may be gone */
-    struct tn_ballot renewal; /* of its owner, in this turn: the acceptor may have that by now */
-    tn_time until;            /* local */
-    uint64_t tag;             /* H10: of `ballot` */
-    uint64_t renewal_tag;
-    bool is_misreleased; /* a Release of something else came since */
-};
-
-struct named {
-    struct attempt attempt;
-    struct attempt former_attempt;
-    struct held held;
-    struct grant grant;
-    struct adoption asked; /* H12: the highest adopting Accept that its acceptor has got */
-    uint64_t lock;         /* H10: the last tag that a request has stated */
-    struct tn_ballot told; /* of a Learn that no notice has justified yet; none: all are */
-    tn_time told_until;
-    tn_time won_until;  /* of the lease won last, also after it was lost; 0 after its release */
-    tn_time kept_until; /* P6: the program's last request to let go allows no Release before */
-};
-
-struct person {                         /* of a process */
-    tn_time waits_until[TN_TABLES_MAX]; /* A4 */
-    uint64_t floor;    /* inv.L6: the highest counter of the node's earlier incarnations */
-    bool written;      /* the turn's event was a completed write: what leaves now was said before */
-    uint32_t version;  /* that it votes in (J4) */
-    uint32_t executed; /* the newest version whose record it has executed (J3) */
-    uint32_t alone;    /* the newest such version in which it is the only voter; 0: none */
-    struct named names[NAMES_MAX];
-};
-
-struct judged_name {
-    uint32_t table;
-    uint32_t bytes_count;
-    char bytes[TN_NAME_BYTES_MAX];
-    uint64_t token; /* the last one given out */
-    uint64_t tenures;
-    tn_member_set certificate; /* of the last lease, and more about that lease */
-    uint32_t version;
-    tn_time ends; /* real: at the latest; earlier if it was seen to end */
-    struct tn_ballot ballot;
-    struct adoption adoptions[ADOPTIONS_ROOM]; /* that have won */
-    uint32_t adoptions_count;
-};
-
-struct tn__lease_judge {
-    struct tn__world *world;
-    const struct tn_lease_options *options;
-    uint32_t last_source;                  /* the process whose frame is being delivered */
-    tn_member_set copied;                  /* members of which a copy ever ran */
-    tn_member_set versions[VERSIONS_ROOM]; /* the voters of each; 0: it was never decided */
-    uint64_t starts[TN_MEMBERS_MAX];       /* V4: the count in the last restart word of each node */
-    uint64_t counters[TN_MEMBERS_MAX];     /* inv.L6: the highest that each node has used */
-    /* J4: the newest version that each directory has ever been in; the copy's is its own. */
-    uint32_t newest[TN_PROCESSES_MAX];
-    uint32_t names_count;
-    struct judged_name names[NAMES_MAX];
-    struct person persons[TN_PROCESSES_MAX];
-};
 
 /* The process that is seen breaks a rule. */
 static void object(struct tn__lease_judge *judge, const struct tn__sight *sight, const char *rule,
@@ -237,55 +149,6 @@ static void judge_started(struct tn__lease_judge *judge, const struct tn__sight 
     note_executed(judge, sight, 1);
 }
 
-/* ---- Adoption (H10 to H14) ------------------------------------------------------------------- */
-
-static struct adoption *adoption_of(struct judged_name *judged, uint64_t tag)
-{
-    for (uint32_t i = 0; i < tn__smaller(judged->adoptions_count, ADOPTIONS_ROOM); i++) {
-        if (judged->adoptions[i].tag == tag) {
-            return &judged->adoptions[i];
-        }
-    }
-    return NULL;
-}
-
-static void note_adopted(struct judged_name *judged, const struct held *won)
-{
-    struct adoption *adoption = adoption_of(judged, won->lock);
-    if (adoption == NULL) {
-        adoption = &judged->adoptions[judged->adoptions_count++ % ADOPTIONS_ROOM];
-        *adoption = (struct adoption){.tag = won->lock};
-    }
-    adoption->counter = tn__larger(adoption->counter, won->ballot.counter);
-}
-
-static bool displaces(const struct adoption *adoption, const struct held *lease)
-{
-    return adoption != NULL && adoption->tag == lease->lock &&
-           adoption->counter > lease->ballot.counter;
-}
-
-/* lease.md, H14: "All owners of a name at one instant serve the same lock, or one that has ended."
- * The judge of the clients checks that the lock was allowed to end. */
-static bool may_both_own(struct judged_name *judged, const struct held *one,
-                         const struct held *other)
-{
-    const struct held *former = one->ballot.counter < other->ballot.counter ? one : other;
-    const struct adoption *adoption = adoption_of(judged, former->lock);
-    return displaces(adoption, former) && (one->lock == other->lock || adoption->has_ended);
-}
-
-/* The process's acceptor gets an adopting Accept. */
-static void note_adopter(struct named *mine, uint64_t tag, struct tn_ballot ballot)
-{
-    if (tag != 0 && (tag == mine->grant.tag || tag == mine->grant.renewal_tag)) {
-        mine->grant.ballot = no_ballot;
-    }
-    if (ballot.counter > mine->asked.counter) {
-        mine->asked = (struct adoption){.tag = tag, .counter = ballot.counter};
-    }
-}
-
 /* ---- Activations ----------------------------------------------------------------------------- */
 
 /* inv.Q2. lease.md: "From feature level 2 on, members with data directories may use different lease
@@ -368,13 +231,13 @@ static void judge_certificate(struct tn__lease_judge *judge, const struct tn__si
         return;
     }
     const struct held won = {.ballot = notice->ballot, .lock = tn__notice_tag(notice)};
-    if (displaces(adoption_of(&judge->names[name], won.lock), &won)) {
+    if (tn__judged_is_displaced(&judge->names[name], &won)) {
         return; /* its votes were replaced while their answers were in flight */
     }
     tn_time end = tn__world_real(judge->world, sight->process, notice->deadline);
     for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
         if (((set & ~self) >> i & 1U) != 0 &&
-            !displaces(&judge->persons[attempt->sources[i]].names[name].asked, &won) &&
+            !tn__judged_displaces(&judge->persons[attempt->sources[i]].names[name].asked, &won) &&
             exclusion_end(judge, attempt->sources[i], name, notice->ballot) < end) {
             BROKEN("inv.L4", "an acceptor ends its exclusion too early", notice->ballot);
         }
@@ -403,7 +266,8 @@ static void judge_owners(struct tn__lease_judge *judge, const struct tn__sight *
         if (i != sight->process &&
             tn__world_view(judge->world, i, judged->table, judged->bytes, judged->bytes_count,
                            &other) &&
-            other.owned != 0 && !may_both_own(judged, won, &judge->persons[i].names[name].held)) {
+            other.owned != 0 &&
+            !tn__judged_may_both_own(judged, won, &judge->persons[i].names[name].held)) {
             BROKEN("inv.L1", "two owners at one instant; the other's is", other.ballot);
         }
     }
@@ -438,10 +302,11 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
     struct judged_name *judged = &judge->names[name];
     const struct held won = {notice->ballot, notice->deadline, 0, notice->token,
                              tn__notice_tag(notice) != 0 ? tn__notice_tag(notice) : mine->lock};
-    bool is_displaced = displaces(adoption_of(judged, won.lock), &won);
+    bool is_displaced = tn__judged_is_displaced(judged, &won);
     if (tn__notice_is_adopted(notice)) {
-        note_adopted(judged, &won);
-        note_adopter(mine, won.lock, won.ballot); /* an only voter has sent no Accept */
+        tn__judged_note_adopted(judged, &won);
+        tn__judged_note_adopter(mine, won.lock, won.ballot,
+                                no_ballot); /* an only voter has sent no Accept */
     }
     if (alone) {
         judge_succession(judge, sight, name, self, person->alone);
@@ -673,7 +538,7 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
         judge_prepare(judge, sight, mine);
     } else if (kind == TN_MESSAGE_ACCEPT) {
         if ((message->flags & TN__MESSAGE_ADOPTS) != 0) { /* its own acceptor gets it, too */
-            note_adopter(mine, message->token, message->ballot);
+            tn__judged_note_adopter(mine, message->token, message->ballot, message->lease);
         }
         if (!may_have_awaited_write(person) &&
             tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
@@ -718,7 +583,8 @@ static void on_item(struct tn__lease_judge *judge, const struct tn__sight *sight
     } else if (item->kind == TN_MESSAGE_ACCEPT) {
         note_heir(grant, item->lease);
         if ((item->flags & TN__MESSAGE_ADOPTS) != 0) {
-            note_adopter(&judge->persons[sight->process].names[name], item->token, item->ballot);
+            tn__judged_note_adopter(&judge->persons[sight->process].names[name], item->token,
+                                    item->ballot, item->lease);
         }
         if (tn_ballot_same_owner(item->ballot, grant->ballot) &&
             item->ballot.counter > grant->ballot.counter) {
@@ -740,20 +606,11 @@ static void note_lock(struct tn__lease_judge *judge, const struct tn__sight *sig
     if (name == NAMES_MAX) {
         return;
     }
-    struct named *mine = &judge->persons[sight->process].names[name];
-    bool contends = request->kind == TN_REQUEST_ACQUIRE || request->kind == TN_REQUEST_REOPEN;
-    uint64_t tag = contends ? tn__request_tag(request) : 0;
     if (tn__request_adopts(request) &&
         judge->world->processes[sight->process].lease->uses_tags != 0) {
         note_ended(judge, sight, name);
     }
-    if (tag != mine->lock && (tag != 0 || !contends)) {
-        struct adoption *adoption = adoption_of(&judge->names[name], mine->lock);
-        if (adoption != NULL && request->kind != TN_REQUEST_GIVE) {
-            adoption->has_ended = true;
-        }
-        mine->lock = tag;
-    }
+    tn__judged_note_lock(&judge->names[name], &judge->persons[sight->process].names[name], request);
 }
 
 /* P6: clients may act until `not_before`, as far as the lease won last goes. Nothing later is told

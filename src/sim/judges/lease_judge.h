@@ -13,7 +13,7 @@
  *   inv.L5   an acceptor in restart wait answers nothing
  *   inv.L6   no ballot, and no counter of one directory, is used twice in all history
  *   inv.L7   an acceptor grants nothing to another while a lease that it granted is live,
- *            except to its heir (H4) or to an adopter with its tag (H12)
+ *            except to its heir (H4) or to an adopter with its tag or a later lock's (H12)
  *   inv.L8   nor after a Release that was not exactly of that lease
  *   inv.L9   what an owner holds changes by a renewal, a release or its end, and by nothing else
  *   inv.L10  a node that is not the owner is never certain, and its hints end
