@@ -358,6 +358,15 @@ static void write_all(struct tn__replica *replica, struct tn__replica_group *gro
     }
 }
 
+/* G5: if a founding names no voters, a survivor puts its own options into slot 1. They may differ
+ * after a restart, so no message may show that slot before it is durable. */
+static bool may_choose_first_slot(const struct tn__replica_group *group)
+{
+    const struct tn__founding *founding =
+        tn__founding_of(group->replica->members.placements, group->id);
+    return founding != NULL && founding->voters == 0;
+}
+
 static void post_all(struct tn__replica *replica, struct tn__replica_group *group)
 {
     struct tn_log_effects *effects = &replica->log_effects;
@@ -377,6 +386,9 @@ static void post_all(struct tn__replica *replica, struct tn__replica_group *grou
         }
         if (message->kind == TN_LOG_PREPARE) {
             tn__replica_stamp_prepare(group, message);
+        }
+        if (message->committed == 1 && may_choose_first_slot(group)) {
+            message->after = group->line.appended;
         }
         struct tn__outbox_slot *kept;
         tn_member_set now =

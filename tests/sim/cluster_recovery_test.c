@@ -165,6 +165,46 @@ static void G4_a_survivor_without_the_state_of_a_recovered_group_begins_it_empty
     story_end(&story);
 }
 
+static tn_time hang_writes(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                           struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)process;
+    (void)faults;
+    return job == TN_JOB_WRITE ? TN_TIME_NEVER : due;
+}
+
+/* After a crash, it could choose another one. */
+static void G5_a_survivor_stores_the_slot_1_that_it_chooses_before_it_sends_it(void **state)
+{
+    (void)state;
+    struct story story;
+    uint32_t d = recover_learner(&story, STORY_CLUSTER_GROUP);
+    assert_true(tn__world_close_group(story.world, d, 0));
+    uint32_t b = story_join(&story, "b");
+    story_pass(&story, 5 * TN_SECOND);
+    tn__world_lose(story.world, d);
+    tn__world_crash(story.world, b, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_int_equal(tn__world_recover(story.world, b), TN_OK);
+    story.world->processes[b].late_groups = 1;
+    assert_int_equal(tn__world_start(story.world, b), TN_OK);
+    uint32_t c = story_join(&story, "c");
+    story_pass(&story, 5 * TN_SECOND);
+    story.world->hooks.when = hang_writes;
+    assert_true(tn__world_settle_group(story.world, b, 0, false));
+    story_pass(&story, 10 * TN_SECOND);
+    assert_int_equal(tn__world_log_status(story.world, b, 0).committed, 1);
+    assert_int_equal(tn__world_log_status(story.world, c, 0).committed, 0);
+    story.world->hooks.when = NULL;
+    tn__world_crash(story.world, b, TN_SIM_DISK_LOSE_ALL, 0);
+    story.world->processes[b].late_groups = 0;
+    assert_int_equal(tn__world_start(story.world, b), TN_OK);
+    story_join(&story, "a");
+    story_await_voters(&story, 3);
+    story_write_at(&story, c);
+    story_end(&story);
+}
+
 /* Only process 0 is left, and is down. It has a checkpoint of group 0, but no WAL. */
 static void lose_wal(struct story *story, uint32_t founders)
 {
@@ -285,6 +325,7 @@ int main(void)
         cmocka_unit_test(G4_a_survivor_without_slot_1_goes_on_with_the_group),
         cmocka_unit_test(G4_a_group_that_the_cluster_log_lacks_is_not_founded_again),
         cmocka_unit_test(G4_a_survivor_without_the_state_of_a_recovered_group_begins_it_empty),
+        cmocka_unit_test(G5_a_survivor_stores_the_slot_1_that_it_chooses_before_it_sends_it),
         cmocka_unit_test(W3_an_idle_group_stores_an_accepted_loss),
         cmocka_unit_test(W3_a_single_member_with_a_damaged_group_admits_no_other),
         cmocka_unit_test(W3_an_accepted_loss_outlasts_the_closing_of_its_group),

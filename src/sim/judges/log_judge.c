@@ -495,6 +495,26 @@ static bool may_load_again(const struct tn__log_judge *judge, const struct tn__s
     return tn__world_is_witness(judge->world, sight->process);
 }
 
+/* G4: a survivor that begins a group empty puts its own options into slot 1. A crash may undo that
+ * slot while no disk and no other member has it. */
+static void forget_undone_founding(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
+    const struct tn__replica *replica = judge->world->processes[sight->process].replica;
+    const struct tn__founding *founding = tn__founding_of(replica->members.placements, sight->key);
+    bool is_undone = founding != NULL && founding->voters == 0 && group->replayed == 1;
+    for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
+        is_undone = is_undone && group->nodes[i].committed == 0;
+    }
+    if (is_undone) {
+        struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->key, 1);
+        slot->checksum = slot->digest = 0;
+        group->replayed = group->recorded_in = 0;
+        group->configurations_count = 1;
+        group->configurations[0] = tn__judged_first_voters(judge, sight->key);
+    }
+}
+
 static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     struct tn__judged_node *node = &tn__judged_group_of(judge, sight->key)->nodes[sight->process];
@@ -511,6 +531,7 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
             BROKEN("G5", "the members of version %u found a group of version %u",
                    first->value.version, version);
         }
+        forget_undone_founding(judge, sight);
         slot->is_chosen = true;
         slot->chosen = tn__log_value_digest(&first->value);
         slot->chosen_under = first->ballot;
