@@ -31,6 +31,7 @@ static struct {
     tn_node_id to;
     enum tn__client_verdict admission;
     struct tn__client_answer answer; /* of the last outcome */
+    struct tn__forward_reply report; /* the last one */
 } stage;
 
 static struct tn__forward_cluster get_cluster(void *context)
@@ -60,6 +61,13 @@ static bool identify(void *context, const struct tn__forward_caller *caller,
     (void)context, (void)caller;
     *identity = (struct tn__forward_identity){.client = tn__span_of("ann"), .is_certified = true};
     return true;
+}
+
+static void report(void *context, const struct tn__forward_caller *caller, tn_node_id from,
+                   const struct tn__forward_reply *reply)
+{
+    (void)context, (void)caller, (void)from;
+    stage.report = *reply;
 }
 
 static void finish(void *context, const struct tn__forward_caller *caller,
@@ -118,6 +126,7 @@ static int set_up(void **state)
                                                          .send = send_note,
                                                          .carry_out = carry_out,
                                                          .identify = identify,
+                                                         .report = report,
                                                          .finish = finish,
                                                          .keys = get_keys,
                                                          .admit = admit},
@@ -169,6 +178,7 @@ static struct tn__span reply_with(uint8_t *bytes, enum tn__client_verdict verdic
                                             .number = request.number,
                                             .sent = request.sent,
                                             .valid_ns = 5 * TN_SECOND,
+                                            .remaining_ns = TN_SECOND / 4,
                                             .lock = request.lock,
                                             .name = tn__span_of("name")};
     return tn__forward_reply_write(bytes, &reply);
@@ -292,6 +302,22 @@ static void C14_the_time_of_a_reply_counts_from_its_request(void **state)
     assert_int_equal(stage.answer.verdict, NO_OUTCOME);
     tn__forward_timer(stage.forward, tn__forward_deadline(stage.forward));
     assert_int_equal(stage.answer.verdict, TN__CLIENT_UNREACHABLE);
+}
+
+static void C14_the_delay_of_a_report_is_taken_off_its_times(void **state)
+{
+    (void)state;
+    uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
+    const struct tn__forward_request who = {.operation = TN_FORWARD_WHO,
+                                            .name = tn__span_of("name")};
+    tn__forward_submit(stage.forward, &who, &(struct tn__forward_caller){0}, START);
+    struct tn__span reply = reply_with(bytes, TN__CLIENT_OK);
+    assert_true(tn__forward_receive(stage.forward, OTHER, reply, START + 100 * TN_MILLISECOND));
+    assert_int_equal(stage.report.valid_ns, 4900 * TN_MILLISECOND);
+    assert_int_equal(stage.report.remaining_ns, 150 * TN_MILLISECOND);
+    assert_true(tn__forward_receive(stage.forward, SUCCESSOR, reply, START + 300 * TN_MILLISECOND));
+    assert_int_equal(stage.report.valid_ns, 4700 * TN_MILLISECOND);
+    assert_int_equal(stage.report.remaining_ns, 0);
 }
 
 static void a_member_that_cannot_check_the_user_yet_is_asked_again(void **state)
@@ -477,6 +503,7 @@ int main(void)
         TEST(C13_an_announcement_outlasts_the_removal_of_its_member),
         TEST(C13_a_leaving_member_ends_its_ids_when_it_loses_its_vote),
         TEST(C14_the_time_of_a_reply_counts_from_its_request),
+        TEST(C14_the_delay_of_a_report_is_taken_off_its_times),
         TEST(a_member_that_cannot_check_the_user_yet_is_asked_again),
         TEST(a_distant_member_gets_four_round_trips_to_reply),
         TEST(C15_all_members_are_asked_again_while_one_is_silent),
