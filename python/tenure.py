@@ -891,18 +891,29 @@ def _find_mark(identity: _Identity) -> _Mark | None:
     return mark if len(contexts) > 1 and isinstance(_caller(), threading.Thread) else None
 
 
-def _outer_locks(name: str) -> dict[str | None, int]:
-    """The locks of this name that the caller holds, also by `tenure lock` around the program. Maps
-    the `table` of each to its `place_lease`."""
-    marks = [_find_mark(identity) for identity in list(_marks.get())]
-    claims = [mark.record.claim() for mark in marks if mark is not None]
-    locks = {one.table: one.place_lease for one in claims if one.name == name and one.held()}
+class _OuterLock(NamedTuple):
+    table: str | None  # "": it is durable
+    token: int
+    place_lease: int
+
+
+def _outer_locks(name: str) -> list[_OuterLock]:
+    """The locks of this name that the caller holds, also by `tenure lock` around the program."""
+    claims = []
+    for identity in list(_marks.get()):
+        mark = _find_mark(identity)
+        while mark is not None and (claim := mark.record.claim()).held():
+            claims.append(claim)
+            mark = claim.inherited  # a task may take its creator's shared lock once more
+    locks = [_OuterLock(one.table, one.token, one.place_lease)
+             for one in claims if one.name == name]
     with contextlib.suppress(ValueError, TypeError, KeyError):  # `tenure lock` has not written it
         if _variable("LOCK_NAME") == name:
-            locks[_variable("LOCK_TABLE") or ""] = int(_variable("LOCK_LEASE") or 0)
-        for lock in json.loads(_variable("LOCK_OUTER") or "[]"):
-            if lock["name"] == name:
-                locks[lock["table"]] = int(lock.get("lease") or 0)
+            locks.append(_OuterLock(_variable("LOCK_TABLE") or "",
+                                    int(_variable("LOCK_TOKEN") or 0),
+                                    int(_variable("LOCK_LEASE") or 0)))
+        locks += [_OuterLock(one["table"], int(one.get("token") or 0), int(one.get("lease") or 0))
+                  for one in json.loads(_variable("LOCK_OUTER") or "[]") if one["name"] == name]
     return locks
 
 
@@ -1308,6 +1319,7 @@ class _ServerClaim(_Claim):
         self._on_lost = on_lost
         self._until = 0.0
         self._outer_locks = _outer_locks(name)
+        self._outer_tables = {one.table for one in self._outer_locks}
         self._has_met_other_kind = False  # an answer has shown what may be one of its clients
         self._has_warned = False
         self._settings = _Settings()
@@ -1452,7 +1464,7 @@ class _ServerClaim(_Claim):
         began, has_failed = now(), True
         try:
             has_failed = not self._renew()
-        except Exception as error:  # whatever it is, the time that was granted stays valid
+        except Exception as error:  # after any failure, the time that was granted stays valid
             self._note_failure(error)
             if getattr(error, "code", "") == "ending":
                 return False
@@ -1583,6 +1595,10 @@ class _KindCheck:
         """For a plain lock."""
         return self._run(functools.partial(self._read_keys, table))
 
+    def finds_other_holder(self) -> bool:
+        """For a plain lock that is nested in a durable one."""
+        return self._run(self._read_holders)
+
     def finds_plain_lock(self) -> bool:
         """For a durable lock."""
         return self._run(self._ask_acceptors)
@@ -1678,6 +1694,17 @@ class _KindCheck:
         answer = self._ask_about_name("/v1/durable", table=table)
         claim._has_met_other_kind |= answer.get("in_use", False)
         return answer.get("in_use", claim._has_met_other_kind)
+
+    def _read_holders(self) -> bool:
+        """A waiter does not count, because it finds the plain lock when its turn comes."""
+        claim = self._claim
+        if not self._read_keys(claim.table):
+            return False
+        prefix = claim.name.encode() + b"/"
+        queue = self._call("/v3/kv/range", {**_keys_below(prefix), "sort_target": "CREATE",
+                                            "sort_order": "ASCEND"})
+        own = {one.token for one in claim._outer_locks if one.table == ""}
+        return any(one.token not in own for one in _durable_holders(prefix, queue.get("kvs", [])))
 
     def _ask_acceptors(self) -> bool | None:
         """Below feature level 6 they can't be asked, and only the plain lock shows a holder."""
@@ -1976,9 +2003,15 @@ class _LockClaim(_ServerClaim):
     def _finds_other_kind(self) -> bool:
         if self._id is None:
             return True
+        if "" in self._outer_tables:
+            if _KindCheck(self).finds_other_holder():  # two such claims would wait for each other
+                raise LockTaken("held", f'"{self.name}" has other holders than the caller, so it '
+                                        "can't be locked exclusively. Lock it outside of the "
+                                        "durable lock")
+            return False
         if self._is_election:  # members answer for the default table if the request names none
             return not self._outer_locks and _KindCheck(self).finds_keys(None)
-        return "" not in self._outer_locks and _KindCheck(self).finds_keys(self.table)
+        return _KindCheck(self).finds_keys(self.table)
 
     def _queue_again(self) -> bool:
         self._give_back()
@@ -2005,7 +2038,7 @@ class _LockClaim(_ServerClaim):
 
     def _leave_if_durable(self, timeout: float) -> None:
         """Durable locks are granted during the restart wait, and would pass this waiter (Y7)."""
-        if not self._may_join or self.place_lease != 0 or "" in self._outer_locks:
+        if not self._may_join or self.place_lease != 0 or "" in self._outer_tables:
             return
         path = _with_query("/v1/durable", name=self.name, table=self.table)
         with contextlib.closing(self._server.connect(timeout)) as connection, \
@@ -2275,7 +2308,7 @@ class _DurableClaim(_ServerClaim):
         self._lease = 0  # 0: there is none
         self._has_put = False  # the key may exist
         # It is revoked once the own key exists, which the key of an outer plain lock would block.
-        self._former_lease = max(self._outer_locks.values(), default=0)
+        self._former_lease = max((one.place_lease for one in self._outer_locks), default=0)
         # The create_revisions of earlier writers that may still exist. None: they are not read yet.
         self._writers: list[int] | None = None
 
@@ -2494,7 +2527,7 @@ class _DurableClaim(_ServerClaim):
 
     def _finds_other_kind(self) -> bool:
         tables = self._settings.tables
-        return (bool(tables) and not self._outer_locks.keys() & {"", None, tables[0]} and
+        return (bool(tables) and not self._outer_tables & {"", None, tables[0]} and
                 _KindCheck(self).finds_plain_lock())
 
     def _queue_again(self) -> bool:

@@ -26,9 +26,9 @@ def tenure(*arguments):
     return run([TENURE, *arguments[:2], "--endpoints", members.endpoint(SECOND), *arguments[2:]])
 
 
-def hold(name, then="true"):
+def hold(name, then="true", at=ALL):
     """The job waits for the file "end", and then runs a command. Returns it with its token."""
-    job = cluster.start([TENURE, "lock", name, "--json", "--endpoints", ALL, "--", "sh", "-c",
+    job = cluster.start([TENURE, "lock", name, "--json", "--endpoints", at, "--", "sh", "-c",
                          f"echo $TENURE_LOCK_TOKEN; until [ -e end ]; do sleep 0.2; done; {then}"],
                         cwd=SCRATCH, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     token = int(job.stdout.readline())
@@ -54,6 +54,7 @@ def main():
     kept, token = hold("kept")
     outer, _ = hold("outer", shlex.join([str(TENURE), "lock", "outer", "--wait", BEFORE_EXPIRY,
                                          "--endpoints", ALL, "--", "true"]))
+    single, _ = hold("single", "sleep 200", members.endpoint(FIRST))
     killed, _ = hold("killed")
     cluster.freeze(killed)
     members.members[FIRST].kill()
@@ -75,6 +76,10 @@ def main():
     _, err = outer.communicate(timeout=cluster.PATIENCE)
     suite.check("a_nested_lock_is_still_refused",
                 outer.returncode == 3 and "runs under" in err, err)
+
+    _, err = single.communicate(timeout=cluster.PATIENCE)
+    suite.check("a_job_with_one_endpoint_is_advised_to_list_the_others",
+                single.returncode == 4 and "lists the other members" in err, err)
 
 
 cluster.play(main, suite, SCRATCH)

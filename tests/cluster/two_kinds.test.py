@@ -390,6 +390,45 @@ def nested_locks(members):
         suite.check("nor in another task", isinstance(failure, tenure.LockTaken), failure)
 
 
+def a_nested_plain_lock_needs_the_only_holder(members, kind):
+    at, client, name = members.endpoints, tenure.Client(members.endpoints), next(names)
+    program = "import sys, tenure; tenure.Client(sys.argv[1]).lock(sys.argv[2]).acquire()"
+    outer = [*Tool(at, name, kind).words, "--"]
+    inners = (("Tool", 3, [*Tool(at, name, "plain").words, "--", "true"]),
+              ("Python", 1, [sys.executable, "-c", program, at, name]))
+    env = cluster.environment(PYTHONPATH=str(cluster.SOURCE / "python"))
+
+    def nest(**options):
+        with client.durable_lock(name, ttl=120, **Python.OPTIONS[kind]), \
+                client.lock(name, **options):
+            pass
+
+    with holding(Tool(at, name, kind)):
+        for inner, refusal, words in inners:
+            status, _, err = run([*outer, *words], env=env)
+            suite.check(f"{inner}: no plain lock under one {kind} of two",
+                        status == refusal and "other holders" in err, err)
+        failure = Call(nest).failure()
+        suite.check("nor within its block", isinstance(failure, tenure.LockTaken), failure)
+        expect("the refused lock is released", Tool(at, name, kind, 0), "held")
+        nest(table="leader")
+        status, _, err = run([*outer, *Tool(at, name, "plain", table="leader").words, "--", "true"])
+        suite.check("another table takes no part", status == 0, err)
+    for inner, _, words in inners:
+        status, _, err = run([*outer, *outer, *words], env=env)
+        suite.check(f"{inner}: two outer locks are no other holders", (status, err) == (0, ""), err)
+    with client.durable_lock(name, ttl=120, **Python.OPTIONS[kind]), \
+            holding(Etcd(Caller(members.client_ports[0]), name)), client.lock(name) as lock:
+        suite.check("nor is a waiter", lock.held())
+
+    async def descend(lock, depth):
+        async with lock if depth else client.lock(name) as inner:
+            return await asyncio.create_task(descend(lock, depth - 1)) if depth else inner.held()
+
+    shared = client.durable_lock(name, ttl=120, **Python.OPTIONS[kind])
+    suite.check("nor is the creator of a task", asyncio.run(descend(shared, 2)))
+
+
 def silence_does_not_mean_free(members, client, kind, path):
     deaf, begun = Balancer(members.client_ports[:1], swallows=path), now()
     waiter = client(deaf.endpoint, next(names), kind, 0, timeout=LIMIT)
@@ -531,6 +570,8 @@ def main():
         assert call.failure() is None, call.failure()
     a_plain_lock_finds_etcds_lock_among_much_data(members)
     nested_locks(members)
+    for kind in ("reader", "limit"):
+        a_nested_plain_lock_needs_the_only_holder(members, kind)
     operators_are_told_of_the_other_kind(members)
     a_moved_lock_makes_no_check(members)
     cluster.stop_all()

@@ -1,6 +1,7 @@
 /* The requests of the check for the other kind of lock. other_kind.h has its rules.
  *
  *   plain lock     KEYS -- no answer --> STALL --> KEYS, at the next endpoint
+ *     nested       KEYS -- in use --> QUEUE: is the outer lock the only holder?
  *   durable lock   QUERY -- not free --> ACQUIRE -- held --> HOLDER --> ACQUIRE, waiting --> QUERY
  *
  * The lock is held during the check. So a request gets half of the lock's time at most, and the
@@ -184,9 +185,35 @@ static void on_lease_query(struct tn__lock_client *client, const struct tn__lock
 
 /* ---- With a plain lock ----------------------------------------------------------------------- */
 
+/* The holders are the first keys. A waiter finds the plain lock when its turn comes. */
+static bool has_other_holder(const struct tn__lock_queue *queue)
+{
+    size_t first = 0;
+    while (first < queue->count && queue->keys[first].is_outer) {
+        first++;
+    }
+    return first < queue->count &&
+           tn__durable_decide(queue->modes, first).verdict == TN_DURABLE_HOLDS;
+}
+
+/* The client does not wait for other holders: two such clients would wait for each other. */
+static void on_outer_queue(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    if (event->kind != TN_LOCK_GOT_OK) {
+        on_check_failure(client, event);
+    } else if (has_other_holder(&event->queue)) {
+        tn__lock_note(client, TN_LOCK_WHY_SHARED, NULL);
+        tn__lock_release(client, tn__lock_withdraw);
+    } else {
+        take_kind_answer(client, TN_KIND_FREE, 0);
+    }
+}
+
 static void on_durable_keys(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
-    if (event->kind == TN_LOCK_GOT_OK) {
+    if (event->is_in_use && client->options.has_durable_outer) {
+        call_for_check(client, TN_LOCK_OP_CHECK_QUEUE, on_outer_queue);
+    } else if (event->kind == TN_LOCK_GOT_OK) {
         take_kind_answer(client, event->is_in_use ? TN_KIND_IN_USE : TN_KIND_FREE, 0);
     } else {
         on_check_failure(client, event);
@@ -227,8 +254,7 @@ void tn__lock_check_begin(struct tn__lock_client *client)
     const struct tn__lock_client_options *options = &client->options;
     struct tn__lock_check *check = &client->check;
     client->phase = TN_LOCK_PHASE_CHECKING;
-    if ((options->is_durable && (!client->durable.is_tenured || check->is_nested)) ||
-        options->has_durable_outer) {
+    if (options->is_durable && (!client->durable.is_tenured || check->is_nested)) {
         tn__lock_hold_begin(client);
         return;
     }

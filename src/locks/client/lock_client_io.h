@@ -53,6 +53,7 @@ enum tn__lock_operation {
 
     /* The check for the other kind. REFUSED: it is not offered, or not permitted. */
     TN_LOCK_OP_CHECK_KEYS,    /* is_in_use */
+    TN_LOCK_OP_CHECK_QUEUE,   /* queue, with all keys */
     TN_LOCK_OP_CHECK_STALL,   /* is_impossible */
     TN_LOCK_OP_CHECK_QUERY,   /* is_in_use. UNAVAILABLE: is_impossible */
     TN_LOCK_OP_CHECK_ACQUIRE, /* for TN_KIND_TTL_NS, with `wait_ns`: id */
@@ -117,6 +118,7 @@ enum tn__lock_why {
     TN_LOCK_WHY_OTHER_KIND,
     TN_LOCK_WHY_NO_CHECK, /* the check for the other kind got no answer, as `text` describes */
     TN_LOCK_WHY_DEADLOCK, /* the program runs under this lock */
+    TN_LOCK_WHY_SHARED,   /* it runs under a durable lock of this name, which has other holders */
     TN_LOCK_WHY_OTHER_LIMIT,
     TN_LOCK_WHY_PLACE_LOST, /* the waiter's key or lease is gone */
     TN_LOCK_WHY_MARGIN,     /* the margin leaves no time to use the lock */

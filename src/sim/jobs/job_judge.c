@@ -3,15 +3,11 @@
 
 #include "sim/jobs/jobs_internal.h"
 
-/* A nested job makes no check, and relies on that of its outer job. */
 static bool may_run_together(const struct tn__job *one, const struct tn__job *other)
 {
     if (one->plan.is_durable != other->plan.is_durable) {
-        one = one->plan.outer != NULL ? one->plan.outer : one;
-        other = other->plan.outer != NULL ? other->plan.outer : other;
-    }
-    if (one == other || one->plan.is_durable != other->plan.is_durable) {
-        return one == other || one->is_unchecked || other->is_unchecked;
+        return one->plan.outer == other || other->plan.outer == one || one->is_unchecked ||
+               other->is_unchecked;
     }
     return one->plan.mode.kind != TN_DURABLE_WRITER && one->plan.mode.kind == other->plan.mode.kind;
 }

@@ -127,6 +127,34 @@ static void try_nesting(const struct kinds_trial *trial)
     }
 }
 
+/* One of two holders starts a plain job, and starts it again when the other holder has left. */
+static void try_upgrade(const struct kinds_trial *trial)
+{
+    struct tn__job_plan holder = plan_kind(trial, true);
+    struct tn__job_plan inner = plan_kind(trial, false);
+    struct tn__job *other = toss(trial) ? trial->first : trial->second;
+    inner.outer = other == trial->first ? trial->second : trial->first;
+    if (toss(trial)) {
+        holder.mode = (struct tn__durable_mode){TN_DURABLE_LIMITED, 2};
+    }
+    for (struct tn__job *job = trial->first; job <= trial->second; job++) {
+        tn__job_start(job, &holder);
+        if (!gets_lock(trial, job, "two jobs do not share a lock")) {
+            return;
+        }
+    }
+    tn_time until = trial->world->now + PATIENCE_NS;
+    tn__job_start(trial->third, &inner);
+    while (trial->third->is_active && tn__world_step(trial->world, until)) {
+    }
+    if (demand(trial, !trial->third->is_active, "job.turn", "a nested job waits for a holder")) {
+        tn__job_cancel(other);
+        pass_time(trial, SETTLE_NS);
+        tn__job_repeat(trial->third);
+        (void)gets_lock(trial, trial->third, "the only holder gets no nested lock");
+    }
+}
+
 /* A member freezes just when a job begins its check there. */
 static void try_silence(const struct kinds_trial *trial)
 {
@@ -213,7 +241,7 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs)
 {
     /* Those with a fault leave locks behind, so a run has only one of them, at its end. */
     static void (*const trials[])(const struct kinds_trial *trial) = {try_only_readers, try_turns,
-                                                                      try_nesting};
+                                                                      try_nesting, try_upgrade};
     if (jobs == NULL || jobs->world->options.store == 0 || jobs->world->lasting != 0) {
         return;
     }

@@ -10,15 +10,18 @@ static const struct tn__etcd_range_response *range_in(const struct tn__etcd_txn_
 
 /* ---- Answers --------------------------------------------------------------------------------- */
 
-static struct tn__lock_queue decode_queue(struct tn__world *world,
+static struct tn__lock_queue decode_queue(const struct tn__job *job,
                                           const struct tn__etcd_range_response *range)
 {
+    struct tn__world *world = job->jobs->world;
+    const struct tn__job *outer = job->plan.is_durable ? NULL : job->plan.outer;
     size_t count = range->kvs.count;
     struct tn__lock_key *keys = tn__arena_take(&world->parcels, (count + 1) * sizeof(*keys));
     struct tn__durable_mode *modes = tn__arena_take(&world->parcels, (count + 1) * sizeof(*modes));
     for (size_t i = 0; i < count; i++) {
         const struct tn__etcd_pair *pair = &range->kvs.at[count - 1 - i];
         keys[i] = (struct tn__lock_key){.token = pair->create_revision, .has_lease = true};
+        keys[i].is_outer = outer != NULL && outer->client.token == (uint64_t)keys[i].token;
         modes[i] = tn__durable_parse((const char *)pair->key.at, pair->key.count, 1, pair->lease);
     }
     return (struct tn__lock_queue){count, keys, modes};
@@ -50,7 +53,10 @@ static struct tn__lock_event decode(const struct tn__job_request *request)
             break;
         }
         request->job->queue = txn;
-        event.queue = decode_queue(request->job->jobs->world, range_in(txn));
+        event.queue = decode_queue(request->job, range_in(txn));
+        break;
+    case TN_LOCK_OP_CHECK_QUEUE:
+        event.queue = decode_queue(request->job, range);
         break;
     default:
         event.is_in_use = range->kvs.count > 0;
@@ -162,6 +168,7 @@ bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns)
         [TN_LOCK_OP_OPEN_WATCH] = "Watch/Watch",
         [TN_LOCK_OP_READ_BLOCKER] = "KV/Range",
         [TN_LOCK_OP_CHECK_KEYS] = "KV/Range",
+        [TN_LOCK_OP_CHECK_QUEUE] = "KV/Range",
     };
     const struct tn__jobs *jobs = request->job->jobs;
     enum tn__lock_operation operation = request->action.operation;

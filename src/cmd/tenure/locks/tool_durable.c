@@ -206,10 +206,31 @@ static bool is_outer(const struct tn__keeper *keeper, int64_t token)
     return false;
 }
 
-static void read_queue(struct tn__exchange *exchange)
+bool tn__exchange_queue(struct tn__exchange *exchange, const json_t *range)
 {
     struct tn__keeper *keeper = exchange->keeper;
     struct tn__tool_queue *queue = &keeper->queue;
+    tn__queue_close(queue);
+    free(keeper->keys);
+    bool is_whole = tn__queue_open(queue, keeper->name, range);
+    keeper->keys = calloc(queue->count + 1, sizeof(*keeper->keys));
+    if (!is_whole || keeper->keys == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
+        return false;
+    }
+    for (size_t i = 0; i < queue->count; i++) {
+        struct tn__lock_key *key = &keeper->keys[i];
+        key->token = tn__queue_token(queue, i);
+        key->has_lease = tn__tool_integer(json_array_get(queue->pairs, i), "lease") != 0;
+        key->is_outer = is_outer(keeper, key->token);
+    }
+    exchange->event.queue = (struct tn__lock_queue){queue->count, keeper->keys, queue->modes};
+    return true;
+}
+
+static void read_queue(struct tn__exchange *exchange)
+{
+    struct tn__keeper *keeper = exchange->keeper;
     json_t *range = tn__queue_request(keeper->name);
     json_object_update_new(
         range, json_pack("{s:I, s:I}", "limit", (json_int_t)exchange->action->keys_max,
@@ -218,25 +239,10 @@ static void read_queue(struct tn__exchange *exchange)
         json_pack("{s:o, s:[{s:o}]}", "compare", compare_creation(keeper, keeper->client.token),
                   "success", "request_range", range);
     const json_t *answer = call(exchange, "/v3/kv/txn", body);
-    if (answer == NULL) {
+    if (answer == NULL || !tn__exchange_queue(exchange, range_in(answer))) {
         return;
-    }
-    tn__queue_close(queue);
-    free(keeper->keys);
-    bool is_whole = tn__queue_open(queue, keeper->name, range_in(answer));
-    keeper->keys = calloc(queue->count + 1, sizeof(*keeper->keys));
-    if (!is_whole || keeper->keys == NULL) {
-        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
-        return;
-    }
-    for (size_t i = 0; i < queue->count; i++) {
-        struct tn__lock_key *key = &keeper->keys[i];
-        key->token = tn__queue_token(queue, i);
-        key->has_lease = tn__tool_integer(json_array_get(queue->pairs, i), "lease") != 0;
-        key->is_outer = is_outer(keeper, key->token);
     }
     keeper->revision = revision_of(answer);
-    exchange->event.queue = (struct tn__lock_queue){queue->count, keeper->keys, queue->modes};
     if (!tn__tool_flag(answer, "succeeded")) {
         exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
     }

@@ -61,4 +61,7 @@ void tn__exchange_watch_line(struct tn__exchange *exchange);
 /* Set `why`, `error`, `status` and `taken` from the client's reason, and print its warnings. */
 void tn__keeper_report(struct tn__keeper *keeper);
 
+/* Fill the event's queue from the response to tn__queue_request(). False: out of memory. */
+bool tn__exchange_queue(struct tn__exchange *exchange, const json_t *range);
+
 #endif

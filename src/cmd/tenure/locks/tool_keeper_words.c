@@ -41,6 +41,9 @@ static const struct {
     [TN_LOCK_WHY_DEADLOCK] = {"held", NAME,
                               "is locked already by the command that this one runs under, and "
                               "stays so until this one has ended"},
+    [TN_LOCK_WHY_SHARED] = {"held", NAME,
+                            "has other holders than the command that this one runs under, so it "
+                            "can't be locked exclusively. Lock it outside of --shared or --limit"},
     [TN_LOCK_WHY_OTHER_LIMIT] = {"limit_differs", NAME, NULL},
     [TN_LOCK_WHY_PLACE_LOST] = {"store", NO_SUBJECT, NULL},
     [TN_LOCK_WHY_MARGIN] = {"margin", NO_SUBJECT, NULL},
@@ -215,6 +218,14 @@ int tn__keeper_complain(const struct tn__keeper *keeper)
     return tn__tool_end(keeper->tool, keeper->status, keeper->error, message, NULL);
 }
 
+/* The client has asked for an adoption, but knows no other member. */
+static bool lacked_endpoints(const struct tn__keeper *keeper)
+{
+    const struct tn__lock_client *client = &keeper->client;
+    return keeper->endpoints.count == 1 && client->session.may_be_adopted && !client->dismissed &&
+           client->reason.why != TN_LOCK_WHY_NONE && client->reason.why != TN_LOCK_WHY_EXPIRED;
+}
+
 struct tn__keeper_fault tn__keeper_fault(const struct tn__keeper *keeper)
 {
     struct tn__keeper_fault fault;
@@ -223,6 +234,10 @@ struct tn__keeper_fault tn__keeper_fault(const struct tn__keeper *keeper)
     tn__text_add(&text, "%s", *keeper->why == '\0' ? "no renewal came in time" : keeper->why);
     if (!keeper->client.dismissed) {
         tn__tool_add_short_lease(keeper->tool, &text);
+    }
+    if (lacked_endpoints(keeper)) {
+        tn__text_add(&text, ". If --endpoints also lists the other members, one of them adopts the "
+                            "lock when its member fails");
     }
     return fault;
 }

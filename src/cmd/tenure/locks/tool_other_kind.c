@@ -36,6 +36,9 @@ static bool send_request(struct tn__exchange *exchange)
     switch (exchange->action->operation) {
     case TN_LOCK_OP_CHECK_KEYS:
         return tn__exchange_get(exchange, "/v1/durable?", table);
+    case TN_LOCK_OP_CHECK_QUEUE:
+        return tn__exchange_call(exchange, "/v3/kv/range",
+                                 tn__queue_request(exchange->keeper->name));
     case TN_LOCK_OP_CHECK_STALL:
         return tn__exchange_get(exchange, "/v1/durable?stalled=1&", NULL);
     case TN_LOCK_OP_CHECK_QUERY:
@@ -74,6 +77,10 @@ void tn__exchange_check(struct tn__exchange *exchange)
     } else if (status != 200) {
         bool is_held = strcmp(tn__tool_text(json, "error", ""), "held") == 0;
         event->kind = is_held ? TN_LOCK_GOT_HELD : TN_LOCK_GOT_REFUSED;
+    } else if (exchange->action->operation == TN_LOCK_OP_CHECK_QUEUE) {
+        if (!tn__exchange_queue(exchange, json)) {
+            event->kind = TN_LOCK_GOT_UNAVAILABLE; /* a refusal would skip the check */
+        }
     } else if (tn__tool_flag(json, "restarting")) {
         tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "",
                           "too many members have just started");
