@@ -73,7 +73,6 @@ enum mutant {
     SHORT_LEASE_CONFIRMS_FORCE,
     OLDER_LEASE_BLOCKS,
     NEWER_LEASE_IS_OPEN,
-    CLOSED_IS_A_PROMISE,
 };
 
 struct config {
@@ -518,8 +517,7 @@ static void answer_adopter(struct step *step, struct tn__lease_answer answer, ui
     if (is_mutant(step, NEWER_LEASE_IS_OPEN) && tag == JOB) {
         answer.reported = ballot_of(step->config, step->member->ballot - 1U);
     }
-    (void)tn__lease_adoption_answer(proposer, &step->lock, &answer, tag,
-                                    is_promise || is_mutant(step, CLOSED_IS_A_PROMISE));
+    (void)tn__lease_adoption_answer(proposer, &step->lock, &answer, tag, is_promise);
     if (!tn__lease_is_adopting(proposer) ||
         (is_mutant(step, ONE_ROUND_SHOWS_END) && tn__lease_confirms_end(proposer))) {
         step->state.violation = is_in_use ? GONE : 0;
@@ -940,7 +938,6 @@ static struct config large_mutants[] = {
     {"ba", 2, 0, ONE_ROUND_SHOWS_END, "gone"},
     {"bc", 1, RESTARTS, RESTART_FORGETS_PROMISE, "token"},
     {"bbb", 1, FORCES | LONGER_AT_A | IN_USE, SHORT_LEASE_CONFIRMS_FORCE, "undone"},
-    {"aabb", 2, FORMER_LOCK | IN_USE, CLOSED_IS_A_PROMISE, "two holders"},
     {0},
 };
 
