@@ -174,9 +174,11 @@ static void H12_a_missed_release_does_not_block_the_adoption_of_the_next_lock(vo
     for (uint32_t i = 0; i < 4; i++) {
         struct lease_world *world = with_missed_release(i / 2 == 0 ? OWNER : ADOPTER, true);
         uint32_t adopter = i % 2 == 0 ? ADOPTER : THIRD;
+        uint64_t promises = world->nodes[THIRD].lease->counters.promises;
         adopt(world, adopter, NEXT_TAG);
         world_run(world, world->now + D_P / 8);
         assert_true(world_owns(world, adopter, NAME));
+        assert_true(world->nodes[THIRD].lease->counters.promises > promises); /* Closed is none */
         world_run(world, world->now + 2 * D_P);
         assert_int_equal(world_count(world, adopter, TN_NOTICE_LOST), 0);
         world_free(world);
