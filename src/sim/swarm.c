@@ -692,6 +692,20 @@ static bool suits_adoption(const struct tn__world_options *world)
            (world->has_witnesses == 0 || world->witnesses_count > 0);
 }
 
+/* job.keeps applies only while a majority has no fault, which is rare under the usual rates. */
+static void thin_out_faults(struct tn__swarm *swarm)
+{
+    struct tn__faults_options *faults = &swarm->faults;
+    tn_time lease_ns = swarm->world.lease.tables[0].proposer_ns;
+    faults->episode_ns = tn__larger(faults->episode_ns, lease_ns);
+    faults->change_ns *= 4;
+    faults->request_ns = tn__larger(faults->request_ns, 2 * lease_ns);
+    faults->loss_ppm /= 100;
+    faults->trouble_ppm /= 100;
+    faults->retimes = 0; /* each new lease time restarts all members */
+    faults->faults &= ~(BIT(TIMER) | BIT(QUEUE_FULL) | BIT(AT_MARK));
+}
+
 static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
     uint64_t random = request->seed;
@@ -709,6 +723,9 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
         base.seed = tn__random_next(&random);
         draw_options(&base, swarm);
     } while (!suits_jobs(swarm) || (!suits_adoption(&swarm->world) && tries-- > 0));
+    if (request->seed % 3 == 0) {
+        thin_out_faults(swarm);
+    }
     swarm->has_jobs = true;
     swarm->events = EVENTS_WITH_JOBS;
     swarm->locks.count = 2;

@@ -193,6 +193,7 @@ static void the_late_answer_of_a_renewal_counts(void **state)
     assert_true(client.action.may_be_late);
     ANSWER(RENEW, 0, TIMEOUT);
     expect_adoption_at_once(1);
+    assert_true(client.action.yields_to_renewal);
     expect_connections_to_home();
     TAKE(TIMEOUT);
     expect_connections_to_home();
@@ -212,6 +213,7 @@ static void a_member_with_little_time_is_asked_again_if_others_are_slow(void **s
     hold_adoptable();
     ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 2 - 1, .is_adoptable = true);
     expect_adoption_at_once(1);
+    assert_false(client.action.yields_to_renewal);
     expect_connections_to_home();
     TAKE(TIMEOUT);
     expect_connections_to_home();

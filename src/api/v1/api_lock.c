@@ -13,6 +13,7 @@
 #include "api/port/api.h"
 #include "api/v1/api_forward.h"
 #include "api/v1/api_lock_terms.h"
+#include "locks/acquire_gate.h"
 #include "node/node_conditions.h"
 #include "os/clock.h"
 #include "os/entropy.h"
@@ -385,35 +386,31 @@ static void refuse_wish(struct tn__connection *connection, const struct wish *wi
     tn__api_refuse(connection, &refusal);
 }
 
-/* Only a voter owns names. True: this member will not become one by itself, and has answered. */
-static bool refuse_endless_wait(struct tn__connection *connection)
+/* True: the client is sent to another member. */
+static bool refuse_at_gate(struct tn__connection *connection, bool adopts)
 {
-    const struct tn__node_config *config = tn__node_config_of(connection->api->node);
-    bool has_left = tn__node_greeting_of(connection->api->node)->removed;
-    bool has_no_vote = ((config->roster.followers | config->roster.held) >> config->self & 1U) != 0;
-    if (has_left || has_no_vote) {
+    const struct tn_node *node = connection->api->node;
+    const struct tn__node_config *config = tn__node_config_of(node);
+    const struct tn__acquire_gate gate = {
+        .roster = &config->roster,
+        .self = config->self,
+        .connected = adopts ? tn__replica_view(tn__node_replica_of(node)).connected : 0,
+        .has_left = tn__node_greeting_of(node)->removed};
+    enum tn__acquire_admission admission = tn__acquire_gate_decide(&gate, adopts);
+    if (admission == TN_ACQUIRE_HAS_LEFT || admission == TN_ACQUIRE_NO_VOTE) {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM,
-                     json_pack("{s:s}", "cause", has_left ? "removed" : "no_vote"),
+                     json_pack("{s:s}", "cause", gate.has_left ? "removed" : "no_vote"),
                      "this member %s: ask another one",
-                     has_left ? "has left the cluster" : "does not vote, so it grants no locks");
-    }
-    return has_left || has_no_vote;
-}
-
-/* A client that asks for an adoption has little time. True: it is sent to another member. */
-static bool refuse_without_majority(struct tn__connection *connection)
-{
-    struct tn__health_status conditions = {0};
-    const char *reason = tn__node_note_no_majority(connection->api->node, &conditions);
-    const struct tn__node_config *config = tn__node_config_of(connection->api->node);
-    if (reason == NULL && (config->roster.voters >> config->self & 1U) == 0) {
-        reason = "it does not vote";
-    }
-    if (reason != NULL) {
+                     gate.has_left ? "has left the cluster"
+                                   : "does not vote, so it grants no locks");
+    } else if (admission != TN_ACQUIRE_ADMITTED) {
+        struct tn__health_status conditions = {0};
+        const char *reason = tn__node_note_no_majority(node, &conditions);
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
-                     "this member can't adopt a lock now: ask another one (%s)", reason);
+                     "this member can't adopt a lock now: ask another one (%s)",
+                     reason != NULL ? reason : "it does not vote");
     }
-    return reason != NULL;
+    return admission != TN_ACQUIRE_ADMITTED;
 }
 
 void tn__api_acquire(struct tn__api_call *call)
@@ -421,8 +418,7 @@ void tn__api_acquire(struct tn__api_call *call)
     struct tn__connection *connection = call->connection;
     struct tn__api *api = call->api;
     struct wish wish;
-    if (!take_wish(call, &wish) || refuse_endless_wait(connection) ||
-        (wish.adopts && refuse_without_majority(connection))) {
+    if (!take_wish(call, &wish) || refuse_at_gate(connection, wish.adopts)) {
         return;
     }
     const struct tn__short_name *lease = &wish.name.lease;

@@ -188,6 +188,10 @@ void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time e
         tn__lock_call(client, TN_LOCK_OP_ACQUIRE, end, on_follow_answer);
     } else {
         tn__lock_call(client, TN_LOCK_OP_OPEN_SESSION, deadline, on_follow_answer);
+        /* An adoption displaces `home`, even if the client does not wait for the answer. So it is
+         * sent only to a member that answers sooner than `home`. */
+        client->action.yields_to_renewal =
+            may_return_home(client) && session->link == TN_HOME_IS_LATE;
     }
     if (session->is_adoptable) {
         session->may_be_adopted = true;

@@ -6,8 +6,10 @@
  * A holder's new session replaces its stream with the answer OK, and not before.
  *
  * A renewal that `may_be_late` stays *outstanding* after its timeout, until its connection is
- * closed or gets another request. When its answer arrives, the host may cancel an adoption that it
- * has not sent yet. */
+ * closed or gets another request.
+ *
+ * The host sends a request that `yields_to_renewal` only after a first round trip with the member
+ * on the new connection. If the outstanding answer arrives before that, the event is CANCELLED. */
 #ifndef TN_LOCKS_LOCK_CLIENT_IO_H
 #define TN_LOCKS_LOCK_CLIENT_IO_H
 
@@ -88,9 +90,10 @@ struct tn__lock_action {
 
     enum tn__lock_operation operation;
     uint32_t endpoint;
-    bool uses_stream; /* send the request on the stream's connection */
-    bool names_lock;  /* RELEASE: add the name, so that each member drops the lock */
-    bool may_be_late; /* RENEW: it stays outstanding after a timeout */
+    bool uses_stream;       /* send the request on the stream's connection */
+    bool yields_to_renewal; /* OPEN_SESSION: see above */
+    bool names_lock;        /* RELEASE: add the name, so that each member drops the lock */
+    bool may_be_late;       /* RENEW: it stays outstanding after a timeout */
     bool resumes; /* RENEW: send nothing, and read the outstanding answer. CLOSED: there is none */
     char id[TN_LOCK_ID_BYTES];
     tn_time wait_ns;

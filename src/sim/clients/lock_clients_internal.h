@@ -115,11 +115,12 @@ struct tn__lock_clients {
     struct tn__lock_call calls[TN_LOCK_CALLS_KEPT];
     struct tn__lock_id releases[TN_LOCK_RELEASES_KEPT]; /* locks that their clients have released */
     uint64_t uses_count;
-    uint64_t adopted_count;  /* adoptions after which a client went on */
-    uint32_t gifts_count;    /* ever given; the newest ones are kept */
-    uint32_t calls_count;    /* likewise */
-    uint32_t releases_count; /* likewise */
-    uint32_t forced_count;   /* requests of operators that have reached an owner */
+    uint64_t adopted_count;                  /* adoptions after which a client went on */
+    uint32_t gifts_count;                    /* ever given; the newest ones are kept */
+    uint32_t calls_count;                    /* likewise */
+    uint32_t releases_count;                 /* likewise */
+    uint32_t forced_count;                   /* requests of operators that have reached an owner */
+    tn_time forced_at[TN_LOCK_SCRIPTED + 1]; /* when a member last executed one, by name */
     struct tn__lock_guests guests;
     bool is_stopped;
     struct tn__lock_listener listener; /* of scripted clients */

@@ -292,6 +292,7 @@ static void operate(void *context, const struct tn__forward_request *request,
     struct tn__lock_port *port = context;
     struct tn__lease_clients_output output;
     port->clients->forced_count++;
+    port->clients->forced_at[request->name.at[0] - 'x'] = port->clients->world->now;
     tn__lock_judge_end(port->clients, port->process, request->connection);
     reply->verdict = (uint8_t)tn__lease_clients_hand_over(
         port->queue, 0, (const char *)request->name.at, (uint32_t)request->name.count, 0,

@@ -98,6 +98,7 @@ static void send_request(struct tn__job *job)
         .sent = local_now(job),
         .answerable_at = jobs->world->now + late_ns + 2 * job->delay_ns,
         .has_balancer = job->plan.has_balancer,
+        .is_connecting = action->yields_to_renewal,
     };
     job->call = jobs->newest = request;
     job->connected |= action->uses_stream ? 0 : 1U << action->endpoint;
@@ -167,6 +168,12 @@ static void pass_event(struct tn__job *job, struct tn__lock_event event)
     carry_out(job);
 }
 
+static bool must_yield(const struct tn__job *job)
+{
+    return job->call != NULL && job->call->is_connecting && job->late != NULL &&
+           job->late_answer != NULL;
+}
+
 /* The action's deadline has come, or an event of the stream waits for it. */
 static void wake(void *context, uint64_t unused)
 {
@@ -176,6 +183,8 @@ static void wake(void *context, uint64_t unused)
     if (job->inbox != NULL && job->client.action.listens) {
         event = job->inbox->event;
         job->inbox = job->inbox->next;
+    } else if (must_yield(job)) {
+        event.kind = TN_LOCK_GOT_CANCELLED;
     } else if (job->client.action.resumes && job->late == NULL) {
         event.kind = TN_LOCK_GOT_CLOSED;
     } else if (job->client.action.resumes && job->late_answer != NULL) {
@@ -192,9 +201,20 @@ static void wake(void *context, uint64_t unused)
 static void plan_wake(struct tn__job *job)
 {
     const struct tn__lock_action *action = &job->client.action;
-    tn_time at = job->inbox != NULL && action->listens ? 0 : real_time(job, action->deadline);
+    bool has_event = (job->inbox != NULL && action->listens) || must_yield(job);
+    tn_time at = has_event ? 0 : real_time(job, action->deadline);
     tn__world_plan(job->jobs->world, &job->timer, job->is_active ? at : TN_TIME_NEVER, wake, job,
                    0);
+}
+
+static void send_after_connecting(struct tn__job_request *request)
+{
+    const struct tn__job *job = request->job;
+    struct tn__world *world = job->jobs->world;
+    request->is_connecting = false;
+    request->sent = local_now(job);
+    request->answerable_at = world->now + 2 * job->delay_ns;
+    tn__world_wake(world, world->now + job->delay_ns, tn__job_port_serve, request, 0);
 }
 
 static void receive(void *context, uint64_t unused)
@@ -202,10 +222,14 @@ static void receive(void *context, uint64_t unused)
     (void)unused;
     struct tn__job_message *message = context;
     struct tn__job *job = message->request->job;
-    if (message->request == job->call) {
+    if (message->request == job->call && job->call->is_connecting &&
+        message->event.kind == TN_LOCK_GOT_OK) {
+        send_after_connecting(job->call);
+    } else if (message->request == job->call) {
         pass_event(job, message->event);
     } else if (message->request == job->late) {
         job->late_answer = message;
+        plan_wake(job);
     } else if (message->request == job->stream && !message->request->is_closed) {
         struct tn__job_message **end = &job->inbox;
         while (*end != NULL) {

@@ -79,8 +79,32 @@ static bool is_reason_true(const struct tn__job *job)
     }
 }
 
+/* No answer grants more than a lease time, so an earlier fault does not explain a loss. */
+static void judge_survival(const struct tn__job *job)
+{
+    struct tn__jobs *jobs = job->jobs;
+    struct tn__world *world = jobs->world;
+    tn_time longest_ns = world->options.lease.tables[0].proposer_ns;
+    tn_time since = world->now - tn__smaller(world->now, longest_ns);
+    tn_time lease_ns = tn__jobs_lease_time(world);
+    bool has_time = 2 * job->delay_ns <= lease_ns / TN_JOBS_ROUND_TRIPS_MIN &&
+                    job->client.margin <= lease_ns / 4;
+    if (job->plan.is_durable || !has_time || jobs->locks->forced_at[*TN_JOBS_LOCK - 'x'] > since) {
+        return;
+    }
+    tn_member_set majority = tn__jobs_steady_majority(jobs, since);
+    if (majority != 0) {
+        tn__world_object(
+            world, TN_WORLD_NONE, "job.keeps",
+            "job %c with %s loses its lock (reason %d), though the members %#x are steady",
+            job->name, job->plan.has_balancer ? "one address" : "all addresses",
+            (int)job->client.reason.why, majority);
+    }
+}
+
 void tn__job_judge_loss(const struct tn__job *job)
 {
+    judge_survival(job);
     if (!is_reason_true(job)) {
         tn__world_object(job->jobs->world, TN_WORLD_NONE, "job.reason",
                          "job %c loses its lock for the false reason %d (%.40s)", job->name,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "locks/acquire_gate.h"
 #include "sim/jobs/jobs_internal.h"
 
 #define ALIVE_NS (10 * TN_SECOND)
@@ -189,19 +190,24 @@ static struct tn_lease_view view_at(const struct tn__world *world, uint32_t proc
     return is_known ? view : (struct tn_lease_view){0};
 }
 
-/* As api_lock.c: a member without a vote refuses an adoption, and also a wait unless it will get
- * its vote by itself. */
-static bool refuses_without_vote(const struct tn__job_request *request)
+/* In a world without a cluster log, only the lease machine has the voters. */
+static bool refuses_acquire(const struct tn__job_request *request)
 {
     const struct tn__world *world = request->job->jobs->world;
-    const struct tn__roster *roster = tn__world_roster(world, request->process);
-    struct tn_lease_status status;
-    tn_lease_status(world->processes[request->process].lease,
-                    tn__world_local(world, request->process), &status);
-    tn_member_set self = 1U << status.self;
-    return (status.voters & self) == 0 &&
-           (request->action.id[0] != '\0' || world->options.changes == 0 ||
-            ((roster->followers | roster->held) & self) != 0);
+    const struct tn__world_process *process = &world->processes[request->process];
+    struct tn__roster roster = process->replica->members.roster;
+    if (world->options.changes == 0) {
+        struct tn_lease_status status;
+        tn_lease_status(process->lease, tn__world_local(world, request->process), &status);
+        roster =
+            (struct tn__roster){.version = 1, .voters = status.voters, .followers = ~status.voters};
+    }
+    const struct tn__acquire_gate gate = {
+        .roster = &roster,
+        .self = process->member,
+        .connected = 1U << process->member | process->replica->frames.connected[TN_CHANNEL_CONTROL],
+        .has_left = process->greeting.removed};
+    return tn__acquire_gate_decide(&gate, request->action.id[0] != '\0') != TN_ACQUIRE_ADMITTED;
 }
 
 static void acquire(struct tn__job_request *request)
@@ -365,6 +371,10 @@ void tn__job_port_serve(void *context, uint64_t unused)
     if (!reaches_port(request, tn__job_port_serve)) {
         return;
     }
+    if (request->is_connecting) {
+        tn__job_reply(request, (struct tn__lock_event){.kind = TN_LOCK_GOT_OK});
+        return;
+    }
     if (tn__world_is_witness(request->job->jobs->world, request->process)) {
         reply_last(request,
                    (struct tn__lock_event){.kind = TN_LOCK_GOT_UNREACHABLE, .is_witness = true});
@@ -373,7 +383,7 @@ void tn__job_port_serve(void *context, uint64_t unused)
     switch (request->action.operation) {
     case TN_LOCK_OP_OPEN_SESSION:
     case TN_LOCK_OP_CHECK_ACQUIRE:
-        if (refuses_without_vote(request)) {
+        if (refuses_acquire(request)) {
             reply_kind(request, TN_LOCK_GOT_UNAVAILABLE);
         } else {
             acquire(request);

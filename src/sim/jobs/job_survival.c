@@ -6,7 +6,6 @@
 #include "sim/jobs/jobs_internal.h"
 #include "sim/judges/lock_trials.h"
 
-#define ROUND_TRIPS_MIN 50U             /* in one lease time */
 #define START_NS (120 * TN_SECOND)      /* waits of killed jobs may come first */
 #define RECONNECTION_NS (2 * TN_SECOND) /* after an outage */
 
@@ -177,7 +176,7 @@ void tn__jobs_try_outages(struct tn__jobs *jobs, struct tn__faults *faults, tn_t
     }
     struct tn__world *world = jobs->world;
     const struct survival trial = {jobs, world, faults, &jobs->all[0], world->options.lease.tables};
-    tn_time longest_trip_ns = trial.table->proposer_ns / ROUND_TRIPS_MIN;
+    tn_time longest_trip_ns = trial.table->proposer_ns / TN_JOBS_ROUND_TRIPS_MIN;
     tn_member_set steady = find_steady_voters(world);
     if (round_trip_ns > longest_trip_ns || !can_spare(world, steady & -steady)) {
         return;

@@ -63,6 +63,7 @@ struct tn__jobs *tn__jobs_new(struct tn__lock_clients *locks, const struct tn__s
     jobs->random = ~swarm->locks.seed;
     jobs->ttl_ns = (2 + tn__jobs_below(jobs, 2)) * TN_SECOND;
     locks->guests = tn__job_port_guests(jobs);
+    tn__world_observe(jobs->world, tn__jobs_see, jobs);
     for (uint32_t i = 0; i < TN_JOBS_COUNT; i++) {
         struct tn__job *job = &jobs->all[i];
         job->jobs = jobs;
@@ -79,6 +80,7 @@ void tn__jobs_free(struct tn__jobs *jobs)
 {
     if (jobs != NULL) {
         jobs->locks->guests = (struct tn__lock_guests){0};
+        tn__world_end_observing(jobs->world, jobs);
     }
     free(jobs);
 }

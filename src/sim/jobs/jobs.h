@@ -10,14 +10,15 @@
  *                 kinds differ and one has warned that its check got no answer
  *   job.check     a job skips its check only if the members report that none is possible, and it
  *                 has not met the other kind. One frozen member is no such case
+ *   job.keeps     no holder loses its plain lock while a majority has been steady for a lease time,
+ *                 if that is at least fifty round trips and four margins. An operator may end it
  *   job.reason    the reason for a lost lock is true
  * Judged in trials, after the faults:
  *   job.standby   a standby runs within a lease time and two seconds of the end of the holder's
  *                 process, whichever member freezes
  *   job.turn      neither kind starves the other, a nested job gets its lock, and the checks of
  *                 durable jobs take no lock
- *   job.keeps     a holder that reaches a steady majority keeps its plain lock through an outage
- *                 of its member, if the lease time is at least fifty round trips
+ *   job.keeps     a holder keeps its plain lock through each kind of outage of its member
  *   job.place     a standby does not leave a member that is well
  *   job.memory    a frozen endpoint costs a program one timeout, however many locks it takes
  *   job.gone      no member keeps the wait of a job that has given up

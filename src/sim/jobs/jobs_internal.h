@@ -4,9 +4,10 @@
  *   job_host.c      one job: its process, its timers and its connections
  *   job_ports.c     its requests at the ports of locks
  *   job_store.c     its requests at etcd's server
- *   job_judge.c     job.alone and job.reason
+ *   job_judge.c     job.alone, job.keeps and job.reason
+ *   job_majority.c  which majority is steady
  *   job_kinds.c     job.check and job.turn
- *   job_survival.c  job.keeps
+ *   job_survival.c  the trial of job.keeps
  *   job_trials.c    the other rules */
 #ifndef TN_SIM_JOBS_INTERNAL_H
 #define TN_SIM_JOBS_INTERNAL_H
@@ -20,6 +21,7 @@
 #define TN_JOBS_COUNT 3U
 #define TN_JOBS_LOCK "y"
 #define TN_JOBS_TIMEOUT_NS (5 * TN_SECOND) /* the default of the tool */
+#define TN_JOBS_ROUND_TRIPS_MIN 50U        /* job.keeps: in one lease time */
 
 /* The text of a timeout that only shows that the request had no time for its round trip. */
 #define TN_JOBS_HASTY "too little time"
@@ -54,6 +56,7 @@ struct tn__job_request {
     tn_time sent;            /* on the job's clock */
     tn_time answerable_at;   /* real: no answer can arrive sooner */
     bool has_balancer;       /* then the member sees only late that the job has closed it */
+    bool is_connecting;      /* it is not sent yet: see `yields_to_renewal` */
     bool is_closed;          /* by the job */
     bool has_ended;          /* by the member */
     struct tn__lock_id lock; /* that the member has for this connection */
@@ -92,6 +95,25 @@ struct tn__job {
     uint32_t timeouts_counts[TN_MEMBERS_MAX]; /* by process */
 };
 
+struct tn__job_frame {
+    tn_time due; /* 0: it is not in flight */
+    uint32_t from;
+    uint32_t to;
+};
+
+struct tn__job_steadiness {
+    /* Since when a link is steady, or TN_TIME_NEVER. [i][i] stands for the member. */
+    tn_time since[TN_PROCESSES_MAX][TN_PROCESSES_MAX];
+    tn_member_set voters[TN_PROCESSES_MAX]; /* as each member had them at `rated_at` */
+    /* The start counts of copies of each member, as bits. Its peers ignore a run with one (A1). */
+    uint64_t copied_starts[TN_PROCESSES_MAX];
+    tn_time rated_at;
+    tn_time delay_ns; /* a frame or timer that takes longer is late */
+    uint64_t oldest;  /* `frames` is a ring for the serial numbers from here to before `next` */
+    uint64_t next;
+    struct tn__job_frame frames[TN_WORLD_FRAMES_MAX];
+};
+
 struct tn__jobs {
     struct tn__world *world;
     struct tn__lock_clients *locks;
@@ -101,6 +123,7 @@ struct tn__jobs {
     uint32_t requests_count;
     struct tn__job_request *newest;
     struct tn__jobs_counts counts;
+    struct tn__job_steadiness steadiness;
     struct tn__job all[TN_JOBS_COUNT];
 };
 
@@ -137,6 +160,16 @@ struct tn__lock_id tn__job_parse_id(const char *text);
 
 /* False: the request is not for etcd's server. */
 bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns);
+
+/* ---- job_majority.c -------------------------------------------------------------------------- */
+
+tn__see tn__jobs_see;
+
+/* The shortest lease time that a member uses now. */
+tn_time tn__jobs_lease_time(const struct tn__world *world);
+
+/* A majority that has been steady from `since` until now; 0: there is none. */
+tn_member_set tn__jobs_steady_majority(struct tn__jobs *jobs, tn_time since);
 
 /* ---- job_judge.c ----------------------------------------------------------------------------- */
 

@@ -108,9 +108,8 @@ static int open_either(int first, int second)
     return either;
 }
 
-/* An adoption displaces the lock's member, even if the client does not wait for the answer. So it
- * is sent only to a member that answers before the outstanding renewal does. */
-static bool overtakes_renewal(struct tn__exchange *exchange, int wake)
+/* The first round trip of an action that `yields_to_renewal`. False: the action has its event. */
+static bool reach_member(struct tn__exchange *exchange, int wake)
 {
     struct tn__http *node = exchange->node;
     struct tn__http_answer answer = {0};
@@ -137,8 +136,7 @@ static void call(struct tn__exchange *exchange, int wake)
         return;
     }
     exchange->node = action->uses_stream ? &keeper->stream : node;
-    if (action->uses_stream && keeper->client.phase == TN_LOCK_PHASE_HOLDING &&
-        keeper->calls->late_sent != 0 && !overtakes_renewal(exchange, wake)) {
+    if (action->yields_to_renewal && !reach_member(exchange, wake)) {
         return;
     }
     exchange->node->wake = wake;
