@@ -1196,6 +1196,23 @@ static void Z6_a_leader_that_has_handed_over_still_counts_as_a_copy(void **state
     story_end(&story);
 }
 
+static void J10_the_first_voter_of_a_group_stays_until_it_has_opened_it(void **state)
+{
+    (void)state;
+    begin_with_unopened_group(1);
+    story_join(&story, "b");
+    story_join(&story, "c");
+    story_pass(&story, 30 * TN_SECOND);
+    story_leave(&story, "a");
+    story_pass(&story, 30 * TN_SECOND);
+    assert_true(tn__world_is_member(story.world, 0));
+    assert_int_equal(tn__roster_find_name(tn__world_roster(story.world, 1), "a"), 0);
+    assert_true(tn__world_settle_group(story.world, 0, 0, false));
+    story_await_voters(&story, 2);
+    story_write_at(&story, 1);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1213,6 +1230,7 @@ int main(void)
         cmocka_unit_test(S4_a_proposal_of_an_isolated_member_ends_with_that_cause),
         cmocka_unit_test(Z4_each_member_names_the_link_that_a_newcomer_lacks),
         cmocka_unit_test(Z5_a_leaver_may_stop_only_when_the_other_disk_shows_that),
+        cmocka_unit_test(J10_the_first_voter_of_a_group_stays_until_it_has_opened_it),
         cmocka_unit_test(Z4_a_ping_that_was_lost_long_ago_is_no_backlog),
         cmocka_unit_test(Z5_a_group_that_only_others_have_opened_needs_its_quorum),
         cmocka_unit_test(Z5_a_group_that_only_others_have_opened_needs_its_first_voter),

@@ -95,8 +95,8 @@ struct tn__seen {
     struct tn__seen_group *groups;
     struct tn__seen_group *scratch;
     uint32_t groups_count;
-    /* Only for MAY STOP: so many more entries follow in `groups`. These groups are on all members,
-     * and open only at others. */
+    /* So many more entries follow in `groups`. These groups are on all members, and open only at
+     * others. */
     uint32_t unopened_count;
     bool is_current; /* false: the node lacks placements, and `groups` is empty */
 

@@ -64,7 +64,7 @@ struct tn__seen tn__plan_strict_view(const struct tn__seen *seen, const struct t
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         leader.untested_links[i] &= leader.poor_links[i]; /* the other tests are about to end */
     }
-    leader.groups_count = 0;
+    leader.groups_count = leader.unopened_count = 0;
     leader.groups = seen->scratch;
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         leader.groups[leader.groups_count] = seen->groups[i];

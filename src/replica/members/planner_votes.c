@@ -205,6 +205,20 @@ static tn_member_set making_room(const struct tn__seen *seen, const struct tn__s
     return witnesses != 0 ? witnesses : candidates_of(seen, group) & ~seen->roster->witnesses;
 }
 
+/* Only a voter of the cluster can lead a log. So this node keeps its vote while it is the last such
+ * voter of a group that it has never opened. */
+static struct tn__step check_unopened(const struct tn__seen *seen, tn_member_set after)
+{
+    for (uint32_t i = 0; i < seen->unopened_count; i++) {
+        const struct tn__seen_group *group = &seen->groups[seen->groups_count + i];
+        tn_member_set leaders = group->log.voters & seen->roster->voters & ~seen->roster->witnesses;
+        if ((leaders & seen->own & group->soundness.closed) != 0 && (leaders & after) == 0) {
+            return waiting(seen, TN_OBSTACLE_CLOSED, group->placement.key, seen->own);
+        }
+    }
+    return done;
+}
+
 /* J1, G9: the voters change by one member. */
 static struct tn__step change_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
                                    enum tn__step_kind kind, tn_member_set member)
@@ -212,6 +226,7 @@ static struct tn__step change_vote(const struct tn__seen *seen, const struct tn_
     tn_member_set after = group->placement.voters ^ member;
     struct tn__step step = tn__plan_check_majorities(seen, group, after);
     step = is_done(step) && is_cluster(group) ? check_cluster(seen, after) : step;
+    step = is_done(step) && is_cluster(group) ? check_unopened(seen, after) : step;
     if (!is_done(step)) {
         return step;
     }

@@ -151,6 +151,36 @@ static void see_other_groups(const struct tn__replica *replica, struct tn__seen 
     }
 }
 
+/* A witness opens its groups on demand (X9), so its report does not show that one is in use. */
+static bool is_open_elsewhere(const struct tn__seen *seen, uint32_t key)
+{
+    for (uint32_t i = 0; i < seen->roster->count; i++) {
+        if (seen->group_reports[i].count == 0 || tn__roster_is_witness(seen->roster, i)) {
+            continue;
+        }
+        enum tn__group_state state = tn__group_report_find(seen->group_reports[i], key).state;
+        if (state != TN_GROUP_CLOSED && state != TN_GROUP_ERASED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The groups on all members that are open only at others. */
+static void see_unopened_groups(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__group_table *table = replica->members.placements;
+    for (uint32_t i = 0; i < tn__group_table_count(table); i++) {
+        uint32_t key = table->entries[i].key;
+        if (table->entries[i].placement.version == 0 && tn__replica_here(replica, key) == NULL &&
+            is_open_elsewhere(seen, key)) {
+            const struct tn__placement all = tn__placement_of_all(seen->roster, key);
+            seen->groups[seen->groups_count + seen->unopened_count++] =
+                tn__replica_see_group(replica, seen, &all);
+        }
+    }
+}
+
 static bool is_in_scope(const struct tn__replica *replica, enum tn__seen_scope scope, uint32_t rank)
 {
     const struct tn__replica_group *here = &replica->groups[replica->order[rank]];
@@ -180,6 +210,7 @@ static bool see_groups(const struct tn__replica *replica, enum tn__seen_scope sc
     }
     if (sees_all) {
         see_other_groups(replica, seen);
+        see_unopened_groups(replica, seen);
     }
     seen->scratch = seen->groups + count;
     memset(seen->scratch, 0, (seen->groups_count + 1) * sizeof(seen->scratch[0]));
@@ -330,42 +361,11 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     return tn__plan_group_status(seen, &group, tn__replica_serves_former(replica, placement->key));
 }
 
-/* A witness opens its groups on demand (X9), so its report does not show that one is in use. */
-static bool is_open_elsewhere(const struct tn__seen *seen, uint32_t key)
-{
-    for (uint32_t i = 0; i < seen->roster->count; i++) {
-        if (seen->group_reports[i].count == 0 || tn__roster_is_witness(seen->roster, i)) {
-            continue;
-        }
-        enum tn__group_state state = tn__group_report_find(seen->group_reports[i], key).state;
-        if (state != TN_GROUP_CLOSED && state != TN_GROUP_ERASED) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* see_groups() has allocated an entry for each group of the table. */
-static void see_unopened_groups(const struct tn__replica *replica, struct tn__seen *seen)
-{
-    const struct tn__group_table *table = replica->members.placements;
-    for (uint32_t i = 0; i < tn__group_table_count(table) && seen->is_current; i++) {
-        uint32_t key = table->entries[i].key;
-        if (table->entries[i].placement.version == 0 && tn__replica_here(replica, key) == NULL &&
-            is_open_elsewhere(seen, key)) {
-            const struct tn__placement all = tn__placement_of_all(seen->roster, key);
-            seen->groups[seen->groups_count + seen->unopened_count++] =
-                tn__replica_see_group(replica, seen, &all);
-        }
-    }
-}
-
 tn_member_set tn__replica_explain_may_stop(const struct tn__replica *replica,
                                            struct tn__obstacle why[TN_MEMBERS_MAX])
 {
     struct tn__seen seen;
     tn__replica_see(replica, &seen);
-    see_unopened_groups(replica, &seen);
     tn_member_set members = tn__plan_may_stop(&seen, why);
     tn__replica_free_seen(replica, &seen);
     return members;
