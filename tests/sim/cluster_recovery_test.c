@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "store/wal_codec.h"
 #include "support/cluster_story.h"
 
 static void G4_a_survivor_goes_on_alone_and_grows_again(void **state)
@@ -316,6 +317,59 @@ static void G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty(void
     story_end(&story);
 }
 
+static void restart_without_slot_1(struct story *story, uint32_t index)
+{
+    const struct tn__world_process *process = &story->world->processes[index];
+    struct tn__wal_position at;
+    char name[TN_WAL_NAME_BYTES];
+    assert_int_equal(tn__wal_locate(process->wal, 0, 1, &at), TN_OK);
+    tn__world_crash(story->world, index, TN_SIM_DISK_PROCESS_ONLY, 0);
+    tn__wal_name(name, at.segment, false);
+    assert_true(tn__sim_disk_flip(process->data.disk, name, 8 * (at.offset + at.bytes - 1)));
+    assert_int_equal(tn__world_start(story->world, index), TN_OK);
+}
+
+static uint64_t system_digest(const struct story *story, uint32_t process)
+{
+    return tn__system_state_digest(
+        tn__executor_state(story->world->processes[process].groups[0].executor));
+}
+
+/* The group is younger than the recovery, so the survivor has never been its only voter. */
+static void G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin_unjudged(&story, 3, 1);
+    story_start(&story, 3);
+    story_await_voters(&story, 3);
+    tn__world_lose(story.world, 1);
+    tn__world_lose(story.world, 2);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    assert_int_equal(tn__world_recover(story.world, 0), TN_OK);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    uint32_t b = story_join(&story, "b");
+    uint32_t c = story_join(&story, "c");
+    story_await_voters(&story, 3);
+    tn__world_open_group(story.world, 0);
+    story_write_at(&story, c);
+    const uint32_t damaged[] = {b, 0};
+    for (uint32_t i = 0; i < 2; i++) {
+        restart_without_slot_1(&story, damaged[i]);
+        for (uint32_t openings = 0; openings < 2; openings++) {
+            story_pass(&story, 10 * TN_SECOND);
+            const struct tn_log_status status = tn__world_log_status(story.world, damaged[i], 0);
+            assert_int_equal(status.voters, tn__world_log_status(story.world, c, 0).voters);
+            assert_int_equal(system_digest(&story, damaged[i]), system_digest(&story, c));
+            assert_true(tn__world_close_group(story.world, damaged[i], 0));
+            story_pass(&story, TN_SECOND);
+            assert_true(tn__world_settle_group(story.world, damaged[i], 0, false));
+        }
+    }
+    story_pass(&story, 10 * TN_SECOND);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -330,6 +384,7 @@ int main(void)
         cmocka_unit_test(W3_a_single_member_with_a_damaged_group_admits_no_other),
         cmocka_unit_test(W3_an_accepted_loss_outlasts_the_closing_of_its_group),
         cmocka_unit_test(G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty),
+        cmocka_unit_test(G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,6 +166,28 @@ static int check_values_after_gap(struct tn__opening *opening)
     return TN_OK;
 }
 
+static bool is_only_member(const struct tn__opening *opening)
+{
+    return opening->roster != NULL ? __builtin_popcount(tn__roster_members(opening->roster)) == 1
+                                   : opening->log.nodes_count == 1;
+}
+
+/* G5: a log that has lost its beginning does not show whether the group is older than the recovery.
+ * So a member that fetches all slots again takes the first voters from slot 1, as a new member does.
+ * A marked group is known to be older. */
+static void forget_assumed_founders(struct tn__opening *opening)
+{
+    struct tn__recovery_group *found = opening->found;
+    bool fetches_all = found->recovered.committed > 0 && opening->recovered.committed == 0 &&
+                       !is_only_member(opening);
+    if (found->first == TN_FIRST_FOUNDERS && fetches_all && !opening->is_marked) {
+        found->first = TN_FIRST_NAMED;
+        tn__members_begin_log(opening->roster, found->first, &opening->log);
+        tn__log_configurations_begin(&opening->state.configurations, &opening->log);
+        opening->recovered.configurations = opening->state.configurations;
+    }
+}
+
 int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
 {
     const struct tn__recovery_source *source = &opening->source;
@@ -174,6 +196,7 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
     if (error != TN_OK) {
         return error;
     }
+    forget_assumed_founders(opening);
     struct tn_log *log = tn_log_init(memory, &opening->log, &opening->recovered, now);
     error = opening->watch != NULL ? opening->watch(opening) : TN_OK;
     return error == TN_OK ? tn__recovery_fill(opening->found, source, &opening->recovered, log)
@@ -181,12 +204,6 @@ int tn__opening_recover(struct tn__opening *opening, void *memory, tn_time now)
 }
 
 /* ---- The machines ---------------------------------------------------------------------------- */
-
-static bool is_only_member(const struct tn__opening *opening)
-{
-    return opening->roster != NULL ? __builtin_popcount(tn__roster_members(opening->roster)) == 1
-                                   : opening->log.nodes_count == 1;
-}
 
 static bool has_covered_machine(const struct tn__executor_options *options)
 {

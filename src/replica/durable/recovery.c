@@ -453,6 +453,7 @@ int tn__recovery_begin(const struct tn__recovery *recovery, const struct tn__rec
     if (source->accepts_loss && recovered->committed > 0 &&
         recovered->configurations.list[0].voters == TN_LOG_UNFOUNDED) {
         recovered->configurations.list[0].voters = 1U << source->self; /* slot 1 is lost (G5) */
+        recovered->configurations.list[0].learners = 0;
     }
     highest = highest > recovered->committed ? highest : recovered->committed;
     if (recovered->damaged != 0 && highest > recovered->damaged_upto) {
