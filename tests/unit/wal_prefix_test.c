@@ -436,6 +436,18 @@ static void G4_a_deleted_group_has_no_entries(void **state)
     assert_int_equal(expect_scan(0, 0).key, next_key);
 }
 
+/* The no-ops of accept_loss are stored window by window, so a crash could bring these back. */
+static void G4_a_damaged_survivor_with_its_own_promise_cuts_the_lost_leaders_entries(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_log("111111", 1);
+    damage_slot(3);
+    leader = SURVIVOR;
+    accept_log(".2", 1);
+    expect_after_start("12.---");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -453,6 +465,7 @@ int main(void)
         cmocka_unit_test(G4_a_deleted_group_has_no_entries),
         cmocka_unit_test(G4_the_scan_reads_a_segment_whose_header_is_damaged),
         cmocka_unit_test(G4_a_checkpoint_under_a_later_key_is_found),
+        cmocka_unit_test(G4_a_damaged_survivor_with_its_own_promise_cuts_the_lost_leaders_entries),
     };
     return cmocka_run_group_tests(tests, NULL, end);
 }

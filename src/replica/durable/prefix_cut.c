@@ -33,10 +33,8 @@ static bool is_alone_since_recovery(const struct tn__recovery *recovery,
 
 /* Damage can make a gap among the new cluster's own writes. Only the program may give up those
  * after it, with accept_loss. Until then the group commits nothing. */
-static bool may_have_lost_own_writes(const struct tn__recovery_group *group,
-                                     const struct tn__roster *roster)
+static bool may_have_lost_own_writes(const struct tn__recovery_group *group, tn_node_id survivor)
 {
-    tn_node_id survivor = roster->ids[__builtin_ctz(roster->founders)];
     return group->recovered.damaged != 0 && group->recovered.promise.node == survivor;
 }
 
@@ -76,7 +74,25 @@ static int overwrite_slot(struct log_cut *cut, const struct tn__recovery_group *
     return error == TN_OK ? visitor.record(visitor.context, &record, &no_op, NULL) : error;
 }
 
-static int cut_group(struct log_cut *cut, const struct tn__recovery_group *group)
+/* Raise *last to the last slot that the survivor has proposed itself. */
+static int find_last_own_slot(struct log_cut *cut, const struct tn__recovery_group *group,
+                              tn_node_id survivor, uint64_t *last)
+{
+    for (uint64_t slot = group->highest; slot > *last; slot--) {
+        const struct tn_log_entry *entry;
+        const void *bytes;
+        int error = read_for_cut(cut, group->key, slot, &entry, &bytes);
+        if (error == TN_OK && entry->ballot.node == survivor) {
+            *last = slot;
+        } else if (error != TN_OK && error != TN_ERROR_NOT_FOUND) {
+            return error;
+        }
+    }
+    return TN_OK;
+}
+
+static int cut_group(struct log_cut *cut, const struct tn__recovery_group *group,
+                     tn_node_id survivor)
 {
     const struct tn__recovery_source source = {.context = cut, .read = read_for_cut};
     struct tn__prefix prefix;
@@ -91,6 +107,9 @@ static int cut_group(struct log_cut *cut, const struct tn__recovery_group *group
         uint64_t committed = tn__larger(group->recovered.committed, head.slot);
         error = tn__recovery_prefix(group, &source, committed, &prefix);
     }
+    if (error == TN_OK && may_have_lost_own_writes(group, survivor)) {
+        error = find_last_own_slot(cut, group, survivor, &prefix.kept);
+    }
     for (uint64_t slot = prefix.kept + 1; slot <= group->highest && error == TN_OK; slot++) {
         error = overwrite_slot(cut, group, slot);
     }
@@ -102,7 +121,7 @@ static int cut_groups(struct log_cut *cut, const struct tn__roster *roster)
     int error = TN_OK;
     for (const struct tn__recovery_group *group = cut->recovery->first;
          group != NULL && error == TN_OK; group = group->next) {
-        error = may_have_lost_own_writes(group, roster) ? TN_OK : cut_group(cut, group);
+        error = cut_group(cut, group, roster->ids[__builtin_ctz(roster->founders)]);
     }
     if (error != TN_OK || cut->batch == NULL) {
         return error;
