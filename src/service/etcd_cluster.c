@@ -211,7 +211,15 @@ static void cancel_change(struct tn__etcd_call *call)
     TN__HOST_WITH(call->service, cancel_change, &((struct order *)call->detail)->change);
 }
 
-static const struct tn__etcd_family members_read_family = {.end = cancel_change};
+static void end_read_without_leader(struct tn__etcd_call *call)
+{
+    if (!tn__etcd_is_led(call->service) && !tn__etcd_has_patience(call->service, call->begun_at)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEADER);
+    }
+}
+
+static const struct tn__etcd_family members_read_family = {.tick = end_read_without_leader,
+                                                           .end = cancel_change};
 
 /* The list of members is current, unless the read has failed. Clients of etcd retry after
  * UNHEALTHY. */

@@ -249,6 +249,28 @@ static void a_pending_removal_never_ends_as_if_it_could_not_happen(void **state)
     expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
 }
 
+static void a_read_of_the_members_waits_for_a_leader_no_longer_than_other_requests(void **state)
+{
+    (void)state;
+    static struct tn__service_host changing;
+    struct client client;
+    changing = host;
+    changing.view = view_changing_cluster;
+    changing.contact = give_contact;
+    changing.begin_change = keep_pending;
+    changing.cancel_change = keep_pending;
+    world.service.options.host = &changing;
+    struct tn__span taken = text("http://b:1");
+    const struct tn__etcd_member_add_request request = {.peer_urls = {&taken, 1}};
+    call(&client, "cluster/member/add", &request);
+    end_attempt(TN_OK);
+    world.leader = 0;
+    pass(HOLD - 1);
+    assert_null(client.refusal);
+    pass(TN_SECOND);
+    expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
+}
+
 static void a_tick_goes_through_many_calls_in_steps(void **state)
 {
     (void)state;
@@ -501,6 +523,7 @@ int main(void)
         OPEN(a_store_that_halts_ends_all_calls),
         OPEN(a_lock_that_has_put_its_key_never_ends_as_if_it_had_not),
         OPEN(a_pending_removal_never_ends_as_if_it_could_not_happen),
+        OPEN(a_read_of_the_members_waits_for_a_leader_no_longer_than_other_requests),
         OPEN(a_tick_goes_through_many_calls_in_steps),
         OPEN(a_watch_goes_on_behind_the_last_request),
         OPEN(a_deletion_that_takes_its_steps_sends_no_client_away),
