@@ -258,6 +258,7 @@ enum tn__sight_kind {
 /* What the first directory of a new cluster has of one group of the lost cluster. */
 struct tn__world_origin {
     uint32_t key;
+    bool has_begun;      /* the log has had slots, even if they were lost or deleted (G10) */
     uint64_t checkpoint; /* its slot; 0: there is none */
     uint64_t committed;  /* the checkpoint and the log have all slots up to here as committed */
     uint64_t covered;    /* the slot of the machine's database; 0: it has none */

@@ -114,6 +114,7 @@ static void read_origin(struct inspection *copy, const struct tn__recovery_group
         from != NULL ? *tn__checkpoint_head(from) : (struct tn__checkpoint_head){0};
     tn__checkpoint_close(from);
     *origin = (struct tn__world_origin){.key = found->key,
+                                        .has_begun = found->recovered.committed > 0,
                                         .checkpoint = head.slot,
                                         .committed = find_committed(copy, found, &head)};
     for (uint64_t slot = tn__world_first_slot(found->highest); slot <= found->highest; slot++) {
@@ -185,7 +186,8 @@ static void free_origins(struct tn__world_origin *origins)
  * group writes an empty log under the next key. */
 static uint32_t founded_key(const struct tn__world_origin *origin)
 {
-    bool is_empty = origin->committed == 0 && origin->entries_count == 0 && origin->covered == 0;
+    bool is_empty = !origin->has_begun && origin->committed == 0 && origin->entries_count == 0 &&
+                    origin->covered == 0;
     return is_empty && origin->key >= TN_GROUP_KEY_STEP ? origin->key - TN_GROUP_KEY_STEP
                                                         : origin->key;
 }
