@@ -121,7 +121,8 @@ int tn__wal_states_apply(struct tn__wal_states *states, const struct tn__wal_rec
     /* V3: a LEARN touches no promise. It never falls, in any order of the records. */
     bool promises = record->kind != TN_LOG_RECORD_LEARN;
     if (promises && tn_log_ballot_compare(record->ballot, state->promise) > 0) {
-        state->promise = record->ballot;
+        bool is_empty = tn_log_ballot_equal(record->ballot, TN_WAL_EMPTY_PROMISE);
+        state->promise = is_empty ? state->promise : record->ballot;
         /* V4: a member that may have lost a promise makes no new one, unless it is alone and has
          * accepted the loss. Then no other member relies on the lost promise. */
         state->doubtful = state->doubtful && record->kind != TN_LOG_RECORD_PROMISE;

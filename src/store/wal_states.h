@@ -9,6 +9,9 @@
 #include "store/wal_codec.h"
 #include "store/wal_memory.h"
 
+/* V4: a PROMISE of this ballot only ends a doubt. The ballot is below that of any proposer. */
+#define TN_WAL_EMPTY_PROMISE ((struct tn_log_ballot){.node = 1})
+
 struct tn__wal_state {
     uint32_t group;
     struct tn_log_ballot promise;

@@ -370,6 +370,35 @@ static void G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others(
     story_end(&story);
 }
 
+static void V4_a_single_member_that_deletes_a_damaged_group_votes_in_the_next_one(void **state)
+{
+    (void)state;
+    for (uint32_t restarts = 0; restarts < 2; restarts++) {
+        struct story story;
+        recover_without_wal(&story, false);
+        assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+        story_pass(&story, 5 * TN_SECOND);
+        assert_true(tn__world_close_group(story.world, 0, 0));
+        story_pass(&story, TN_SECOND);
+        assert_false(tn__world_settle_group(story.world, 0, 0, true));
+        story_pass(&story, TN_SECOND);
+        assert_true(tn__world_settle_group(story.world, 0, 0, true));
+        story_pass(&story, 5 * TN_SECOND);
+        if (restarts != 0) {
+            tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+            assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+        }
+        story.world->keys[0] = TN_GROUP_KEY_STEP;
+        assert_true(tn__world_settle_group(story.world, 0, TN_GROUP_KEY_STEP, false));
+        assert_int_not_equal(tn__world_log_status(story.world, 0, 0).state, TN_LOG_STATE_DAMAGED);
+        story_pass(&story, 5 * TN_SECOND);
+        assert_true(tn__world_log_status(story.world, 0, 0).committed > 0);
+        story_join(&story, "b");
+        story_pass(&story, 5 * TN_SECOND);
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -385,6 +414,7 @@ int main(void)
         cmocka_unit_test(W3_an_accepted_loss_outlasts_the_closing_of_its_group),
         cmocka_unit_test(G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty),
         cmocka_unit_test(G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others),
+        cmocka_unit_test(V4_a_single_member_that_deletes_a_damaged_group_votes_in_the_next_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

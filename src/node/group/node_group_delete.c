@@ -12,6 +12,7 @@
 #include "node/group/node_groups.h"
 #include "os/clock.h"
 #include "replica/durable/leftovers.h"
+#include "replica/durable/repair.h"
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
 
@@ -107,7 +108,8 @@ static int delete_on_loop(struct tn_node *node, void *argument)
     closed->goes_on = tn__replica_is_deleted_early(node->replica, closed->id, &placement);
     struct tn__recovery *recovery = &closed->store->recovery;
     int error = tn__replica_check_deletion(node->replica, recovery->groups[closed->id]->key);
-    error = error == 0 ? tn__recovery_delete(recovery, closed->id, &record) : error;
+    error =
+        error == 0 ? tn__repair_delete_group(node->replica, recovery, closed->id, &record) : error;
     if (error == 0) {
         tn__node_turn_begin(node);
         tn__store_append(closed->store, &record, NULL);

@@ -8,6 +8,7 @@
 #include "log/log_stored.h"
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
+#include "store/wal_states.h"
 
 /*
  * The cluster log (the replicated log of the membership) also records the creation of each
@@ -151,4 +152,20 @@ struct tn__obstacle tn__repair_obstacle(const struct tn__replica *replica)
     return is_unmarked || is_storing_any_loss(replica)
                ? (struct tn__obstacle){.kind = TN_OBSTACLE_UNDER_WAY, .group = TN_NO_GROUP}
                : (struct tn__obstacle){0};
+}
+
+int tn__repair_delete_group(const struct tn__replica *replica, struct tn__recovery *recovery,
+                            uint32_t id, struct tn_log_record *record)
+{
+    int error = tn__recovery_delete(recovery, id, record);
+    if (error != TN_OK || !tn__replica_is_alone(replica)) {
+        return error;
+    }
+    /* A damaged WAL doubts each new key, even if this group has lost nothing. */
+    struct tn_log_recovered *recovered = &recovery->groups[id]->recovered;
+    if (recovered->damaged != 0 || tn__replica_is_fragile(replica)) {
+        record->ballot = TN_WAL_EMPTY_PROMISE;
+        recovered->damaged = 0;
+    }
+    return TN_OK;
 }

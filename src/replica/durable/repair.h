@@ -37,4 +37,9 @@ int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *reco
  * loss is not accepted. TN_OBSTACLE_UNDER_WAY: the disk does not have all accepted losses yet. */
 struct tn__obstacle tn__repair_obstacle(const struct tn__replica *replica);
 
+/* As tn__recovery_delete(). A member without peers that deletes a group accepts its loss, and so
+ * may vote under the next key (V4). */
+int tn__repair_delete_group(const struct tn__replica *replica, struct tn__recovery *recovery,
+                            uint32_t id, struct tn_log_record *record);
+
 #endif

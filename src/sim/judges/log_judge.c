@@ -11,6 +11,7 @@
 #include "check/growing_array.h"
 #include "replica/apply/replica_values.h"
 #include "sim/judges/log_judge_internal.h"
+#include "store/wal_states.h"
 #include "sim/world/world_service.h"
 
 uint64_t tn__log_value_digest(const struct tn_log_value *value)
@@ -138,7 +139,9 @@ static void see_durable(struct tn__log_judge *judge, const struct tn__sight *sig
     if (tn_log_ballot_compare(record->ballot, node->said) < 0) {
         BROKEN("inv.P2", "a record goes below a promise that was said");
     }
-    raise_promise(&node->durable, record->ballot);
+    if (!tn_log_ballot_equal(record->ballot, TN_WAL_EMPTY_PROMISE)) {
+        raise_promise(&node->durable, record->ballot);
+    }
     for (uint32_t i = 0; i < sight->entries_count; i++) {
         accept(judge, sight, i, record->ballot);
     }
@@ -212,8 +215,12 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
         const struct tn__judged_copy before = *copy;
         *copy = (struct tn__judged_copy){0};
         if (at < sight->entries_count && sight->entries[at].slot == s) {
-            accept(judge, sight, at, sight->entries[at].ballot);
-            copy->is_learned = s <= found->committed;
+            *copy = (struct tn__judged_copy){.ballot = sight->entries[at].ballot,
+                                             .is_there = true,
+                                             .is_learned = s <= found->committed};
+            if (copy->is_learned || !tn__judged_is_dropped(&group->origin, &sight->entries[at])) {
+                accept(judge, sight, at, copy->ballot);
+            }
             at++;
         }
         bool is_newer = copy->is_there && (before.is_learned || copy->is_learned ||

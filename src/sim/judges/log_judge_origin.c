@@ -101,6 +101,13 @@ static const struct tn__judged_leftover *find_leftover(const struct tn__judged_o
     return NULL;
 }
 
+bool tn__judged_is_dropped(const struct tn__judged_origin *origin, const struct tn_log_entry *entry)
+{
+    const struct tn__judged_leftover *leftover = find_leftover(origin, entry->slot);
+    return entry->slot > origin->kept_max && entry->value.kind != TN_LOG_VALUE_NOOP &&
+           leftover != NULL && leftover->digest == tn__log_value_digest(&entry->value);
+}
+
 void tn__judge_kept(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t digest)
 {
     struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "replica/durable/repair.h"
 #include "replica/members/replica_deletions.h"
 #include "sim/world/world_internal.h"
 
@@ -274,7 +275,7 @@ bool tn__world_settle_group(struct tn__world *world, uint32_t index, uint32_t ke
         return true; /* it is deleted, maybe since before the last start */
     }
     if (deletes && found == key &&
-        tn__recovery_delete(&process->recovery, which, &record) == TN_OK) {
+        tn__repair_delete_group(process->replica, &process->recovery, which, &record) == TN_OK) {
         tn__sim_store_append(process, &record, NULL);
         tn__sim_turn_end(process);
         return false;
