@@ -314,7 +314,9 @@ static void see_started(struct tn__log_judge *judge, const struct tn__sight *sig
         const struct tn__judged_node *node =
             &tn__judged_group_of(judge, own->key)->nodes[sight->process];
         /* No opening has shown this damage if the group is closed, or has accept_loss. */
-        const struct tn__recovery_group *found = own->process->recovery.groups[g];
+        const struct tn__recovery *recovery = &judge->world->processes[sight->process].recovery;
+        const struct tn__recovery_group *found =
+            g < recovery->groups_count ? recovery->groups[g] : NULL;
         bool has_damage = found != NULL && found->recovered.damaged != 0;
         is_whole = is_whole && !node->was_damaged && !has_damage;
         if (node->executed != 0 && own->log != NULL) {
