@@ -552,8 +552,14 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
          * be won, told of and handed over (H3). */
         mine->told = message->ballot;
         mine->told_until = sight->local + message->remaining;
-    } else if (kind == TN_MESSAGE_RELEASE && sight->local < mine->kept_until) {
-        BROKEN("P6", "released before the time that clients were told", message->ballot);
+    } else if (kind == TN_MESSAGE_RELEASE && !tn_ballot_equal(message->ballot, mine->released)) {
+        /* H1: a repeated Release only ends a hand-over. */
+        if (sight->local < mine->kept_until) {
+            BROKEN("P6", "released before the time that clients were told", message->ballot);
+        }
+        if (message->ballot.counter > mine->released.counter) {
+            mine->released = message->ballot;
+        }
     }
 }
 

@@ -52,6 +52,7 @@ struct named {
     tn_time told_until;
     tn_time won_until;  /* of the lease won last, also after it was lost; 0 after its release */
     tn_time kept_until; /* P6: the program's last request to let go allows no Release before */
+    struct tn_ballot released; /* the highest one of a Release that it has sent */
 };
 
 struct person {                         /* of a process */
