@@ -137,18 +137,20 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     uint64_t secret = response != NULL ? secret_of_token(response->token) : 0;
     /* The loop visits the model states that existed during the call. A state accepts the login if
      * authentication is enabled and the password is right. This is the password version
-     * (state->passwords) of the last accepting state; 0: no state accepts the login. */
+     * (state->passwords) of the last accepting state, which is 0 if a recovery has lost the user. */
     uint32_t passwords = 0;
+    bool is_accepted = false;
     for (uint32_t i = call->from; i <= call->to; i++) {
         const struct tn__judged_state *state = &judge->states[i];
         bool is_right = request->password.at[0] ==
                         (is_root ? (uint8_t)TN_SIM_ROOT_PASSWORD[0] : state->password);
         passwords = state->has_auth && is_right ? state->passwords : passwords;
         was_off = was_off || !state->has_auth;
+        is_accepted = is_accepted || (state->has_auth && is_right);
         was_wrong = was_wrong || !is_right;
         is_signed = is_signed || has_signed(state, secret);
     }
-    if ((response != NULL && (passwords == 0 || !is_signed)) ||
+    if ((response != NULL && (!is_accepted || !is_signed)) ||
         (error == TN_ETCD_ERROR_AUTH_NOT_ENABLED && !was_off) ||
         (error == TN_ETCD_ERROR_AUTH_FAILED && !was_wrong &&
          !may_fail_beside_change(judge, call, was_off))) {
