@@ -120,6 +120,27 @@ static bool read_database(const struct tn__world_group *group, const char *direc
     return length == length_of(file) && memcmp(bytes, file, length) == 0;
 }
 
+/* state_machine.h: the group calls load_files() "again with the same directory, until covered()
+ * shows the new state", so "pass over files that are gone already". covered() never shows a state
+ * without a value, and a crash may have interrupted the removal of the inbox. */
+static bool repeats_empty_load(const struct tn__world_group *group, const char *directory)
+{
+    static const char *const names[] = {"first", "second"};
+    uint32_t gone_count = 0;
+    for (uint32_t i = 0; i < 2; i++) {
+        char path[64];
+        uint64_t length;
+        struct database_file file;
+        snprintf(path, sizeof(path), "%s/%s", strrchr(directory, '/') + 1, names[i]);
+        if (tn__sim_disk_peek(group->process->data.disk, path, &length) == NULL) {
+            gone_count++;
+        } else if (!read_database(group, directory, names[i], &file) || file.database.slot != 0) {
+            return false;
+        }
+    }
+    return gone_count > 0 && group->committed_slot == 0 && !group->is_pinned;
+}
+
 static int load_files(void *data, uint32_t index, const char *directory)
 {
     struct tn__world_group *group = data;
@@ -127,6 +148,9 @@ static int load_files(void *data, uint32_t index, const char *directory)
     struct database_file second;
     tn_maybe(index == group->index);
     expect_no_run(group);
+    if (repeats_empty_load(group, directory)) {
+        return TN_OK;
+    }
     if (group->is_pinned || !read_database(group, directory, "first", &first) ||
         !read_database(group, directory, "second", &second) ||
         memcmp(&first.database, &second.database, sizeof(first.database)) != 0) {
