@@ -192,6 +192,19 @@ static uint32_t founded_key(const struct tn__world_origin *origin)
                                                         : origin->key;
 }
 
+/* The simulated program sets a database aside while a damaged log shows only an earlier key. A new
+ * cluster may use the later key for another group, which must not get that database. */
+static void drop_later_databases(struct tn__world_directory *data, uint32_t group, uint32_t key)
+{
+    if (data->kept_keys[group] > key) {
+        data->kept_keys[group] = 0;
+        data->kept_databases[group] = (struct tn__world_database){0};
+    }
+    if (data->database_keys[group] > key && !tn__world_has_former(data, group)) {
+        data->databases[group] = (struct tn__world_database){0};
+    }
+}
+
 static void begin_cluster(struct tn__world_process *founder, const struct tn__node_record *record,
                           const struct tn__world_origin *origins)
 {
@@ -202,6 +215,7 @@ static void begin_cluster(struct tn__world_process *founder, const struct tn__no
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         world->keys[g] = founded_key(&origins[g]);
         world->exposed[g] = 0;
+        drop_later_databases(&founder->data, g, origins[g].key);
         for (uint32_t i = 0; i < world->nodes_count; i++) {
             world->processes[i].groups[g].key = world->keys[g];
         }
