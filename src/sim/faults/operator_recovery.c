@@ -37,10 +37,11 @@ static void try_admission(struct tn__world *world, uint32_t survivor)
     }
 }
 
-/* A process that stays down gives no answer. */
+/* A process that stays down gives no answer. A start does not end while the disk hangs. */
 static bool can_advise(const struct tn__faults *faults, uint32_t survivor)
 {
     tn_member_set down = faults->ailing[TN_FAULT_DEAD] | faults->op.stopped;
+    down |= tn__world_is_up(faults->world, survivor) ? 0 : faults->ailing[TN_FAULT_DISK_HANGS];
     return tn__world_is_member(faults->world, survivor) && (down >> survivor & 1U) == 0;
 }
 
