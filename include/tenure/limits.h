@@ -72,8 +72,8 @@
 #define TN_COUNTER_PACE 64U
 
 /* The ceiling is the durable upper bound of the counters in use (rule F1). Each write raises it by
- * this much, 2^22 attempts. At 200,000 renewals a second that is one write in 20 s. A restart skips
- * at most one such stride, and there are 2^25 of them. */
+ * up to this much, 2^22 attempts. At 200,000 renewals a second that is one write in 20 s. A restart
+ * skips at most one such stride, and there are 2^25 of them. */
 #define TN_CEILING_STRIDE (1ULL << 38)
 
 /* Bytes of texts of the runtime (node.h). An address is a host name of up to 253 bytes or an IPv6

@@ -35,6 +35,7 @@ struct tn__round_trip {
 struct tn__round_trips {
     struct tn__round_trip to[TN_MEMBERS_MAX];
     bool has_relays; /* two members that run have no link, so their messages pass a third one */
+    uint8_t reserved[7];
 };
 
 void tn__round_trips_add(struct tn__round_trips *trips, uint32_t member, tn_time sample_ns);

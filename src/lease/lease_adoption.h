@@ -33,7 +33,7 @@
 struct tn__lease_claim {
     struct tn_ballot heir_of; /* H4, H12; none: it replaces no lease because of its ballot */
     uint64_t tag;             /* 0: none */
-    bool adopts;
+    uint64_t adopts;          /* 1: the attempt is an adoption */
 };
 
 /* H4, H12: the `heir_of` for the acceptor's rules. `tag` is that of the acceptor's lease. */

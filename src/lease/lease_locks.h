@@ -4,8 +4,8 @@
  * fields that have no other meaning for a lock.
  *
  * Each ACQUIRE and REOPEN states the tag for the next Accepts, or 0 for none. An owner whose lease
- * has another tag renews at once. If its lease ends before the `not_before` of an ACQUIRE, it renews
- * as soon as a new lease would last until then (H15).
+ * has another tag renews at once. If its lease ends before the `not_before` of an ACQUIRE, it
+ * renews as soon as a new lease would last until then (H15).
  *
  * An ACQUIRE that adopts gives up a lease that this node holds, without a Release or a notice. Its
  * attempts go on until one of these happens:

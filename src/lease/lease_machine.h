@@ -60,6 +60,7 @@ struct tn_lease {
     struct tn__voter_change change; /* J6, and the newest record that was executed */
     tn_time report_at;              /* J5: when the next report is due */
     tn_member_set moved;            /* J5: the members that have reported the newest version */
+    uint32_t reserved;              /* 0 */
     tn_time move_at;                /* J4: when this node moves to the newest version; 0: not */
     uint64_t restart_word;
     uint64_t counter_seen; /* the highest, own or of others */

@@ -19,9 +19,9 @@
  *   further ahead, or no valid date    at least TN_RECOVERY_CEILING above the stored ceiling
  *
  * The last two rows are for a wrong clock or a faster cluster. They leave a margin for the ballots
- * of lost members, and the caller warns. A date is valid from 2021 to 2074. In 2074 the clock ceiling
- * reaches three quarters of the largest ballot number. So even a cluster that was restored with a
- * clock far in the future has a quarter of all ballot numbers left. */
+ * of lost members, and the caller warns. A date is valid from 2021 to 2074. In 2074 the clock
+ * ceiling reaches three quarters of the largest ballot number. So even a cluster that was restored
+ * with a clock far in the future has a quarter of all ballot numbers left. */
 #ifndef TN_STORE_RECOVERY_CEILING_H
 #define TN_STORE_RECOVERY_CEILING_H
 

@@ -17,7 +17,7 @@ for header in include/tenure/types.h include/tenure/event.h include/tenure/lease
     out=$(padded "$header")
     [ -n "$out" ] && echo "$out"
     [ -z "$out" ]
-    check "no_padding_in_$(basename "$header")" $?
+    check "no_padding_in_${header##*/}" $?
 done
 # The check can fail: a struct with a hole is seen.
 hole=$(mktemp --suffix=.h)

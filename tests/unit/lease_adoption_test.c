@@ -303,7 +303,7 @@ static void H10_a_lock_gets_its_tag_when_the_level_has_risen(void **state)
     world_free(world);
 }
 
-static void H10_the_request_of_a_program_has_no_tag_whatever_its_unused_fields_hold(void **state)
+static void H10_the_request_of_a_program_has_no_tag_even_with_junk_in_unused_fields(void **state)
 {
     (void)state;
     struct lease_world *world = locked(false);
@@ -365,7 +365,7 @@ int main(void)
         cmocka_unit_test(H15_a_renewal_without_the_tag_prevents_adoption),
         cmocka_unit_test(H15_an_owner_renews_as_soon_as_its_lease_can_last_long_enough),
         cmocka_unit_test(H10_a_lock_gets_its_tag_when_the_level_has_risen),
-        cmocka_unit_test(H10_the_request_of_a_program_has_no_tag_whatever_its_unused_fields_hold),
+        cmocka_unit_test(H10_the_request_of_a_program_has_no_tag_even_with_junk_in_unused_fields),
         cmocka_unit_test(H14_a_late_announcement_of_the_former_owner_displaces_no_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -173,8 +173,8 @@ static bool is_only_member(const struct tn__opening *opening)
 }
 
 /* G5: a log that has lost its beginning does not show whether the group is older than the recovery.
- * So a member that fetches all slots again takes the first voters from slot 1, as a new member does.
- * A marked group is known to be older. */
+ * So a member that fetches all slots again takes the first voters from slot 1, as a new member
+ * does. A marked group is known to be older. */
 static void forget_assumed_founders(struct tn__opening *opening)
 {
     struct tn__recovery_group *found = opening->found;

@@ -254,8 +254,8 @@ void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, 
 
 /* The slot after the replayed ones is committed with this value. */
 void tn__judge_kept(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t digest);
-/* Is this a value of the lost cluster after the prefix? A damaged survivor's disk can still have it.
- * That is no vote in the new cluster, which must not choose it (G4.prefix). */
+/* Is this a value of the lost cluster after the prefix? A damaged survivor's disk can still have
+ * it. That is no vote in the new cluster, which must not choose it (G4.prefix). */
 bool tn__judged_is_dropped(const struct tn__judged_origin *origin,
                            const struct tn_log_entry *entry);
 

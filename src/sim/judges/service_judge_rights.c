@@ -137,7 +137,8 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     uint64_t secret = response != NULL ? secret_of_token(response->token) : 0;
     /* The loop visits the model states that existed during the call. A state accepts the login if
      * authentication is enabled and the password is right. This is the password version
-     * (state->passwords) of the last accepting state, which is 0 if a recovery has lost the user. */
+     * (state->passwords) of the last accepting state, which is 0 if a recovery has lost the
+     * user. */
     uint32_t passwords = 0;
     bool is_accepted = false;
     for (uint32_t i = call->from; i <= call->to; i++) {
