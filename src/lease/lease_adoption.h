@@ -15,8 +15,8 @@
  *      in its restart wait. An adopter's Promises include one of these leases, so their longest
  *      remaining time covers each grant under a lower ballot (H13). D_A includes the drift.
  *   3  When an Accept with a tag is sent, all time that other locks have got under lower ballots is
- *      over or released, and they can get no more. This holds only if its Promises survive a restart
- *      (F2). Such an Accept is marked as fenced, and so is a Promise that reports its lease.
+ *      over or released, and they can get no more. This holds only if its Promises survive a
+ *      restart (F2). Such an Accept is marked as fenced, and so is a Promise that reports it.
  *
  * tests/explore/lease_adoption_search_test.c searches these rules.
  */
