@@ -113,10 +113,11 @@ static void read_origin(struct inspection *copy, const struct tn__recovery_group
     const struct tn__checkpoint_head head =
         from != NULL ? *tn__checkpoint_head(from) : (struct tn__checkpoint_head){0};
     tn__checkpoint_close(from);
-    *origin = (struct tn__world_origin){.key = found->key,
-                                        .has_begun = found->recovered.committed > 0,
-                                        .checkpoint = head.slot,
-                                        .committed = find_committed(copy, found, &head)};
+    *origin =
+        (struct tn__world_origin){.key = found->key,
+                                  .has_begun = found->recovered.committed > 0 || found->is_restored,
+                                  .checkpoint = head.slot,
+                                  .committed = find_committed(copy, found, &head)};
     for (uint64_t slot = tn__world_first_slot(found->highest); slot <= found->highest; slot++) {
         const void *bytes;
         const struct tn_log_entry *entry =
