@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "api/v3/etcd_json.h"
-#include "api/v3/etcd_json_numbers.h"
+#include "api/v3/etcd_json_load.h"
 #include "base/assert.h"
 #include "etcd/messages.h"
 #include "etcd/protobuf.h"

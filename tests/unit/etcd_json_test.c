@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "api/v3/etcd_json.h"
-#include "api/v3/etcd_json_numbers.h"
+#include "api/v3/etcd_json_load.h"
 #include "base/random.h"
 #include "etcd/items.h"
 #include "etcd/messages.h"
@@ -237,6 +237,59 @@ static void a_long_number_must_fit_its_field(void **state)
     assert_false(loads(&tn__etcd_txn_request_type, "{\"success\": 1.0}", &txn));
 }
 
+/* The text gets a block of its own, so that a sanitizer finds a read past its end. */
+static bool parses_as_in_jansson(const char *text, size_t length)
+{
+    char *copy = malloc(length);
+    assert_non_null(copy);
+    memcpy(copy, text, length);
+    size_t used;
+    json_error_t fault;
+    json_t *own = tn__etcd_json_load(copy, length, &used, &fault);
+    json_t *other = json_loadb(copy, length, JSON_DISABLE_EOF_CHECK, &fault);
+    bool is_valid = other != NULL;
+    if (is_valid ? !json_equal(own, other) || used != (size_t)fault.position : own != NULL) {
+        fail_msg("the parsers differ at %.*s", (int)length, text);
+    }
+    json_decref(own);
+    json_decref(other);
+    free(copy);
+    return is_valid;
+}
+
+static void each_prefix_and_each_changed_byte_is_parsed_as_in_jansson(void **state)
+{
+    (void)state;
+    char text[] = " {\"a\":[true,false,null,-7, 10,{},[]], \"b\" :0,\"\\u0062\":\"\",\r\n\t\"c\":"
+                  "\"some words in ASCII \\\"\\\\\\/\\b\\f\\n\\r\\t\\u0001\\u00e9\\u20AC"
+                  "\\ud83d\\uDE00 \xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80\"} {}";
+    assert_true(parses_as_in_jansson(text, sizeof(text) - 1));
+    for (size_t i = 0; i < sizeof(text) - 1; i++) {
+        (void)parses_as_in_jansson(text, i + 1);
+        char original = text[i];
+        for (int byte = 1; byte < 256; byte++) { /* jansson overlooks a zero after a number */
+            text[i] = (char)byte;
+            (void)parses_as_in_jansson(text, sizeof(text) - 1);
+        }
+        text[i] = original;
+    }
+    assert_false(parses_as_in_jansson("[\"\0\"]", 5));
+    static char deep[2 * 2049];
+    memset(deep, '[', sizeof(deep) / 2);
+    memset(deep + sizeof(deep) / 2, ']', sizeof(deep) / 2);
+    assert_false(parses_as_in_jansson(deep, sizeof(deep)));
+    assert_true(parses_as_in_jansson(deep + 1, sizeof(deep) - 2));
+}
+
+static void a_syntax_error_has_its_position(void **state)
+{
+    (void)state;
+    size_t used;
+    json_error_t fault;
+    assert_null(tn__etcd_json_load("{\"key\" 1}", 9, &used, &fault));
+    assert_string_equal(fault.text, "at byte 8, expected ':'");
+}
+
 static void null_and_unknown_fields_are_ignored(void **state)
 {
     (void)state;
@@ -428,6 +481,8 @@ int main(void)
         cmocka_unit_test(a_long_number_must_fit_its_field),
         cmocka_unit_test(numbers_are_numbers_or_strings),
         cmocka_unit_test(null_and_unknown_fields_are_ignored),
+        cmocka_unit_test(each_prefix_and_each_changed_byte_is_parsed_as_in_jansson),
+        cmocka_unit_test(a_syntax_error_has_its_position),
         cmocka_unit_test(a_fault_is_named),
         cmocka_unit_test(nesting_and_memory_are_bounded),
         cmocka_unit_test(the_answer_to_a_put_is_written_as_etcd_writes_it),

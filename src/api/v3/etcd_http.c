@@ -19,7 +19,7 @@
 
 #include "api/port/api_audit.h"
 #include "api/v3/etcd_json.h"
-#include "api/v3/etcd_json_numbers.h"
+#include "api/v3/etcd_json_load.h"
 #include "base/assert.h"
 #include "node/node_conditions.h"
 #include "os/clock.h"

@@ -1,19 +1,11 @@
 /* Whole numbers in JSON: see etcd_json_numbers.h. */
 #include "api/v3/etcd_json_numbers.h"
 
-#include <stdlib.h>
-#include <string.h>
-
-#define BEFORE "[null,\""
-#define BEHIND "\"]"
-
 /* An integer with at most this many characters always fits into jansson's json_int_t. */
 #define SHORT_LENGTH_MAX 18
 
 /* Parsing of an exponent stops at this value, which exceeds the number of digits in any request. */
 #define EXPONENT_MAX 1000000000
-
-/* ---- One number ------------------------------------------------------------------------------ */
 
 /* The parts of a number, in JSON's grammar. */
 struct number {
@@ -64,20 +56,12 @@ static void add_digit(struct tn__json_whole *whole, uint64_t digit)
     whole->magnitude = whole->magnitude * 10 + digit;
 }
 
-static const char *skip_blanks(const char *at, const char *end)
-{
-    while (at < end && (*at == ' ' || *at == '\t' || *at == '\r' || *at == '\n')) {
-        at++;
-    }
-    return at;
-}
-
 /* Parse a whole number, such as 30, 30.0 or 3e1. As in etcd 3.4, whitespace may surround it. */
 static bool parse_whole(const char *text, const char *end, struct tn__json_whole *whole)
 {
     struct number number;
-    text = skip_blanks(text, end);
-    if (!cut_number(text, end, &number) || skip_blanks(number.end, end) != end) {
+    text = tn__etcd_json_skip_blanks(text, end);
+    if (!cut_number(text, end, &number) || tn__etcd_json_skip_blanks(number.end, end) != end) {
         return false;
     }
     whole->is_negative = number.digits != text;
@@ -111,72 +95,22 @@ bool tn__etcd_json_whole(const json_t *value, struct tn__json_whole *whole)
     return text != NULL && parse_whole(text, text + json_string_length(value), whole);
 }
 
-/* ---- A message ------------------------------------------------------------------------------- */
-
-/* Return the position after a JSON string. `at` points to its opening quote. */
-static const char *skip_string(const char *at, const char *end)
+bool tn__etcd_json_number(const char **at, const char *end, json_t **value)
 {
-    for (at++; at < end && *at != '"'; at++) {
-        at += *at == '\\' && at + 1 < end ? 1 : 0;
+    struct number number;
+    const char *text = *at;
+    if (!cut_number(text, end, &number)) {
+        return false;
     }
-    return at < end ? at + 1 : end;
-}
-
-static size_t append(char *to, size_t length, const char *text, size_t count)
-{
-    if (to != NULL) {
-        memcpy(to + length, text, count);
+    *at = number.end;
+    if (number.end != number.point || number.end - text > SHORT_LENGTH_MAX) {
+        *value = json_pack("[n,s%]", text, (size_t)(number.end - text));
+        return true;
     }
-    return length + count;
-}
-
-/* Copy the first JSON object or array of `text`, and replace each long or non-integer number N by
- * [null,"N"]. Returns the length of the copy. If `to` is NULL, only that length is computed.
- * Invalid JSON stays invalid, so that jansson rejects it. */
-static size_t replace_numbers(const char *text, const char *end, char *to, size_t *used)
-{
-    const char *copied = text;
-    const char *at = skip_blanks(text, end);
-    size_t length = 0;
-    for (int64_t depth = 0; at < end;) {
-        struct number number;
-        if (*at == '"') {
-            at = skip_string(at, end);
-        } else if (*at == '-' || (*at >= '0' && *at <= '9')) {
-            if (cut_number(at, end, &number) && depth > 0 &&
-                (number.end != number.point || number.end - at > SHORT_LENGTH_MAX)) {
-                length = append(to, length, copied, (size_t)(at - copied));
-                length = append(to, length, BEFORE, strlen(BEFORE));
-                length = append(to, length, at, (size_t)(number.end - at));
-                length = append(to, length, BEHIND, strlen(BEHIND));
-                copied = number.end;
-            }
-            at = number.end;
-        } else {
-            depth += *at == '{' || *at == '[' ? 1 : *at == '}' || *at == ']' ? -1 : 0;
-            at++;
-        }
-        if (depth <= 0) {
-            break;
-        }
+    json_int_t integer = 0;
+    for (const char *digit = number.digits; digit < number.end; digit++) {
+        integer = integer * 10 + (*digit - '0');
     }
-    *used = (size_t)(at - text);
-    return append(to, length, copied, (size_t)(at - copied));
-}
-
-json_t *tn__etcd_json_load(const char *text, size_t length, size_t *used, json_error_t *fault)
-{
-    size_t replaced_length = replace_numbers(text, text + length, NULL, used);
-    if (replaced_length == *used) {
-        return json_loadb(text, length, JSON_DISABLE_EOF_CHECK, fault);
-    }
-    char *replaced = malloc(replaced_length);
-    if (replaced == NULL) {
-        *fault = (json_error_t){.text = "out of memory"};
-        return NULL;
-    }
-    replace_numbers(text, text + length, replaced, used);
-    json_t *json = json_loadb(replaced, replaced_length, 0, fault);
-    free(replaced);
-    return json;
+    *value = json_integer(number.digits != text ? -integer : integer);
+    return true;
 }
