@@ -420,22 +420,32 @@ static void open_sealed(struct tn__stream *stream)
 /* The first byte of a connection with TLS: the kind of its first record. */
 #define TLS_HANDSHAKE 22
 
+/* In one turn, libuv repeats a read up to 32 times while it fills the buffer. An empty buffer ends
+ * that, and the next poll reports the socket again. */
 static void on_input_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer)
 {
     (void)suggested;
     struct tn__stream *stream = handle->data;
-    size_t room = stream->paused ? 0 : stream->read_bytes_max; /* 0: UV_ENOBUFS follows */
+    bool reads = !stream->paused && tn__turn_budget_is_left(&stream->read_budget);
+    size_t room = reads ? stream->read_bytes_max : 0; /* 0: UV_ENOBUFS follows */
     *buffer = uv_buf_init((char *)stream->net->input, (unsigned)room);
 }
 
 static void on_read(uv_stream_t *handle, ssize_t length, const uv_buf_t *buffer)
 {
     struct tn__stream *stream = handle->data;
+    if (length == (ssize_t)stream->read_bytes_max) {
+        tn__turn_budget_charge(&stream->read_budget, (size_t)length / TN_TURN_BYTES_PER_COST);
+    } else { /* the last call in this turn */
+        tn__turn_budget_refill(&stream->read_budget);
+    }
     if (stream->state == STREAM_CLOSING || length == 0) {
         return;
     }
-    if (length == UV_ENOBUFS) { /* there are bytes, and the stream is paused: look no more */
-        uv_read_stop(handle);
+    if (length == UV_ENOBUFS) {
+        if (stream->paused) { /* else each poll would report the waiting bytes */
+            uv_read_stop(handle);
+        }
         return;
     }
     if (length < 0) {

@@ -2,6 +2,7 @@
 #ifndef TN_NET_STREAM_INTERNAL_H
 #define TN_NET_STREAM_INTERNAL_H
 
+#include "base/turn_budget.h"
 #include "net/stream.h"
 
 enum stream_state {
@@ -36,6 +37,7 @@ struct tn__stream {
     struct tn__buffer kept_plain; /* TLS: to be sealed at the next flush */
     struct tn__buffer pending;    /* for the wire, not given to the kernel yet */
     struct tn__buffer sending;    /* for the wire, in the request in flight */
+    struct tn__turn_budget read_budget;
     uv_write_t write;
     uv_timer_t linger;
     uv_timer_t opening;

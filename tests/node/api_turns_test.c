@@ -109,7 +109,7 @@ static void a_burst_is_served_in_turns_whatever_is_asked(void **state)
         skip_answers(&client, cases[i].count, cases[i].status);
         int64_t turns = take_metric(&client, "tenure_node_turns_total") - before;
         int64_t cost = (int64_t)cases[i].count * cases[i].cost_min;
-        int64_t least = cost / (TN_API_TURN_COST + cases[i].cost_min);
+        int64_t least = cost / (TN_TURN_COST_MAX + cases[i].cost_min);
         assert_true(least >= 5);
         if (turns < least) {
             fail_msg("%s was served in %lld turns, and not in %lld", cases[i].request,

@@ -165,6 +165,52 @@ static void a_search_takes_one_step_in_a_turn(void **state)
     http_close(&plain);
 }
 
+enum { CLIENTS = 24 };
+
+/* It runs on the loop, so the next poll finds all requests complete. */
+static int send_last_bytes(struct tn_node *node, void *argument)
+{
+    (void)node;
+    const struct http_client *clients = argument;
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        if (send(clients[i].file, "}", 1, MSG_NOSIGNAL) != 1) {
+            return TN_ERROR_IO;
+        }
+    }
+    return TN_OK;
+}
+
+static void large_bodies_that_end_together_are_parsed_in_a_turn_each(void **state)
+{
+    (void)state;
+    static char request[31000];
+    int length = snprintf(request, sizeof(request),
+                          "POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\n"
+                          "Content-Length: 30001\r\n\r\n%-30000s",
+                          "{\"key\":\"aw==\",\"serializable\":true");
+    struct http_client clients[CLIENTS];
+    struct grpc_client other;
+    grpc_connect(&other, client_port_of(0), 0);
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        http_connect(&clients[i], client_port_of(0));
+        http_send(&clients[i], request, (size_t)length);
+        await_turn(&other);
+    }
+    uint64_t before = turns_count();
+    struct tn_node *node = client_port_cluster.nodes[0].node;
+    assert_int_equal(tn__node_call(node, send_last_bytes, clients, true), TN_OK);
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        struct http_answer answer = http_receive(&clients[i]);
+        assert_int_equal(answer.status, 200);
+        http_answer_free(&answer);
+    }
+    assert_in_range(turns_count() - before, CLIENTS, UINT32_MAX);
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        http_close(&clients[i]);
+    }
+    grpc_close(&other);
+}
+
 #define WITH_STORE(test)                                                                           \
     cmocka_unit_test_setup_teardown(test, client_port_start_store, client_port_end)
 
@@ -174,6 +220,7 @@ int main(void)
         WITH_STORE(a_short_answer_overtakes_a_list_of_small_values),
         WITH_STORE(a_short_answer_overtakes_a_list_of_large_values),
         WITH_STORE(a_search_takes_one_step_in_a_turn),
+        WITH_STORE(large_bodies_that_end_together_are_parsed_in_a_turn_each),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -200,6 +200,26 @@ static void a_megabyte_arrives_whole_though_the_kernel_takes_it_in_parts(void **
     free(sent);
 }
 
+static void a_turn_reads_a_bounded_part_of_a_flood(void **state)
+{
+    (void)state;
+    static uint8_t bytes[16 << 20];
+    world.options.output_bytes_max = sizeof(bytes);
+    dial(world.address);
+    run_until_open();
+    tn__stream_write(world.dialled.stream, bytes, sizeof(bytes));
+    tn__stream_finish(world.dialled.stream, 60000);
+    size_t most = 0;
+    for (bool runs = true; runs;) {
+        size_t before = world.accepted.got_bytes;
+        runs = uv_run(&world.loop, UV_RUN_ONCE) != 0;
+        size_t got = world.accepted.got_bytes - before;
+        most = got > most ? got : most;
+    }
+    assert_int_equal(world.accepted.got_bytes, sizeof(bytes));
+    assert_in_range(most, 1, TN_NET_INPUT_BYTES);
+}
+
 static void who_does_not_read_is_cut_before_the_output_grows_past_its_bound(void **state)
 {
     (void)state;
@@ -345,6 +365,7 @@ int main(void)
             who_does_not_read_is_cut_before_the_output_grows_past_its_bound, begin, end),
         cmocka_unit_test_setup_teardown(a_paused_stream_holds_the_other_side_back_and_loses_nothing,
                                         begin, end),
+        cmocka_unit_test_setup_teardown(a_turn_reads_a_bounded_part_of_a_flood, begin, end),
         cmocka_unit_test_setup_teardown(input_that_is_never_taken_is_cut_at_its_bound, begin, end),
         cmocka_unit_test_setup_teardown(a_cut_inside_a_call_is_told_after_it_and_once, begin, end),
         cmocka_unit_test_setup_teardown(last_bytes_are_read_although_a_write_finds_the_close_first,

@@ -58,6 +58,7 @@
 #include "api/v1/api_long_names.h"
 #include "base/shares.h"
 #include "base/text.h"
+#include "base/turn_budget.h"
 #include "http/query.h"
 #include "http/request.h"
 #include "http/response.h"
@@ -100,9 +101,7 @@
 /* The same for answers of etcd's API that are not sent yet. Further ones wait (etcd_form.h). */
 #define TN_API_ANSWER_BLOCKS_MAX 2048U
 
-/* Work for clients in one turn of the loop, in microseconds of a usual machine, and what it is made
- * of. The shortest leases in use last some tenths of a second, so a turn is a hundredth of one. */
-#define TN_API_TURN_COST 2000
+/* What work for clients costs of a turn's budget (turn_budget.h). */
 #define TN_API_COST_REQUEST 10U
 #define TN_API_COST_HELLO 500U /* a TLS handshake: one signature made, one checked */
 #define TN_API_COST_STATUS 60U
@@ -110,7 +109,7 @@
 #define TN_API_COST_SHOWN 20U      /* a lease or a group as JSON */
 #define TN_API_LOOKED_PER_COST 10U /* names looked at */
 #define TN_API_BYTES_PER_COST 10U  /* of HTTP/1 and JSON */
-#define TN_API_GRPC_BYTES_PER_COST 100U
+#define TN_API_GRPC_BYTES_PER_COST TN_TURN_BYTES_PER_COST
 
 /* Clients that wait for their turn are spread over so many queues. */
 #define TN_API_QUEUES 256U
@@ -334,7 +333,7 @@ struct tn__api {
     struct tn__api_queue queues[TN_API_QUEUES];
     uint32_t queue_at; /* the queue that is looked at next */
     uint32_t queued_count;
-    int32_t budget;             /* work left for this turn; below 0 after a large request */
+    struct tn__turn_budget budget;
     uint32_t refusals_logged;   /* refused TLS connections logged since the last sweep */
     tn_time sweep_at;           /* TN_TIME_NEVER: no client is connected */
     uint32_t sweep_slot;        /* the sweep goes on there */

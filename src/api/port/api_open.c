@@ -408,7 +408,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
     }
     api->node = node;
     api->sweep_at = TN_TIME_NEVER;
-    api->budget = TN_API_TURN_COST;
+    tn__turn_budget_refill(&api->budget);
     api->started_at = tn__process_started_at();
     int error = 0;
     if (tn__node_config_of(node)->permissions_file[0] != '\0') {

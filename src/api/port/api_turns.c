@@ -1,8 +1,8 @@
 /* Whose turn it is: what clients send is taken from here, at the pace that the loop can bear.
  *
- * The loop also renews leases and answers the other members. So one turn of the loop does at most
- * TN_API_TURN_COST of work for clients, and then the sockets of members and the timers are looked
- * at again. Each request has a cost; a page of names costs more, by the names it looks at.
+ * The loop also renews leases and answers the other members. So one turn of the loop has a budget for
+ * clients (turn_budget.h), and then the sockets of members and the timers are polled again. Each
+ * request has a cost, which grows with its body, and with the names that it examines.
  *
  * While there is budget and no connection waits, a request is served as it comes. Otherwise its
  * connection is paused and waits in a queue. There are TN_API_QUEUES of them, and a client's
@@ -84,14 +84,14 @@ static struct tn__connection *take_next(struct tn__api *api)
 
 void tn__api_charge(struct tn__api *api, uint32_t cost)
 {
-    api->budget -= (int32_t)cost;
+    tn__turn_budget_charge(&api->budget, cost);
 }
 
 /* May the connection be served now? If not, it is paused and queued. */
 static bool take_turn(struct tn__connection *connection)
 {
     const struct tn__api *api = connection->api;
-    if (connection->has_turn || (api->queued_count == 0 && api->budget > 0)) {
+    if (connection->has_turn || (api->queued_count == 0 && tn__turn_budget_is_left(&api->budget))) {
         connection->has_turn = false;
         return true;
     }
@@ -160,6 +160,14 @@ bool tn__api_prepare_body(struct tn__connection *connection)
     return true;
 }
 
+/* The whole body is parsed in this turn, however few of its bytes have arrived in it. */
+static void charge_and_serve(struct tn__connection *connection)
+{
+    uint32_t body_cost = (uint32_t)(connection->request.body_length / TN_API_BYTES_PER_COST);
+    tn__api_charge(connection->api, TN_API_COST_REQUEST + body_cost);
+    tn__api_serve(connection, tn__clock_now());
+}
+
 /* Serve the request if it is whole, and answer its fault if it has failed. */
 static void serve_if_over(struct tn__connection *connection)
 {
@@ -167,8 +175,7 @@ static void serve_if_over(struct tn__connection *connection)
     const struct tn__http_request *request = &connection->request;
     if (request->state == TN__HTTP_STATE_DONE) {
         api->counters.requests++;
-        tn__api_charge(api, TN_API_COST_REQUEST);
-        tn__api_serve(connection, tn__clock_now());
+        charge_and_serve(connection);
     } else if (request->state == TN__HTTP_STATE_FAILED) {
         tn__api_fail(connection,
                      request->status == 413 ? TN_API_ERROR_TOO_LARGE : TN_API_ERROR_BAD_REQUEST,
@@ -182,6 +189,7 @@ static size_t take_request(struct tn__connection *connection, const char *bytes,
     struct tn__api *api = connection->api;
     struct tn__http_request *request = &connection->request;
     size_t used = 0;
+    size_t body_before = request->body_length;
     if (!request->begun) {
         connection->at = tn__clock_now();
     }
@@ -191,7 +199,9 @@ static size_t take_request(struct tn__connection *connection, const char *bytes,
             return length;
         }
     }
-    tn__api_charge(api, 1 + (uint32_t)(used / TN_API_BYTES_PER_COST));
+    size_t copied = request->body_length - body_before;
+    size_t cost = (used - copied) / TN_API_BYTES_PER_COST + copied / TN_TURN_BYTES_PER_COST;
+    tn__api_charge(api, 1 + (uint32_t)cost);
     serve_if_over(connection);
     return used;
 }
@@ -320,8 +330,7 @@ static void go_on(struct tn__connection *connection)
     } else if (connection->state == TN_API_ETCD) {
         tn__etcd_go_on(connection);
     } else if (connection->state == TN_API_AUTHORIZED) {
-        tn__api_charge(api, TN_API_COST_REQUEST);
-        tn__api_serve(connection, tn__clock_now());
+        charge_and_serve(connection);
     } else if (connection->exchange != NULL) {
         if (connection->state == TN_API_READING) {
             serve_if_over(connection);
@@ -338,7 +347,7 @@ static void go_on(struct tn__connection *connection)
 
 void tn__api_serve_queues(struct tn__api *api)
 {
-    while (api->queued_count > 0 && api->budget > 0) {
+    while (api->queued_count > 0 && tn__turn_budget_is_left(&api->budget)) {
         go_on(take_next(api));
     }
 }
@@ -375,5 +384,5 @@ void tn__api_turn_end(struct tn__api *api)
             flush(connection);
         }
     }
-    api->budget = TN_API_TURN_COST;
+    tn__turn_budget_refill(&api->budget);
 }

@@ -468,7 +468,7 @@ static void charge(void *context, uint32_t looks_count)
 
 static bool has_time(void *context)
 {
-    return ((const struct tn__etcd_store *)context)->api->budget > 0;
+    return tn__turn_budget_is_left(&((const struct tn__etcd_store *)context)->api->budget);
 }
 
 static void yield(void *context, struct tn__etcd_call *call)

@@ -564,6 +564,7 @@ static void send_piece(struct tn__etcd_call *call)
 {
     size_t left = call->out.length - call->out_at;
     size_t piece = left < PIECE_BYTES ? left : PIECE_BYTES;
+    tn__api_charge(tn__etcd_connection(call)->api, (uint32_t)(piece / TN_TURN_BYTES_PER_COST));
     tn__api_append(tn__etcd_connection(call), call->out.bytes + call->out_at, piece);
     tn__etcd_taken(call, piece);
 }

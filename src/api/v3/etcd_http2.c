@@ -522,7 +522,8 @@ void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size
     }
     tn__api_charge(api, 1 + (uint32_t)(length / TN_API_GRPC_BYTES_PER_COST));
     /* No other connection waits: serve the calls at once. */
-    while (tn__grpc_has_turn(grpc) && api->budget > 0 && api->queued_count == connection->queued) {
+    while (tn__grpc_has_turn(grpc) && tn__turn_budget_is_left(&api->budget) &&
+           api->queued_count == connection->queued) {
         tn__grpc_take_turn(grpc);
     }
     if (!tn__grpc_has_turn(grpc)) {
