@@ -65,11 +65,14 @@ static tn_time heard_by_majority(const struct tn_log *log, tn_time now)
     tn_time best = 0;
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         tn_time since = i == tn__log_self(log) ? now : log->peers[i].answered;
+        if (since <= best) {
+            continue;
+        }
         tn_member_set members = tn__log_bit(tn__log_self(log));
         for (uint32_t k = 0; k < log->options.nodes_count; k++) {
-            members |= log->peers[k].answered >= since && since != 0 ? tn__log_bit(k) : 0;
+            members |= log->peers[k].answered >= since ? tn__log_bit(k) : 0;
         }
-        if (since > best && tn__log_configuration_quorum(tn__log_now(log), members)) {
+        if (tn__log_configuration_quorum(tn__log_now(log), members)) {
             best = since;
         }
     }
@@ -97,6 +100,17 @@ static bool is_led(const struct tn_log *log, tn_time now)
 {
     return log->leader < log->options.nodes_count &&
            (tn__log_leads(log) || tn__log_is_leased(log) || now < log->leader_until);
+}
+
+/* The members that are able to vote, as far as the leader knows. */
+static tn_member_set find_able_members(const struct tn_log *log)
+{
+    tn_member_set self = tn__log_bit(tn__log_self(log));
+    tn_member_set able = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        able |= log->peers[i].votes != 0 ? tn__log_bit(i) : 0;
+    }
+    return tn__log_votes(log) ? able | self : able & ~self;
 }
 
 void tn__own_log_status(const struct tn_log *log, tn_time now, struct tn_log_status *status)
@@ -127,13 +141,12 @@ void tn__own_log_status(const struct tn_log *log, tn_time now, struct tn_log_sta
         .recorded = log->configurations.recorded,
     };
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
-        if (i != tn__log_self(log) && log->peers[i].committed > status->ahead) {
+        if (log->peers[i].committed > status->ahead && i != tn__log_self(log)) {
             status->ahead = log->peers[i].committed;
             status->ahead_member = log->options.nodes[i];
         }
-        bool votes = i == tn__log_self(log) ? tn__log_votes(log) : log->peers[i].votes != 0;
-        status->able |= leads && votes ? tn__log_bit(i) : 0;
     }
+    status->able = leads ? find_able_members(log) : 0;
     status->stored = tn__log_stored(log);
     tn_time read_until = tn__log_current(log).until;
     status->read_lease_ns = read_until > now ? read_until - now : 0;
