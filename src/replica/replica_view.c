@@ -88,13 +88,30 @@ static void read_log(const struct tn__replica_group *group, tn_time now,
     }
 }
 
+static void read_brief_status(const struct tn__replica_group *group, struct tn__group_view *view)
+{
+    tn_node_id leader;
+    view->term = tn__executor_leader(group->executor, &leader);
+    view->has_halted = tn__executor_halted(group->executor) != TN_HALT_NONE;
+    view->is_isolated = group->way.is_isolated;
+}
+
+void tn__replica_brief_view(const struct tn__replica *replica, uint32_t group,
+                            const struct tn__roster *roster, struct tn__group_view *view)
+{
+    const struct tn__replica_group *here = tn__replica_here(replica, group);
+    *view = (struct tn__group_view){.roster = roster};
+    if (here != NULL && here->executor != NULL) {
+        read_brief_status(here, view);
+    }
+}
+
 void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
                             const struct tn__roster *roster, tn_time now,
                             struct tn__group_view *view)
 {
     const struct tn__frames_options *options = &replica->frames.options;
     const struct tn__replica_group *here = tn__replica_here(replica, group);
-    tn_node_id leader;
     *view = (struct tn__group_view){
         .standing = {.run = options->restart_word, .self = options->members[options->self]},
         .roster = roster};
@@ -103,11 +120,9 @@ void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
     }
     read_group_status(here, now, &view->standing);
     read_log(here, now, view);
-    view->term = tn__executor_leader(here->executor, &leader);
+    read_brief_status(here, view);
     view->level = tn__replica_level(replica);
     view->is_level_rising = view->level < replica->levels.known &&
                             __builtin_popcount(tn__roster_members(view->roster)) == 1;
     view->owner = tn__replica_leader(replica, group, now);
-    view->has_halted = tn__executor_halted(here->executor) != TN_HALT_NONE;
-    view->is_isolated = here->way.is_isolated;
 }

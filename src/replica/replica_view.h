@@ -4,6 +4,11 @@
 
 #include "replica/replica.h"
 
+/* The part of tn__replica_group_view() that needs neither the leader lease nor the log's status:
+ * `roster`, `term`, `has_halted` and `is_isolated`. All other fields are zero. */
+void tn__replica_brief_view(const struct tn__replica *replica, uint32_t group,
+                            const struct tn__roster *roster, struct tn__group_view *view);
+
 /* The feature levels of this member, and those that its peers have announced. */
 const struct tn__levels *tn__replica_levels(const struct tn__replica *replica);
 

@@ -20,6 +20,14 @@ static inline struct tn__group_view tn__etcd_view(const struct tn__service *serv
     return view;
 }
 
+/* Much cheaper, but with few fields: see tn__service_host.brief_view. */
+static inline struct tn__group_view tn__etcd_brief_view(const struct tn__service *service)
+{
+    struct tn__group_view view;
+    TN__HOST_WITH(service, brief_view, &view);
+    return view;
+}
+
 /* Is this member the leader, with all entries that earlier leaders have committed? */
 static inline bool tn__etcd_leads(const struct tn__service *service)
 {

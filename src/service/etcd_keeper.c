@@ -234,7 +234,7 @@ void tn__etcd_keeper_init(struct tn__service *service)
 void tn__etcd_keeper_timer(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
-    if (tn__etcd_view(service).has_halted) { /* a halted store needs no maintenance */
+    if (tn__etcd_brief_view(service).has_halted) { /* a halted store needs no maintenance */
         keeper->chore_at = TN_TIME_NEVER;
         keeper->sweep_at = TN_TIME_NEVER;
     }

@@ -313,7 +313,7 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
     bool has_no_effect = is_new || call->state == TN_ETCD_PARKED || (traits & TN_ETCD_STREAMS) != 0;
     bool is_behind = follows && service->member.last_health == TN_ETCD_BEHIND;
     tn_assert(tn__etcd_is_open(call));
-    if ((traits & TN_ETCD_NEEDS_STORE) != 0 && tn__etcd_view(service).has_halted) {
+    if ((traits & TN_ETCD_NEEDS_STORE) != 0 && tn__etcd_brief_view(service).has_halted) {
         return tn__etcd_awaits_outcome(call) ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_STOPPED;
     }
     if (call->needs_leader && (is_behind || lacks_leader(service, is_new))) {
@@ -329,7 +329,7 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
 
 enum tn__etcd_error tn__etcd_write_refusal(const struct tn__service *service)
 {
-    const struct tn__group_view view = tn__etcd_view(service);
+    const struct tn__group_view view = tn__etcd_brief_view(service);
     return view.has_left                        ? TN_ETCD_ERROR_REMOVED
            : view.is_stopping                   ? TN_ETCD_ERROR_STOPPING
            : view.is_isolated                   ? TN_ETCD_ERROR_ISOLATED

@@ -188,7 +188,7 @@ uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id
 
 void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header)
 {
-    const struct tn__group_view view = tn__etcd_view(service);
+    const struct tn__group_view view = tn__etcd_brief_view(service);
     const struct tn__roster *roster = view.roster;
     struct tn__kv_status status;
     tn__kv_status(service->kv, &status);

@@ -214,6 +214,11 @@ struct tn__service_host {
     /* A client's change has ended (etcd_audit.c). The record is valid until this returns. This
      * callback may be NULL. */
     void (*audit)(void *context, const struct tn__audit_record *record);
+    /*
+     * The part of view() that each request needs: `roster`, `term`, `has_halted`, `is_isolated`,
+     * `has_left` and `is_stopping`. It reads no clock, lease or log. Other fields may be zero.
+     */
+    void (*brief_view)(void *context, struct tn__group_view *view);
 };
 
 struct tn__service_options {

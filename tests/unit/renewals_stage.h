@@ -207,6 +207,7 @@ static const struct tn__service_host host = {
     .contact = host_contact,
     .report_open = host_report_open,
     .view = host_view,
+    .brief_view = host_view,
     .hold = stage_lock,
     .release = stage_unlock,
     .try_hold = host_try_hold,

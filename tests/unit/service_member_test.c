@@ -234,7 +234,7 @@ static void a_pending_removal_never_ends_as_if_it_could_not_happen(void **state)
     static struct tn__service_host changing;
     struct client client;
     changing = host;
-    changing.view = view_changing_cluster;
+    changing.view = changing.brief_view = view_changing_cluster;
     changing.contact = give_contact;
     changing.begin_change = keep_pending;
     changing.cancel_change = keep_pending;
@@ -255,7 +255,7 @@ static void a_read_of_the_members_waits_for_a_leader_no_longer_than_other_reques
     static struct tn__service_host changing;
     struct client client;
     changing = host;
-    changing.view = view_changing_cluster;
+    changing.view = changing.brief_view = view_changing_cluster;
     changing.contact = give_contact;
     changing.begin_change = keep_pending;
     changing.cancel_change = keep_pending;

@@ -186,6 +186,7 @@ static const struct tn__service_host host = {
     .open = host_open,
     .report_open = host_report_open,
     .view = host_view,
+    .brief_view = host_view,
     .awaits_first_leader = host_awaits_first_leader,
     .waits_for_space = host_no,
     .hold = host_hold,

@@ -18,6 +18,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/memory.h"
+#include "replica/replica_view.h"
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
@@ -31,16 +32,30 @@ static void report_open(void *context)
     tn__etcd_store_report_open(context);
 }
 
+static void add_host_status(const struct tn__etcd_store *store, struct tn__group_view *view)
+{
+    view->steps = atomic_load_explicit(&store->steps, memory_order_relaxed);
+    view->was_recovered = store->was_recovered;
+    view->has_left = tn__node_greeting_of(store->node)->removed;
+    view->is_stopping = store->api->stop_at != 0;
+}
+
 static void fill_view(void *context, struct tn__group_view *view)
 {
     const struct tn__etcd_store *store = context;
     const struct tn_node *node = store->node;
     tn__replica_group_view(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
                            &tn__node_config_of(node)->roster, tn__clock_now(), view);
-    view->steps = atomic_load_explicit(&store->steps, memory_order_relaxed);
-    view->was_recovered = store->was_recovered;
-    view->has_left = tn__node_greeting_of(node)->removed;
-    view->is_stopping = store->api->stop_at != 0;
+    add_host_status(store, view);
+}
+
+static void fill_brief_view(void *context, struct tn__group_view *view)
+{
+    const struct tn__etcd_store *store = context;
+    const struct tn_node *node = store->node;
+    tn__replica_brief_view(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
+                           &tn__node_config_of(node)->roster, view);
+    add_host_status(store, view);
 }
 
 static bool waits_for_space(void *context)
@@ -542,6 +557,7 @@ const struct tn__service_host tn__etcd_host = {
     .open = open_store,
     .report_open = report_open,
     .view = fill_view,
+    .brief_view = fill_brief_view,
     .awaits_first_leader = awaits_first_leader,
     .waits_for_space = waits_for_space,
     .hold = tn__etcd_store_hold,

@@ -15,6 +15,7 @@
 #include "base/numbers.h"
 #include "kv/kv_internal.h"
 #include "sim/world/world_internal.h"
+#include "replica/replica_view.h"
 
 /* The longest simulated delay of a result from another thread to the event loop. */
 #define ERRAND_NS_MAX (100 * TN_MICROSECOND)
@@ -270,6 +271,13 @@ static bool is_current(void *context)
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
+static void fill_brief_view(void *context, struct tn__group_view *view)
+{
+    const struct tn__world_service *host = context;
+    tn__replica_brief_view(host->process->replica, 0, tn__sim_service_roster(context), view);
+    view->has_left = host->process->greeting.removed;
+}
+
 static void fill_view(void *context, struct tn__group_view *view)
 {
     const struct tn__world_service *host = context;
@@ -508,6 +516,7 @@ static const struct tn__service_host host_table = {
     .open = do_nothing,
     .report_open = report_open,
     .view = fill_view,
+    .brief_view = fill_brief_view,
     .awaits_first_leader = awaits_first_leader,
     .waits_for_space = waits_for_space,
     .hold = tn__sim_service_hold,
