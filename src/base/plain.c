@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 
 struct range {
@@ -63,21 +64,11 @@ static size_t plain_at(const char *bytes, size_t length, size_t *skip)
     return size == 0 || tn__plain_is_hidden(character) ? 0 : size;
 }
 
-/* How many bytes at the front are printable ASCII. Most texts have nothing else. */
-static size_t ascii_length(const char *bytes, size_t length)
-{
-    size_t count = 0;
-    while (count < length && bytes[count] >= ' ' && bytes[count] <= '~') {
-        count++;
-    }
-    return count;
-}
-
 bool tn__plain(const char *bytes, size_t length)
 {
     size_t skip;
     size_t size;
-    for (size_t i = ascii_length(bytes, length); i < length; i += size) {
+    for (size_t i = tn__ascii_length(bytes, length); i < length; i += size) {
         size = plain_at(bytes + i, length - i, &skip);
         if (size == 0) {
             return false;
@@ -90,7 +81,7 @@ size_t tn__plain_escape(const char *bytes, size_t length, char *text, size_t siz
 {
     static const char digits[] = "0123456789ABCDEF";
     tn_assert(size > 0);
-    size_t written = ascii_length(bytes, length < size ? length : size - 1);
+    size_t written = tn__ascii_length(bytes, length < size ? length : size - 1);
     if (written > 0) { /* without a length, `bytes` may be NULL */
         memcpy(text, bytes, written);
     }

@@ -18,8 +18,10 @@ static inline void tn__text_append_bytes(struct tn__text *text, const char *byte
     if (length > capacity) {
         length = capacity;
         text->cut = true;
+        memcpy(text->bytes + text->length, bytes, length);
+    } else { /* a call of its own, so that the compiler knows the length of a literal */
+        memcpy(text->bytes + text->length, bytes, length);
     }
-    memcpy(text->bytes + text->length, bytes, length);
     text->length += length;
     text->bytes[text->length] = '\0';
 }

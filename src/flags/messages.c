@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "base/ascii.h"
 #include "base/text_append.h"
 #include "os/journal.h"
 
@@ -53,7 +54,13 @@ static void add_escaped(struct tn__text *line, const char *text, bool json)
 {
     char *at = line->bytes + line->length;
     /* An escape must not be cut in two: stop where one might not fit. */
-    for (const char *end = line->bytes + line->size - 2; *text != '\0' && at < end; text++) {
+    const char *end = line->bytes + line->size - 2;
+    if (!json && at < end) {
+        size_t printable = tn__ascii_length(text, strnlen(text, (size_t)(end - at)));
+        at = mempcpy(at, text, printable);
+        text += printable;
+    }
+    for (; *text != '\0' && at < end; text++) {
         unsigned char c = (unsigned char)*text;
         if (json && (c == '"' || c == '\\')) {
             *at++ = '\\';

@@ -58,11 +58,10 @@ static int on_header_field(http_parser *parser, const char *bytes, size_t length
         request->in_value = false;
         request->field_length = 0;
     }
-    for (size_t i = 0; i < length; i++) {
-        if (request->field_length < sizeof(request->field)) {
-            request->field[request->field_length++] = bytes[i];
-        }
-    }
+    size_t capacity = sizeof(request->field) - request->field_length;
+    size_t kept = length < capacity ? length : capacity;
+    memcpy(request->field + request->field_length, bytes, kept);
+    request->field_length += (uint32_t)kept;
     return 0;
 }
 

@@ -67,11 +67,27 @@ static void what_is_shown_is_plain_and_fits(void **state)
     }
 }
 
+static void each_byte_is_judged_at_each_offset(void **state)
+{
+    (void)state;
+    for (const char *filler = " a~"; *filler != '\0'; filler++) {
+        for (unsigned byte = 0; byte <= UINT8_MAX; byte++) {
+            char text[19];
+            for (size_t at = 0; at < sizeof(text); at++) {
+                memset(text, *filler, sizeof(text));
+                text[at] = (char)byte;
+                assert_int_equal(tn__plain(text, sizeof(text)), byte >= ' ' && byte <= '~');
+            }
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hidden_characters_are_found_and_shown),
         cmocka_unit_test(what_is_shown_is_plain_and_fits),
+        cmocka_unit_test(each_byte_is_judged_at_each_offset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
