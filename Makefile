@@ -106,6 +106,11 @@ else ifeq ($(ONLY),sites)
 	@tools/unpack.sh etcd-trixie
 	@$(if $(BUILD),true,$(FOR_RELEASE))
 	@TN_BUILD_DIR='$(abspath $(or $(BUILD),build))' python3 bench/sites.py --write
+else ifeq ($(ONLY),instructions)
+	@tools/setup.sh instructions
+	@$(if $(BUILD),true,$(FOR_RELEASE))
+	@cmake --build '$(or $(BUILD),build)' -j $(JOBS) --target tenured
+	@TN_BUILD_DIR='$(abspath $(or $(BUILD),build))' python3 bench/instructions.py
 else
 	@$(FOR_RELEASE)
 	@tools/unpack.sh etcd-bookworm
@@ -115,7 +120,8 @@ ifeq ($(ONLY),tables)
 else
 	@cmake --build build -j $(JOBS) --target all benchmarks log_bench log_core_bench
 	@tools/unpack.sh etcd
-	@tools/setup.sh bench
+	@tools/setup.sh bench instructions
+	@python3 bench/instructions.py
 	@python3 bench/peers.py
 	@python3 bench/run.py
 	@python3 bench/etcd.py
