@@ -38,6 +38,8 @@ static void bad_requests_are_refused_with_a_sentence(void **state)
         {"/v1/acquire", "{\"name\": \"\xff\xfe\"}", 400, "bad_request"},
         {"/v1/acquire", "{\"name\": \"a\", \"nmae\": 1}", 400, "bad_request"},
         {"/v1/acquire", "{\"name\": \"a\", \"wait_ms\": -1}", 400, "bad_request"},
+        {"/v1/acquire", "{\"name\": \"a\", \"n\\u0061me\": \"b\"}", 400, "bad_request"},
+        {"/v1/acquire", "{\"name\": \"a\"} {}", 400, "bad_request"},
         {"/v1/acquire", "{\"name\": \"a\", \"wait_ms\": 1.5}", 400, "bad_request"},
         {"/v1/acquire", "{\"name\": \"a\", \"wait_ms\": \"1\"}", 400, "bad_request"},
         {"/v1/acquire", "{\"name\": \"a\", \"wait_ms\": 86400001}", 400, "bad_request"},

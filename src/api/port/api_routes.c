@@ -9,6 +9,7 @@
 #include "api/port/api_audit.h"
 #include "api/port/api_witness.h"
 #include "api/v3/etcd_host.h"
+#include "api/v3/etcd_json_load.h"
 #include "api/v1/api_compare.h"
 #include "api/v1/api_durable.h"
 #include "api/v1/api_group_backup.h"
@@ -461,6 +462,32 @@ static bool is_field_of(const struct route *route, const char *key)
     return false;
 }
 
+/* Parse a usual body with the faster parser of etcd's API. Returns NULL wherever jansson's result
+ * could differ: for an error, trailing text, a repeated key, or a number that is kept as a list. */
+static json_t *load_simple_object(const char *text, size_t length)
+{
+    size_t used;
+    json_error_t error;
+    json_t *object = tn__etcd_json_load(text, length, &used, &error);
+    size_t commas = 0;
+    for (size_t i = 0; i < length; i++) {
+        commas += text[i] == ',';
+    }
+    /* A repeated key adds a comma, but no field. */
+    bool is_simple = used == length && json_object_size(object) == commas + 1;
+    const char *key;
+    json_t *value;
+    json_object_foreach(object, key, value)
+    {
+        is_simple = is_simple && !json_is_array(value) && !json_is_object(value);
+    }
+    if (!is_simple) {
+        json_decref(object);
+        return NULL;
+    }
+    return object;
+}
+
 /* The body as JSON. An empty one is an empty object, and a byte order mark is passed over. */
 static json_t *load_body(const struct tn__http_request *request, json_error_t *error)
 {
@@ -471,7 +498,8 @@ static json_t *load_body(const struct tn__http_request *request, json_error_t *e
         body += 3;
         length -= 3;
     }
-    return length == 0 ? json_object() : json_loadb(body, length, JSON_REJECT_DUPLICATES, error);
+    json_t *object = length == 0 ? json_object() : load_simple_object(body, length);
+    return object != NULL ? object : json_loadb(body, length, JSON_REJECT_DUPLICATES, error);
 }
 
 /* An object with known fields, or the fault is answered and NULL returned. */
