@@ -4,11 +4,11 @@
  *                              '--yes---------------------^  |
  *                                                         '--'  not known, and there is a leader
  *
- * An attempt lasts one and a half election timeouts at most. If no member leads then, the ask ends.
- * Otherwise the disks or the network are slow, and the ask goes on for as long as etcd's servers
- * wait. When another member leads, each command is proposed again at once, since the former leader
- * may have got it and died. All attempts have the same once-only id, so the command is executed
- * once.
+ * An attempt lasts one and a half election timeouts at most. If no member has led for as long, the
+ * ask ends. Otherwise members, disks or the network are slow, and the ask goes on for as long as
+ * etcd's servers wait. When another member leads, each command is proposed again at once, since the
+ * former leader may have got it and died. All attempts have the same once-only id, so the command
+ * is executed once.
  *
  * While the member is busy with a long command (etcd_member.c), the time of a client's ask does not
  * count. An attempt to propose is long then, since each one puts the command into the log again.
@@ -96,7 +96,7 @@ bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at)
     tn_assert(service->now >= begun_at);
     tn_time passed = service->now - begun_at;
     return passed < tn__etcd_hold(election_ns) ||
-           (passed < ASK_NS_MAX + 2 * election_ns && tn__etcd_is_led(service));
+           (passed < ASK_NS_MAX + 2 * election_ns && tn__etcd_expects_leader(service));
 }
 
 /* Is it worth another attempt? */
@@ -156,6 +156,7 @@ void tn__service_led(struct tn__service *service, tn_time now)
 {
     tn__etcd_event_begin(service, now);
     service->member.has_had_leader = service->is_open;
+    service->member.led_at = service->now;
     tn__etcd_cancel_attempts(service);
     tn__etcd_renewals_hasten(service);
     tn__etcd_wake_leader_waiters(service);

@@ -121,6 +121,13 @@ void tn__etcd_member_has_ages(struct tn__service *service);
 /* Check this member's health. Called once a second while the store is open. */
 void tn__etcd_find_fitness(struct tn__service *service);
 
+/* Call this before service->now advances to `now`. If a timer is overdue, the process was paused,
+ * and that time counts neither as time without a leader nor as time without progress. */
+void tn__etcd_discount_pause(struct tn__service *service, tn_time now);
+
+/* Is a leader known, or was one known so recently that an election may be under way? */
+bool tn__etcd_expects_leader(const struct tn__service *service);
+
 /*
  * Was this member added as a voter, but cannot vote yet? Then it must refuse writes and
  * linearizable reads.

@@ -37,6 +37,11 @@
  *               error is "no leader". The remaining calls continue.
  *   HALTED      Calls that need the store end with "server stopped".
  *
+ * A short pause lets the leader's lease lapse, and an election follows at once. So no call fails
+ * only because no leader is known at this moment. What counts is the time since `led_at`, when the
+ * member last knew one. A member learns nothing while its own process is paused, so that time is
+ * left out.
+ *
  * A member that is isolated, removed or stopping could pass a write on, but might never learn its
  * outcome. So it refuses each new write at once, and the client can safely send it to another
  * member. A member that only lacks a leader waits for one.
@@ -71,6 +76,9 @@
 
 /* Extra time for one slow execution step or disk write, before the member counts as stalled. */
 #define SLOW_COMMAND_NS (2 * TN_SECOND)
+
+/* A timer that is so late shows a pause of the process. */
+#define OWN_PAUSE_NS_MIN (100 * TN_MILLISECOND)
 
 /* ---- Opening --------------------------------------------------------------------------------- */
 
@@ -239,6 +247,24 @@ static tn_time patience_of(const struct tn__service *service)
     return ELECTIONS_MAX * service->options.election_ns;
 }
 
+void tn__etcd_discount_pause(struct tn__service *service, tn_time now)
+{
+    if (now < service->now + OWN_PAUSE_NS_MIN) {
+        return;
+    }
+    tn_time due = tn__larger(service->now, tn__service_deadline(service));
+    if (due <= now - OWN_PAUSE_NS_MIN) {
+        service->member.led_at += now - due;
+        service->member.kept_up_at += now - due;
+    }
+}
+
+bool tn__etcd_expects_leader(const struct tn__service *service)
+{
+    tn_time until = service->member.led_at + tn__etcd_hold(service->options.election_ns);
+    return (service->is_open && service->now < until) || tn__etcd_is_led(service);
+}
+
 static void set_busy(struct tn__service *service, bool is_busy)
 {
     bool was_busy = service->member.is_busy;
@@ -288,12 +314,13 @@ void tn__etcd_find_fitness(struct tn__service *service)
 /*
  * Must a call that requires a leader fail? Never while a leader is known. Otherwise it fails if the
  * last health check has failed. A call that has just arrived (`is_new`) fails even on a healthy
- * member, except between startup and the first election.
+ * member once an election is overdue, except between startup and the first election.
  */
 static bool lacks_leader(const struct tn__service *service, bool is_new)
 {
     const struct tn__etcd_own_state *member = &service->member;
-    bool is_due = member->last_health != TN_ETCD_FIT || (is_new && member->has_had_leader);
+    bool is_due = member->last_health != TN_ETCD_FIT ||
+                  (is_new && member->has_had_leader && !tn__etcd_expects_leader(service));
     tn_assert(!is_due || service->is_open);
     return is_due && !tn__etcd_is_led(service);
 }

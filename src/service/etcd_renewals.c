@@ -40,7 +40,11 @@ void tn__etcd_look_at_standing(struct tn__service *service)
     struct tn__standing *standing = &service->renewals.standing;
     const struct tn__standing former = *standing;
     tn_assert(service->is_held);
-    *standing = tn__etcd_view(service).standing;
+    const struct tn__group_view view = tn__etcd_view(service);
+    *standing = view.standing;
+    if (view.owner != 0) {
+        service->member.led_at = service->now;
+    }
     /*
      * The feature level (cluster-wide format version) never falls. It is reported as 0 while the
      * store's log is not open on this member, so keep the highest level seen.

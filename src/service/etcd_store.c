@@ -224,6 +224,7 @@ tn_time tn__etcd_hold(tn_time election_ns)
 void tn__etcd_event_begin(struct tn__service *service, tn_time now)
 {
     tn_assert(service->events_count > 0 || (!service->is_held && service->over == NULL)); /* S4 */
+    tn__etcd_discount_pause(service, now);
     service->now = tn__larger(service->now, now);
     service->events_count += 1;
 }

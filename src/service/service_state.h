@@ -225,8 +225,8 @@ struct tn__etcd_own_state {
     bool serves_latest;
     /* True if tn__service_led() has reported any leader since the store opened for clients. */
     bool has_had_leader;
-    tn_time led_at;       /* time of the last health check that found a leader */
-    tn_time kept_up_at;   /* time of the last health check that found progress or no backlog */
+    tn_time led_at;       /* when a leader was last known, plus the own pauses since */
+    tn_time kept_up_at;   /* likewise, when a health check found progress or no backlog */
     uint64_t lacked_slot; /* first committed slot not executed at the last health check; 0: none */
     uint64_t committed;   /* the last committed slot at the last health check */
     uint32_t steps;       /* progress counter of long commands at the last health check */

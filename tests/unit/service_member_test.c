@@ -163,17 +163,102 @@ static void without_a_leader_only_the_calls_end_that_need_one(void **state)
     leave(&plain);
 }
 
-static void a_new_call_that_needs_a_leader_waits_only_for_the_first_one(void **state)
+static void a_new_call_that_needs_a_leader_waits_longer_for_the_first_one(void **state)
 {
     (void)state;
     struct client client;
     world.leader = 0;
+    pass(HOLD);
     call_as(&client, "kv/range", &own_k, true);
     assert_int_equal(client.answers_count, 1);
     leave(&client);
     tn__service_led(&world.service, world.stage.now);
+    pass(HOLD);
     call_as(&client, "kv/range", &own_k, true);
     expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
+}
+
+/* The process does not run for so long, and then fires its overdue timers. */
+static void pause_for(tn_time span)
+{
+    world.stage.now += span;
+    pass(0);
+}
+
+static void a_short_lapse_of_the_leader_refuses_no_new_stream(void **state)
+{
+    (void)state;
+    struct client client;
+    tn__service_led(&world.service, world.stage.now);
+    pass(10 * TN_SECOND - 1); /* the last health check is as old as it can be */
+    world.leader = 0;
+    pass(ELECTION);
+    call_as(&client, "watch", &watch_k, true);
+    assert_null(client.refusal);
+    leave(&client);
+}
+
+static void a_request_outlasts_a_short_lapse_of_the_leader(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    pass(HOLD);
+    world.leader = 0;
+    end_attempt(TN_ERROR_NO_QUORUM);
+    assert_null(client.refusal);
+    world.leader = SELF;
+    commit();
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+}
+
+static void lapses_at_each_health_check_end_no_watch(void **state)
+{
+    (void)state;
+    struct client client;
+    call_as(&client, "watch", &watch_k, true);
+    world.leader = 0;
+    for (uint32_t i = 0; i < 10; i++) {
+        pass(TN_SECOND);
+        tn__service_led(&world.service, world.stage.now);
+    }
+    assert_true(client.refusal == NULL && !is_sent_away());
+    leave(&client);
+}
+
+static void a_pause_is_no_time_without_a_leader(void **state)
+{
+    (void)state;
+    struct client watcher;
+    struct client reader;
+    call_as(&watcher, "watch", &watch_k, true);
+    call(&reader, "kv/range", &(struct tn__etcd_range_request){.key = text("k")});
+    world.leader = 0;
+    pause_for(4 * ELECTION);
+    end_attempt(TN_ERROR_TIMEOUT);
+    assert_true(watcher.refusal == NULL && reader.refusal == NULL && !is_sent_away());
+    pass(HOLD);
+    end_attempt(TN_ERROR_TIMEOUT);
+    expect_refusal(&reader, TN_ETCD_ERROR_NO_LEADER);
+    for (uint32_t i = 0; i < 3; i++) { /* the times between pauses add up */
+        pass(ELECTION / 2);
+        pause_for(ELECTION);
+    }
+    expect_refusal(&watcher, TN_ETCD_ERROR_NO_LEADER);
+}
+
+static void a_pause_is_no_time_without_progress(void **state)
+{
+    (void)state;
+    struct client client;
+    call(&client, "watch", &watch_k);
+    world.view.ahead = 1;
+    pass(TN_SECOND);
+    pause_for(10 * TN_SECOND);
+    assert_null(client.refusal);
+    pass(5 * TN_SECOND);
+    expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
 }
 
 static void a_store_that_halts_ends_all_calls(void **state)
@@ -519,7 +604,12 @@ int main(void)
         CLOSED(a_store_that_has_halted_stays_closed),
         OPEN(a_member_that_falls_behind_ends_the_calls_that_follow_the_store),
         OPEN(without_a_leader_only_the_calls_end_that_need_one),
-        OPEN(a_new_call_that_needs_a_leader_waits_only_for_the_first_one),
+        OPEN(a_new_call_that_needs_a_leader_waits_longer_for_the_first_one),
+        OPEN(a_short_lapse_of_the_leader_refuses_no_new_stream),
+        OPEN(a_request_outlasts_a_short_lapse_of_the_leader),
+        OPEN(lapses_at_each_health_check_end_no_watch),
+        OPEN(a_pause_is_no_time_without_a_leader),
+        OPEN(a_pause_is_no_time_without_progress),
         OPEN(a_store_that_halts_ends_all_calls),
         OPEN(a_lock_that_has_put_its_key_never_ends_as_if_it_had_not),
         OPEN(a_pending_removal_never_ends_as_if_it_could_not_happen),
