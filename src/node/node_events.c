@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/numbers.h"
 #include "node/group/group_name.h"
 #include "os/clock.h"
+#include "replica/leader_change.h"
 
 /* Add an event to the ring buffer of its kind. `took`: the duration of a slow write; 0 for other
  * events. Slow writes of one burst are merged into one event. */
@@ -61,12 +63,101 @@ void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind,
     }
 }
 
+/* ---- Changes of the leader ------------------------------------------------------------------- */
+
+/* The first reason counts: a member that stops releases its lease, and then its process ends. */
+static void record_end(struct tn_node *node, uint32_t group, tn_node_id leader, const char *reason)
+{
+    if (node->events.leaders[group] == leader && node->events.end_reasons[group] == NULL) {
+        node->events.end_reasons[group] = reason;
+    }
+}
+
+void tn__node_events_hand_over(struct tn_node *node, uint32_t group)
+{
+    record_end(node, group, node->config.ids[node->config.self], "has handed over on request");
+}
+
+void tn__node_events_crash(struct tn_node *node, tn_node_id member)
+{
+    for (uint32_t group = 0; group <= TN_GROUP_ID_MAX; group++) {
+        record_end(node, group, member, "is no longer running");
+    }
+}
+
+/* The pause of the event loop that explains the expiry of a lease; 0: none does. A pause within the
+ * present turn is not in node->pause yet. */
+static tn_time pause_before_expiry(const struct tn_node *node, tn_time lease_ns)
+{
+    tn_time now = tn__clock_now();
+    const struct tn__pause *pause = &node->pause;
+    tn_time recent_ns = now < pause->ended_at + lease_ns ? pause->ended_at - pause->begun_at : 0;
+    tn_time pause_ns = tn__larger(recent_ns, now - node->turn_began_at);
+    return pause_ns >= lease_ns / 4 ? pause_ns : 0;
+}
+
+static void report_own_end(struct tn_node *node, uint32_t group, const struct tn_notice *notice)
+{
+    tn_time pause_ns = 0;
+    const char *reason = "was suspended";
+    if (notice->kind == TN_NOTICE_RELEASED) {
+        reason = atomic_load(&node->stop_wanted)
+                     ? "is stopping"
+                     : tn__replica_release_reason(node->replica, group, notice->node);
+    } else if (notice->reason == TN_REASON_EXPIRED) {
+        pause_ns = pause_before_expiry(node, node->replica->lease_ns[notice->table]);
+        reason = pause_ns != 0 ? "has lost its lease in a pause"
+                               : "has not got a majority to renew its lease in time";
+    }
+    const char **recorded = &node->events.end_reasons[group];
+    *recorded = *recorded != NULL ? *recorded : reason;
+    if (group == TN_STORE_GROUP && pause_ns != 0) {
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "this member is no longer the leader of the store: it %s. Its event loop did "
+                     "not run for %llu ms. Check its processor time, or raise --election-timeout",
+                     reason, (unsigned long long)(pause_ns / TN_MILLISECOND));
+    } else if (group == TN_STORE_GROUP) {
+        tn__node_log(node, TN_LEVEL_INFO, "this member is no longer the leader of the store: it %s",
+                     *recorded);
+    }
+}
+
+static void report_leader(struct tn_node *node, uint32_t group, tn_node_id leader)
+{
+    tn_node_id former = node->events.leaders[group];
+    const char *reason = node->events.end_reasons[group];
+    node->events.leaders[group] = leader;
+    node->events.end_reasons[group] = NULL;
+    if (former == leader && reason == NULL) {
+        return;
+    }
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    char after[TN_NODE_EVENT_TEXT_BYTES] = "";
+    if (former != 0 && former != leader) {
+        tn__node_member_name(node, former, name);
+        (void)snprintf(after, sizeof(after), " after %s, which %s", name,
+                       reason != NULL ? reason : "has not renewed its lease");
+    }
+    char text[2 * TN_NODE_EVENT_TEXT_BYTES];
+    tn__node_member_name(node, leader, name);
+    (void)snprintf(text, sizeof(text), "member %s leads %s%s", name, tn__group_name(group).text,
+                   former == leader ? " again" : after);
+    if (former != leader) {
+        tn__node_event(node, TN_NODE_EVENT_LEADER, TN_LEVEL_INFO, "%s", text);
+    }
+    /* A node may have thousands of replicated logs (groups), so print a message only for the one
+     * that holds the key-value store. */
+    if (group == TN_STORE_GROUP) {
+        tn__node_log(node, TN_LEVEL_INFO, "%s", text);
+    }
+}
+
 /* Detect leader changes from the lease that the leader of each replicated log (group) holds. Lease
  * notifications arrive when the change happens. The log's entries are not used for this, because
  * they would replay old changes whenever this member starts or catches up. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice)
 {
-    if ((notice->kind != TN_NOTICE_OPENED && notice->kind != TN_NOTICE_LEARNED) ||
+    if (notice->kind == TN_NOTICE_RENEWED || notice->kind == TN_NOTICE_FAILED ||
         !tn__node_lease_is_reserved(notice->name, notice->name_bytes)) {
         return;
     }
@@ -74,27 +165,15 @@ void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice
     char *end;
     (void)snprintf(name, sizeof(name), "%.*s", (int)notice->name_bytes, notice->name);
     unsigned long group = strtoul(name + strlen(TN_GROUP_LEASE_PREFIX), &end, 10);
-    tn_node_id leader =
-        notice->kind == TN_NOTICE_OPENED ? node->config.ids[node->config.self] : notice->node;
-    if (*end != '\0' || group >= TN_CLUSTER_GROUP || node->events.leaders[group] == leader) {
+    if (*end != '\0' || group >= TN_CLUSTER_GROUP) {
         return;
     }
-    char present[TN_MEMBER_NAME_BYTES_MAX + 1];
-    char former[TN_MEMBER_NAME_BYTES_MAX + 1] = "";
-    tn__node_member_name(node, leader, present);
-    if (node->events.leaders[group] != 0) {
-        tn__node_member_name(node, node->events.leaders[group], former);
-    }
-    node->events.leaders[group] = leader;
-    char text[TN_NODE_EVENT_TEXT_BYTES];
-    (void)snprintf(text, sizeof(text), "member %s leads %s%s%s", present,
-                   tn__group_name((uint32_t)group).text, former[0] != '\0' ? " after " : "",
-                   former);
-    tn__node_event(node, TN_NODE_EVENT_LEADER, TN_LEVEL_INFO, "%s", text);
-    /* A node may have thousands of replicated logs (groups), so print a message only for the one
-     * that holds the key-value store. */
-    if (group == TN_STORE_GROUP) {
-        tn__node_log(node, TN_LEVEL_INFO, "%s", text);
+    if (notice->kind == TN_NOTICE_OPENED || notice->kind == TN_NOTICE_LEARNED) {
+        report_leader(node, (uint32_t)group, notice->node);
+    } else if (notice->kind == TN_NOTICE_LOST || notice->kind == TN_NOTICE_RELEASED) {
+        report_own_end(node, (uint32_t)group, notice);
+    } else if (notice->kind == TN_NOTICE_FREED) {
+        record_end(node, (uint32_t)group, notice->node, "has released its lease");
     }
 }
 

@@ -54,6 +54,8 @@ struct tn__node_events {
     /* The last leader seen for each replicated log, by group id; 0: none seen. Only the event
      * loop's thread uses this array. */
     tn_node_id leaders[TN_GROUP_ID_MAX + 1];
+    /* Likewise, why that leader's tenure ends, such as "is stopping"; NULL: no end is known. */
+    const char *end_reasons[TN_GROUP_ID_MAX + 1];
 };
 
 /* Add an event to the node's list of recent events for operators. A long text is truncated. */
@@ -74,9 +76,16 @@ void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind,
                             tn_time now);
 
 /* The leader of a replicated log is the node that holds the log's leader lease. Add an event if
- * `notice` shows that such a lease has a new holder. For the key-value store's log, also print a
- * message. Call it on the event loop's thread. */
+ * `notice` shows that such a lease has a new holder, with the reason that this member knows. For
+ * the key-value store's log, also print that, and the end of each tenure of this member. Call this
+ * and the next two functions on the event loop's thread. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice);
+
+/* This member is about to hand over the group with this id, as an operator or program requested. */
+void tn__node_events_hand_over(struct tn_node *node, uint32_t group);
+
+/* The process of `member` has ended, and its leases are about to be freed. */
+void tn__node_events_crash(struct tn_node *node, tn_node_id member);
 
 void tn__node_events_copy(struct tn_node *node, enum tn__node_event_kind kind,
                           struct tn__node_event_ring *ring);

@@ -207,6 +207,7 @@ void tn__node_reporter_on_report(void *owner, uint32_t member, uint64_t restart_
             "the process of member %s has ended. If there is a quorum, member %s may take over as "
             "the leader now",
             name, successor);
+        tn__node_events_crash(node, node->greeting.hello.members.ids[member]);
     }
     tn__replica_crashed(node->replica, &crash, tn__node_enter(node),
                         tn__random_next(&node->random));

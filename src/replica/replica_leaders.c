@@ -642,7 +642,7 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
         if (notice->kind == TN_NOTICE_LOST) {
             tn__replica_doubt_links(replica, 0);
         }
-        group->releasing.kind = 0;
+        group->releasing = (struct tn_request){0};
         group->stand_back_until =
             notice->kind == TN_NOTICE_RELEASED ? replica->now + one_lease(replica, group) : 0;
         if (notice->kind == TN_NOTICE_LOST && is_too_congested_to_renew(group)) {

@@ -81,6 +81,9 @@ def a_move_is_undone_with_a_warning():
     suite.check("the_tool_warns_that_a_move_will_not_last", seen[0] == 0 and WARNING in seen[2],
                 seen)
     suite.check("the_preferred_member_takes_the_lead_back", returns_after(before), logs())
+    suite.check("the_logs_have_the_reasons",
+                "has handed over on request" in three.log(PREFERRED)
+                and "with a better priority" in three.log(0) + three.log(1), logs())
     if shutil.which("etcdctl") is None:
         suite.skip("the_log_has_the_warning_for_etcdctl", "etcdctl is not installed")
         return

@@ -15,8 +15,10 @@
 #include "api/port/api.h"
 #include "base/bytes.h"
 #include "node/node_internal.h"
+#include "os/clock.h"
 
 #define NOTE_BYTES 232U
+#define STORE "log/65534"
 
 static struct tn_node *node;
 static struct tn__api *api;
@@ -74,23 +76,44 @@ static void a_burst_of_slow_writes_is_one_event(void **state)
     assert_int_equal(event_of(kind, 0)->count, 1);
 }
 
-static void learn(const char *name, tn_node_id owner)
+static void notify(const char *name, struct tn_notice notice)
 {
-    struct tn_notice notice = {
-        .kind = TN_NOTICE_LEARNED, .node = owner, .name_bytes = (uint8_t)strlen(name)};
+    notice.name_bytes = (uint8_t)strlen(name);
     memcpy(notice.name, name, notice.name_bytes);
     tn__node_events_notice(node, &notice);
+}
+
+static void learn(const char *name, tn_node_id owner)
+{
+    notify(name, (struct tn_notice){.kind = TN_NOTICE_LEARNED, .node = owner});
+}
+
+static char last_line[1024];
+
+static void keep_line(enum tn_level level, const char *line, void *data)
+{
+    (void)level;
+    (void)data;
+    (void)snprintf(last_line, sizeof(last_line), "%s", line);
+}
+
+/* This node is n3. */
+static void name_members(void)
+{
+    struct tn__roster *roster = &node->config.roster;
+    roster->count = 3;
+    for (uint32_t i = 0; i < 3; i++) {
+        node->config.ids[i] = roster->ids[i] = (tn_node_id)(i + 1);
+        (void)snprintf(roster->names[i], sizeof(roster->names[i]), "n%u", i + 1);
+    }
+    node->config.self = 2;
+    node->config.on_log = keep_line;
 }
 
 static void only_another_leader_is_an_event(void **state)
 {
     (void)state;
-    struct tn__roster *roster = &node->config.roster;
-    roster->count = 2;
-    for (uint32_t i = 0; i < 2; i++) {
-        roster->ids[i] = (tn_node_id)(i + 1);
-        (void)snprintf(roster->names[i], sizeof(roster->names[i]), "n%u", i + 1);
-    }
+    name_members();
     learn("log/7", 1);
     learn("log/7", 1);
     learn("log/7", 2);
@@ -98,9 +121,55 @@ static void only_another_leader_is_an_event(void **state)
     learn("log/99999999999999999999", 1);
     learn("log/7x", 1);
     assert_string_equal(event_of(TN_NODE_EVENT_LEADER, 0)->text,
-                        "member n2 leads group 7 after n1");
+                        "member n2 leads group 7 after n1, which has not renewed its lease");
     assert_string_equal(event_of(TN_NODE_EVENT_LEADER, 1)->text, "member n1 leads group 7");
     assert_int_equal(event_of(TN_NODE_EVENT_LEADER, 2)->count, 0);
+}
+
+static void a_follower_logs_the_first_reason_that_it_has_seen(void **state)
+{
+    (void)state;
+    name_members();
+    learn(STORE, 1);
+    tn__node_events_crash(node, 2);
+    notify(STORE, (struct tn_notice){.kind = TN_NOTICE_FREED, .node = 1});
+    tn__node_events_crash(node, 1);
+    learn(STORE, 2);
+    assert_string_equal(last_line,
+                        "member n2 leads the store after n1, which has released its lease");
+    tn__node_events_crash(node, 2);
+    notify(STORE, (struct tn_notice){.kind = TN_NOTICE_FREED, .node = 2});
+    learn(STORE, 1);
+    assert_string_equal(last_line,
+                        "member n1 leads the store after n2, which is no longer running");
+}
+
+static void expect_end(enum tn_notice_kind kind, enum tn_reason reason, const char *words)
+{
+    notify(STORE, (struct tn_notice){.kind = (uint8_t)kind, .reason = (uint8_t)reason});
+    assert_non_null(strstr(last_line, words));
+    notify(STORE, (struct tn_notice){.kind = TN_NOTICE_OPENED, .node = 3});
+    assert_string_equal(last_line, "member n3 leads the store again");
+}
+
+static void a_leader_logs_why_its_tenure_ends(void **state)
+{
+    (void)state;
+    static struct tn__replica replica;
+    name_members();
+    replica.lease_ns[0] = 4000 * TN_SECOND; /* no real pause of this test counts */
+    node->replica = &replica;
+    tn_time now = node->turn_began_at = tn__clock_now();
+    notify(STORE, (struct tn_notice){.kind = TN_NOTICE_OPENED, .node = 3});
+    node->pause = (struct tn__pause){now, now + TN_SECOND};
+    expect_end(TN_NOTICE_LOST, TN_REASON_EXPIRED, "it has not got a majority");
+    node->pause = (struct tn__pause){now, now + 3000 * TN_SECOND};
+    expect_end(TN_NOTICE_LOST, TN_REASON_EXPIRED, "did not run for 3000000 ms");
+    expect_end(TN_NOTICE_LOST, TN_REASON_CLOCK, "it was suspended");
+    atomic_store(&node->stop_wanted, true);
+    tn__node_events_hand_over(node, TN_STORE_GROUP);
+    expect_end(TN_NOTICE_RELEASED, TN_REASON_NONE, "it has handed over on request");
+    expect_end(TN_NOTICE_RELEASED, TN_REASON_NONE, "it is stopping");
 }
 
 /* Member 2 reports the holder "me" of the name "a", with the token 9. */
@@ -159,6 +228,8 @@ int main(void)
         TEST(one_kind_does_not_push_out_another),
         TEST(a_burst_of_slow_writes_is_one_event),
         TEST(only_another_leader_is_an_event),
+        TEST(a_follower_logs_the_first_reason_that_it_has_seen),
+        TEST(a_leader_logs_why_its_tenure_ends),
         TEST(a_hint_counts_for_its_tenure_and_for_a_while),
         TEST(a_note_that_is_not_valid_is_refused),
     };

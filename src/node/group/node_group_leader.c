@@ -80,10 +80,14 @@ static int hand_over(struct tn_node *node, uint32_t key, tn_node_id successor, b
 {
     struct tn_request request;
     int error = tn__replica_hand_over(node->replica, key, successor, tn__clock_now(), &request);
-    if (error == 0 && by_operator) {
+    if (error != 0) {
+        return error;
+    }
+    if (by_operator) {
         tn__replica_keep_deadline(node->replica, key, tn__clock_now(), &request);
     }
-    return error == 0 ? tn__node_request(node, &request) : error;
+    tn__node_events_hand_over(node, key & TN_GROUP_ID_MAX);
+    return tn__node_request(node, &request);
 }
 
 uint32_t tn__node_group_key(const struct tn_node *node, uint32_t id)
