@@ -3,7 +3,8 @@
 
 The member runs under valgrind's callgrind, which counts in all threads, but not in the kernel.
 Other load on the machine makes a round longer, and so adds work of the member's timers. Therefore
-the count of an idle member for the same time is subtracted, and the data is kept in memory."""
+the largest periodic jobs are not counted. For the others, and for any that the compiler has
+inlined, the count of an idle member for the same time is subtracted."""
 import argparse
 import contextlib
 import http.client
@@ -21,9 +22,10 @@ from typing import Any, NamedTuple
 from servers import cluster
 
 ROUNDS = 3
-REPETITIONS = 500
-IDLE_SECONDS = 30  # much longer than the period of any frequent timer
+REPETITIONS = 300
+IDLE_SECONDS = 20  # much longer than the period of any frequent timer
 TIMEOUT_SECONDS = 120
+PERIODIC_JOBS = ("tn__history_sample", "tn__peers_on_tick", "tn__etcd_keeper_timer")
 
 
 def call(client: http.client.HTTPConnection, path: str, **fields: object) -> Any:
@@ -70,6 +72,7 @@ class Member:
         with open(folder / "log", "wb") as log:
             self.process = cluster.start(
                 ["valgrind", "--tool=callgrind", f"--callgrind-out-file={folder}/callgrind.out",
+                 *(f"--toggle-collect={job}" for job in PERIODIC_JOBS), "--collect-atstart=yes",
                  program, "--bootstrap", "--data-dir", str(folder / "data"),
                  "--listen-client", f"127.0.0.1:{client_port}",
                  "--listen-peer", f"127.0.0.1:{peer_port}", "--election-timeout", "5000"],
