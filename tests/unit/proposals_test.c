@@ -222,6 +222,25 @@ static void N5_the_calls_of_a_turn_are_one_run_and_each_gets_its_result(void **s
     assert_int_equal(blocks, 0);
 }
 
+static void large_values_are_proposed_over_several_turns_in_their_order(void **state)
+{
+    (void)state;
+    struct tn__call *large[5];
+    for (uint32_t i = 0; i < 5; i++) {
+        large[i] = submit(100, 0);
+        large[i]->value_bytes = 600000;
+        large[i]->is_digested = true; /* so the value is not read */
+    }
+    for (uint32_t first = 0; first < 5; first += 2) {
+        (void)tn__proposals_flush(&proposals);
+        tn__proposals_check(&proposals);
+        assert_int_equal(large[first]->number, 101 + first);
+        assert_int_equal(proposed_count, first < 4 ? 2 : 1);
+        assert_int_equal(tn__proposals_deadline(&proposals), first < 4 ? 0 : 100);
+        tn__proposals_timers(&proposals, 10);
+    }
+}
+
 static void N4_a_forward_comes_back_as_another_copy(void **state)
 {
     (void)state;
@@ -544,6 +563,7 @@ int main(void)
         PROPOSALS_TEST(N4_a_refused_id_is_final_unless_a_copy_may_be_under_way),
         PROPOSALS_TEST(N4_a_first_request_waits_for_the_level_for_a_limited_time),
         PROPOSALS_TEST(N7_a_conflict_of_a_second_copy_is_certain_only_with_an_id),
+        PROPOSALS_TEST(large_values_are_proposed_over_several_turns_in_their_order),
         PROPOSALS_TEST(a_closed_group_ends_each_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

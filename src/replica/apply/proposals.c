@@ -19,6 +19,13 @@
 /* A machine that looks at the context of a call is waited for. */
 #define CONTEXT_PATIENCE_NS (10 * TN_MILLISECOND)
 
+/* A turn proposes no further value after so many bytes. Each is copied for the disk and for every
+ * member, and a new leader gets all waiting calls at once, while it has to renew its lease. */
+#define FLUSH_BYTES_MAX (1U << 20)
+
+/* As `full_until`: a time in the past, so that the next turn proposes the remaining calls. */
+#define NEXT_TURN ((tn_time)1)
+
 void tn__proposals_init(struct tn__proposals *proposals,
                         const struct tn__proposals_options *options)
 {
@@ -289,9 +296,18 @@ uint32_t tn__proposals_flush(struct tn__proposals *proposals)
 {
     uint64_t assigned = proposals->assigned;
     uint32_t given = 0;
+    uint64_t bytes = 0;
     while (proposals->lists[TN_CALL_GATHERED].count > 0 && proposals->full_until != TN_TIME_NEVER) {
-        uint32_t count = proposals->lists[TN_CALL_GATHERED].count;
-        count = count < TN_LOG_RUN_MAX ? count : TN_LOG_RUN_MAX;
+        if (bytes >= FLUSH_BYTES_MAX) {
+            proposals->full_until = NEXT_TURN;
+            break;
+        }
+        uint32_t count = 0;
+        for (const struct tn__call *call = proposals->lists[TN_CALL_GATHERED].first;
+             call != NULL && count < TN_LOG_RUN_MAX && bytes < FLUSH_BYTES_MAX; call = call->next) {
+            bytes += call->prepared.block != NULL ? call->prepared.bytes : call->value_bytes;
+            count += 1;
+        }
         give_run(proposals, count);
         given += count;
     }
@@ -589,8 +605,8 @@ void tn__proposals_loaded(struct tn__proposals *proposals, uint64_t slot, tn_tim
 tn_time tn__proposals_deadline(const struct tn__proposals *proposals)
 {
     bool parked = proposals->lists[TN_CALL_PARKED].count > 0;
-    tn_time due =
-        proposals->ready != 0 ? 0 : tn__smaller(proposals->deadline, proposals->resolve_at);
+    bool has_work = proposals->ready != 0 || proposals->full_until == NEXT_TURN;
+    tn_time due = has_work ? 0 : tn__smaller(proposals->deadline, proposals->resolve_at);
     due = proposals->full_until != 0 ? tn__smaller(due, proposals->full_until) : due;
     due = tn__smaller(due, tn__machine_turns_deadline(&proposals->turns));
     return parked ? tn__smaller(due, proposals->parked_until) : due;
@@ -677,7 +693,7 @@ void tn__proposals_timers(struct tn__proposals *proposals, tn_time now)
     if (proposals->deadline <= now) {
         end_all_due(proposals, now);
     }
-    if (proposals->full_until <= now) {
+    if (proposals->full_until <= tn__larger(now, NEXT_TURN)) {
         proposals->full_until = 0;
     }
     if (proposals->parked_until <= now) {
