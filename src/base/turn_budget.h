@@ -6,6 +6,8 @@
  *   1. A step of work begins only while some of the budget is left.
  *   2. A step is charged in the turn that does it, even if its bytes have arrived earlier.
  *   3. A step is never divided, so the last one may exceed the budget.
+ *   4. After a long turn, the next one has no budget. So the messages that have arrived meanwhile
+ *      are answered before the next large request begins.
  *
  * So a turn takes at most one large request from each source. Costs are estimates, in microseconds
  * of a usual machine. No clock is read. A zeroed budget is full. */
@@ -17,6 +19,7 @@
 
 /* The shortest leases in use last some tenths of a second, so this is a hundredth of one. */
 #define TN_TURN_COST_MAX 2000U
+#define TN_TURN_COST_LONG 8000U
 
 /* Of bytes that are copied, but not parsed as text. */
 #define TN_TURN_BYTES_PER_COST 100U
@@ -37,7 +40,7 @@ static inline void tn__turn_budget_charge(struct tn__turn_budget *budget, uint64
 
 static inline void tn__turn_budget_refill(struct tn__turn_budget *budget)
 {
-    budget->spent = 0;
+    budget->spent = budget->spent >= TN_TURN_COST_LONG ? TN_TURN_COST_MAX : 0;
 }
 
 #endif

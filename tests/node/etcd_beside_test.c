@@ -180,13 +180,13 @@ static int send_last_bytes(struct tn_node *node, void *argument)
     return TN_OK;
 }
 
-static void large_bodies_that_end_together_are_parsed_in_a_turn_each(void **state)
+static void large_bodies_that_end_together_are_parsed_in_every_other_turn(void **state)
 {
     (void)state;
-    static char request[31000];
+    static char request[91000];
     int length = snprintf(request, sizeof(request),
                           "POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\n"
-                          "Content-Length: 30001\r\n\r\n%-30000s",
+                          "Content-Length: 90001\r\n\r\n%-90000s",
                           "{\"key\":\"aw==\",\"serializable\":true");
     struct http_client clients[CLIENTS];
     struct grpc_client other;
@@ -204,7 +204,7 @@ static void large_bodies_that_end_together_are_parsed_in_a_turn_each(void **stat
         assert_int_equal(answer.status, 200);
         http_answer_free(&answer);
     }
-    assert_in_range(turns_count() - before, CLIENTS, UINT32_MAX);
+    assert_in_range(turns_count() - before, 2 * CLIENTS - 1, UINT32_MAX);
     for (uint32_t i = 0; i < CLIENTS; i++) {
         http_close(&clients[i]);
     }
@@ -220,7 +220,7 @@ int main(void)
         WITH_STORE(a_short_answer_overtakes_a_list_of_small_values),
         WITH_STORE(a_short_answer_overtakes_a_list_of_large_values),
         WITH_STORE(a_search_takes_one_step_in_a_turn),
-        WITH_STORE(large_bodies_that_end_together_are_parsed_in_a_turn_each),
+        WITH_STORE(large_bodies_that_end_together_are_parsed_in_every_other_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -131,7 +131,8 @@ void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now);
 void tn__proposals_prepared(struct tn__proposals *proposals, struct tn__call *call, int error,
                             const struct tn__prepared_value *value);
 
-/* The turn ends: propose what was gathered. Returns how many of these calls have got slots. */
+/* The turn ends: propose what was gathered, up to about 1 MiB. The rest is due at once, as if the
+ * machine had just got room. Returns how many of these calls have got slots. */
 uint32_t tn__proposals_flush(struct tn__proposals *proposals);
 
 /* The program cancels the call. */
