@@ -1,8 +1,8 @@
 /* Whose turn it is: what clients send is taken from here, at the pace that the loop can bear.
  *
- * The loop also renews leases and answers the other members. So one turn of the loop has a budget for
- * clients (turn_budget.h), and then the sockets of members and the timers are polled again. Each
- * request has a cost, which grows with its body, and with the names that it examines.
+ * The loop also renews leases and answers the other members. So one turn of the loop has a budget
+ * for clients (turn_budget.h), and then the sockets of members and the timers are polled again.
+ * Each request has a cost, which grows with its body, and with the names that it examines.
  *
  * While there is budget and no connection waits, a request is served as it comes. Otherwise its
  * connection is paused and waits in a queue. There are TN_API_QUEUES of them, and a client's
