@@ -425,8 +425,10 @@ static void take_forward_reply(struct tn__forward *forward, tn_node_id from,
 {
     if (reply->operation == TN_FORWARD_EVENT) {
         const struct tn__forward_caller caller = {.cookie = reply->number, .lock = reply->lock};
-        struct tn__forward_outcome outcome =
-            outcome_of_reply(reply, from, tn__smaller(reply->sent, now));
+        struct tn__forward_outcome outcome = outcome_of_reply(reply, from, reply->sent);
+        if (reply->sent > now) { /* C14: that is the clock of a run before a reboot */
+            outcome.answer.told = 0;
+        }
         outcome.answer.kind = reply->event;
         outcome.answer.cookie = caller.cookie;
         TN__FORWARD_HOST(forward, finish, &caller, &outcome);

@@ -491,12 +491,34 @@ static void fields_out_of_range_are_refused(void **state)
     }
 }
 
+static tn_time time_of_event(tn_time sent)
+{
+    uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
+    const struct tn__forward_reply event = {.operation = TN_FORWARD_EVENT,
+                                            .event = TN__CLIENT_LEAVING,
+                                            .lock = id_of(OTHER, 1),
+                                            .name = tn__span_of("x"),
+                                            .sent = sent,
+                                            .valid_ns = TN_SECOND};
+    assert_true(
+        tn__forward_receive(stage.forward, OTHER, tn__forward_reply_write(bytes, &event), START));
+    return stage.answer.told;
+}
+
+static void C14_an_event_from_before_a_reboot_gives_no_time(void **state)
+{
+    (void)state;
+    assert_int_equal(time_of_event(START), START + TN_SECOND);
+    assert_int_equal(time_of_event(START + TN_SECOND), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(C12_an_id_names_its_member),
+        TEST(C14_an_event_from_before_a_reboot_gives_no_time),
         TEST(C13_only_a_fact_gives_no_holding),
         TEST(C13_the_end_of_a_run_ends_its_ids_and_no_others),
         TEST(C13_the_ids_of_a_removed_member_last_until_its_leases_expire),

@@ -81,7 +81,6 @@ struct tn__lock_port {
     uint32_t successor;                                /* the process that gets its locks */
     tn_time opened_at[TN_LOCK_NAMES_MAX + 1]; /* real: when its last tenure of each name began */
     struct tn__world_plan timer;
-    uint32_t found_in_run; /* `runs` when an acquire last found its lock at another member */
 };
 
 /* A lock on its way. */

@@ -260,17 +260,10 @@ static bool identify(void *context, const struct tn__forward_caller *caller,
 static void finish(void *context, const struct tn__forward_caller *caller,
                    const struct tn__forward_outcome *outcome)
 {
-    struct tn__lock_port *port = context;
-    struct tn__lock_clients *clients = port->clients;
+    struct tn__lock_clients *clients = ((const struct tn__lock_port *)context)->clients;
     const struct tn__hostile_client *client =
         &clients->clients[caller->cookie % TN_LOCK_CLIENTS_MAX];
-    if (outcome->operation == TN_FORWARD_FIND) {
-        port->found_in_run = port->runs;
-    }
-    /* A session of an earlier run, which may have had another clock, has no connection left. */
-    if (port->found_in_run == port->runs) {
-        tn__lock_judge_event(port, &outcome->answer, true);
-    }
+    tn__lock_judge_event(context, &outcome->answer, true);
     if (is_of_guest(caller->cookie)) {
         clients->guests.answered(clients->guests.context, caller, &outcome->answer);
     } else if (tn__lock_is_none(caller->lock)) {
