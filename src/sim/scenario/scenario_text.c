@@ -196,6 +196,8 @@ static const char *lease_label(struct tn__story *story, const struct tn__world_f
     if (tn__world_frame_items(story->world, frame, items, TN_FRAME_ITEMS_MAX) == 0) {
         return NULL;
     }
+    /* Only an answer reports a live lease. A request names the one that it may replace. */
+    bool is_request = items[0].kind == TN_MESSAGE_PREPARE || items[0].kind == TN_MESSAGE_ACCEPT;
     return PHRASE(
         "%s %s%s%s%s%s", tn__story_kind(frame), BALLOT(items[0].ballot),
         items[0].kind == TN_MESSAGE_LEARN || items[0].token == 0
@@ -205,7 +207,7 @@ static const char *lease_label(struct tn__story *story, const struct tn__world_f
         items[0].successor != 0 ? PHRASE(" for %u", items[0].successor) : "",
         tn_ballot_is_none(items[0].promised) ? ""
                                              : PHRASE(", promised %s", BALLOT(items[0].promised)),
-        tn_ballot_is_none(items[0].lease)
+        is_request || tn_ballot_is_none(items[0].lease)
             ? ""
             : PHRASE(", %s is live for %s", BALLOT(items[0].lease), SECONDS(items[0].remaining)));
 }
