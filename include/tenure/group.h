@@ -199,8 +199,9 @@ TN_EXPORT int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size
 
 struct tn_propose_options {
     uint32_t machine; /* id of the state machine. [TN_MACHINE_NONE: none executes it] */
-    /* 1: register a client. The `slot` of the result is its once-only id. Give no value, machine,
-     * client or sequence. */
+    /* 1: register a client. The `slot` of the result is its once-only id, which in a recovered or
+     * restored cluster need not be a slot of the log. Give no value, machine, client or
+     * sequence. */
     uint32_t register_client;
     tn_time timeout_ns; /* the longest wait, or TN_TIME_NEVER. [10 s] */
     uint64_t client;    /* a once-only id (N4). [none] */
@@ -260,7 +261,7 @@ typedef void (*tn_propose_callback)(void *data, const struct tn_proposal_result 
  *     TN_ERROR_NOT_IN_GROUP   this node is no member of the group: propose at one that is
  *   executed by no member:
  *     TN_ERROR_FULL      the group has no place for another id that the program has chosen
- *     TN_ERROR_BUSY      the slot of a registration is an id that was chosen; register again
+ *     TN_ERROR_BUSY      a registration would give an id that was chosen; register again
  *     TN_ERROR_NOT_LEADER   another leader than that of `leader_version` led already
  *     TN_ERROR_EVICTED   the group does not know the client, or the client has made a later
  *                        request. An earlier call with the same id may have been executed

@@ -24,7 +24,7 @@
         assert_true(cluster_patience(&since));                                                     \
     }
 
-enum kind { SAVES, HAS_FILES, COPIED_BY_HAND };
+enum kind { SAVES, HAS_FILES, COPIED_BY_HAND, IN_MEMORY };
 
 /* Each value is one letter. */
 struct database {
@@ -120,7 +120,7 @@ static int try_open(uint32_t index)
         {.id = 1,
          .data = member,
          .execute = execute,
-         .covered = covered,
+         .covered = kind != IN_MEMORY ? covered : NULL,
          .save = kind == SAVES ? save : NULL,
          .load = kind == SAVES ? load : NULL,
          .pin_files = kind == HAS_FILES ? pin_files : NULL,
@@ -132,7 +132,7 @@ static int try_open(uint32_t index)
                                              .window_slots = 8,
                                              .accept_loss = accept_loss,
                                              .priority = index};
-    member->live = member->durable;
+    member->live = kind != IN_MEMORY ? member->durable : (struct database){0};
     return tn_group_open(cluster.nodes[index].node, &options, &member->group, why, sizeof(why));
 }
 
@@ -715,6 +715,106 @@ static void G4_a_former_state_with_the_survivors_slot_is_no_copy(void **state)
     assert_string_equal(read_at(1), "abX");
 }
 
+/* ---- Once-only ids of a lost cluster --------------------------------------------------------- */
+
+#define CLIENTS 8
+
+/* Register a client, and return its first request. */
+static struct tn_propose_options register_client(void)
+{
+    struct tn_proposal_result result;
+    AWAIT(tn_node_feature_level(cluster.nodes[0].node) == TN_FEATURE_LEVEL);
+    assert_int_equal(propose(0, (struct tn_propose_options){.register_client = 1}, &result), TN_OK);
+    assert_true(result.slot < 1ULL << 53);
+    return (struct tn_propose_options){.machine = 1, .client = result.slot, .sequence = 1};
+}
+
+/* Three clusters begin with the present data of member 0. Each but the first is a recovered one. */
+static void expect_new_ids_in_each_cluster(void)
+{
+    struct tn_propose_options clients[3 * CLIENTS];
+    cluster_stop(&cluster, 0);
+    const struct database copied = members[0].durable;
+    change_directory(0, "cp -a \"$d\" \"$d.copy\"");
+    for (uint32_t lost = 0; lost < 3 * CLIENTS; lost += CLIENTS) {
+        start(0);
+        for (uint32_t i = lost; i < lost + CLIENTS; i++) {
+            clients[i] = register_client();
+        }
+        for (uint32_t i = lost; i < lost + CLIENTS; i++) {
+            assert_int_equal(propose('n', clients[i], NULL), TN_OK);
+        }
+        for (uint32_t i = 0; i < lost; i++) {
+            assert_int_equal(propose('o', clients[i], NULL), TN_ERROR_EVICTED);
+        }
+        lose_directory(0);
+        change_directory(0, "cp -a \"$d.copy\" \"$d\"");
+        members[0].durable = copied;
+        recover_stopped();
+    }
+}
+
+static void N4_a_group_that_keeps_its_log_gives_no_lost_id_again(void **state)
+{
+    (void)state;
+    make(IN_MEMORY);
+    expect_new_ids_in_each_cluster();
+}
+
+static void N4_a_group_that_begins_empty_gives_no_lost_id_again(void **state)
+{
+    (void)state;
+    kind = SAVES;
+    cluster_make_founded(&cluster);
+    start_node(0);
+    expect_new_ids_in_each_cluster();
+}
+
+static void N4_two_recoveries_of_the_same_data_give_different_ids(void **state)
+{
+    (void)state;
+    make(SAVES);
+    expect_new_ids_in_each_cluster();
+}
+
+static void N4_ids_of_a_recovered_cluster_outlive_a_checkpoint(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    start(0);
+    const struct tn_propose_options used = register_client();
+    const struct tn_propose_options unused = register_client();
+    assert_int_equal(propose('c', used, NULL), TN_OK);
+    recover();
+    start(0);
+    start(1);
+    assert_int_equal(propose('c', used, NULL), TN_OK);
+    assert_int_equal(propose('d', unused, NULL), TN_OK);
+    assert_int_equal(propose('e', register_client(), NULL), TN_OK);
+    assert_string_equal(read_at(1), "abcde");
+}
+
+/* The machine has "c", and the log has no registration. */
+static void N4_a_lost_id_does_not_pass_for_a_chosen_one(void **state)
+{
+    (void)state;
+    make(SAVES);
+    recover();
+    start(0);
+    cluster_stop(&cluster, 0);
+    change_directory(0, "cp -a \"$d\" \"$d.copy\"");
+    start(0);
+    const struct tn_propose_options lost = register_client();
+    assert_int_equal(propose('c', lost, NULL), TN_OK);
+    lose_directory(0);
+    change_directory(0, "mv \"$d.copy\" \"$d\"");
+    recover_stopped();
+    start(0);
+    assert_int_equal(propose('c', lost, NULL), TN_ERROR_EVICTED);
+    assert_string_equal(read_at(0), "abc");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -748,6 +848,11 @@ int main(void)
                                   end),
         cmocka_unit_test_teardown(G4_an_interrupted_opening_drops_no_unconfirmed_value, end),
         cmocka_unit_test_teardown(G4_no_value_is_executed_after_a_gap, end),
+        cmocka_unit_test_teardown(N4_a_group_that_keeps_its_log_gives_no_lost_id_again, end),
+        cmocka_unit_test_teardown(N4_a_group_that_begins_empty_gives_no_lost_id_again, end),
+        cmocka_unit_test_teardown(N4_two_recoveries_of_the_same_data_give_different_ids, end),
+        cmocka_unit_test_teardown(N4_ids_of_a_recovered_cluster_outlive_a_checkpoint, end),
+        cmocka_unit_test_teardown(N4_a_lost_id_does_not_pass_for_a_chosen_one, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

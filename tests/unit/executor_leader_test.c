@@ -249,7 +249,7 @@ static void a_start_from_a_checkpoint_shows_its_leader_and_clients(void **unused
     (void)unused;
     struct tn__system_state state = empty();
     assert_true(tn__once_reserve(&state.once));
-    tn__once_register(&state.once, 4);
+    tn__once_register(&state.once, 4, 4);
     state.slot = 9;
     state.leader = (struct tn__leader_record){.node = 2, .version = 5, .token = 10};
     assert_int_equal(make(&state), TN_OK);

@@ -81,12 +81,35 @@ static void what_is_no_envelope_is_told(void **state)
     assert_int_equal(tn__log_envelope_read(&read, NULL, 0), 0);
 }
 
+static void a_cluster_tag_waits_for_its_level(void **state)
+{
+    (void)state;
+    uint8_t bytes[TN_ENVELOPE_BYTES_MAX] = {0};
+    struct tn__log_envelope written = {.node = 1, .level = 5, .cluster_tag = 0x04030201};
+    struct tn__log_envelope read;
+    tn__log_envelope_write(&written, bytes);
+    assert_int_equal(tn__log_envelope_read(&read, bytes, sizeof(bytes)), 24);
+    assert_int_equal(read.cluster_tag, 0);
+    written.level = 6;
+    tn__log_envelope_write(&written, bytes);
+    assert_memory_equal(bytes + 24, "\1\2\3\4", 4);
+    assert_int_equal(tn__log_envelope_read(&read, bytes, 27), 0);
+    assert_int_equal(tn__log_envelope_read(&read, bytes, 28), 28);
+    assert_memory_equal(&read, &written, sizeof(written));
+    bytes[4] = 5;
+    assert_true(tn__log_envelope_is_later(bytes, sizeof(bytes)));
+    bytes[4] = 6;
+    bytes[5] |= 4;
+    assert_int_equal(tn__log_envelope_read(&read, bytes, sizeof(bytes)), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_bytes_are_those_of_the_layout),
         cmocka_unit_test(what_was_written_is_read),
         cmocka_unit_test(what_is_no_envelope_is_told),
+        cmocka_unit_test(a_cluster_tag_waits_for_its_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

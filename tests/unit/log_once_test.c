@@ -123,7 +123,7 @@ static void register_client(struct tn__once *once, uint64_t slot)
     }
     fail_one_in = 0;
     uint64_t before = allocations;
-    tn__once_register(once, slot);
+    tn__once_register(once, slot, slot);
     assert_int_equal(allocations, before); /* it cannot fail */
 }
 

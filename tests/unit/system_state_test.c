@@ -113,7 +113,7 @@ static struct tn__system_state filled(void)
     struct tn__system_state state = empty();
     for (uint32_t i = 0; i < 3; i++) {
         assert_true(tn__once_reserve(&state.once));
-        tn__once_register(&state.once, state.slot + 1);
+        tn__once_register(&state.once, state.slot + 1, state.slot + 1);
         advance(&state, TN_LOG_VALUE_PAYLOAD, 0);
     }
     request(&state, 2, 1, "the first");
@@ -226,7 +226,7 @@ static void N4_a_checkpoint_has_the_chosen_ids_and_which_can_still_be_chosen(voi
     assert_int_equal(verdict_after_load(&state, 900), TN__ONCE_FIRST);
     for (uint32_t i = 0; i < 25; i++) {
         assert_true(tn__once_reserve(&state.once));
-        tn__once_register(&state.once, state.slot + 1);
+        tn__once_register(&state.once, state.slot + 1, state.slot + 1);
         advance(&state, TN_LOG_VALUE_PAYLOAD, 0);
     }
     request(&state, 700, 2, "behind all that have registered");

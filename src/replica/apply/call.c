@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "replica/apply/once_id.h"
 
 void tn__call_init(struct tn__call *call, const struct tn__memory *memory, uint8_t *payload)
 {
@@ -91,7 +92,8 @@ void tn__call_answer(struct tn__call *call, uint64_t slot, enum tn__log_answer a
         return; /* the loop has ended the call: the outcome was unknown then */
     }
     struct tn_proposal_result told = {
-        .slot = slot,
+        /* Only a registration has a tag. */
+        .slot = tn__once_id(tn__log_envelope_tag(&call->envelope), slot),
         .repeated = answer == TN__LOG_ANSWER_REPEATED    ? 1
                     : answer == TN__LOG_ANSWER_NO_RESULT ? 2
                                                          : 0,

@@ -70,7 +70,7 @@ struct tn__call {
 };
 
 /* Begin a call at the start of a block from `memory`. `payload` lies in the same block, behind
- * TN_PAYLOAD_LEAD_BYTES. */
+ * TN_PAYLOAD_LEAD_BYTES. That of a registration has room for a cluster tag. */
 void tn__call_init(struct tn__call *call, const struct tn__memory *memory, uint8_t *payload);
 
 /* Write the lead and the envelope before the value, and return the payload. */

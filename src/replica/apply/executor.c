@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/numbers.h"
+#include "replica/apply/once_id.h"
 
 #define REPLY_CAPACITY_MIN 64U
 
@@ -199,6 +200,14 @@ static bool execute_new(struct tn__executor *executor, const struct call *call,
     return true;
 }
 
+/* If slots are reserved, a registration in one of them may have given any tagged id. */
+static bool may_choose_id(const struct tn__system_state *state, uint64_t id)
+{
+    bool is_reserved = state->level >= TN_FEATURE_TAGGED_IDS && state->once.reserved_upto != 0 &&
+                       tn__once_id_is_tagged(id);
+    return state->level >= TN_FEATURE_CHOSEN_IDS && !is_reserved;
+}
+
 /* N4: the same id has its effect once. */
 static bool execute_once(struct tn__executor *executor, const struct call *call,
                          struct outcome *outcome)
@@ -211,7 +220,7 @@ static bool execute_once(struct tn__executor *executor, const struct call *call,
         call->envelope.is_former
             ? tn__once_look_former(once, client, sequence, call->slot, &outcome->result)
             : tn__once_look(once, client, sequence, &outcome->result);
-    if (verdict == TN__ONCE_FIRST && executor->state.level < TN_FEATURE_CHOSEN_IDS) {
+    if (verdict == TN__ONCE_FIRST && !may_choose_id(&executor->state, client)) {
         verdict = TN__ONCE_REFUSED;
     }
     switch (verdict) {
@@ -248,11 +257,12 @@ static bool execute_once(struct tn__executor *executor, const struct call *call,
     return true;
 }
 
-/* N4: the slot is the new client's id. */
+/* N4: the new client's id follows from the slot. */
 static bool register_client(struct tn__executor *executor, const struct call *call,
                             struct outcome *outcome)
 {
-    if (tn__once_knows(&executor->state.once, call->slot)) {
+    uint64_t id = tn__once_id(call->envelope.cluster_tag, call->slot);
+    if (tn__once_knows(&executor->state.once, id)) {
         *outcome = (struct outcome){.answer = TN__LOG_ANSWER_ID_TAKEN};
         return true;
     }
@@ -260,7 +270,7 @@ static bool register_client(struct tn__executor *executor, const struct call *ca
         return false;
     }
     *outcome = (struct outcome){.answer = TN__LOG_ANSWER_EXECUTED};
-    tn__once_register(&executor->state.once, call->slot);
+    tn__once_register(&executor->state.once, id, call->slot);
     return true;
 }
 

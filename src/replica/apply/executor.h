@@ -100,7 +100,7 @@ enum tn__log_answer {
     TN__LOG_ANSWER_LATER,        /* no answer yet: the machine has asked for a retry, or halts.
                                 `context_of` is called again before an answer */
     TN__LOG_ANSWER_FULL,         /* N4: the table has no place for another chosen id: refused */
-    TN__LOG_ANSWER_ID_TAKEN,     /* N4: the slot of the registration is a chosen id: refused */
+    TN__LOG_ANSWER_ID_TAKEN,     /* N4: the registration would give a chosen id: refused */
     TN__LOG_ANSWER_CONFLICT,     /* N7: the value was prepared on another state: refused */
 };
 

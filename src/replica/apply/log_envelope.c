@@ -11,10 +11,12 @@
 #define AT_RESTART_WORD 8
 #define AT_NUMBER 16
 #define AT_ONCE 24
+#define AT_TAG 24
 
 #define FLAG_ONCE 1U
 #define FLAG_LEADER 2U
 #define FLAG_PREPARED 4U
+#define FLAG_TAG 8U
 #define ONCE_BYTES 16U
 #define PREPARED_BYTES 8U
 #define LEADER_BYTES 8U
@@ -27,14 +29,22 @@ static uint32_t bytes_of(uint8_t flags)
 {
     return TN_ENVELOPE_BYTES_MIN + ((flags & FLAG_ONCE) != 0 ? ONCE_BYTES : 0) +
            ((flags & FLAG_PREPARED) != 0 ? PREPARED_BYTES : 0) +
-           ((flags & FLAG_LEADER) != 0 ? LEADER_BYTES : 0);
+           ((flags & FLAG_LEADER) != 0 ? LEADER_BYTES : 0) +
+           ((flags & FLAG_TAG) != 0 ? TN_ENVELOPE_TAG_BYTES : 0);
+}
+
+/* The tag has the place of the once-only id and of the prepared slot. */
+static bool has_tag(uint8_t flags)
+{
+    return (flags & ~FLAG_LEADER) == FLAG_TAG;
 }
 
 static uint8_t flags_of(const struct tn__log_envelope *envelope)
 {
     return (envelope->client != 0 ? FLAG_ONCE : 0) |
            (envelope->prepared_for != 0 ? FLAG_PREPARED : 0) |
-           (envelope->leader_version != 0 ? FLAG_LEADER : 0);
+           (envelope->leader_version != 0 ? FLAG_LEADER : 0) |
+           (tn__log_envelope_tag(envelope) != 0 ? FLAG_TAG : 0);
 }
 
 uint32_t tn__log_envelope_bytes(const struct tn__log_envelope *envelope)
@@ -52,6 +62,10 @@ void tn__log_envelope_write(const struct tn__log_envelope *envelope, uint8_t *by
     tn__put_u16(bytes + AT_NODE, envelope->node);
     tn__put_u64(bytes + AT_RESTART_WORD, envelope->restart_word);
     tn__put_u64(bytes + AT_NUMBER, envelope->number);
+    if (tn__log_envelope_tag(envelope) != 0) {
+        tn_assert(has_tag(bytes[AT_FLAGS]));
+        tn__put_u32(bytes + AT_TAG, envelope->cluster_tag);
+    }
     if (envelope->client != 0) {
         tn__put_u64(bytes + AT_ONCE, envelope->client);
         tn__put_u64(bytes + AT_ONCE + 8, envelope->sequence);
@@ -68,7 +82,8 @@ void tn__log_envelope_write(const struct tn__log_envelope *envelope, uint8_t *by
 
 static uint8_t flags_of_level(uint8_t level)
 {
-    return FLAG_ONCE | FLAG_LEADER | (level >= TN_FEATURE_PREPARED_VALUES ? FLAG_PREPARED : 0);
+    return FLAG_ONCE | FLAG_LEADER | (level >= TN_FEATURE_PREPARED_VALUES ? FLAG_PREPARED : 0) |
+           (level >= TN_FEATURE_TAGGED_IDS ? FLAG_TAG : 0);
 }
 
 bool tn__log_envelope_is_later(const uint8_t *bytes, size_t count)
@@ -98,6 +113,7 @@ uint32_t tn__log_envelope_read(struct tn__log_envelope *envelope, const uint8_t 
         .is_former = is_former,
         .restart_word = tn__get_u64(bytes + AT_RESTART_WORD),
         .number = tn__get_u64(bytes + AT_NUMBER),
+        .cluster_tag = has_tag(bytes[AT_FLAGS]) ? tn__get_u32(bytes + AT_TAG) : 0,
     };
     if ((bytes[AT_FLAGS] & FLAG_ONCE) != 0) {
         envelope->client = tn__get_u64(bytes + AT_ONCE);

@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/feature_level.h"
 #include "base/random.h"
+#include "replica/apply/once_id.h"
 
 #define CAPACITY_MIN 16U
 #define CAPACITY_BYTES_MIN 64U
@@ -204,12 +205,12 @@ bool tn__once_knows(const struct tn__once *once, uint64_t client)
     return find_client(once, client) != NULL;
 }
 
-void tn__once_register(struct tn__once *once, uint64_t slot)
+void tn__once_register(struct tn__once *once, uint64_t id, uint64_t slot)
 {
     if (once->count - once->chosen_count == once->clients_max) {
         evict(once, &once->registered);
     }
-    add_once_client(once, &(struct tn__once_client){.id = slot, .slot = slot});
+    add_once_client(once, &(struct tn__once_client){.id = id, .slot = slot});
     once->reserved_upto = UINT64_MAX;
 }
 
@@ -349,8 +350,9 @@ void tn__once_check(const struct tn__once *once)
     for (const struct tn__once_client *client = tn__once_next(once, NULL); client != NULL;
          client = tn__once_next(once, client)) {
         uint32_t place = (uint32_t)(client - once->clients) + 1;
-        tn_assert(find_client(once, client->id) == client);                                  /* 1 */
-        tn_assert(client->slot > slot && (client->is_chosen || client->slot >= client->id)); /* 2 */
+        bool is_slot = !client->is_chosen && !tn__once_id_is_tagged(client->id);
+        tn_assert(find_client(once, client->id) == client);                         /* 1 */
+        tn_assert(client->slot > slot && (!is_slot || client->slot >= client->id)); /* 2 */
         tn_assert(client->sequence > 0 || client->result.count == 0);
         tn_assert((place == registered) == !client->is_chosen);      /* 4 */
         tn_assert((place == holding) == (client->result.count > 0)); /* 4 */

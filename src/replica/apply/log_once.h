@@ -1,7 +1,7 @@
 /* The once-only table (N4): the last request of each client, and its result.
  *
- * A client registers through the log. The slot of its registration is its id, so no id is ever
- * given twice. The client numbers its requests 1, 2, 3 and so on.
+ * A client registers through the log. Its id follows from the slot of its registration (once_id.h),
+ * so no id is given twice. The client numbers its requests 1, 2, 3 and so on.
  *
  *            registration                     another client needs the place
  *   (no id) --------------> KNOWN, 0 requests ------------------------------> EVICTED
@@ -23,7 +23,7 @@
  * Chosen ids. A program of release c710730 does not register, and chooses its ids itself. Until a
  * client registers, request 1 of an unknown id adds that id. Such a client is never evicted, as its
  * request 1 would look new again. There are at most `clients_max` of them, beside those that have
- * registered. A registration whose slot is a chosen id is refused.
+ * registered. A registration that would give a chosen id is refused.
  *
  * Memory. The records are in one block. Their index is a hash table with one chain for each bucket.
  * tn__once_reserve() makes room for one more client, and is the only call that may fail. What
@@ -32,7 +32,7 @@
  * Invariants (tn__once_check):
  *   1. The records in `used` are those that are found by their ids, and are `count`, at most
  *      `clients_max` of each kind. All others are in `free`.
- *   2. The slots rise in `used`, and none is below the id of a client that has registered.
+ *   2. The slots rise in `used`, and none is below the untagged id of a registered client.
  *   3. `bytes` is the sum of all results, and at most `bytes_max` unless a single client has it.
  *   4. `registered` has the clients that have registered, and `holding` those whose result has
  *      bytes. Both have the order of `used`. */
@@ -102,9 +102,9 @@ bool tn__once_reserve(struct tn__once *once);
 
 bool tn__once_knows(const struct tn__once *once, uint64_t client);
 
-/* A client has registered in `slot`, which is its id and not known yet. After reserve() has
- * returned true. */
-void tn__once_register(struct tn__once *once, uint64_t slot);
+/* A client has registered in `slot`, and its id is not known yet. After reserve() has returned
+ * true. */
+void tn__once_register(struct tn__once *once, uint64_t id, uint64_t slot);
 
 /* Add a chosen id, after reserve() has returned true. keep() must follow. */
 void tn__once_choose(struct tn__once *once, uint64_t client);

@@ -31,6 +31,7 @@
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/replica_give_way.h"
+#include "replica/apply/once_id.h"
 
 static void gather(struct tn__replica_group *group)
 {
@@ -470,6 +471,9 @@ void tn__replica_propose(struct tn__replica *replica, uint32_t group, struct tn_
         call->machine = (uint8_t)tn__executor_find_machine(here->executor, call->envelope.machine);
         tn_assert(call->machine < here->executor->options.machines_count);
         is_earliest = true;
+    }
+    if (call->envelope.machine == TN_MACHINE_SYSTEM) {
+        call->envelope.cluster_tag = tn__cluster_tag(&replica->members.roster);
     }
     tn__proposals_submit(here->proposals, call);
     if (is_earliest) { /* else the log machine and the executor need not be read yet */

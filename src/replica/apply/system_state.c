@@ -22,6 +22,7 @@
 #include "base/bytes.h"
 #include "base/random.h"
 #include "log/log_configuration.h"
+#include "replica/apply/once_id.h"
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
@@ -211,8 +212,11 @@ static bool is_sound_client(const struct tn__system_state *state,
         return state->level >= TN_FEATURE_CHOSEN_IDS && client->sequence > 0 &&
                once->chosen_count < once->clients_max;
     }
-    return client->id <= client->slot && (client->sequence == 0) == (client->id == client->slot) &&
-           once->count - once->chosen_count < once->clients_max;
+    bool is_sound_id =
+        tn__once_id_is_tagged(client->id)
+            ? state->level >= TN_FEATURE_TAGGED_IDS
+            : client->id <= client->slot && (client->sequence == 0) == (client->id == client->slot);
+    return is_sound_id && once->count - once->chosen_count < once->clients_max;
 }
 
 /* One client, into a table that has all that were idle longer. */
@@ -238,7 +242,11 @@ static int load_client(struct tn__system_state *state, struct tn_checkpoint *fro
     if (!tn__once_reserve(once)) {
         return TN_ERROR_NO_MEMORY;
     }
-    (client.is_chosen ? tn__once_choose : tn__once_register)(once, client.id);
+    if (client.is_chosen) {
+        tn__once_choose(once, client.id);
+    } else { /* tn__once_keep() sets the slot of a request */
+        tn__once_register(once, client.id, client.sequence == 0 ? client.slot : 0);
+    }
     if (client.sequence == 0) {
         return TN_OK;
     }

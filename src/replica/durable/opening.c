@@ -11,6 +11,7 @@
 #include "replica/apply/log_envelope.h"
 #include "replica/durable/foreign_state.h"
 #include "replica/durable/group_marks.h"
+#include "replica/apply/once_id.h"
 
 /* ---- The checkpoint -------------------------------------------------------------------------- */
 
@@ -133,16 +134,26 @@ static bool has_accepted_gap(const struct tn__opening *opening)
     return opening->recovered.applied > opening->state.slot;
 }
 
-/* Can the slots up to `lost` decide whether this value is executed (N4, N7, S2)? The id of a
- * registered client is the slot of its registration. */
-static bool depends_on_gap(const struct tn_log_entry *entry, const void *bytes, uint64_t lost)
+/* Would a registration of this cluster give this id between these two slots? */
+static bool is_id_between(const struct tn__roster *roster, uint64_t id, uint64_t after,
+                          uint64_t before)
 {
+    uint32_t tag = roster != NULL && tn__once_id_is_tagged(id) ? tn__cluster_tag(roster) : 0;
+    return id > tn__once_id(tag, after) && id < tn__once_id(tag, before);
+}
+
+/* Can the lost slots decide whether this value is executed (N4, N7, S2)? */
+static bool depends_on_gap(const struct tn__opening *opening, const struct tn_log_entry *entry,
+                           const void *bytes)
+{
+    uint64_t lost = opening->recovered.applied;
     struct tn__log_envelope envelope;
     if (entry->value.kind != TN_LOG_VALUE_PAYLOAD ||
         tn__log_envelope_read(&envelope, bytes, entry->value.bytes) == 0) {
         return false;
     }
-    return (envelope.client != 0 && (envelope.client <= lost || envelope.client >= entry->slot)) ||
+    return (envelope.client != 0 &&
+            !is_id_between(opening->roster, envelope.client, lost, entry->slot)) ||
            (envelope.prepared_for != 0 && envelope.prepared_for <= lost) ||
            envelope.leader_version != 0;
 }
@@ -158,7 +169,7 @@ static int check_values_after_gap(struct tn__opening *opening)
         if (error != TN_OK) {
             return error == TN_ERROR_NOT_FOUND ? TN_OK : error; /* the prefix ends there */
         }
-        if (depends_on_gap(entry, bytes, opening->recovered.applied)) {
+        if (depends_on_gap(opening, entry, bytes)) {
             opening->refusal = TN_OPENING_LOST_HISTORY;
             return TN_ERROR_DAMAGED;
         }

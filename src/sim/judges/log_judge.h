@@ -21,7 +21,7 @@
  *   inv.P9   nothing is committed that a majority does not have on disk
  *   N1       Phase 1 of a leased group runs inside a tenure, under its token
  *   N4       what is called not chosen is never committed; a result is that of its slot; a client's
- *            id is the slot of a registration, and no other client gets it
+ *            id is that of a registration, and no other client gets it
  *   S1       a process that says that it leads is the last that the log has named
  *   S2       a command for one leader is executed only under that leader
  *   C2       only committed values are sent to members that lag

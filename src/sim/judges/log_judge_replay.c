@@ -7,6 +7,7 @@
 #include "check/growing_array.h"
 #include "sim/judges/log_judge_internal.h"
 #include "sim/judges/members_truth.h"
+#include "replica/apply/once_id.h"
 
 /* ---- Replay ---------------------------------------------------------------------------------- */
 
@@ -38,13 +39,14 @@ static struct tn__judged_client *add_client(struct tn__judged_group *group,
 }
 
 /* N4: the registered client that was idle the longest makes room. */
-static void register_client(struct tn__judged_group *group, uint64_t number, uint32_t once_max)
+static void register_client(struct tn__judged_group *group, uint64_t id, uint64_t number,
+                            uint32_t once_max)
 {
     struct tn__judged_client *idlest;
     if (count_clients(group, CLIENT_REGISTERED, &idlest) == once_max) {
         *idlest = group->clients[--group->clients_count];
     }
-    (void)add_client(group, (struct tn__judged_client){.client = number, .slot = number});
+    (void)add_client(group, (struct tn__judged_client){.client = id, .slot = number});
     group->has_registered = true;
 }
 
@@ -296,7 +298,8 @@ void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight 
             note_members(judge, bytes + lead, value->bytes - lead);
         } else if (lead > 0 && envelope.machine == TN_MACHINE_SYSTEM) {
             slot->registers = true;
-            register_client(group, number, judge->world->options.once_max);
+            slot->answer = tn__once_id(envelope.cluster_tag, number);
+            register_client(group, slot->answer, number, judge->world->options.once_max);
         } else if (lead > 0 && envelope.machine == TN_MACHINE_DIGESTS) {
             tn_assert(envelope.level >= TN_FEATURE_DIGESTS); /* digest_judge.h has the rest */
         } else if (lead > 0 && envelope.machine == TN_MACHINE_MASTER) {
@@ -415,20 +418,30 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
     }
 }
 
-/* N4: the id is the slot of a registration, and no other client has it. */
+/* The registration that gives this id in the present cluster, or NULL. */
+static struct tn__judged_slot *find_registration(struct tn__log_judge *judge, uint32_t key,
+                                                 uint64_t id)
+{
+    const struct tn__judged_group *group = tn__judged_group_of(judge, key);
+    uint32_t tag = tn__once_id_is_tagged(id) ? tn__cluster_tag(&judge->first) : 0;
+    uint64_t number = id - tn__once_id(tag, 0);
+    struct tn__judged_slot *slot =
+        number <= group->replayed ? tn__judged_slot_at(judge, group->key, number) : NULL;
+    return slot != NULL && slot->registers && slot->answer == id ? slot : NULL;
+}
+
+/* N4: the id is that of a registration, and no other client has it. */
 static void see_registered(struct tn__log_judge *judge, const struct tn__sight *sight,
                            struct tn__log_operation *operation)
 {
-    const struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
     uint64_t client = sight->outcome->slot;
     bool has_id = sight->outcome->error == TN_OK;
     operation->outcome = has_id ? TN_LOG_OUTCOME_DONE : TN_LOG_OUTCOME_NOT_CHOSEN;
-    if (has_id &&
-        (client > group->replayed || !tn__judged_slot_at(judge, group->key, client)->registers ||
-         tn__judged_slot_at(judge, group->key, client)->is_issued)) {
+    struct tn__judged_slot *slot = has_id ? find_registration(judge, sight->key, client) : NULL;
+    if (has_id && (slot == NULL || slot->is_issued)) {
         BROKEN("N4", "a client got the id %" PRIu64 ", which is not its own", client);
     } else if (has_id) {
-        tn__judged_slot_at(judge, group->key, client)->is_issued = true;
+        slot->is_issued = true;
     }
 }
 

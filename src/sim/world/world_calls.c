@@ -57,7 +57,8 @@ struct tn__call *tn__sim_call_new(struct tn__world_process *process, size_t stru
     };
     size_t lead = struct_bytes + TN_PAYLOAD_LEAD_BYTES;
     size_t before = lead + tn__log_envelope_bytes(&envelope);
-    struct tn__call *call = memory->allocate(memory->context, NULL, before + bytes);
+    size_t tag_bytes = machine == TN_MACHINE_SYSTEM ? TN_ENVELOPE_TAG_BYTES : 0;
+    struct tn__call *call = memory->allocate(memory->context, NULL, before + tag_bytes + bytes);
     tn_time now = tn__sim_now(process);
     tn_time timeout = proposal->timeout_ns;
     tn__call_init(call, memory, (uint8_t *)call + lead);
