@@ -52,8 +52,10 @@ static bool is_doubtful(const struct tn__wal_states *states, uint32_t key)
     return states->all_doubtful || (former != NULL && former->doubtful);
 }
 
-static struct tn__wal_state *find_or_add(struct tn__wal_states *states, uint32_t group)
+static struct tn__wal_state *find_or_add(struct tn__wal_states *states,
+                                         const struct tn__wal_record *record)
 {
+    uint32_t group = record->group;
     uint64_t at = lower_bound(states, group);
     if (at < states->count && states->items[at].group == group) {
         return &states->items[at];
@@ -64,7 +66,9 @@ static struct tn__wal_state *find_or_add(struct tn__wal_states *states, uint32_t
         return NULL;
     }
     states->items = block;
-    bool doubtful = is_doubtful(states, group);
+    /* A STATE has the doubt of the former key already, unless a promise has ended it. */
+    bool doubtful =
+        record->kind == TN_LOG_RECORD_STATE ? states->all_doubtful : is_doubtful(states, group);
     memmove(&states->items[at + 1], &states->items[at],
             (states->count - at) * sizeof(states->items[0]));
     if (doubtful) {
@@ -77,7 +81,7 @@ static struct tn__wal_state *find_or_add(struct tn__wal_states *states, uint32_t
 
 int tn__wal_states_reserve(struct tn__wal_states *states, const struct tn__wal_record *record)
 {
-    return find_or_add(states, record->group) != NULL ? TN_OK : TN_ERROR_NO_MEMORY;
+    return find_or_add(states, record) != NULL ? TN_OK : TN_ERROR_NO_MEMORY;
 }
 
 void tn__wal_states_doubt(struct tn__wal_states *states, uint64_t last)

@@ -163,6 +163,22 @@ static void V4_a_group_whose_last_promise_lies_at_the_damage_is_doubted(void **s
     }
 }
 
+/* A segment restates both keys. The promise that has ended the doubt was in an earlier one. */
+static void V4_a_restated_key_gets_no_doubt_from_the_former_one(void **state)
+{
+    (void)state;
+    for (uint32_t doubtful = 0; doubtful <= 1; doubtful++) {
+        struct tn__wal_states states = {.memory = memory};
+        struct tn__wal_record record = {.group = 4, .kind = TN_LOG_RECORD_STATE, .doubtful = true};
+        assert_int_equal(tn__wal_states_apply(&states, &record), TN_OK);
+        record.group += TN_GROUP_ID_MAX + 1;
+        record.doubtful = doubtful != 0;
+        assert_int_equal(tn__wal_states_apply(&states, &record), TN_OK);
+        assert_int_equal(tn__wal_states_find(&states, record.group)->doubtful, doubtful != 0);
+        tn__wal_states_free(&states);
+    }
+}
+
 /* A deletion that is lost may have been followed by promises under the next key. */
 static void V4_a_deletion_after_lost_promises_is_doubted_as_well(void **state)
 {
@@ -294,6 +310,7 @@ int main(void)
         cmocka_unit_test(K1_the_first_segment_needed_is_the_first_that_a_run_points_into),
         cmocka_unit_test(V3_a_promise_never_falls_and_a_learned_slot_touches_none),
         cmocka_unit_test(V4_a_group_whose_last_promise_lies_at_the_damage_is_doubted),
+        cmocka_unit_test(V4_a_restated_key_gets_no_doubt_from_the_former_one),
         cmocka_unit_test(V4_a_deletion_after_lost_promises_is_doubted_as_well),
         cmocka_unit_test(D6_a_window_gives_zeros_for_what_cannot_be_read_and_says_so),
         cmocka_unit_test(only_names_of_segments_are_numbers),
