@@ -86,6 +86,13 @@ static struct tn__sim_disk_plan draw_start(struct tn__faults *faults, uint32_t p
     return plan;
 }
 
+/* A process that was down at the healing has missed the requests for the names. */
+static void start_after_healing(void *context, uint64_t whom)
+{
+    tn__faults_start(context, whom);
+    tn__faults_want_all(context);
+}
+
 void tn__faults_start(void *context, uint64_t whom)
 {
     struct tn__faults *faults = context;
@@ -117,7 +124,7 @@ void tn__faults_start(void *context, uint64_t whom)
         faults->hits[TN_FAULT_CRASH_IN_START] += plan.crash_at != 0 ? 1 : 0;
         faults->starts_failed[process]++;
         tn__faults_wake(faults, tn__faults_span(faults, faults->table->proposer_ns / 8),
-                        tn__faults_start, process);
+                        faults->is_calm ? start_after_healing : tn__faults_start, process);
         return;
     }
     if (disk != NULL) {
