@@ -66,7 +66,7 @@ TN_EXPORT int tn_backup_from_files(const char *path, uint32_t group, uint32_t ma
  * tn_node_group_change() to have it on some members only. Fencing tokens go on rising if the date
  * is right. The log goes on 2^36 slots after the backup, so ids and leader versions that the old
  * cluster has given out since are not used again. Two clusters from the same backup do use the same
- * ones.
+ * leader versions, and below feature level 6 the same ids.
  *
  * Errors: TN_ERROR_NOT_EMPTY (the directory has a member's data, and nothing was read or changed: a
  * program that restores at each start goes on); TN_ERROR_DAMAGED; TN_ERROR_VERSION;

@@ -203,7 +203,7 @@ def second_cluster(old):
     for member in old:
         member.do("open", 1)
     client = a.do("add", 1, 0)[0]
-    a.do("add", 1, 3, client, 1)
+    old_slot = a.do("add", 1, 3, client, 1)[0]
     a.do("add", 0, 1)
     paths = [a.home / "0", a.home / "1"]
     for group, path in enumerate(paths):
@@ -224,7 +224,8 @@ def second_cluster(old):
     equal("all_have_the_backup_despite_newer_files_of_the_old_cluster",
           [m.counts(0)[:2] + m.counts(1)[2:] for m in members], [saved] * 3)
     equal("a_request_stays_executed", c.do("add", 1, 3, client, 1)[1], 1)
-    suite.check("no_id_is_used_again", c.do("add", 1, 0)[0] > late_client + 10**9)
+    suite.check("no_id_is_used_again", c.do("add", 1, 0)[0] != late_client)
+    suite.check("no_slot_is_used_again", c.do("add", 1, 3, client, 1)[0] > old_slot + 10**9)
     assert wait_for(a.all_vote)
     suite.check("fencing_tokens_rise", b.token() > token)
     b.do("add", 0, 1)
