@@ -5,7 +5,7 @@
  *                                                         '--'  not known, and there is a leader
  *
  * An attempt lasts one and a half election timeouts at most. If no member has led for as long, the
- * ask ends. Otherwise members, disks or the network are slow, and the ask goes on for as long as
+ * operation ends. Otherwise members, disks or the network are slow, and it goes on for as long as
  * etcd's servers wait. When another member leads, each command is proposed again at once, since the
  * former leader may have got it and died. All attempts have the same once-only id, so the command
  * is executed once.
