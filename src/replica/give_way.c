@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "lease/quorum.h"
-#include "replica/peers/links.h"
 
 #define CHECKS_PER_LEASE 4U
 
@@ -17,8 +16,8 @@
 /* A member tests its links once in so many lease times. */
 #define TEST_LEASES 20U
 
-/* A leader gives way to links that are so many times as quick as its own. */
-#define SPEED_FACTOR 4U
+/* A check that is so late shows a process that is throttled, paused or busy. */
+#define LATE_CHECK_NS (25 * TN_MILLISECOND)
 
 /* ---- The reports ----------------------------------------------------------------------------- */
 
@@ -82,16 +81,16 @@ static uint64_t most_committed(const struct tn__way *way, const struct tn__way_v
     return most;
 }
 
-/* Could `member` take over, and commit with these partners? E14 does not count the slots that only
+/* Could `member` take over, and commit without this one? E14 does not count the slots that only
  * this one has committed: the others decide them again. */
 static bool can_take_over(const struct tn__way *way, const struct tn__way_view *view,
-                          uint32_t member, tn_member_set partners)
+                          uint32_t member)
 {
     const struct tn__way_report report = report_of(way, view, member);
     if (member == view->self || !report.can_lead || !report.is_quick) {
         return false;
     }
-    partners &= find_partners(way, view, member) & ~tn__member_bit(view->self);
+    tn_member_set partners = find_partners(way, view, member) & ~tn__member_bit(view->self);
     uint64_t needed = tn__smaller(view->own.committed, most_committed(way, view, partners));
     return is_majority_of(partners, view->voters) &&
            report.committed + view->window_slots >= needed;
@@ -126,7 +125,7 @@ static uint32_t find_better_leader(const struct tn__way *way, const struct tn__w
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         tn_member_set serves = served_by(way, view, i);
         if ((serves & waiting & ~served) != 0 && tn__members_in(serves) > tn__members_in(served) &&
-            can_take_over(way, view, i, UINT32_MAX)) {
+            can_take_over(way, view, i)) {
             better |= tn__member_bit(i);
         }
     }
@@ -226,19 +225,19 @@ static tn_time held_since(tn_time since, bool holds, tn_time now)
     return !holds ? 0 : since != 0 ? since : now;
 }
 
-/* The link to one of `unlinked` is suspect if that member has a majority. Else it is isolated. */
-static void follow_suspects(struct tn__way *way, const struct tn__way_view *view,
-                            tn_member_set unlinked)
+/* The link to one of `unlinked` is failing if that member has a majority. Else it is isolated. */
+static void follow_bad_links(struct tn__way *way, const struct tn__way_view *view,
+                             tn_member_set unlinked)
 {
-    tn_member_set suspects = 0;
+    tn_member_set failing = 0;
     for (; unlinked != 0; unlinked &= unlinked - 1) {
         tn_member_set partners = find_partners(way, view, (uint32_t)__builtin_ctz(unlinked));
-        suspects |= is_majority_of(partners, view->voters) ? tn__first_member(unlinked) : 0;
+        failing |= is_majority_of(partners, view->voters) ? tn__first_member(unlinked) : 0;
     }
-    way->suspects_since = suspects == way->suspects ? way->suspects_since : view->now;
-    way->suspects = suspects;
+    way->failing_since = failing == way->failing ? way->failing_since : view->now;
+    way->failing = failing;
     way->bad_links =
-        view->now - way->suspects_since >= view->lease_ns ? suspects : way->bad_links & suspects;
+        view->now - way->failing_since >= view->lease_ns ? failing : way->bad_links & failing;
 }
 
 /* Returns true if the values of another member wait. */
@@ -293,115 +292,67 @@ static tn_member_set find_reporting(const struct tn__way *way, const struct tn__
     return members;
 }
 
-/* The members whose forwarded values or promises are held up on their way to this one. */
+/* The members whose forwarded values or promises are held up on their way to this one, and whose
+ * other links do not explain that. */
 static tn_member_set find_held_up(const struct tn__way *way, const struct tn__way_view *view)
 {
-    tn_member_set waiting = view->progress.wait == TN_WAIT_PROMISES ? view->voters : 0;
+    tn_member_set waiting = 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        waiting |= report_of(way, view, i).waits_ns != 0 ? tn__member_bit(i) : 0;
+        bool waits = report_of(way, view, i).waits_ns != 0 ||
+                     (view->progress.wait == TN_WAIT_PROMISES && (view->voters >> i & 1U) != 0);
+        tn_member_set partners = find_partners(way, view, i) & ~tn__member_bit(view->self);
+        waiting |= waits && is_majority_of(partners, view->voters) ? tn__member_bit(i) : 0;
     }
-    return waiting & view->traffic.late_from;
+    return waiting & view->traffic.late_from & ~view->traffic.delayed;
 }
 
-/* The bytes of a speed test that shows links of SPEED_FACTOR times the congested ones' rate. 0: the
- * rate is not known yet, or is so high that the leader counts as overloaded. If the links from
- * `held_up` are the congested ones, each target gets at least the share of one of them. */
-static uint32_t size_speed_test(const struct tn__way *way, const struct tn__way_view *view,
-                                uint64_t moved, tn_member_set held_up)
+static tn_member_set avoid_if_possible(tn_member_set members, tn_member_set avoided)
 {
-    tn_time elapsed = view->now - way->congestion.since;
-    if (elapsed < view->lease_ns / CHECKS_PER_LEASE || moved > UINT32_MAX) {
-        return 0;
-    }
-    uint64_t percent = view->lease_ns / 2 / (elapsed / 100 + 1); /* of `elapsed` that a test has */
-    uint64_t bytes = SPEED_FACTOR * moved * percent / 100;
-    uint32_t members = tn__members_in(find_reporting(way, view));
-    uint32_t targets = members > 3 ? members - 2 : 1;
-    targets = held_up != 0 ? (uint32_t)tn__smaller(targets, tn__members_in(held_up)) : targets;
-    return bytes <= TN_SPEED_TEST_BYTES_MAX ? (uint32_t)tn__larger(bytes / targets, 1) : 0;
+    return (members & ~avoided) != 0 ? members & ~avoided : members;
 }
 
-/* The best member that has passed the speed test to a majority. If the values of `held_up` are the
- * ones that wait, one of these members must also have passed it to that member. */
-static uint32_t find_quicker_leader(const struct tn__way *way, const struct tn__way_view *view,
-                                    tn_member_set held_up)
+/* The successor of a congested leader. The slow end of a link may still be that of `held_up`. */
+static uint32_t find_leader_to_try(const struct tn__way *way, const struct tn__way_view *view,
+                                   tn_member_set held_up)
 {
-    const tn_member_set *passed = view->traffic.passed;
-    tn_member_set reached = held_up != 0 ? held_up : UINT32_MAX;
-    tn_member_set quicker = 0;
+    tn_member_set suspects = view->traffic.suspects;
+    if (view->now < way->tried_until && suspects != 0) {
+        return TN_WAY_NOBODY;
+    }
+    tn_member_set able = 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        reached |= (held_up >> i & 1U) != 0 ? passed[i] : 0;
-        quicker |= can_take_over(way, view, i, passed[i] | tn__member_bit(i)) ? 1U << i : 0;
+        able |= can_take_over(way, view, i) ? tn__member_bit(i) : 0;
     }
-    return pick_successor(way, view, quicker & reached);
-}
-
-/* Was the last test for a rate well above the present estimate? A new one must not queue behind its
- * bytes. Those need up to L and some round trips if the first quarter has passed (links.h). */
-static bool was_test_too_large(const struct tn__way *way, const struct tn__way_view *view)
-{
-    const struct tn__way_traffic *traffic = &view->traffic;
-    return traffic->tested_at != 0 && view->now - traffic->tested_at >= view->lease_ns / 2 * 3 &&
-           way->congestion.test_bytes <= traffic->tested_bytes / 4 * 3;
-}
-
-/* A link may have become slow after it has passed a test. So a test counts only for the links that
- * were congested when it was requested. An older one is repeated if it shows a quicker leader. */
-static uint32_t follow_speed_test(struct tn__way *way, const struct tn__way_view *view,
-                                  tn_member_set held_up)
-{
-    struct tn__way_congestion *congestion = &way->congestion;
-    tn_member_set congested = held_up != 0 ? held_up : tn__member_bit(view->self);
-    congestion->tested &= congested;
-    uint32_t quicker = congestion->tested != 0
-                           ? find_quicker_leader(way, view, held_up & congestion->tested)
-                           : TN_WAY_NOBODY;
-    bool is_outdated =
-        quicker == TN_WAY_NOBODY &&
-        (find_quicker_leader(way, view, held_up) != TN_WAY_NOBODY || was_test_too_large(way, view));
-    /* The rate is an estimate, so a test of half the size is enough. */
-    bool is_too_small = congestion->test_bytes > 2 * view->traffic.tested_bytes;
-    congestion->wanted_bytes = is_outdated || is_too_small ? congestion->test_bytes : 0;
-    congestion->tested = congestion->wanted_bytes != 0 ? congested : congestion->tested;
-    return congestion->test_bytes != 0 && !is_too_small ? quicker : TN_WAY_NOBODY;
+    able = avoid_if_possible(able, held_up);
+    bool commits = (view->now - way->waits_since) / PATIENCE_LEASES < view->lease_ns;
+    able = commits ? able & ~suspects : avoid_if_possible(able, suspects);
+    return pick_successor(way, view, avoid_if_possible(able, view->traffic.delayed));
 }
 
 /* Returns true while this leader is congested, or may be. */
 static bool check_congestion(struct tn__way *way, const struct tn__way_view *view)
 {
     const struct tn__way_traffic *traffic = &view->traffic;
-    struct tn__way_congestion *congestion = &way->congestion;
-    congestion->wanted_bytes = 0;
     if (!view->leads || way->cause != 0) {
-        congestion->since = way->backlog_since = 0;
+        way->congested_since = way->backlog_since = 0;
         return false;
     }
-    bool may_be = has_backlog(way, view);
     bool is_outbound = view->own.committed < traffic->proposed && traffic->late_to != 0 &&
                        !is_majority_of(find_reporting(way, view) & ~traffic->late_to, view->voters);
     tn_member_set held_up = is_outbound ? 0 : find_held_up(way, view);
-    uint64_t bytes = is_outbound ? traffic->delivered : traffic->received;
-    if (!is_outbound && held_up == 0) {
-        congestion->since = 0;
-        return may_be;
-    }
-    if (congestion->since == 0 || congestion->is_inbound == is_outbound ||
-        bytes < congestion->bytes ||
-        (view->now - congestion->since) / TN_SPEED_TEST_LEASES >= view->lease_ns) {
-        *congestion = (struct tn__way_congestion){
-            .since = view->now, .bytes = bytes, .is_inbound = !is_outbound};
-    }
-    bool has_rival = find_better_leader(way, view, 0, UINT32_MAX) != TN_WAY_NOBODY;
-    congestion->test_bytes =
-        has_rival ? size_speed_test(way, view, bytes - congestion->bytes, held_up) : 0;
-    uint32_t quicker = follow_speed_test(way, view, held_up);
+    bool is_congested = is_outbound || held_up != 0;
+    bool is_late = view->now - way->check_at >= LATE_CHECK_NS;
+    way->congested_since = held_since(is_late ? 0 : way->congested_since, is_congested, view->now);
+    /* A member that is held up needs time to measure and report its other links. */
+    tn_time patience_ns = (is_outbound ? 1 : PATIENCE_LEASES) * view->lease_ns;
+    bool is_due = is_congested && view->now - way->congested_since >= patience_ns;
+    uint32_t next = is_due ? find_leader_to_try(way, view, held_up) : TN_WAY_NOBODY;
     /* With `better_since` it is about to give way for a link that passes nothing. */
-    if (quicker != TN_WAY_NOBODY && way->better_since == 0 &&
-        view->now - congestion->since >= view->lease_ns) {
-        way->successor = quicker;
+    if (next != TN_WAY_NOBODY && way->better_since == 0) {
+        way->successor = next;
         way->cause = TN_WAY_SLOW_LINKS;
     }
-    return true;
+    return has_backlog(way, view) || is_congested;
 }
 
 /* ---- Checks ---------------------------------------------------------------------------------- */
@@ -474,8 +425,8 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
     bool has_majority = is_majority_of(find_partners(way, view, view->self), view->voters);
     tn_member_set unlinked = view->is_cluster_log ? find_unlinked(way, view) : 0;
     way->is_testing = way->is_testing && (!has_majority || unlinked != 0);
-    follow_suspects(way, view, has_majority ? unlinked : 0);
-    bool queries = way->cause != 0 || way->is_isolated || way->is_testing || way->suspects != 0 ||
+    follow_bad_links(way, view, has_majority ? unlinked : 0);
+    bool queries = way->cause != 0 || way->is_isolated || way->is_testing || way->failing != 0 ||
                    view->now - way->waits_since >= view->lease_ns / 2;
     bool is_isolated =
         (queries || way->better_since != 0) && !has_majority && has_worse_links(way, view);
@@ -483,6 +434,8 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
     way->is_isolated = is_isolated && view->now - way->isolated_since >= view->lease_ns;
     if (way->cause != 0 || !view->leads) {
         way->better_since = 0;
+    } else if (way->better_since != 0 && view->now - way->check_at >= LATE_CHECK_NS) {
+        way->better_since += view->now - way->check_at; /* the process did not run meanwhile */
     }
     if (way->cause != 0) {
         check_recovery(way, view, is_isolated);

@@ -31,23 +31,25 @@
  *                                and that member reaches a majority. The leader gives way.
  *   a follower's links are bad   Its values wait, but no other member would serve it.
  *   a follower's uplink is slow  Its probes reach one member after the other, which shows nothing.
- *                                Only a speed test can show a better leader for it (below).
+ *                                Its own report shows that it is *delayed* (below).
  *   one link of the leader is    It gives way only to a member that reaches both ends. With two
  *   bad                          full members there is none.
  *   all disks are slow           No majority is quick.
  *   its links are slow           It has not stalled while its long frames keep arriving at a
  *                                majority, whole or in parts. But it is congested (below).
- *   all links are slow           It is congested, and no member passes the speed test.
+ *   all links are slow           Each member is tried once, and then the leader stays.
  *   the leader is overloaded     Its slots move. It serves a member whose values are in its queue.
  *   any other cause              The leader has stalled, and gives way.
  *
  * From TN_FEATURE_DELAYS on, a leader is *congested* while its probes are late by L / 2 (links.h):
- * those to a majority while a slot is open, or those from a member whose values wait. It measures
- * the rate at which its links deliver, and asks the others for a speed test at four times that
- * rate. After L of congestion it gives way to a member that has passed during this congestion. It
- * does not if its links deliver more than 2 MiB in L: a processor may then be the limit, which a
- * test does not show. The first estimate of the rate may be too high, because of a burst or of old
- * receipts. So a failed test is repeated if the estimate has fallen by a quarter.
+ * those to a majority while a slot is open, or those from a member whose values wait. That member
+ * does not count if it is delayed on its other links, too. After L of congestion, or 2 L of the
+ * second kind, the leader gives way to a member that is not suspect, and becomes suspect itself
+ * (suspicion.h). If it has committed nothing for 2 L, a suspect successor will do. Until its period
+ * of suspicion ends, congestion makes it give way again only if no other member is suspect.
+ *
+ * A check that runs late shows that the process was short of processor time. That makes probes
+ * late, too, so the congestion is timed anew.
  *
  * A member that queries is *isolated* if for L it has exchanged long frames with no majority, while
  * another member has; or with no member, while two others have. It then reports that as a trouble
@@ -88,18 +90,14 @@ struct tn__way_report {
     bool can_lead;
 };
 
-/* What the receipts for its probes tell a leader (peers/links.h). */
+/* What a leader knows from receipts (peers/links.h) and from reports of delays. */
 struct tn__way_traffic {
     uint64_t proposed;       /* the highest slot that it has proposed */
-    uint64_t delivered;      /* the bytes that the others have got from it, since some time */
-    uint64_t received;       /* the same from them to it */
     tn_member_set late_to;   /* its probes to these members are late by L / 2 */
     tn_member_set late_from; /* those of these members to it */
-    tn_member_set
-        slow_from;         /* a long frame of these is arriving in parts, or their pings are late */
-    uint32_t tested_bytes; /* of the speed test among the others; 0: none is valid */
-    tn_time tested_at;     /* when that was requested; 0: it was for a group with another L */
-    tn_member_set passed[TN_MEMBERS_MAX]; /* by member: the targets for which that has passed */
+    tn_member_set slow_from; /* their long frames arrive in parts, or their pings are late */
+    tn_member_set delayed;   /* they report a notable delay to a majority (peers/delays.h) */
+    tn_member_set suspects;  /* the other members that are suspect or slow */
 };
 
 /* What a member knows at one check, apart from the reports of the others. */
@@ -124,17 +122,7 @@ enum tn__way_cause {
     TN_WAY_NO_COMMIT,    /* it has committed nothing */
     TN_WAY_NO_FORWARDS,  /* the values of another member do not reach it */
     TN_WAY_NO_FETCH,     /* the others can't fetch a slot that it has committed */
-    TN_WAY_SLOW_LINKS,   /* the links between the others are much quicker than its own */
-};
-
-/* The rate of a congested leader's links. */
-struct tn__way_congestion {
-    tn_time since;       /* 0: it is not congested */
-    uint64_t bytes;      /* `delivered` or `received` at that time */
-    uint32_t test_bytes; /* a speed test of so many bytes shows quicker links; 0: none is needed */
-    uint32_t wanted_bytes; /* after a check: the caller must request such a test; 0: it need not */
-    tn_member_set tested;  /* their links were congested at each check since the last request */
-    bool is_inbound;
+    TN_WAY_SLOW_LINKS,   /* it is congested */
 };
 
 /* The state of one member in one group. Starts zeroed. */
@@ -144,21 +132,22 @@ struct tn__way {
     tn_time waits_since;              /* when that position was first seen */
     tn_time waited_at;                /* when it was last seen */
     tn_time better_since;             /* a better leader has been in sight since; 0: none is */
-    tn_time isolated_since; /* the condition of `is_isolated` has held since; 0: it does not */
-    tn_time suspects_since; /* when `suspects` last changed */
-    tn_time lacked_since;   /* a better leader has lacked the slot `lacked` since; 0: none does */
-    uint64_t lacked;        /* 0: none */
-    tn_time kept_up_since;  /* GAVE WAY; 0: it does not keep up */
-    uint64_t mark;          /* the others' commit index at `kept_up_since` */
-    tn_time test_at;        /* the next test of the links */
-    uint64_t backlog;       /* the highest slot that this leader had proposed at `backlog_since` */
-    tn_time backlog_since;  /* 0: that slot is committed */
-    struct tn__way_congestion congestion;
+    tn_time isolated_since;  /* the condition of `is_isolated` has held since; 0: it does not */
+    tn_time failing_since;   /* when `failing` last changed */
+    tn_time lacked_since;    /* a better leader has lacked the slot `lacked` since; 0: none does */
+    uint64_t lacked;         /* 0: none */
+    tn_time kept_up_since;   /* GAVE WAY; 0: it does not keep up */
+    uint64_t mark;           /* the others' commit index at `kept_up_since` */
+    tn_time test_at;         /* the next test of the links */
+    uint64_t backlog;        /* the highest slot that this leader had proposed at `backlog_since` */
+    tn_time backlog_since;   /* 0: that slot is committed */
+    tn_time congested_since; /* 0: this member is no congested leader */
+    tn_time tried_until;     /* set by the caller: the end of the suspicion for TN_WAY_SLOW_LINKS */
     tn_node_id predecessor;  /* the last other owner of the lease, unless it has released that */
     tn_time opened_at;       /* the start of this member's last tenure */
     uint32_t successor;      /* GAVE WAY: the place of the better leader */
     uint32_t cause;          /* enum tn__way_cause; not 0: GAVE WAY */
-    tn_member_set suspects;  /* the links to these members were bad at the last check */
+    tn_member_set failing;   /* the links to these members were bad at the last check */
     tn_member_set bad_links; /* the same, once that has lasted L */
     bool is_isolated;
     bool is_testing; /* its last test of the links has not ended */

@@ -5,18 +5,21 @@
 #include "base/bytes.h"
 #include "base/feature_level.h"
 #include "lease/quorum.h"
+#include "replica/candidacy.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/members/planner.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_health.h"
 #include "replica/peers/replica_links.h"
-#include "replica/peers/replica_status.h"
 
 enum { WAY_IS_QUICK = 1, WAY_CAN_LEAD = 2, WAY_IS_QUERY = 4 };
 
 /* No time or slot in a report is beyond this, so that sums never overflow. */
 #define WAY_NUMBER_MAX (1ULL << 62)
+
+/* From this part of L on, a delay shows which end of a congested link is the slow one. */
+#define NOTABLE_DELAY_PARTS 32U
 
 /* L of give_way.h. A witness does not know the lease of a group. */
 static tn_time lease_time_of(const struct tn__replica_group *group)
@@ -38,16 +41,9 @@ static bool was_within(tn_time at, tn_time now, tn_time span)
     return at != 0 && now < at + span;
 }
 
-static bool could_lead(const struct tn__replica_group *group, const struct tn_log_status *status)
+static enum tn__unfit why_not_propose(const struct tn__replica_group *group)
 {
-    const struct tn__replica *replica = group->replica;
-    if (tn__replica_is_witness(replica) || group->way.cause != 0) {
-        return false;
-    }
-    if (status->mode == TN_LOG_MODE_LEASED) {
-        return group->table >= 0 && tn__replica_is_fit(group);
-    }
-    return (status->voters >> tn__replica_self(replica) & 1U) != 0;
+    return tn__replica_why_not_lead(group, tn__log_is_proposer(group->log));
 }
 
 static struct tn__way_report make_own_report(const struct tn__replica_group *group,
@@ -62,7 +58,7 @@ static struct tn__way_report make_own_report(const struct tn__replica_group *gro
         .committed = status->committed,
         .voters = status->voters,
         .is_quick = votes && tn__replica_writes_quickly(replica, lease_ns),
-        .can_lead = could_lead(group, status),
+        .can_lead = why_not_propose(group) == TN_UNFIT_NONE,
     };
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         const struct tn__bulk_link *link = &replica->links.to[i];
@@ -99,9 +95,7 @@ static void send_way_report(const struct tn__replica_group *group, tn_member_set
     tn__put_u32(note + 44, own.busy);
     tn__put_u32(note + 48, own.voters);
     /* A leader reads the receipts of the others. Its own ones would only burden a slow uplink. */
-    bool leads = tn__log_is_proposer(group->log);
-    tn__replica_send_receipts(replica,
-                              leads ? to & tn__bulk_links_unanswered(&replica->links) : to);
+    tn__replica_send_receipts(replica, tn__log_is_proposer(group->log) ? 0 : to);
     for (; to != 0; to &= to - 1) {
         tn__frames_send_note(&replica->frames, (uint32_t)__builtin_ctz(to), note, sizeof(note));
     }
@@ -134,7 +128,7 @@ static void note_leaving(struct tn__replica_group *group, uint32_t member)
 static void answer_query(const struct tn__replica_group *group, uint32_t member, tn_time lease_ns)
 {
     const struct tn__replica *replica = group->replica;
-    if (tn__log_is_proposer(group->log) && group->way.congestion.since != 0) {
+    if (tn__log_is_proposer(group->log) && group->way.congested_since != 0) {
         return;
     }
     struct tn_log_status status;
@@ -234,7 +228,7 @@ bool tn__replica_is_too_late(const struct tn__replica_group *group,
             agree |= tn__member_bit(voter);
         }
     }
-    return could_lead(group, &status) && tn__log_is_able(group->log) &&
+    return why_not_propose(group) == TN_UNFIT_NONE && tn__log_is_able(group->log) &&
            tn__quorum_reached(agree, status.voters);
 }
 
@@ -330,11 +324,11 @@ bool tn__replica_leaves_lead(const struct tn__replica_group *group)
     return can_others_take_steps(group);
 }
 
-/* An isolated member does not campaign. If it leads, the rule decides whether it gives way. */
+/* The log itself follows changes of the voters, sooner than the next check would. */
 static bool must_stand_aside(const struct tn__replica_group *group)
 {
-    return group->way.cause != 0 || tn__replica_leaves_lead(group) ||
-           (group->way.is_isolated && !tn__log_is_proposer(group->log));
+    enum tn__unfit reason = why_not_propose(group);
+    return reason != TN_UNFIT_NONE && reason < TN_UNFIT_NO_VOTER;
 }
 
 void tn__replica_follow_isolation(struct tn__replica *replica)
@@ -369,9 +363,10 @@ static void follow_way(struct tn__replica_group *group)
                                  replica->frames.options.members[way->successor]);
     }
     if (way->cause != 0 && way->cause != TN_WAY_OWN_DISK) {
-        /* It returns by its priority only at twice the rate that was too low. */
-        tn__replica_doubt_links(replica,
-                                way->congestion.since != 0 ? way->congestion.test_bytes / 2 : 0);
+        tn__replica_become_suspect(replica);
+    }
+    if (way->cause == TN_WAY_SLOW_LINKS) {
+        group->way.tried_until = replica->delays.suspicion.until;
     }
     tn__replica_look(replica, group, 0);
 }
@@ -393,18 +388,24 @@ static tn_member_set find_way_voters(const struct tn__replica_group *group,
     return voters;
 }
 
+/* Does the member report a notable delay, which that of this member does not dwarf? */
+static bool is_delayed(const struct tn__replica *replica, uint32_t member, tn_time lease_ns)
+{
+    const struct tn__delay_report *reports = replica->delays.reports;
+    return reports[member].present_ns >= lease_ns / NOTABLE_DELAY_PARTS &&
+           !tn__delay_is_slow(reports[tn__replica_self(replica)].present_ns,
+                              reports[member].present_ns, 0);
+}
+
 static struct tn__way_traffic find_traffic(const struct tn__replica_group *group,
                                            const struct tn_log_status *status, tn_time lease_ns)
 {
     const struct tn__replica *replica = group->replica;
     const struct tn__bulk_links *links = &replica->links;
-    const struct tn__speed_request *request = &links->request;
     tn_member_set peers = find_way_peers(group);
-    bool is_tested = request->targets == tn__replica_connected_peers(replica) &&
-                     was_within(request->id, replica->now, TN_SPEED_TEST_LEASES * lease_ns);
+    tn_member_set slow = tn__replica_slow_members(replica, tn__replica_all_voters(replica));
     struct tn__way_traffic traffic = {.proposed = status->proposed,
-                                      .tested_bytes = is_tested ? request->bytes : 0,
-                                      .tested_at = request->lease_ns == lease_ns ? request->id : 0};
+                                      .suspects = (tn__replica_suspects(replica) | slow) & peers};
     for (; peers != 0; peers &= peers - 1) {
         uint32_t i = (uint32_t)__builtin_ctz(peers);
         const struct tn__bulk_link *link = &links->to[i];
@@ -418,9 +419,7 @@ static struct tn__way_traffic find_traffic(const struct tn__replica_group *group
             tn__delay_is_slow(tn__replica_latest_delay(replica, i), 0, lease_ns)) {
             traffic.slow_from |= tn__member_bit(i);
         }
-        traffic.delivered += link->receipt.received;
-        traffic.received += link->received + link->partial;
-        traffic.passed[i] = tn__bulk_links_passed(links, i);
+        traffic.delayed |= is_delayed(replica, i, lease_ns) ? tn__member_bit(i) : 0;
     }
     return traffic;
 }
@@ -451,9 +450,6 @@ void tn__replica_check_way(struct tn__replica_group *group)
         view.traffic = find_traffic(group, &status, view.lease_ns);
     }
     bool queries = tn__way_check(&group->way, &view);
-    if (group->way.congestion.wanted_bytes != 0) {
-        tn__replica_request_speed_test(replica, group->way.congestion.wanted_bytes, view.lease_ns);
-    }
     if (queries && has_queries) {
         send_way_report(group, find_way_peers(group), WAY_IS_QUERY, view.lease_ns);
     }

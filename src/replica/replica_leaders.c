@@ -44,6 +44,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
+#include "replica/candidacy.h"
 #include "log/log_round_trips.h"
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_links.h"
@@ -128,30 +129,6 @@ void tn__replica_look(struct tn__replica *replica, struct tn__replica_group *gro
     }
 }
 
-/* A member that cannot vote or lead must not keep the lease from the others. */
-bool tn__replica_is_fit(const struct tn__replica_group *group)
-{
-    const struct tn__replica *replica = group->replica;
-    const struct tn__comparison *comparison = &group->comparison;
-    struct tn_log_status status;
-    tn_log_status(group->log, replica->now, &status);
-    tn_member_set same_table = status.voters & ~tn__comparison_other_tables(comparison);
-    if (comparison->own.mode != TN_LOG_MODE_LEASED || status.voters == 0 ||
-        !tn__quorum_reached(same_table, status.voters)) {
-        return false; /* G7 */
-    }
-    if (tn__replica_leaves_lead(group)) {
-        return false;
-    }
-    uint32_t self = replica->frames.options.self;
-    bool votes = (status.voters >> self & 1U) != 0 &&
-                 tn__members_means(&replica->members.roster, self, status.configuration);
-    return votes && group->peers != 0 && !group->lag.lags && tn__log_is_able(group->log) &&
-           (group->executor == NULL || tn__executor_halted(group->executor) == TN_HALT_NONE) &&
-           (replica->disk != TN_LOG_DISK_FULL ||
-            tn__replica_is_alone(replica)); /* W4: they may not be */
-}
-
 /* A member whose lease has run out reports that it is a poor leader. But the Prepares by which it
  * has tried to renew the lease arrive before that report. */
 static bool is_poor_leader(const struct tn__replica_group *group, uint32_t member)
@@ -199,7 +176,7 @@ static tn_node_id find_ahead(const struct tn__replica *replica,
     return 0;
 }
 
-/* A full or failed disk has answered, and tn__replica_is_fit() covers it. */
+/* A full or failed disk has answered, and tn__replica_why_not_lead() covers it. */
 static bool waits_for_disk(const struct tn__replica_group *group)
 {
     return group->line.appended > group->line.durable && group->replica->disk == TN_LOG_DISK_SOUND;
@@ -214,11 +191,9 @@ static tn_time next_stall_look(const struct tn__replica_group *group)
                : TN_TIME_NEVER;
 }
 
-/* What follows from a disk that hangs. */
-static enum tn__stall_verdict look_at_stall(struct tn__replica_group *group, bool owns)
+enum tn__stall_verdict tn__replica_stall_verdict(const struct tn__replica_group *group, bool owns)
 {
     const struct tn__replica *replica = group->replica;
-    struct tn__stall *stall = &group->stall;
     if (!waits_for_disk(group)) {
         return TN_STALL_NONE;
     }
@@ -229,8 +204,14 @@ static enum tn__stall_verdict look_at_stall(struct tn__replica_group *group, boo
     if (leads && group->way.better_since != 0) {
         return TN_STALL_NONE; /* it is about to give way */
     }
-    enum tn__stall_verdict verdict =
-        tn__stall_look(stall, replica->now, one_lease(replica, group), leads);
+    return tn__stall_look(&group->stall, replica->now, one_lease(replica, group), leads);
+}
+
+static void report_stall(struct tn__replica_group *group, bool owns)
+{
+    const struct tn__replica *replica = group->replica;
+    struct tn__stall *stall = &group->stall;
+    enum tn__stall_verdict verdict = tn__replica_stall_verdict(group, owns);
     if (verdict != TN_STALL_NONE && verdict != stall->verdict) {
         stall->verdict = verdict;
         if (replica->world.stalled != NULL) {
@@ -238,7 +219,6 @@ static enum tn__stall_verdict look_at_stall(struct tn__replica_group *group, boo
                                    replica->now - stall->since);
         }
     }
-    return verdict;
 }
 
 static void ask_lease(struct tn__replica *replica, const struct tn_request *request)
@@ -337,9 +317,8 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     }
     struct tn_request request;
     const struct tn_lease_view view = view_lease(group, replica->now, &request);
-    bool fit = look_at_stall(group, view.owned != 0) != TN_STALL_STANDS_ASIDE &&
-               tn__replica_is_fit(group) && group->way.cause == 0 &&
-               (view.owned != 0 || !group->way.is_isolated);
+    report_stall(group, view.owned != 0);
+    bool fit = tn__replica_why_not_lead(group, view.owned != 0) == TN_UNFIT_NONE;
     request.successor = fit && view.owned != 0 ? find_ahead(replica, group) : 0;
     if (view.owned != 0 && group->way.cause != 0) {
         request.successor = replica->frames.options.members[group->way.successor];
@@ -640,7 +619,7 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
     case TN_NOTICE_LOST:
     case TN_NOTICE_RELEASED: /* the tenure is over */
         if (notice->kind == TN_NOTICE_LOST) {
-            tn__replica_doubt_links(replica, 0);
+            tn__replica_become_suspect(replica);
         }
         group->releasing = (struct tn_request){0};
         group->stand_back_until =

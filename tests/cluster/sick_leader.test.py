@@ -98,7 +98,7 @@ def main():
                 wait_for(lambda: "can be the leader again" in log(first)), log(first))
 
     shape_uplink(second, "add", "tbf rate 1mbit burst 5k latency 100ms")
-    check_gives_way(suite, "the_uplink_is_slow", second, first, "its links are much slower", None,
+    check_gives_way(suite, "the_uplink_is_slow", second, first, "its links are too slow", None,
                     size=1000000)
     shape_uplink(second, "del")
     suite.check("the_member_is_a_candidate_again_when_its_uplink_is_quick",

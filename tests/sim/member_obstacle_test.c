@@ -293,10 +293,8 @@ static void Z4_a_ping_that_was_lost_long_ago_is_no_backlog(void **state)
     tn__bulk_pings_request(&replica->links.pings, 1, replica->now);
     replica->links.pings.due = 0; /* it is lost */
     story_pass(&story, 20 * TN_SECOND);
-    tn__replica_doubt_links(replica, 0);
-    story_pass(&story, TN_SECOND);
-    replica->links.lacking_bytes = TN_PROBE_BYTES; /* as if the speed test had failed */
-    story_pass(&story, 2 * TN_SECOND);
+    tn__replica_become_suspect(replica);
+    story_pass(&story, 3 * TN_SECOND);
     assert_int_equal(tn__replica_slow_links(replica, 0), 0);
     story_end(&story);
 }

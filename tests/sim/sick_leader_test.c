@@ -212,7 +212,8 @@ static void try_sick_leader(const struct shape *shape, enum sickness sickness, u
     assert_int_equal(is_isolated(0), sickness != DISK_HANGS);
     heal(0);
     assert_true(write_for(0, 8 * LEASE));
-    rest_for((TN_DELAY_MEMORY_LEASES + 1) * LEASE);
+    rest_for((sickness == DISK_HANGS ? TN_DELAY_MEMORY_LEASES + 1 : TN_SUSPICION_LEASES_MIN) *
+             LEASE);
     assert_int_equal(judged_leader() == 0, is_leased); /* by its priority */
     assert_false(is_isolated(0));
     judged_end(NULL);
@@ -280,19 +281,20 @@ static void S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way(void
 }
 
 /* One value needs four lease times on any link, while the probes of the followers pass. */
-static void S4_slow_links_depose_no_leader(void **state)
+static void S4_slow_links_depose_each_member_at_most_once(void **state)
 {
     for (uint32_t writer = 0; writer < 2; writer++) {
         begin(&shapes[0], TN_FEATURE_LEVEL);
         uint64_t elections = count_elections();
         faults.byte_ns = 4 * LEASE / 200000;
         faults.slow_from = UINT32_MAX;
-        uint64_t name = put(writer, 200000);
-        for (tn_time end = world->now + 12 * LEASE; world->now < end;) {
-            step();
+        uint64_t name = 0; /* an earlier value may be lost when its leader gives way */
+        for (uint32_t i = 0; i < 4; i++) {
+            name = put(writer, i < 3 ? 200000 : 10);
+            rest_for(10 * LEASE);
         }
         assert_int_not_equal(tn__log_judge_operation(judge, name)->slot, 0);
-        assert_int_equal(count_elections(), elections);
+        assert_in_range(count_elections(), elections + 1, elections + 3);
         judged_end(state);
     }
 }
@@ -303,11 +305,8 @@ static void try_slow_leader(const struct shape *shape, bool is_inbound, bool is_
 {
     begin(shape, TN_FEATURE_LEVEL);
     faults.byte_ns = 8 * LEASE / 400000;
-    for (uint32_t i = 1; i < shape->count; i++) { /* of a former process, with a later clock */
-        world->processes[i].replica->links.to[0].test.id = UINT64_MAX;
-    }
     *(is_inbound ? &faults.slow_to : &faults.slow_from) = 1;
-    tn_time bound = (shape->mode == TN_LOG_MODE_LEASED ? 3 : 4) * LEASE + (is_stream ? LEASE : 0);
+    tn_time bound = 5 * LEASE;
     (void)put(1, is_stream ? 9000 : 400000);
     for (tn_time end = world->now + bound; world->now < end; step()) {
         (void)put(1, is_stream ? 9000 : 10);
@@ -315,19 +314,16 @@ static void try_slow_leader(const struct shape *shape, bool is_inbound, bool is_
     assert_int_not_equal(judged_leader(), 0);
     assert_true(write_for(1, LEASE));
     uint64_t elections = count_elections();
-    while (world->now < tn__larger(faults.free_at[0][1], faults.free_at[1][0])) {
-        rest_for(LEASE);
-    }
-    rest_for(25 * LEASE);
+    rest_for((TN_SUSPICION_LEASES_MIN - 6) * LEASE);
     assert_int_equal(count_elections(), elections);
     faults.byte_ns = 0;
-    rest_for((TN_SPEED_TEST_LEASES + 8) * LEASE);
+    rest_for((TN_DELAY_MEMORY_LEASES + 8) * LEASE);
     assert_true(write_for(1, LEASE));
     assert_int_equal(judged_leader() == 0, shape->mode == TN_LOG_MODE_LEASED); /* by its priority */
     judged_end(NULL);
 }
 
-static void S4_a_leader_with_slow_links_gives_way_until_they_are_quick(void **state)
+static void S4_a_leader_with_slow_links_gives_way_while_it_is_suspect(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < SHAPES; i++) {
@@ -672,8 +668,8 @@ int main(void)
         cmocka_unit_test(S4_no_member_lags_behind_an_isolated_one),
         cmocka_unit_test(S4_no_member_lags_behind_an_isolated_leader),
         cmocka_unit_test(S4_the_followers_in_a_free_group_learn_that_the_leader_gave_way),
-        cmocka_unit_test(S4_slow_links_depose_no_leader),
-        cmocka_unit_test(S4_a_leader_with_slow_links_gives_way_until_they_are_quick),
+        cmocka_unit_test(S4_slow_links_depose_each_member_at_most_once),
+        cmocka_unit_test(S4_a_leader_with_slow_links_gives_way_while_it_is_suspect),
         cmocka_unit_test(S4_the_slow_links_of_the_only_writer_depose_no_leader),
         cmocka_unit_test(H3_a_preferred_member_that_flaps_does_not_lead_again),
         cmocka_unit_test(S4_overload_deposes_no_leader),

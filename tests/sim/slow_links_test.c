@@ -11,6 +11,7 @@
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_links.h"
 #include "replica/replica_give_way.h"
+#include "base/bytes.h"
 #include "sim/simulation.h"
 
 #define NODES 3U
@@ -24,6 +25,7 @@ static struct {
     uint32_t copies[TN_LOG_MESSAGE_KINDS_END]; /* frames with the long value, by kind */
     uint32_t probes_queued[NODES];             /* the most in one connection, by sender */
     uint32_t heartbeats_queued;
+    uint32_t outcomes;
     uint32_t successes;
 } seen;
 
@@ -51,6 +53,7 @@ static void see(void *context, const struct tn__sight *sight)
             seen.copies[sight->frame->kind]++;
         }
     }
+    seen.outcomes += sight->kind == TN_SIGHT_ENDED;
     seen.successes += sight->kind == TN_SIGHT_ENDED && sight->outcome->error == TN_OK;
 }
 
@@ -129,11 +132,38 @@ static uint64_t committed_at(uint32_t process)
     return tn__world_log_status(world, process, 0).committed;
 }
 
+/* The state after each member was tried as the leader, in which slow links change no leader. */
+static void make_all_suspect(void)
+{
+    for (uint32_t i = 0; i < NODES; i++) {
+        struct tn__replica *replica = world->processes[i].replica;
+        tn__replica_become_suspect(replica);
+        tn__replica_here(replica, 0)->way.tried_until = replica->delays.suspicion.until;
+        tn__replica_flush(replica);
+    }
+}
+
+/* A value needs eight seconds on any link, and fails if its leader gives way meanwhile. */
+static void long_values_succeed_once_each_slow_member_was_tried(void **state)
+{
+    (void)state;
+    uint32_t writer = begin(0);
+    world->conditions.link_rate = RATE;
+    for (uint32_t i = 0; i <= NODES; i++) {
+        put(writer, VALUE_BYTES);
+        while (seen.outcomes == i) {
+            run_for(TN_SECOND / 10);
+        }
+    }
+    assert_int_not_equal(seen.successes, 0);
+}
+
 /* The value needs eight seconds. The short one behind it waits for no copy. */
 static void a_long_value_is_sent_once_to_each_follower(void **state)
 {
     (void)state;
     uint32_t leader = begin(0);
+    make_all_suspect();
     world->conditions.link_rate = RATE;
     put(leader, VALUE_BYTES);
     run_for(4 * TN_SECOND);
@@ -179,6 +209,7 @@ static void a_long_forward_is_not_lost_on_its_way(void **state)
 {
     (void)state;
     uint32_t leader = begin(0);
+    make_all_suspect();
     world->conditions.link_rate = RATE;
     put((leader + 1) % NODES, VALUE_BYTES);
     run_for(24 * TN_SECOND);
@@ -193,7 +224,38 @@ static void probes_do_not_pile_up_behind_a_long_value(void **state)
     world->conditions.link_rate = RATE;
     put(leader, VALUE_BYTES);
     run_for(12 * TN_SECOND);
-    assert_int_equal(seen.probes_queued[leader], 2); /* the others also send a speed test */
+    assert_int_equal(seen.probes_queued[leader], 2);
+}
+
+/* `requester` asks `process` for a speed test to all others, as release 0.5.0 does. */
+static void request_speed_test(uint32_t requester, uint32_t process, uint64_t id, uint32_t bytes)
+{
+    struct tn__replica *replica = world->processes[requester].replica;
+    uint8_t note[TN_RECEIPT_BYTES] = {0};
+    tn__put_u64(note, TN_RECEIPT_KIND);
+    tn__put_u64(note + 32, id);
+    tn__put_u64(note + 40, TN_SECOND);
+    tn__put_u32(note + 48, bytes);
+    tn__put_u32(note + 52, (1U << NODES) - 1);
+    tn__frames_send_note(&replica->frames, process, note, sizeof(note));
+    tn__replica_flush(replica);
+}
+
+/* The second id is lower, as after a restart of the requester. */
+static void a_speed_test_passes_only_on_quick_links(void **state)
+{
+    (void)state;
+    (void)begin(0);
+    const struct tn__receipt *receipt = &world->processes[0].replica->links.to[1].receipt;
+    for (uint64_t id = 2; id > 0; id--) {
+        world->conditions.link_rate = id == 2 ? 0 : RATE;
+        request_speed_test(0, 1, id, 2 * RATE);
+        run_for(4 * TN_SECOND);
+        tn__replica_send_receipts(world->processes[1].replica, 1U << 0);
+        run_for(TN_SECOND);
+        assert_int_equal(receipt->test_id, id);
+        assert_int_equal(receipt->passed, id == 2 ? 0x5 : 0);
+    }
 }
 
 /* Each of the leader's links needs four lease times for the whole test. */
@@ -202,12 +264,8 @@ static void a_speed_test_does_not_fill_a_link_that_fails_it(void **state)
     (void)state;
     uint32_t leader = begin(0);
     uint64_t token = token_of(leader);
-    struct tn__replica *requester = world->processes[(leader + 1) % NODES].replica;
     world->conditions.link_rate = 4 * RATE;
-    tn__replica_request_speed_test(requester, 16 * RATE, TN_SECOND);
-    requester->links.request.targets |= 1U << (leader + 1) % NODES;
-    tn__replica_send_receipts(requester, 1U << leader);
-    tn__replica_flush(requester);
+    request_speed_test((leader + 1) % NODES, leader, 1, 16 * RATE);
     run_for(10 * TN_MILLISECOND);
     assert_int_not_equal(seen.probes_queued[leader], 0);
     put(leader, TN_PROBE_BYTES);
@@ -245,6 +303,7 @@ static void heartbeats_do_not_hold_up_the_renewals_of_the_lease(void **state)
     (void)state;
     uint32_t leader = begin(10 * TN_MILLISECOND);
     uint64_t token = token_of(leader);
+    make_all_suspect();
     world->conditions.link_rate = RATE / 2;
     put(leader, VALUE_BYTES);
     run_for(16 * TN_SECOND);
@@ -436,10 +495,12 @@ static void a_long_promise_is_sent_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(long_values_succeed_once_each_slow_member_was_tried, end),
         cmocka_unit_test_teardown(a_long_value_is_sent_once_to_each_follower, end),
         cmocka_unit_test_teardown(a_long_value_that_is_lost_is_repeated_at_once, end),
         cmocka_unit_test_teardown(a_long_forward_is_not_lost_on_its_way, end),
         cmocka_unit_test_teardown(probes_do_not_pile_up_behind_a_long_value, end),
+        cmocka_unit_test_teardown(a_speed_test_passes_only_on_quick_links, end),
         cmocka_unit_test_teardown(a_speed_test_does_not_fill_a_link_that_fails_it, end),
         cmocka_unit_test(probes_resume_with_the_first_query_after_a_cut),
         cmocka_unit_test_teardown(heartbeats_do_not_hold_up_the_renewals_of_the_lease, end),

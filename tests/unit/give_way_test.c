@@ -8,6 +8,7 @@
 
 #include "lease/quorum.h"
 #include "replica/give_way.h"
+#include "replica/peers/suspicion.h"
 
 #define LEASE TN_SECOND
 #define NODES_MAX 5U
@@ -243,101 +244,93 @@ static void a_follower_with_a_slow_uplink_deposes_no_leader(void **state)
     }
 }
 
-/* One link to the leader delivers 40 kB in L. Links as slow as that must fail the test. */
-static void the_speed_test_for_one_slow_link_does_not_shrink_with_the_cluster(void **state)
+/* Member 0 leads three members, whose long frames all arrive. */
+struct congestion {
+    struct tn__way_traffic traffic;
+    bool is_stuck; /* it commits nothing */
+    tn_time tried_until;
+    tn_time late_ns; /* of each check */
+};
+
+/* Returns the successor within four lease times. */
+static uint32_t successor_in(struct congestion congestion)
 {
-    (void)state;
-    const struct cluster cluster = {.count = 5, .hears = {0x1e, 0x1d, 0x1b, 0x17, 0xf}};
-    struct tn__way way = {0};
-    struct tn__way_view view = {.lease_ns = LEASE, .voters = 0x1f, .leads = true};
-    view.traffic.late_from = 0x2;
+    const struct cluster cluster = {.count = 3, .hears = {0x6, 0x5, 0x3}};
+    struct tn__way way = {.tried_until = congestion.tried_until};
+    struct tn__way_view view = {.lease_ns = LEASE,
+                                .progress.wait = TN_WAIT_VOTES,
+                                .voters = 0x7,
+                                .leads = true,
+                                .traffic = congestion.traffic};
+    view.traffic.proposed = UINT32_MAX;
     tn__way_watch(&way, view.progress, 1, LEASE);
-    for (view.now = way.check_at; view.now < 2 * LEASE; view.now = way.check_at) {
+    while (way.check_at < 4 * LEASE && way.cause == 0) {
+        view.now = way.check_at + congestion.late_ns;
         for (uint32_t i = 1; i < cluster.count; i++) {
             way.reports[i] = report_of(&cluster, i, view.now);
+            way.reports[i].busy = 0x1;
+            way.reports[i].waits_ns = has(view.traffic.late_from, i) ? view.now : 0;
         }
-        way.reports[1].waits_ns = view.now;
         view.own = report_of(&cluster, 0, view.now);
-        view.traffic.received = 40000 * view.now / LEASE;
+        view.progress.position += !congestion.is_stuck;
         (void)tn__way_check(&way, &view);
     }
-    assert_in_range(way.congestion.wanted_bytes, 70000, 80000); /* in L / 2 */
+    return way.cause != 0 ? way.successor : TN_WAY_NOBODY;
 }
 
-/* The others have passed a speed test. Then the link of member 1 becomes slow, and its values wait.
- * The second test shows whether that is the fault of the leader. */
-static void a_speed_test_from_before_a_link_was_slow_is_repeated(void **state)
+static void S4_a_congested_leader_tries_a_member_that_is_not_suspect(void **state)
 {
     (void)state;
-    const struct cluster cluster = {.count = 3, .hears = {0x6, 0x5, 0x3}};
-    for (uint32_t passes = 0; passes < 2; passes++) {
-        struct tn__way way = {0};
-        struct tn__way_view view = {.lease_ns = LEASE, .voters = 0x7, .leads = true};
-        view.traffic = (struct tn__way_traffic){
-            .late_from = 0x2, .tested_bytes = 100000, .passed = {0, 0x4, 0x2}};
-        uint32_t tests = 0;
-        tn__way_watch(&way, view.progress, 1, LEASE);
-        for (view.now = way.check_at; view.now < 3 * LEASE && way.cause == 0;
-             view.now = way.check_at) {
-            way.reports[1] = report_of(&cluster, 1, view.now);
-            way.reports[2] = report_of(&cluster, 2, view.now);
-            way.reports[1].waits_ns = view.now;
-            view.own = report_of(&cluster, 0, view.now);
-            view.traffic.received = 40000 * view.now / LEASE;
-            (void)tn__way_check(&way, &view);
-            if (way.congestion.wanted_bytes != 0) {
-                view.traffic.passed[1] = passes != 0 ? 0x4 : 0;
-                tests++;
-            }
-        }
-        assert_int_equal(way.cause, passes != 0 ? TN_WAY_SLOW_LINKS : 0);
-        assert_int_equal(tests, 1);
-    }
+    struct congestion congestion = {.traffic.late_to = 0x6};
+    assert_int_equal(successor_in(congestion), 1);
+    congestion.traffic.suspects = 0x2;
+    assert_int_equal(successor_in(congestion), 2);
+    congestion.traffic.suspects = 0x6;
+    assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
 }
 
-/* The leader's uplink delivers 200 kB in L, and `burst` more at first. The others pass a test of at
- * most `passing` bytes. Returns the number of tests. */
-static uint32_t count_speed_tests(struct tn__way *way, uint64_t burst, uint32_t passing)
-{
-    const struct cluster cluster = {.count = 3, .hears = {0x6, 0x5, 0x3}};
-    struct tn__way_view view = {.lease_ns = LEASE, .voters = 0x7, .leads = true};
-    struct tn__way_traffic *traffic = &view.traffic;
-    *traffic = (struct tn__way_traffic){.proposed = UINT32_MAX, .late_to = 0x6};
-    uint32_t tests = 0;
-    tn__way_watch(way, view.progress, 1, LEASE);
-    for (view.now = way->check_at; view.now < 9 * LEASE && way->cause == 0;
-         view.now = way->check_at) {
-        way->reports[1] = report_of(&cluster, 1, view.now);
-        way->reports[2] = report_of(&cluster, 2, view.now);
-        view.own = report_of(&cluster, 0, view.now);
-        traffic->delivered = 200000 * view.now / LEASE + (view.now >= LEASE / 2 ? burst : 0);
-        (void)tn__way_check(way, &view);
-        if (way->congestion.wanted_bytes != 0) {
-            /* The bytes of the former test must have left the links. */
-            assert_true(tests == 0 || view.now > traffic->tested_at + LEASE);
-            traffic->tested_bytes = way->congestion.wanted_bytes;
-            traffic->tested_at = view.now;
-            traffic->passed[1] = traffic->tested_bytes <= passing ? 0x4 : 0;
-            tests++;
-        }
-    }
-    return tests;
-}
-
-static void a_speed_test_that_was_too_large_is_repeated(void **state)
+static void S4_a_leader_that_commits_nothing_tries_a_suspect_once(void **state)
 {
     (void)state;
-    struct tn__way way = {0};
-    assert_int_equal(count_speed_tests(&way, 60000, 500000), 2);
-    assert_int_equal(way.cause, TN_WAY_SLOW_LINKS);
+    struct congestion congestion = {.traffic = {.late_to = 0x6, .suspects = 0x6}, .is_stuck = true};
+    assert_int_equal(successor_in(congestion), 1);
+    congestion.tried_until = 30 * LEASE;
+    assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
+    congestion.traffic.suspects = 0;
+    assert_int_equal(successor_in(congestion), 1);
+}
 
-    way = (struct tn__way){0};
-    assert_int_equal(count_speed_tests(&way, 60000, 50000), 2); /* all links are slow */
-    assert_int_equal(way.cause, 0);
+static void S4_a_leader_that_is_short_of_processor_time_stays(void **state)
+{
+    (void)state;
+    struct congestion congestion = {.traffic.late_to = 0x6, .late_ns = 40 * TN_MILLISECOND};
+    assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
+    congestion.late_ns = 5 * TN_MILLISECOND;
+    assert_int_equal(successor_in(congestion), 1);
+}
 
-    way = (struct tn__way){0};
-    assert_int_equal(count_speed_tests(&way, 0, 50000), 1);
-    assert_int_equal(way.cause, 0);
+static void S4_late_forwards_count_unless_their_sender_is_delayed(void **state)
+{
+    (void)state;
+    struct congestion congestion = {.traffic.late_from = 0x2};
+    assert_int_equal(successor_in(congestion), 2);
+    congestion.traffic.delayed = 0x2;
+    assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
+}
+
+static void S4_suspicion_doubles_when_it_is_repeated(void **state)
+{
+    (void)state;
+    const struct {
+        tn_time at;
+        tn_time until;
+    } losses[] = {{1, 31}, {2, 32}, {32, 92}, {211, 331}, {331, 451}, {571, 601}};
+    struct tn__suspicion suspicion = {0};
+    for (size_t i = 0; i < sizeof(losses) / sizeof(losses[0]); i++) {
+        tn__suspicion_begin(&suspicion, losses[i].at * LEASE, LEASE);
+        assert_true(tn__suspicion_lasts(&suspicion, losses[i].until * LEASE - 1));
+        assert_false(tn__suspicion_lasts(&suspicion, losses[i].until * LEASE));
+    }
 }
 
 /* The member's log shows the wait only until `ends_at`. */
@@ -500,9 +493,11 @@ static void S4_an_idle_leader_gives_way_if_the_others_cannot_fetch_its_slots(voi
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_speed_test_for_one_slow_link_does_not_shrink_with_the_cluster),
-        cmocka_unit_test(a_speed_test_from_before_a_link_was_slow_is_repeated),
-        cmocka_unit_test(a_speed_test_that_was_too_large_is_repeated),
+        cmocka_unit_test(S4_a_congested_leader_tries_a_member_that_is_not_suspect),
+        cmocka_unit_test(S4_a_leader_that_commits_nothing_tries_a_suspect_once),
+        cmocka_unit_test(S4_a_leader_that_is_short_of_processor_time_stays),
+        cmocka_unit_test(S4_late_forwards_count_unless_their_sender_is_delayed),
+        cmocka_unit_test(S4_suspicion_doubles_when_it_is_repeated),
         cmocka_unit_test(a_follower_with_a_slow_uplink_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_majority_writes_and_a_sound_leader_stays),
         cmocka_unit_test(S4_changes_end_with_any_bad_links),

@@ -119,7 +119,7 @@ static void world_gives_way(void *context, uint32_t key, enum tn__way_cause caus
                                "packets pass to this member (MTU)",
         [TN_WAY_NO_FETCH] = "the other members can't fetch what it has committed. Check that long "
                             "packets pass to and from this member (MTU)",
-        [TN_WAY_SLOW_LINKS] = "its links are much slower than those between the other members. "
+        [TN_WAY_SLOW_LINKS] = "its links are too slow for the writes, which wait in a queue. "
                               "Check the bandwidth to and from this member",
     };
     struct tn_node *node = context;

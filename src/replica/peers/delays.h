@@ -30,6 +30,7 @@
 #include <tenure/types.h>
 
 #include "base/round_trips.h"
+#include "replica/peers/suspicion.h"
 
 /* No delay is remembered for more than so many lease times. */
 #define TN_DELAY_MEMORY_LEASES 10U
@@ -52,7 +53,7 @@ struct tn__delay_report {
     tn_member_set slow_links; /* by the remembered delays */
     tn_member_set tested;     /* they have confirmed a probe since it got the roster `version` */
     uint32_t version;
-    bool lacks_bandwidth; /* it has lost the lead, and passed no speed test since (links.h) */
+    bool is_suspect; /* suspicion.h */
 };
 
 /* This member's link to another one. */
@@ -64,6 +65,7 @@ struct tn__link_delay {
 
 /* The state of one member. Starts zeroed. */
 struct tn__delays {
+    struct tn__suspicion suspicion;
     struct tn__delay disk;
     tn_time
         writes_since; /* start of the wait for the disk; if there is none, the end of the last */

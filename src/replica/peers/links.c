@@ -54,12 +54,10 @@ struct tn__receipt tn__bulk_links_receipt(const struct tn__bulk_links *links, ui
                                           tn_time now)
 {
     const struct tn__bulk_link *link = &links->to[member];
-    bool is_asked = (links->asked >> member & 1U) != 0;
     return (struct tn__receipt){
         .stamp = link->arrived,
         .received = link->received + link->partial,
         .late_ns = tn__bulk_link_lateness(link, now),
-        .request = is_asked ? links->request : (struct tn__speed_request){0},
         .test_id = link->test.id,
         .passed = link->test.passed,
     };
@@ -113,65 +111,6 @@ tn_time tn__bulk_link_timing_gap(const struct tn__bulk_link *link, bool is_untes
                                                              : TN_TIME_NEVER;
 }
 
-uint32_t tn__bulk_links_begin_test(struct tn__bulk_links *links, uint32_t requester,
-                                   const struct tn__speed_request *request, tn_time now)
-{
-    struct tn__speed_test *test = &links->to[requester].test;
-    uint32_t most =
-        TN_SPEED_TEST_BYTES_MAX / (uint32_t)tn__larger(tn__members_in(request->targets), 1);
-    uint32_t bytes = (uint32_t)tn__smaller(request->bytes, most);
-    uint32_t first = bytes / 4 / TN_PROBE_BYTES * TN_PROBE_BYTES;
-    *test = (struct tn__speed_test){.id = request->id,
-                                    .began_at = now,
-                                    .lease_ns = request->lease_ns,
-                                    .rest_bytes = first != 0 ? bytes - first : 0,
-                                    .awaited = request->targets};
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        test->stamps[i] = links->stamp + 1;
-    }
-    return bytes - test->rest_bytes;
-}
-
-uint32_t tn__bulk_links_follow_test(struct tn__bulk_links *links, uint32_t requester,
-                                    uint32_t member, tn_time distance_ns, tn_time now)
-{
-    struct tn__speed_test *test = &links->to[requester].test;
-    tn_member_set target = test->awaited & tn__member_bit(member);
-    if (target == 0 || links->to[member].receipt.stamp < test->stamps[member]) {
-        return 0;
-    }
-    test->awaited &= ~target;
-    bool is_second = (test->halfway & target) != 0;
-    bool is_last = is_second || test->rest_bytes == 0;
-    tn_time allowed_ns = test->lease_ns / (is_last ? 2 : 4) + (is_second ? 2 : 1) * distance_ns;
-    if (now - test->began_at >= allowed_ns) {
-        return 0;
-    }
-    if (is_last) {
-        test->passed |= target;
-        return 0;
-    }
-    test->awaited |= target;
-    test->halfway |= target;
-    test->stamps[member] = links->stamp + 1;
-    return test->rest_bytes;
-}
-
-tn_member_set tn__bulk_links_unanswered(const struct tn__bulk_links *links)
-{
-    tn_member_set members = 0;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        members |= links->to[i].receipt.test_id != links->request.id ? tn__member_bit(i) : 0;
-    }
-    return members & links->asked;
-}
-
-tn_member_set tn__bulk_links_passed(const struct tn__bulk_links *links, uint32_t member)
-{
-    const struct tn__receipt *receipt = &links->to[member].receipt;
-    return receipt->test_id == links->request.id ? receipt->passed : 0;
-}
-
 tn_member_set tn__bulk_links_tested(const struct tn__bulk_links *links)
 {
     tn_member_set tested = 0;
@@ -188,6 +127,5 @@ void tn__bulk_links_disconnected(struct tn__bulk_links *links, uint32_t member)
                                    .busy_at = link->busy_at,
                                    .probed_at = link->probed_at,
                                    .received = link->received};
-    links->asked &= ~tn__member_bit(member);
     tn__bulk_pings_forget(&links->pings, member);
 }

@@ -4,26 +4,15 @@
  *
  * A *probe* is a long frame without content. It waits behind all that was sent before it. From
  * TN_FEATURE_DELAYS on it has a *stamp*, and the receiver returns a *receipt* with the newest stamp
- * and the number of bytes that have arrived. So the sender knows how *late* its probes are, and at
- * which rate a busy link delivers. A slow link must not fill up with probes, so no third one is
- * sent while two may be under way. A bulk ping goes in its place, and the probe follows the pong
- * (base/bulk_pings.h).
+ * and the number of bytes that have arrived. So the sender knows how *late* its probes are. A slow
+ * link must not fill up with probes, so no third one is sent while two may be under way. A bulk
+ * ping goes in its place, and the probe follows the pong (base/bulk_pings.h).
  *
  * A link's *probe time* is how long it needs for the bytes of one probe, beyond its distance. It is
  * a delay (delays.h), and shows a slow link that carries only short frames so far. A probe that is
  * late by L / 2 may have met a pause, or a queue. So a second one follows, and its time is shared
  * among all bytes that the link has delivered meanwhile. A time of L / 8 or more is measured again
  * after 5 L.
- *
- * A *speed test* shows that a link is quicker than a given rate. A member requests it from others.
- * Each of them sends the requested number of bytes, as probes, to each target. It *passes* for the
- * targets that get them within L / 2, beyond the distance. A test must not fill a slow link. So a
- * quarter goes first, and the rest follows only if that has arrived within L / 4. There are two
- * uses:
- *
- *   - A leader whose probes are late asks whether the links between the others are quicker.
- *   - A member that has lost the lead against its will *lacks bandwidth*, until tests in both
- *     directions pass between it and a majority. It tries that at once, and then every 10 L.
  *
  * Pure. Sets have the members by their places.
  */
@@ -36,40 +25,16 @@
 #include <tenure/types.h>
 
 #include "base/bulk_pings.h"
+#include "replica/peers/speed_tests.h"
 
 /* The length of a probe's frame. It exceeds a jumbo packet. */
 #define TN_PROBE_BYTES 10240U
-
-/* A member sends at most so much for one speed test, to all targets together. */
-#define TN_SPEED_TEST_BYTES_MAX (4U << 20)
-
-/* A speed test is valid for so many lease times. */
-#define TN_SPEED_TEST_LEASES 10U
-
-struct tn__speed_request {
-    uint64_t id; /* when it was made, by the clock of the member that makes it; 0: none */
-    tn_time lease_ns;
-    uint32_t bytes; /* for each target */
-    tn_member_set targets;
-};
-
-/* A speed test that this member runs. */
-struct tn__speed_test {
-    uint64_t id; /* of the request; 0: none */
-    tn_time began_at;
-    tn_time lease_ns;
-    uint32_t rest_bytes;   /* the second part, for each target; 0: there is only one part */
-    tn_member_set awaited; /* the targets that have not confirmed the last part sent to them */
-    tn_member_set halfway; /* those that have confirmed the first part in time */
-    tn_member_set passed;
-    uint64_t stamps[TN_MEMBERS_MAX]; /* by target: the lowest that confirms the last part */
-};
 
 struct tn__receipt {
     uint64_t stamp;    /* the newest that has arrived from the receiver of this receipt */
     uint64_t received; /* the bytes that have arrived from it, since the start of the process */
     tn_time late_ns;   /* of the sender's probes to it */
-    struct tn__speed_request request; /* the last one that it was asked for */
+    struct tn__speed_request request; /* only release 0.5.0 sends one */
     uint64_t test_id;                 /* the last one that it has asked for */
     tn_member_set passed;             /* of that test */
 };
@@ -98,17 +63,14 @@ struct tn__bulk_link {
     tn_time receipt_at;         /* and when it came */
     bool owes_probe;            /* a bulk ping was sent in place of one */
     struct tn__probe_timing timing;
-    struct tn__speed_test test; /* that the member has asked for. In the own entry: this member */
+    struct tn__speed_test test; /* that the member has asked for */
 };
 
 /* Starts zeroed. */
 struct tn__bulk_links {
     struct tn__bulk_link to[TN_MEMBERS_MAX];
     struct tn__bulk_pings pings;
-    uint64_t stamp; /* the last one. It is the time of sending, but never repeats */
-    struct tn__speed_request request; /* this member's last one */
-    tn_member_set asked;              /* for that request */
-    uint32_t lacking_bytes;  /* not 0: it lacks bandwidth, until a test of so many bytes passes */
+    uint64_t stamp;          /* the last one. It is the time of sending, but never repeats */
     uint32_t roster_version; /* for which the links are tested */
     uint64_t roster_stamp;   /* the last stamp before that roster; valid with a version */
 };
@@ -133,11 +95,6 @@ struct tn__receipt tn__bulk_links_receipt(const struct tn__bulk_links *links, ui
 void tn__bulk_links_take_receipt(struct tn__bulk_links *links, uint32_t member,
                                  const struct tn__receipt *receipt, tn_time now);
 
-/* Call this for each requester after a receipt of `member` was taken. It may add that member to the
- * test's `passed`. Returns the bytes that the caller must send to it next; 0: none. */
-uint32_t tn__bulk_links_follow_test(struct tn__bulk_links *links, uint32_t requester,
-                                    uint32_t member, tn_time distance_ns, tn_time now);
-
 /* Call this after a receipt was taken. */
 void tn__bulk_link_time_probe(struct tn__bulk_link *link, tn_time distance_ns, tn_time lease_ns,
                               tn_time now);
@@ -146,17 +103,6 @@ void tn__bulk_link_time_probe(struct tn__bulk_link *link, tn_time distance_ns, t
  * is needed. `is_untested`: the present roster needs one. */
 tn_time tn__bulk_link_timing_gap(const struct tn__bulk_link *link, bool is_untested,
                                  tn_time lease_ns);
-
-/* Begin the speed test of `requester`. Returns the bytes that the caller must send to each target
- * next. */
-uint32_t tn__bulk_links_begin_test(struct tn__bulk_links *links, uint32_t requester,
-                                   const struct tn__speed_request *request, tn_time now);
-
-/* The members that were asked for a speed test, and have sent no receipt about it. */
-tn_member_set tn__bulk_links_unanswered(const struct tn__bulk_links *links);
-
-/* The targets for which `member` has passed this member's last request. */
-tn_member_set tn__bulk_links_passed(const struct tn__bulk_links *links, uint32_t member);
 
 /* The members whose probe time was measured since the roster `roster_version`. */
 tn_member_set tn__bulk_links_tested(const struct tn__bulk_links *links);

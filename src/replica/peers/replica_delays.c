@@ -10,10 +10,14 @@
 #include "replica/peers/replica_links.h"
 #include "replica/replica_give_way.h"
 
-enum { DELAY_LACKS_BANDWIDTH = 1 };
+enum { DELAY_IS_SUSPECT = 1 };
 
 /* The answer to a ping is overdue a round trip after this time, or after L if that is longer. */
 #define PING_GAP_NS TN_SECOND
+
+/* A link whose probe is late has a delay of at least this part of L. That makes no member slow, as
+ * load may be the cause. But its former probe time must not hide those of the other links. */
+#define LATE_PROBE_PARTS 16U
 
 /* L of a node that has no leases. */
 #define NO_LEASE_NS TN_SECOND
@@ -43,6 +47,11 @@ static bool has_delay_reports(const struct tn__replica *replica)
 }
 
 /* ---- The own report -------------------------------------------------------------------------- */
+
+static bool is_suspect(const struct tn__replica *replica)
+{
+    return tn__suspicion_lasts(&replica->delays.suspicion, replica->now);
+}
 
 /* A wait for free space says nothing of the disk's speed, and is reported as a full disk. */
 static tn_time find_write_time(const struct tn__replica *replica)
@@ -74,7 +83,12 @@ static tn_time find_overdue(const struct tn__replica *replica, uint32_t member)
 static struct tn__delay find_link_delay(const struct tn__replica *replica, uint32_t member)
 {
     struct tn__delay delay = replica->delays.links[member].delay;
-    delay.present_ns = tn__larger(delay.present_ns, replica->links.to[member].timing.probe_ns);
+    const struct tn__bulk_link *link = &replica->links.to[member];
+    tn_time lease_ns = tn__replica_shortest_lease(replica);
+    delay.present_ns = tn__larger(delay.present_ns, link->timing.probe_ns);
+    if (tn__delay_is_slow(tn__bulk_link_lateness(link, replica->now), 0, lease_ns)) {
+        delay.present_ns = tn__larger(delay.present_ns, lease_ns / LATE_PROBE_PARTS);
+    }
     return delay;
 }
 
@@ -101,7 +115,7 @@ static struct tn__delay_report make_delay_report(const struct tn__replica *repli
                                            tn__replica_shortest_lease(replica)),
         .tested = tn__bulk_links_tested(&replica->links),
         .version = replica->links.roster_version,
-        .lacks_bandwidth = replica->links.lacking_bytes != 0,
+        .is_suspect = is_suspect(replica),
     };
 }
 
@@ -119,10 +133,22 @@ static void send_delay_report(struct tn__replica *replica)
     tn__put_u32(note + 32, own.slow_links);
     tn__put_u32(note + 36, own.tested);
     tn__put_u32(note + 40, own.version);
-    tn__put_u32(note + 44, own.lacks_bandwidth ? DELAY_LACKS_BANDWIDTH : 0);
+    tn__put_u32(note + 44, own.is_suspect ? DELAY_IS_SUSPECT : 0);
     replica->delays.reports[tn__replica_self(replica)] = own;
     for (tn_member_set to = tn__replica_connected_peers(replica); to != 0; to &= to - 1) {
         tn__frames_send_note(&replica->frames, (uint32_t)__builtin_ctz(to), note, sizeof(note));
+    }
+}
+
+void tn__replica_become_suspect(struct tn__replica *replica)
+{
+    if (!has_delay_reports(replica) || tn__replica_is_alone(replica)) {
+        return;
+    }
+    tn__suspicion_begin(&replica->delays.suspicion, replica->now,
+                        tn__replica_shortest_lease(replica));
+    if (!replica->delays.reports[tn__replica_self(replica)].is_suspect) {
+        send_delay_report(replica);
     }
 }
 
@@ -161,14 +187,19 @@ static bool write_test_record(struct tn__replica *replica)
     return false;
 }
 
-/* A wait of less than L may come from this member's own speed test. */
 static void measure_backlog(struct tn__replica *replica, uint32_t member, tn_time lease_ns)
 {
     struct tn__bulk_pings *pings = &replica->links.pings;
     struct tn__bulk_ping *ping = &pings->to[member];
-    if (replica->links.to[member].receipt.stamp >
-        ping->last_at + tn__larger(lease_ns, PING_GAP_NS)) {
-        ping->first_at = 0; /* a much later probe has arrived, so that ping is lost */
+    const struct tn__suspicion *suspicion = &replica->delays.suspicion;
+    if (ping->confirmed + suspicion->leases * lease_ns > suspicion->until) {
+        return; /* all that this member has sent before it became suspect has arrived */
+    }
+    /* A ping is lost if a much later probe has arrived. One that was not repeated may be lost. */
+    tn_time gap_ns = tn__larger(lease_ns, PING_GAP_NS);
+    if (replica->links.to[member].receipt.stamp > ping->last_at + gap_ns ||
+        replica->now > ping->last_at + 2 * gap_ns) {
+        ping->first_at = 0;
     }
     tn_time since =
         ping->first_at != 0 ? tn__larger(ping->first_at, ping->confirmed) : replica->now;
@@ -190,7 +221,7 @@ void tn__replica_report_delays(struct tn__replica *replica)
     if (was_slow && delays->groups_writing == 0 && !write_test_record(replica)) {
         delays->last_write_ns = delays->disk.present_ns = 0; /* no write would ever replace it */
     }
-    bool may_have_backlog = replica->links.lacking_bytes != 0 && !tn__replica_is_isolated(replica);
+    bool may_have_backlog = is_suspect(replica) && !tn__replica_is_isolated(replica);
     for (tn_member_set left = tn__replica_connected_peers(replica); left != 0; left &= left - 1) {
         uint32_t member = (uint32_t)__builtin_ctz(left);
         struct tn__delay *delay = &delays->links[member].delay;
@@ -209,7 +240,6 @@ void tn__replica_report_tests(struct tn__replica *replica)
     const struct tn__bulk_links *links = &replica->links;
     const struct tn__delay_report *sent = &replica->delays.reports[tn__replica_self(replica)];
     if (sent->tested != tn__bulk_links_tested(links) ||
-        sent->lacks_bandwidth != (links->lacking_bytes != 0) ||
         (sent->tested != 0 && sent->version != links->roster_version)) {
         send_delay_report(replica);
     }
@@ -238,7 +268,7 @@ bool tn__replica_take_delay_report(struct tn__replica *replica, uint32_t member,
         .slow_links = tn__get_u32(at + 32),
         .tested = tn__get_u32(at + 36),
         .version = tn__get_u32(at + 40),
-        .lacks_bandwidth = (tn__get_u32(at + 44) & DELAY_LACKS_BANDWIDTH) != 0,
+        .is_suspect = (tn__get_u32(at + 44) & DELAY_IS_SUSPECT) != 0,
     };
     replica->delays.have_reported |= tn__member_bit(member);
     if (tn__replica_tested_links(replica, member) != was_tested &&
@@ -350,15 +380,19 @@ bool tn__replica_writes_quickly(const struct tn__replica *replica, tn_time lease
     return is_idle || !tn__delay_is_slow(find_write_time(replica), 0, lease_ns);
 }
 
+tn_member_set tn__replica_suspects(const struct tn__replica *replica)
+{
+    tn_member_set suspects = is_suspect(replica) ? tn__member_bit(tn__replica_self(replica)) : 0;
+    for (tn_member_set left = replica->delays.have_reported; left != 0; left &= left - 1) {
+        suspects |=
+            replica->delays.reports[__builtin_ctz(left)].is_suspect ? tn__first_member(left) : 0;
+    }
+    return suspects;
+}
+
 tn_member_set tn__replica_poor_leaders(const struct tn__replica *replica)
 {
-    tn_member_set poor = tn__replica_slow_members(replica, tn__replica_all_voters(replica)) |
-                         tn__replica_slow_links(replica, tn__replica_self(replica));
-    for (tn_member_set left = replica->delays.have_reported; left != 0; left &= left - 1) {
-        poor |= replica->delays.reports[__builtin_ctz(left)].lacks_bandwidth
-                    ? tn__first_member(left)
-                    : 0;
-    }
-    return poor |
-           (replica->links.lacking_bytes != 0 ? tn__member_bit(tn__replica_self(replica)) : 0);
+    return tn__replica_slow_members(replica, tn__replica_all_voters(replica)) |
+           tn__replica_slow_links(replica, tn__replica_self(replica)) |
+           tn__replica_suspects(replica);
 }

@@ -11,13 +11,13 @@
  *       32      4  slow_links
  *       36      4  tested
  *       40      4  version
- *       44      4  flags: 1 lacks_bandwidth. Unknown bits are ignored
+ *       44      4  flags: 1 is_suspect. Unknown bits are ignored
  *
  * While a delay of its disk is remembered, a member writes a record with each report. So an idle
  * disk shows whether it is well. L is the shortest lease time of the node's tables.
  *
- * Pings overtake the long frames that wait for a slow link. So a member that lacks bandwidth
- * (links.h) sends a bulk ping with each report. A wait of L or more for the pong is the link's
+ * Pings overtake the long frames that wait for a slow link. So a member that is suspect
+ * (suspicion.h) sends a bulk ping with each report. A wait of L or more for the pong is the link's
  * *backlog*. Other members measure none, because load alone causes such waits. Nor does an isolated
  * one, whose long frames are lost.
  *
@@ -64,8 +64,11 @@ bool tn__replica_is_equally_slow(const struct tn__replica *replica);
 /* S4: does this member's disk write quickly at present, by this lease time? */
 bool tn__replica_writes_quickly(const struct tn__replica *replica, tn_time lease_ns);
 
+/* The connected members, and this one, that are suspect (suspicion.h). */
+tn_member_set tn__replica_suspects(const struct tn__replica *replica);
+
 /* The members that should not lead if another one can: they or this member's links to them are
- * slow or were so a moment ago, or they lack bandwidth. */
+ * slow or were so a moment ago, or they are suspect. */
 tn_member_set tn__replica_poor_leaders(const struct tn__replica *replica);
 
 /* The voters of the cluster. Without a roster these are all members. */
@@ -89,6 +92,9 @@ static inline void tn__replica_end_writing(struct tn__replica *replica)
 {
     replica->delays.groups_writing--;
 }
+
+/* This member has lost the lead, and its links may be the cause. */
+void tn__replica_become_suspect(struct tn__replica *replica);
 
 /* A batch is durable. Call this before the groups learn of it. */
 void tn__replica_time_batch(struct tn__replica *replica);

@@ -74,15 +74,11 @@ void tn__replica_send_receipts(struct tn__replica *replica, tn_member_set to)
         uint32_t member = (uint32_t)__builtin_ctz(to);
         const struct tn__receipt receipt =
             tn__bulk_links_receipt(&replica->links, member, replica->now);
-        uint8_t note[TN_RECEIPT_BYTES];
+        uint8_t note[TN_RECEIPT_BYTES] = {0};
         tn__put_u64(note, TN_RECEIPT_KIND);
         tn__put_u64(note + 8, receipt.stamp);
         tn__put_u64(note + 16, receipt.received);
         tn__put_u64(note + 24, receipt.late_ns);
-        tn__put_u64(note + 32, receipt.request.id);
-        tn__put_u64(note + 40, receipt.request.lease_ns);
-        tn__put_u32(note + 48, receipt.request.bytes);
-        tn__put_u32(note + 52, receipt.request.targets);
         tn__put_u64(note + 56, receipt.test_id);
         tn__put_u32(note + 64, receipt.passed);
         tn__frames_send_note(&replica->frames, member, note, sizeof(note));
@@ -155,65 +151,10 @@ static void follow_speed_tests(struct tn__replica *replica, uint32_t member, tn_
     }
 }
 
-void tn__replica_request_speed_test(struct tn__replica *replica, uint32_t bytes, tn_time lease_ns)
-{
-    struct tn__bulk_links *links = &replica->links;
-    links->asked = tn__replica_connected_peers(replica);
-    links->request = (struct tn__speed_request){
-        .id = tn__larger(replica->now, links->request.id + 1),
-        .lease_ns = lease_ns,
-        .bytes = bytes,
-        .targets = links->asked,
-    };
-}
-
-/* Test both directions between this member and each other one. */
-static void test_own_speed(struct tn__replica *replica)
-{
-    struct tn__bulk_links *links = &replica->links;
-    uint32_t self = tn__replica_self(replica);
-    tn__replica_request_speed_test(replica, links->lacking_bytes,
-                                   tn__replica_shortest_lease(replica));
-    const struct tn__speed_request outbound = links->request;
-    links->request.targets = tn__member_bit(self);
-    tn__replica_send_receipts(replica, links->asked);
-    run_speed_test(replica, self, outbound);
-}
-
-static bool has_passed_own_test(const struct tn__replica *replica)
-{
-    const struct tn__bulk_links *links = &replica->links;
-    uint32_t self = tn__replica_self(replica);
-    const struct tn__speed_test *test = &links->to[self].test;
-    tn_member_set partners = tn__member_bit(self);
-    for (tn_member_set left = test->passed; left != 0; left &= left - 1) {
-        bool is_mutual =
-            (tn__bulk_links_passed(links, (uint32_t)__builtin_ctz(left)) >> self & 1U) != 0;
-        partners |= is_mutual ? tn__first_member(left) : 0;
-    }
-    tn_member_set voters = tn__replica_all_voters(replica);
-    return test->id == links->request.id && tn__quorum_reached(partners & voters, voters);
-}
-
-void tn__replica_doubt_links(struct tn__replica *replica, uint32_t bytes)
-{
-    struct tn__bulk_links *links = &replica->links;
-    bytes = (uint32_t)tn__larger(bytes, TN_PROBE_BYTES);
-    if (has_receipts(replica) && !tn__replica_is_alone(replica) && bytes > links->lacking_bytes) {
-        links->lacking_bytes = bytes;
-        tn__replica_report_tests(replica);
-        test_own_speed(replica);
-    }
-}
-
 void tn__replica_test_links(struct tn__replica *replica)
 {
     struct tn__bulk_links *links = &replica->links;
     tn_time lease_ns = tn__replica_shortest_lease(replica);
-    if (links->lacking_bytes != 0 &&
-        replica->now >= links->request.id + TN_SPEED_TEST_LEASES * lease_ns) {
-        test_own_speed(replica);
-    }
     if (!has_receipts(replica)) {
         return;
     }
@@ -264,9 +205,6 @@ static void take_receipt(struct tn__replica *replica, uint32_t member,
     /* The id may fall: another process of the member has another clock. */
     if (receipt->request.id != 0 && receipt->request.id != links->to[member].test.id) {
         run_speed_test(replica, member, receipt->request);
-    }
-    if (links->lacking_bytes != 0 && has_passed_own_test(replica)) {
-        links->lacking_bytes = 0;
     }
     tn__replica_test_links(replica); /* the probe may have been one for a former roster */
     tn__replica_report_tests(replica);

@@ -1,5 +1,5 @@
 /*
- * The replica's part of links.h: it sends and answers probes, receipts and speed tests. For
+ * The replica's part of links.h: it sends probes and receipts, and answers speed tests. For
  * replica*.c only. Each of these notes may be lost.
  *
  * A probe, over the bulk connection, from TN_FEATURE_GIVING_WAY on: TN_PROBE_KIND, then the stamp
@@ -45,13 +45,6 @@ void tn__replica_send_receipts(struct tn__replica *replica, tn_member_set to);
 
 /* Send the bulk pings that are due. Call this after the other frames of each turn. */
 void tn__replica_send_bulk_pings(struct tn__replica *replica);
-
-/* Ask the others for a speed test among themselves. The request goes with the next receipts. */
-void tn__replica_request_speed_test(struct tn__replica *replica, uint32_t bytes, tn_time lease_ns);
-
-/* This member has lost the lead against its will. It lacks bandwidth until it passes a speed test
- * of `bytes`, or of one probe if that is more. */
-void tn__replica_doubt_links(struct tn__replica *replica, uint32_t bytes);
 
 /* Begin the tests that are due. Each link is probed once for each roster and connection, so that a
  * change of the members relies on no untested link. Call this regularly, and after such news. */

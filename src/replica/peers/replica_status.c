@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "lease/quorum.h"
+#include "replica/candidacy.h"
 #include "log/log_enlarge.h"
 #include "replica/members/replica_seen.h"
 
@@ -30,8 +31,7 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
 {
     struct tn__replica *replica = group->replica;
     /* The others stand back for a member that is ahead (lag.h), so it must be a candidate. */
-    bool can_lead = tn__replica_is_fit(group) && group->stall.verdict == TN_STALL_NONE &&
-                    group->way.cause == 0 && !group->way.is_isolated;
+    bool can_lead = group->table >= 0 && tn__replica_why_not_lead(group, false) == TN_UNFIT_NONE;
     const struct tn_log_message message = {
         .kind = (uint8_t)kind,
         .group = group->id,

@@ -46,8 +46,4 @@ void tn__replica_check_lag(struct tn__replica_group *group);
  * replica_members.c. */
 void tn__replica_propose_value(struct tn__replica_group *group, const struct tn_log_value *value);
 
-/* Is this member eligible to lead the consensus group? Among other things, it must be a voter whose
- * log is healthy and up to date. Defined in replica_leaders.c. */
-bool tn__replica_is_fit(const struct tn__replica_group *group);
-
 #endif

@@ -67,10 +67,11 @@ static struct tn__flapping pick_flapping(struct tn__faults *faults, tn_time long
     return flapping;
 }
 
-/* With a lease time of 1 s, logs get 64 kbit/s to 1 Mbit/s. Leases alone send far less. */
+/* With a lease time of 1 s, logs get 64 kbit/s to 100 Mbit/s. Leases alone send far less. */
 static uint64_t pick_uplink(struct tn__faults *faults)
 {
-    uint64_t bytes = pick_of_three(faults, 8000, 32000, 125000);
+    static const uint64_t rates[] = {8000, 8000, 32000, 32000, 125000, 125000, 3750000, 12500000};
+    uint64_t bytes = rates[tn__faults_below(faults, sizeof(rates) / sizeof(rates[0]))];
     bytes /= faults->shape->groups_count > 0 ? 1 : 8;
     return bytes * TN_SECOND / faults->table->proposer_ns;
 }

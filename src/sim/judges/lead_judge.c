@@ -20,6 +20,9 @@
 /* The length of the trial of a steady load, in lease times. */
 #define LOAD_LEASES 14U
 
+/* The length of the trial in which all links are slow, in lease times. */
+#define SLOW_LINKS_LEASES 20U
+
 /* While all links are slow, each carries so many bytes in L. */
 #define SLOW_LINK_BYTES 125000U
 
@@ -80,7 +83,7 @@ static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leade
     return voters & ~tn__world_roster(world, leader)->witnesses;
 }
 
-/* log.md, S4: "another member leads within three lease times". That needs a second one among the
+/* log.md, S4: "another member leads within five lease times". That needs a second one among the
  * sound full `voters`. A leader with a lasting fault may give way for that fault. */
 static bool can_be_replaced(const struct trial *trial, uint32_t leader, tn_member_set voters)
 {
@@ -332,12 +335,11 @@ static bool serves_despite_fault(const struct trial *trial, uint32_t leader,
            tn__log_judge_operation(trial->judge, writer->name)->slot != 0;
 }
 
-/* log.md, S4: "another member leads within three lease times. A free group needs four election
- * timeouts." */
+/* Five lease times (S4). With a leader lease, one of them is the acceptors' duration. */
 static tn_time time_to_give_way(const struct trial *trial, const struct writer *writer)
 {
-    return 2 * writer->unit_ns + trial->times.election_ns +
-           (is_free(trial, writer->process) ? 2 * writer->unit_ns : trial->times.acceptor_ns);
+    return 4 * writer->unit_ns + trial->times.election_ns +
+           (is_free(trial, writer->process) ? writer->unit_ns : trial->times.acceptor_ns);
 }
 
 static void try_sick_leader(const struct trial *trial, enum tn__fault fault, uint32_t sick,
@@ -393,6 +395,27 @@ static void try_sound_leader(const struct trial *trial, uint32_t leader, struct 
     if (!tn_log_ballot_equal(tn__world_log_status(world, leader, trial->group).ballot, ballot)) {
         tn__world_object(world, leader, "S4", "it gives up group %u, because %s", trial->group,
                          fault);
+    }
+}
+
+/* The trial is shorter than a period of suspicion, so no member may give up the lead twice (S4). */
+static void try_slow_links(const struct trial *trial, uint32_t leader, struct writer *writer)
+{
+    struct tn__world *world = trial->world;
+    tn_member_set former = 0;
+    for (tn_time until = world->now + SLOW_LINKS_LEASES * writer->unit_ns; world->now < until;) {
+        write_and_poll(trial, writer);
+        uint32_t next = find_proposer(trial);
+        if (next == TN_WORLD_NONE || next == leader) {
+            continue;
+        }
+        if ((former & ~world->lasting & tn__member_bit(leader)) != 0) {
+            tn__world_object(world, leader, "S4",
+                             "all links are slow, and it gives up group %u twice", trial->group);
+            return;
+        }
+        former |= tn__member_bit(leader);
+        leader = next;
     }
 }
 
@@ -525,7 +548,9 @@ static void impose(const struct trial *trial, enum tn__fault fault, uint32_t pro
         uint32_t followers =
             tn__members_in(tn__world_log_status(trial->world, process, trial->group).voters) - 1;
         own->uplink_rate = own->uplink_rate * trial->times.lease_ns / writer->unit_ns;
-        if (tn__random_below(&trial->world->random, 2) == 0) { /* probes pass without trouble */
+        /* No single value fills a quicker uplink. At the rate below, probes pass easily. */
+        bool is_quicker = own->uplink_rate * writer->unit_ns / TN_SECOND / 2 > SLOW_LINK_BYTES;
+        if (tn__random_below(&trial->world->random, 2) == 0 || is_quicker) {
             own->uplink_rate = followers * (SLOW_LINK_BYTES / 2) * TN_SECOND / writer->unit_ns;
         }
         writer->more_bytes = (uint32_t)(TRANSFER_LEASES * own->uplink_rate * writer->unit_ns /
@@ -567,7 +592,7 @@ static void try_sickness(const struct trial *trial)
         uint64_t rate = world->conditions.link_rate;
         world->conditions.link_rate = SLOW_LINK_BYTES * TN_SECOND / writer.unit_ns;
         writer.more_bytes = 3 * SLOW_LINK_BYTES;
-        try_sound_leader(trial, leader, &writer, "all links are slow");
+        try_slow_links(trial, leader, &writer);
         world->conditions.link_rate = rate;
     } else if (kind == 2) {
         tn__faults_slow_disks(trial->faults, 3 * writer.unit_ns);

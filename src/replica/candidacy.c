@@ -1,0 +1,53 @@
+/* See candidacy.h. */
+#include "replica/candidacy.h"
+
+#include "lease/quorum.h"
+#include "replica/durable/replica_witness.h"
+#include "replica/replica_give_way.h"
+
+/* A member that cannot vote or lead must not keep the lease from the others. */
+static enum tn__unfit why_not_hold_lease(const struct tn__replica_group *group,
+                                         const struct tn_log_status *status, bool leads)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_member_set same_table = status->voters & ~tn__comparison_other_tables(&group->comparison);
+    if (group->peers == 0 || !tn__members_means(&replica->members.roster, tn__replica_self(replica),
+                                                status->configuration)) {
+        return TN_UNFIT_NO_VOTER;
+    }
+    if (group->table < 0 || group->comparison.own.mode != TN_LOG_MODE_LEASED ||
+        !tn__quorum_reached(same_table, status->voters)) {
+        return TN_UNFIT_SETTINGS;
+    }
+    if (!tn__log_is_able(group->log)) {
+        return TN_UNFIT_LOG;
+    }
+    if (group->lag.lags ||
+        (group->executor != NULL && tn__executor_halted(group->executor) != TN_HALT_NONE)) {
+        return TN_UNFIT_MACHINES;
+    }
+    bool is_full = replica->disk == TN_LOG_DISK_FULL && !tn__replica_is_alone(replica);
+    bool hangs = tn__replica_stall_verdict(group, leads) == TN_STALL_STANDS_ASIDE;
+    return is_full || hangs ? TN_UNFIT_DISK : TN_UNFIT_NONE;
+}
+
+enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, bool leads)
+{
+    const struct tn__replica *replica = group->replica;
+    if (group->way.cause != 0) {
+        return TN_UNFIT_GAVE_WAY;
+    }
+    if (tn__replica_leaves_lead(group)) {
+        return TN_UNFIT_HOLDS_UP_CHANGES;
+    }
+    if (group->way.is_isolated && !leads) {
+        return TN_UNFIT_ISOLATED;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    if (tn__replica_is_witness(replica) || (status.voters >> tn__replica_self(replica) & 1U) == 0) {
+        return TN_UNFIT_NO_VOTER;
+    }
+    bool is_free = status.mode != TN_LOG_MODE_LEASED && group->table < 0;
+    return is_free ? TN_UNFIT_NONE : why_not_hold_lease(group, &status, leads);
+}
