@@ -84,6 +84,16 @@ bool tn__log_has_lost_promise(const struct tn_log *log)
     return log->damaged == 2;
 }
 
+bool tn__log_is_fetching_loss(const struct tn_log *log)
+{
+    return log->damaged == 1;
+}
+
+bool tn__log_is_own_ballot(const struct tn_log *log, struct tn_log_ballot ballot)
+{
+    return ballot.node == log->options.nodes[tn__log_self(log)];
+}
+
 bool tn__log_has_seen_ballot(const struct tn_log *log)
 {
     return !tn_log_ballot_is_none(log->seen) || !tn_log_ballot_is_none(log->said_ballot);

@@ -22,6 +22,12 @@ bool tn__log_has_seen_ballot(const struct tn_log *log);
  * group again. */
 bool tn__log_has_lost_promise(const struct tn_log *log);
 
+/* W3: is the log damaged in a way that the other members can repair? */
+bool tn__log_is_fetching_loss(const struct tn_log *log);
+
+/* Was this ballot made by this member? */
+bool tn__log_is_own_ballot(const struct tn_log *log, struct tn_log_ballot ballot);
+
 /* W3: the only voter has accepted a loss. Call this before the first step, with a slot after all
  * that it has. The member commits that slot as soon as it may lead, with a no-op if necessary. Its
  * disk then has a promise in place of a lost one, and the final value of each earlier slot. */

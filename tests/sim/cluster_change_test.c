@@ -11,6 +11,8 @@
 
 #include <tenure/error.h>
 
+#include "base/feature_level.h"
+#include "store/wal_codec.h"
 #include "support/cluster_story.h"
 
 #define MS TN_MILLISECOND
@@ -708,6 +710,45 @@ static void what_would_end_the_cluster_is_refused(void **state)
     story_end(&story);
 }
 
+/* One mark declares the whole WAL repaired, also for a group in which the member is a learner. */
+static void W3_a_learner_of_a_group_stays_damaged_until_it_has_fetched_its_log(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin_unjudged(&story, 3, 0);
+    struct tn__world *world = story.world;
+    set_level(&story, TN_FEATURE_LEVEL);
+    snprintf(world->options.founders[0], sizeof(world->options.founders[0]), "a");
+    story_start(&story, 3);
+    story_pass(&story, 10 * TN_SECOND);
+    struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .added = "c"};
+    assert_int_equal(tn__world_obey(world, 0, &order), TN_ERROR_BUSY);
+    for (uint32_t i = 0; tn__world_log_status(world, 2, 0).committed == 0; i++) {
+        assert_true(i < 100000);
+        tn__world_run(world, world->now + TN_MILLISECOND);
+    }
+    assert_true(tn__world_close_group(world, 0, 0)); /* the only source of a repair */
+    story_pass(&story, TN_SECOND);
+
+    char segment[TN_WAL_NAME_BYTES];
+    tn__wal_name(segment, world->processes[2].data.vouched.segment, false);
+    for (uint32_t start = 0; start < 3; start++) {
+        tn__world_crash(world, 2, TN_SIM_DISK_PROCESS_ONLY, 0);
+        if (start == 1) { /* the first start has restated the promises in a later segment */
+            assert_true(tn__sim_disk_flip(world->processes[2].data.disk, segment, 0));
+        }
+        assert_int_equal(tn__world_start(world, 2), TN_OK);
+        assert_int_equal(tn__world_log_status(world, 2, 0).state == TN_LOG_STATE_DAMAGED,
+                         start > 0);
+        story_pass(&story, 10 * TN_SECOND);
+    }
+
+    assert_true(tn__world_settle_group(world, 0, 0, false));
+    story_pass(&story, 10 * TN_SECOND);
+    assert_false(world->processes[2].writer.damaged);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -734,6 +775,7 @@ int main(void)
         cmocka_unit_test(E8_a_member_stays_until_the_others_have_stored_what_it_has),
         cmocka_unit_test(G2_voters_change_when_each_group_has_the_present_ones),
         cmocka_unit_test(J10_a_member_that_was_removed_while_it_was_down_is_told),
+        cmocka_unit_test(W3_a_learner_of_a_group_stays_damaged_until_it_has_fetched_its_log),
         cmocka_unit_test(what_would_end_the_cluster_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

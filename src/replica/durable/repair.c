@@ -92,12 +92,28 @@ static bool is_storing_any_loss(const struct tn__replica *replica)
     return false;
 }
 
+/* A damaged group counts even if its placement gives this member no vote. The group's log may
+ * still count the member's votes, and after the mark a restart would find the group whole. A lost
+ * promise is stored apart from the mark (V4). */
+static bool is_fetching_any_loss(const struct tn__replica *replica)
+{
+    uint32_t count = tn__replica_is_alone(replica) ? 0 : replica->groups_count;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && group->peers != 0 &&
+            tn__log_is_fetching_loss(group->log)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *recovery,
                     struct tn__wal *wal, struct tn__log_writer *writer)
 {
     tn_assert(writer->owner == TN_LOG_OWNER_NONE);
     if (!writer->damaged || !has_all_foundings(replica) || !tn__replica_is_whole(replica) ||
-        is_storing_any_loss(replica)) {
+        is_fetching_any_loss(replica) || is_storing_any_loss(replica)) {
         return TN_OK;
     }
     int error = TN_OK;
