@@ -348,17 +348,12 @@ static uint64_t give_payload(void *context, const void *bytes, uint32_t count)
     return ++payloads_given;
 }
 
-/* The middle one of three accepted values is lost. Returns how many the log machine gets. */
-static uint32_t fill_around_a_gap(bool accepts_loss, uint64_t covered)
+/* Returns how many of the accepted values the log machine gets. */
+static uint32_t fill(struct log *log)
 {
-    struct log log;
-    make(&log);
-    log.entries[COMMITTED + 2].slot = 0;
-    log.source.give = give_payload;
-    log.source.accepts_loss = accepts_loss;
-    log.source.covered = covered;
+    log->source.give = give_payload;
     struct tn_log_recovered recovered;
-    assert_int_equal(tn__recovery_begin(&log.recovery, log.group, &log.source, &recovered), 0);
+    assert_int_equal(tn__recovery_begin(&log->recovery, log->group, &log->source, &recovered), 0);
     struct tn_log_options options = {
         .nodes_count = 3, .nodes = {1, 2, 3}, .window_slots = 16, .restart_word = 5ULL << 32};
     assert_int_equal(tn_log_options_complete(&options, NULL, 0), 0);
@@ -366,10 +361,40 @@ static uint32_t fill_around_a_gap(bool accepts_loss, uint64_t covered)
     memset(memory, 0, tn_log_size(&options));
     struct tn_log *machine = tn_log_init(memory, &options, &recovered, 1000);
     payloads_given = 0;
-    assert_int_equal(tn__recovery_fill(log.group, &log.source, &recovered, machine), 0);
-    tn__recovery_free(&log.recovery);
+    assert_int_equal(tn__recovery_fill(log->group, &log->source, &recovered, machine), 0);
+    tn__recovery_free(&log->recovery);
     free(memory);
     return payloads_given;
+}
+
+/* The middle one of three accepted values is lost. */
+static uint32_t fill_around_a_gap(bool accepts_loss, uint64_t covered)
+{
+    struct log log;
+    make(&log);
+    log.entries[COMMITTED + 2].slot = 0;
+    log.source.accepts_loss = accepts_loss;
+    log.source.covered = covered;
+    return fill(&log);
+}
+
+/* A leader has proposed the first two of three values again. The second one is a no-op. */
+static uint32_t fill_around_a_no_op(tn_node_id leader)
+{
+    struct log log;
+    make(&log);
+    log.entries[COMMITTED + 1].ballot = log.entries[COMMITTED + 2].ballot =
+        (struct tn_log_ballot){.attempt = 2, .node = leader, .restart_word = 1};
+    log.entries[COMMITTED + 2].value = (struct tn_log_value){.kind = TN_LOG_VALUE_NOOP};
+    log.source.accepts_loss = true;
+    return fill(&log);
+}
+
+static void G4_a_crash_after_the_gap_is_filled_brings_no_dropped_value_back(void **state)
+{
+    (void)state;
+    assert_int_equal(fill_around_a_no_op(1), 1);
+    assert_int_equal(fill_around_a_no_op(2), 2); /* another member's no-op is no accepted loss */
 }
 
 static void G4_an_accepted_loss_drops_the_values_after_a_gap(void **state)
@@ -396,6 +421,7 @@ int main(void)
         cmocka_unit_test(P1_a_damaged_log_behind_its_checkpoint_hands_on_nothing_unproven),
         cmocka_unit_test(W3_a_damaged_group_that_was_stopped_stays_damaged),
         cmocka_unit_test(G4_an_accepted_loss_drops_the_values_after_a_gap),
+        cmocka_unit_test(G4_a_crash_after_the_gap_is_filled_brings_no_dropped_value_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -496,11 +496,38 @@ int tn__recovery_prefix(const struct tn__recovery_group *group,
     return 0;
 }
 
+/* A crash can interrupt the no-ops of an accepted loss when they have already filled the gap. The
+ * last of them is then followed by a dropped entry, which has a lower ballot. */
+static int end_at_interrupted_no_ops(const struct tn__recovery_group *group,
+                                     const struct tn__recovery_source *source,
+                                     const struct tn_log *log, struct tn__prefix *prefix)
+{
+    struct tn_log_entry before = {0};
+    for (uint64_t slot = tn__larger(prefix->committed, 1); slot <= prefix->kept; slot++) {
+        const struct tn_log_entry *entry = NULL;
+        const void *bytes = NULL;
+        int error = source->read(source->context, group->key, slot, &entry, &bytes);
+        if (slot == prefix->committed &&
+            (error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED)) {
+            continue; /* only a checkpoint or the machines have the committed slot */
+        }
+        if (error != 0) {
+            return error;
+        }
+        if (before.value.kind == TN_LOG_VALUE_NOOP && tn__log_is_own_ballot(log, before.ballot) &&
+            tn_log_ballot_compare(entry->ballot, before.ballot) < 0) {
+            prefix->kept = before.slot;
+        }
+        before = *entry;
+    }
+    return 0;
+}
+
 /* After an accepted loss, no other member can fill a gap. So the entries after the prefix become
  * no-ops, unless the machines' own state has the slots of the gap. */
 static int find_last_kept(const struct tn__recovery_group *group,
-                          const struct tn__recovery_source *source, uint64_t committed,
-                          uint64_t *kept)
+                          const struct tn__recovery_source *source, const struct tn_log *log,
+                          uint64_t committed, uint64_t *kept)
 {
     *kept = group->highest;
     if (!source->accepts_loss || group->recovered.damaged == 0 ||
@@ -509,6 +536,7 @@ static int find_last_kept(const struct tn__recovery_group *group,
     }
     struct tn__prefix prefix;
     int error = tn__recovery_prefix(group, source, tn__larger(committed, source->covered), &prefix);
+    error = error == 0 ? end_at_interrupted_no_ops(group, source, log, &prefix) : error;
     *kept = prefix.kept;
     return error;
 }
@@ -538,7 +566,7 @@ int tn__recovery_fill(const struct tn__recovery_group *group,
                       const struct tn_log_recovered *recovered, struct tn_log *log)
 {
     uint64_t kept;
-    int error = find_last_kept(group, source, recovered->committed, &kept);
+    int error = find_last_kept(group, source, log, recovered->committed, &kept);
     uint64_t last = last_accepted_slot(group, recovered->committed);
     uint64_t first = source->serve_from != 0 ? source->serve_from : recovered->committed + 1;
     tn_assert(first <= recovered->committed + 1);
