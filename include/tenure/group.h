@@ -57,7 +57,10 @@ struct tn_proposal; /* Opaque: one proposal under way. */
 /* The leader of a group by its log. The owner of the group's lease leads, and the log has an entry
  * that says so. `version` is the slot of that entry. It is the same at all members, rises with each
  * change, and stays the same over restarts. The leader may have stopped since, and the next one may
- * not be known here yet. Only the leader itself knows for sure: tn_group_is_leader(). */
+ * not be known here yet. Only the leader itself knows for sure: tn_group_is_leader().
+ *
+ * A recovery, a restore and `accept_loss` can take the log back, and the version with it. To fence
+ * writes to other systems, use the token of the group's lease: docs/concepts/after_restore.md. */
 struct tn_leader {
     tn_node_id node; /* 0: the log has had no leader yet */
     uint16_t reserved[3];
@@ -199,9 +202,9 @@ TN_EXPORT int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size
 
 struct tn_propose_options {
     uint32_t machine; /* id of the state machine. [TN_MACHINE_NONE: none executes it] */
-    /* 1: register a client. The `slot` of the result is its once-only id, which in a recovered or
-     * restored cluster need not be a slot of the log. Give no value, machine, client or
-     * sequence. */
+    /* 1: register a client. The `slot` of the result is its once-only id, which need not be a
+     * slot of the log after a recovery, a restore or `accept_loss`. Give no value, machine, client
+     * or sequence. */
     uint32_t register_client;
     tn_time timeout_ns; /* the longest wait, or TN_TIME_NEVER. [10 s] */
     uint64_t client;    /* a once-only id (N4). [none] */

@@ -723,7 +723,6 @@ static void G4_a_former_state_with_the_survivors_slot_is_no_copy(void **state)
 static struct tn_propose_options register_client(void)
 {
     struct tn_proposal_result result;
-    AWAIT(tn_node_feature_level(cluster.nodes[0].node) == TN_FEATURE_LEVEL);
     assert_int_equal(propose(0, (struct tn_propose_options){.register_client = 1}, &result), TN_OK);
     assert_true(result.slot < 1ULL << 53);
     return (struct tn_propose_options){.machine = 1, .client = result.slot, .sequence = 1};
@@ -815,6 +814,84 @@ static void N4_a_lost_id_does_not_pass_for_a_chosen_one(void **state)
     assert_string_equal(read_at(0), "abc");
 }
 
+/* ---- An accepted loss ------------------------------------------------------------------------ */
+
+static void lose_wal_and_accept(void)
+{
+    cluster_stop(&cluster, 0);
+    change_directory(0, "rm \"$d\"/*.wal");
+    accept_loss = 1;
+    start(0);
+    accept_loss = 0;
+}
+
+static void N4_an_accepted_loss_gives_no_lost_id_again(void **state)
+{
+    (void)state;
+    struct tn_propose_options clients[3 * CLIENTS];
+    make(IN_MEMORY);
+    for (uint32_t lost = 0; lost < 3 * CLIENTS; lost += CLIENTS) {
+        for (uint32_t i = lost; i < lost + CLIENTS; i++) {
+            clients[i] = register_client();
+            if (i == lost) { /* this opening finds no damage */
+                assert_int_equal(tn_group_close(members[0].group), TN_OK);
+                assert_int_equal(try_open(0), TN_OK);
+            }
+        }
+        for (uint32_t i = 0; i < lost + CLIENTS; i++) {
+            assert_int_equal(propose('n', clients[i], NULL), i < lost ? TN_ERROR_EVICTED : TN_OK);
+        }
+        lose_wal_and_accept();
+    }
+}
+
+static void N4_a_client_of_an_earlier_start_does_not_depend_on_a_gap_before_it(void **state)
+{
+    (void)state;
+    const char *lost = "c, which the log loses";
+    const struct tn_propose_options options = {.machine = 1, .timeout_ns = CLUSTER_PATIENCE_NS};
+    make(COPIED_BY_HAND);
+    members[0].durable = (struct database){0};
+    lose_wal_and_accept();
+    assert_int_equal(
+        tn_group_propose_wait(members[0].group, lost, strlen(lost), &options, NULL, 0, NULL),
+        TN_OK);
+    members[0].is_lazy = true;
+    assert_int_equal(propose('d', register_client(), NULL), TN_OK);
+    add("ef");
+    cluster_stop(&cluster, 0);
+    damage_value(lost);
+    accept_loss = 1;
+    start(0);
+    assert_string_equal(read_at(0), "cdef");
+}
+
+static uint64_t await_leader_token(void)
+{
+    struct tn_lease_view view;
+    AWAIT(tn_node_who(cluster.nodes[0].node, cluster.table.name, "log/0", &view) == TN_OK &&
+          view.owned != 0);
+    return view.token;
+}
+
+static void S1_the_leaders_token_rises_although_the_log_goes_back(void **state)
+{
+    (void)state;
+    make(IN_MEMORY);
+    uint64_t first = await_leader_token();
+    cluster_stop(&cluster, 0);
+    change_directory(0, "cp -a \"$d\" \"$d.copy\"");
+    start(0);
+    lose_wal_and_accept();
+    uint64_t second = await_leader_token();
+    assert_true(second > first);
+    lose_directory(0);
+    change_directory(0, "mv \"$d.copy\" \"$d\"");
+    recover_stopped();
+    start(0);
+    assert_true(await_leader_token() > second);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -853,6 +930,10 @@ int main(void)
         cmocka_unit_test_teardown(N4_two_recoveries_of_the_same_data_give_different_ids, end),
         cmocka_unit_test_teardown(N4_ids_of_a_recovered_cluster_outlive_a_checkpoint, end),
         cmocka_unit_test_teardown(N4_a_lost_id_does_not_pass_for_a_chosen_one, end),
+        cmocka_unit_test_teardown(N4_an_accepted_loss_gives_no_lost_id_again, end),
+        cmocka_unit_test_teardown(
+            N4_a_client_of_an_earlier_start_does_not_depend_on_a_gap_before_it, end),
+        cmocka_unit_test_teardown(S1_the_leaders_token_rises_although_the_log_goes_back, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "replica/apply/once_id.h"
 #include "store/wal_codec.h"
 #include "support/cluster_story.h"
 
@@ -399,6 +400,41 @@ static void V4_a_single_member_that_deletes_a_damaged_group_votes_in_the_next_on
     }
 }
 
+static void keep_id(void *id, const struct tn__sight *sight)
+{
+    if (sight->kind == TN_SIGHT_ENDED && sight->outcome->error == TN_OK) {
+        *(uint64_t *)id = sight->outcome->slot;
+    }
+}
+
+static void N4_a_registration_waits_until_the_survivor_has_raised_its_level(void **state)
+{
+    (void)state;
+    for (uint32_t known = TN_FEATURE_TAGGED_IDS - 1; known <= TN_FEATURE_TAGGED_IDS; known++) {
+        struct story story;
+        uint64_t id = 0;
+        story_begin_unjudged(&story, 3, 0);
+        struct tn__world_process *processes = story.world->processes;
+        for (uint32_t i = 0; i < 3; i++) {
+            processes[i].level = processes[i].level_known = TN_FEATURE_TAGGED_IDS - 1;
+        }
+        story_start(&story, 3);
+        story_write_at(&story, 0);
+        tn__world_lose(story.world, 1);
+        tn__world_lose(story.world, 2);
+        tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+        processes[0].level_known = known;
+        assert_int_equal(tn__world_recover(story.world, 0), TN_OK);
+        assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+        tn__world_observe(story.world, keep_id, &id);
+        tn__world_register(story.world, 0, 0, 1, 10 * TN_SECOND);
+        story_pass(&story, 10 * TN_SECOND);
+        assert_int_not_equal(id, 0);
+        assert_int_equal(tn__once_id_is_tagged(id), known == TN_FEATURE_TAGGED_IDS);
+        story_end(&story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -415,6 +451,7 @@ int main(void)
         cmocka_unit_test(G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty),
         cmocka_unit_test(G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others),
         cmocka_unit_test(V4_a_single_member_that_deletes_a_damaged_group_votes_in_the_next_one),
+        cmocka_unit_test(N4_a_registration_waits_until_the_survivor_has_raised_its_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,12 @@
  * That is above all slots, and below 2^53, so that a double holds it exactly. The ranges of two
  * tagged clusters with up to n slots each overlap with a probability of about 2^-32 + n * 2^-50.
  *
+ * A survivor may start below that level. Its registrations wait while the level can rise. Beside a
+ * member of an older release they have no tag, because that member takes the slot as the id.
+ *
+ * A single node that has accepted a loss (W3) uses lost slots again, too, but keeps its cluster id.
+ * So it takes its tag from the random id of each start. Members that join it do not know of the loss.
+ *
  * The tag is in the log, so that a replay in a later cluster gives the same ids. */
 #ifndef TN_REPLICA_ONCE_ID_H
 #define TN_REPLICA_ONCE_ID_H
@@ -18,6 +24,7 @@
 #include "base/roster.h"
 
 #define TN_TAGGED_ID_MIN (1ULL << 52)
+#define TN_TAGGED_ID_STEP (1ULL << 19)
 
 /* 0: the cluster is neither recovered nor restored. */
 static inline uint32_t tn__cluster_tag(const struct tn__roster *roster)
@@ -29,14 +36,26 @@ static inline uint32_t tn__cluster_tag(const struct tn__roster *roster)
     return tag != 0 ? tag : 1;
 }
 
+static inline uint32_t tn__loss_tag(uint64_t restart_word)
+{
+    uint32_t tag = tn__crc32c(0, &restart_word, sizeof(restart_word));
+    return tag != 0 ? tag : 1;
+}
+
 static inline uint64_t tn__once_id(uint32_t tag, uint64_t slot)
 {
-    return tag != 0 ? TN_TAGGED_ID_MIN + ((uint64_t)tag << 19) + slot : slot;
+    return tag != 0 ? TN_TAGGED_ID_MIN + tag * TN_TAGGED_ID_STEP + slot : slot;
 }
 
 static inline bool tn__once_id_is_tagged(uint64_t id)
 {
     return id / TN_TAGGED_ID_MIN == 1;
+}
+
+/* The first slot after `after` in which a registration can give this id, with any tag. */
+static inline uint64_t tn__once_id_next_slot(uint64_t id, uint64_t after)
+{
+    return after + 1 + (id - after - 1) % TN_TAGGED_ID_STEP;
 }
 
 #endif

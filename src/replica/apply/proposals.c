@@ -250,6 +250,18 @@ void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now)
     }
 }
 
+void tn__proposals_await_tags(struct tn__proposals *proposals, tn_time now)
+{
+    struct tn__call *call = proposals->lists[TN_CALL_GATHERED].first;
+    while (call != NULL) {
+        struct tn__call *next = call->next;
+        if (call->envelope.cluster_tag != 0) {
+            park(proposals, call, now);
+        }
+        call = next;
+    }
+}
+
 /* The payload of a call under its number: the envelope, and the digest of envelope and value. */
 static struct tn_log_value seal(struct tn__call *call)
 {

@@ -17,6 +17,8 @@ static struct group_mark_name name_group_mark(enum tn__group_mark mark, uint32_t
         tn__checkpoint_name(name.text, key, ".recovered");
     } else if (mark == TN_GROUP_MARK_REPLAYED) {
         tn__checkpoint_name(name.text, key, ".replayed");
+    } else if (mark == TN_GROUP_MARK_LOSS) {
+        tn__checkpoint_name(name.text, key, ".loss");
     } else {
         snprintf(name.text, sizeof(name.text), "%08x.%s", (unsigned)(key & TN_GROUP_ID_MAX),
                  mark == TN_GROUP_MARK_FOREIGN ? "ahead" : "origin");

@@ -134,28 +134,50 @@ static bool has_accepted_gap(const struct tn__opening *opening)
     return opening->recovered.applied > opening->state.slot;
 }
 
-/* Would a registration of this cluster give this id between these two slots? */
-static bool is_id_between(const struct tn__roster *roster, uint64_t id, uint64_t after,
-                          uint64_t before)
+/* The envelope is all zero if the slot's value has none. Errors: those of source->read. */
+static int read_stored_envelope(struct tn__opening *opening, uint64_t slot,
+                                struct tn__log_envelope *envelope)
 {
-    uint32_t tag = roster != NULL && tn__once_id_is_tagged(id) ? tn__cluster_tag(roster) : 0;
-    return id > tn__once_id(tag, after) && id < tn__once_id(tag, before);
+    const struct tn_log_entry *entry = NULL;
+    const void *bytes = NULL;
+    int error = opening->source.read(opening, opening->found->key, slot, &entry, &bytes);
+    if (error != TN_OK || entry->value.kind != TN_LOG_VALUE_PAYLOAD ||
+        tn__log_envelope_read(envelope, bytes, entry->value.bytes) == 0) {
+        *envelope = (struct tn__log_envelope){0};
+    }
+    return error;
 }
 
-/* Can the lost slots decide whether this value is executed (N4, N7, S2)? */
-static bool depends_on_gap(const struct tn__opening *opening, const struct tn_log_entry *entry,
-                           const void *bytes)
+/* Has this client registered between the gap and the slot `before`? */
+static int find_client_after_gap(struct tn__opening *opening, uint64_t id, uint64_t before,
+                                 bool *is_found)
 {
     uint64_t lost = opening->recovered.applied;
-    struct tn__log_envelope envelope;
-    if (entry->value.kind != TN_LOG_VALUE_PAYLOAD ||
-        tn__log_envelope_read(&envelope, bytes, entry->value.bytes) == 0) {
-        return false;
+    *is_found = id > lost && id < before; /* without a tag, the id is the slot */
+    for (uint64_t slot = tn__once_id_next_slot(id, lost); slot < before && !*is_found;
+         slot += TN_TAGGED_ID_STEP) {
+        struct tn__log_envelope envelope;
+        int error = read_stored_envelope(opening, slot, &envelope);
+        if (error != TN_OK && error != TN_ERROR_NOT_FOUND) {
+            return error;
+        }
+        *is_found = tn__once_id(envelope.cluster_tag, slot) == id;
     }
-    return (envelope.client != 0 &&
-            !is_id_between(opening->roster, envelope.client, lost, entry->slot)) ||
-           (envelope.prepared_for != 0 && envelope.prepared_for <= lost) ||
-           envelope.leader_version != 0;
+    return TN_OK;
+}
+
+/* Can the lost slots decide whether the value of this slot is executed (N4, N7, S2)? */
+static int check_dependence_on_gap(struct tn__opening *opening, uint64_t slot, bool *depends)
+{
+    struct tn__log_envelope envelope;
+    bool is_known = true;
+    int error = read_stored_envelope(opening, slot, &envelope);
+    if (error == TN_OK && envelope.client != 0) {
+        error = find_client_after_gap(opening, envelope.client, slot, &is_known);
+    }
+    *depends = !is_known || envelope.leader_version != 0 ||
+               (envelope.prepared_for != 0 && envelope.prepared_for <= opening->recovered.applied);
+    return error;
 }
 
 /* A replay that skips or repeats such a value would give a state that has never existed. */
@@ -163,13 +185,12 @@ static int check_values_after_gap(struct tn__opening *opening)
 {
     const struct tn__recovery_source *source = &opening->source;
     for (uint64_t slot = source->covered; slot < opening->found->highest; slot++) {
-        const struct tn_log_entry *entry = NULL;
-        const void *bytes = NULL;
-        int error = source->read(opening, opening->found->key, slot + 1, &entry, &bytes);
+        bool depends = false;
+        int error = check_dependence_on_gap(opening, slot + 1, &depends);
         if (error != TN_OK) {
             return error == TN_ERROR_NOT_FOUND ? TN_OK : error; /* the prefix ends there */
         }
-        if (depends_on_gap(opening, entry, bytes)) {
+        if (depends) {
             opening->refusal = TN_OPENING_LOST_HISTORY;
             return TN_ERROR_DAMAGED;
         }
@@ -344,11 +365,34 @@ static int unmark_survivor(const struct tn__opening *opening)
     return error == TN_OK ? tn__group_mark_remove(place, TN_GROUP_MARK_RECOVERED, key) : error;
 }
 
+/* N4: the lost slots may have had registrations. The mark is durable before the log stores the
+ * loss, after which no start finds the damage. It is made anew, because the name of an earlier one
+ * may never have reached the disk. */
+static int remember_loss(struct tn__opening *opening)
+{
+    const struct tn__checkpoint_place *place = &opening->executor.checkpoints.place;
+    uint32_t key = opening->found->key;
+    if (opening->roster == NULL || opening->decides_members || !is_only_member(opening)) {
+        return TN_OK;
+    }
+    if (opening->source.accepts_loss && opening->found->recovered.damaged != 0) {
+        opening->executor.has_accepted_loss = true;
+        int error = tn__group_mark_remove(place, TN_GROUP_MARK_LOSS, key);
+        return error == TN_OK ? tn__group_mark_write(place, TN_GROUP_MARK_LOSS, key, 0) : error;
+    }
+    uint64_t unused;
+    int error = tn__group_mark_read(place, TN_GROUP_MARK_LOSS, key, &unused);
+    opening->executor.has_accepted_loss = error == TN_OK;
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
 /* In a cluster, other members may have the slots that a machine is ahead by. */
 int tn__opening_start(struct tn__opening *opening, struct tn__executor **executor)
 {
     bool has_gap = has_accepted_gap(opening);
-    int error = start_executor(opening, opening->recovered.committed, executor);
+    int error = remember_loss(opening);
+    error =
+        error == TN_OK ? start_executor(opening, opening->recovered.committed, executor) : error;
     if (error == TN_OK && has_gap) { /* W3: only a later checkpoint stores that accepted loss */
         tn__checkpoints_ask(&(*executor)->checkpoints, opening->recovered.applied);
     }

@@ -423,11 +423,36 @@ static struct tn__judged_slot *find_registration(struct tn__log_judge *judge, ui
                                                  uint64_t id)
 {
     const struct tn__judged_group *group = tn__judged_group_of(judge, key);
-    uint32_t tag = tn__once_id_is_tagged(id) ? tn__cluster_tag(&judge->first) : 0;
-    uint64_t number = id - tn__once_id(tag, 0);
-    struct tn__judged_slot *slot =
-        number <= group->replayed ? tn__judged_slot_at(judge, group->key, number) : NULL;
-    return slot != NULL && slot->registers && slot->answer == id ? slot : NULL;
+    for (uint64_t number = 1; number <= group->replayed;
+         number = tn__judged_next_slot(group, number)) {
+        struct tn__judged_slot *slot = tn__judged_slot_at(judge, group->key, number);
+        if (slot->registers && slot->answer == id) {
+            return slot;
+        }
+    }
+    return NULL;
+}
+
+/* N4: no client of a lost cluster can have this id. That cluster may have got further than its
+ * survivor knows, so any slot may have been an id. Only other members can hold the level back. */
+static void judge_lost_ids(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t id)
+{
+    const struct tn__world_process *process = &judge->world->processes[sight->process];
+    const struct tn__roster *roster = &process->replica->members.roster;
+    if (!tn__once_id_is_tagged(id)) {
+        if (roster->founded > 1 && roster->version == roster->founded &&
+            process->level_known >= TN_FEATURE_TAGGED_IDS) {
+            BROKEN("N4", "a survivor gives the id %" PRIu64 ", which may be a lost one", id);
+        }
+        return;
+    }
+    for (uint64_t i = 0; i < judge->operations_count; i++) {
+        const struct tn__log_operation *other = &judge->operations[i];
+        if (other->kind == TN_LOG_OPERATION_REGISTER && other->key == sight->key &&
+            other->result == id) {
+            BROKEN("N4", "a client of a lost cluster has the id %" PRIu64 ", too", id);
+        }
+    }
 }
 
 /* N4: the id is that of a registration, and no other client has it. */
@@ -441,7 +466,10 @@ static void see_registered(struct tn__log_judge *judge, const struct tn__sight *
     if (has_id && (slot == NULL || slot->is_issued)) {
         BROKEN("N4", "a client got the id %" PRIu64 ", which is not its own", client);
     } else if (has_id) {
+        judge_lost_ids(judge, sight, client);
         slot->is_issued = true;
+        operation->key = sight->key;
+        operation->result = client;
     }
 }
 
