@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "sim/faults/operator.h"
+#include "sim/judges/allowances.h"
 #include "sim/judges/answer_judge.h"
 #include "sim/judges/convergence_judge.h"
 #include "sim/judges/digest_judge.h"
@@ -106,7 +107,6 @@ static void await_first_owners(struct tn__simulation *simulation, const char *ru
           "a name has no owner long after all faults have ended");
 }
 
-/* H3. simulation.md: "no owner may change, except towards a preferred node". */
 static bool may_move_to_preferred(const struct tn__simulation *simulation)
 {
     return simulation->swarm.faults.priorities != 0;
@@ -145,7 +145,8 @@ static void see_tenure_end(void *context, const struct tn__sight *sight)
     if (notice != NULL && (notice->kind == TN_NOTICE_LOST || notice->kind == TN_NOTICE_RELEASED) &&
         notice->name_bytes == 1 &&
         (uint32_t)(notice->name[0] - 'a') < simulation->swarm.faults.names_count) {
-        simulation->ended_tenures += (may_lose_names(simulation) >> sight->process & 1U) == 0;
+        bool is_slow = (may_lose_names(simulation) >> sight->process & 1U) != 0;
+        simulation->ended_tenures += !TN_ALLOWS(simulation->world, SLOW_OWNER, is_slow);
     }
 }
 
@@ -161,7 +162,8 @@ static void await_steadiness(struct tn__simulation *simulation)
     begin_phase(simulation, TN_SIMULATION_STEADY);
     run_for(simulation, STEADY_LEASES * stretched(simulation, table_of(simulation)->proposer_ns));
     uint64_t allowed = may_move_to_preferred(simulation) ? 3ULL * names : 0;
-    if (simulation->ended_tenures > allowed) {
+    if (simulation->ended_tenures > 0 &&
+        !TN_ALLOWS(simulation->world, PREFERRED_OWNER, simulation->ended_tenures <= allowed)) {
         tn__world_object(simulation->world, TN_WORLD_NONE, "steady",
                          "owners change although nothing is wrong");
     }
@@ -215,8 +217,7 @@ static void await_members(struct tn__simulation *simulation)
 
 /* ---- Logs ------------------------------------------------------------------------------------ */
 
-/* A client may keep to one group. group_members.h, of a dissolved one: "it has no members any more,
- * and commits nothing". The judge of progress has tried the other groups. */
+/* The judge of progress has tried the other groups. */
 static bool may_call_dissolved_group(const struct tn__simulation *simulation)
 {
     for (uint32_t g = 0; g < simulation->world->options.groups_count; g++) {
@@ -230,9 +231,9 @@ static bool may_call_dissolved_group(const struct tn__simulation *simulation)
 /* One more call of each client, on average. */
 static bool have_gone_on(const struct tn__simulation *simulation)
 {
-    return may_call_dissolved_group(simulation) ||
-           simulation->world->counts.answers >=
-               simulation->answers + 4ULL * simulation->swarm.clients.count;
+    return simulation->world->counts.answers >=
+               simulation->answers + 4ULL * simulation->swarm.clients.count ||
+           TN_ALLOWS(simulation->world, DISSOLVED_GROUP, may_call_dissolved_group(simulation));
 }
 
 static bool no_call_waits(const struct tn__simulation *simulation)
@@ -245,7 +246,7 @@ bool tn__simulation_are_equal(const struct tn__simulation *simulation)
     char bytes[WHY_BYTES];
     struct tn__text why;
     tn__text_init(&why, bytes, sizeof(bytes));
-    return tn__has_converged(simulation->world, simulation->logs, &why);
+    return tn__has_converged(simulation->truth, &why);
 }
 
 /* No payload is kept without a reference (R). The batches of a disk that hangs refer to some. */
@@ -265,8 +266,7 @@ static bool is_memory_free(const struct tn__simulation *simulation)
 }
 
 /* In a free group no member leads without need. So a read at each member resolves the open slots
- * (Reads 3). log.md: "if slots in between have no leader that completes them, the member completes
- * them first". */
+ * (Reads 3). */
 static void resolve_open_slots(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
@@ -288,7 +288,7 @@ void tn__simulation_await_equality(struct tn__simulation *simulation, is_so *is_
         char bytes[WHY_BYTES];
         struct tn__text why;
         tn__text_init(&why, bytes, sizeof(bytes));
-        if (tn__has_converged(world, simulation->logs, &why)) {
+        if (tn__has_converged(simulation->truth, &why)) {
             tn__text_add(&why, "a member's etcd server is not ready");
         }
         tn__world_object(world, TN_WORLD_NONE, rule, "members do not become equal: %s", bytes);

@@ -146,8 +146,7 @@ void tn__simulation_compare_stores(struct tn__simulation *simulation, const char
 }
 
 /* A full member without a lasting fault, drawn. TN_WORLD_NONE: changes have left only a full member
- * whose fault does not show yet, so there is no trial. members.md: "A group whose members have
- * failed unnoticed looks sound until its next write." */
+ * whose fault does not show yet, so there is no trial. */
 static uint32_t draw_sound_server(struct tn__world *world)
 {
     uint32_t first = tn__world_someone(world, &world->random);
@@ -161,7 +160,7 @@ static uint32_t draw_sound_server(struct tn__world *world)
 }
 
 /* A frame is lost only with its connection. Without a new one, a proposal that was forwarded in it
- * would keep its place. log.md, N4: "Any other forward without an answer is lost after 4 s."
+ * would keep its place for four election timeouts (N4).
  * Where a lasting fault allows no new connection, the old one ends. */
 static void end_lost_forwards(struct tn__simulation *simulation)
 {

@@ -443,7 +443,7 @@ static void pick_former_level(const struct tn__swarm_request *request, struct tn
     }
 }
 
-/* former_releases.md: "Finding a bad link needs feature level 4." */
+/* Members detect a bad link only from feature level 4 on. */
 static bool can_have_bad_links(const struct tn__world_options *world)
 {
     return world->groups_count > 0 && world->level >= TN_FEATURE_GIVING_WAY;

@@ -10,7 +10,9 @@
 #include <cmocka.h>
 
 #include "kv/kv_internal.h"
+#include "sim/judges/allowances.h"
 #include "sim/simulation.h"
+#include "sim/world/world_internal.h"
 #include "sim/world/world_service.h"
 
 #define SEEDS_MAX 60U
@@ -437,6 +439,133 @@ static void S4_writes_that_stop_beside_a_slow_member_are_seen(void **state)
     assert_int_not_equal(count_of(&result, "S4.writes"), 0);
 }
 
+/* ---- Suspicion (S4) -------------------------------------------------------------------------- */
+
+struct suspicion_canary {
+    struct tn__world *world;
+    const char *rule;
+    bool were_all_slow;
+};
+
+/* Each leader resigns for as long as all links are slow. */
+static void resign(void *context, uint64_t word)
+{
+    struct tn__world *world = context;
+    if (world->conditions.link_rate == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < world->nodes_count * world->options.groups_count; i++) {
+        tn__world_hand_over(world, i % world->nodes_count, i / world->nodes_count, 0);
+    }
+    tn__world_wake(world, world->now + 2 * world->options.lease.tables[0].proposer_ns, resign,
+                   world, word);
+}
+
+static void spoil_trial(void *context, const struct tn__sight *sight)
+{
+    struct suspicion_canary *canary = context;
+    struct tn__world *world = canary->world;
+    if (world->conditions.link_rate != 0 && !canary->were_all_slow) {
+        canary->were_all_slow = true;
+        if (strcmp(canary->rule, "S4.once") == 0) {
+            tn__world_wake(world, world->now + 1, resign, world, 0);
+        }
+    }
+    if (sight->kind != TN_SIGHT_FAULT) {
+        return;
+    }
+    /* No frame arrives once a leader among suspects gets sick, or once a sick one has recovered. */
+    if ((strcmp(canary->rule, "S4") == 0 && canary->were_all_slow) ||
+        (strcmp(canary->rule, "S4.returns") == 0 && strcmp(sight->text, "ends") == 0 &&
+         world->counts.changes[TN_CHANGE_LOAD] != 0)) {
+        world->hooks.sent = hold;
+    }
+}
+
+static void watch_trials(void *context, struct tn__world *world, enum tn__simulation_phase phase)
+{
+    struct suspicion_canary *canary = context;
+    if (phase == TN_SIMULATION_HEALED) {
+        *canary = (struct suspicion_canary){.world = world, .rule = canary->rule};
+        tn__world_observe(world, spoil_trial, canary);
+    }
+}
+
+static void S4_each_broken_rule_of_suspicion_is_seen(void **state)
+{
+    (void)state;
+    static const char *const rules[] = {"S4.once", "S4.returns", "S4"};
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        struct suspicion_canary canary = {.rule = rules[i]};
+        const struct tn__simulation_sabotage by = {&canary, watch_trials};
+        struct tn__simulation_request request = {.swarm = {.without = ~(tn__fault_set)0,
+                                                           .workload = TN_WORKLOAD_LOG,
+                                                           .nodes = 3,
+                                                           .is_slow = true},
+                                                 .events_max = 1,
+                                                 .sabotage = &by};
+        struct tn__simulation_result result = {0};
+        while (++request.swarm.seed <= 20ULL * SEEDS_MAX && count_of(&result, rules[i]) == 0) {
+            struct tn__swarm swarm;
+            tn__swarm_draw(&request.swarm, &swarm);
+            if (swarm.world.groups_count == 1 && swarm.world.level >= TN_FEATURE_DELAYS) {
+                tn__simulation_run(&request, &result);
+            }
+        }
+        assert_int_not_equal(count_of(&result, rules[i]), 0);
+    }
+}
+
+/* ---- Reasons (Z4, Z6) ------------------------------------------------------------------------ */
+
+struct false_reason {
+    enum tn__obstacle_kind kind;
+    bool is_steady;
+};
+
+/* A member gives a reason about itself, in a world without faults. */
+static void give_reason(void *context, struct tn__world *world, enum tn__simulation_phase phase)
+{
+    const struct false_reason *reason = context;
+    if (phase != TN_SIMULATION_HEALED) {
+        return;
+    }
+    tn__world_run(world,
+                  world->now + 60 * TN_SECOND + 20 * world->options.lease.tables[0].proposer_ns);
+    uint32_t process = tn__world_someone(world, &world->random);
+    if (!reason->is_steady) {
+        tn__world_show_fault(world, process, "ends");
+    }
+    const struct tn__obstacle obstacle = {
+        .kind = reason->kind, .member = world->processes[process].id, .group = TN_NO_GROUP};
+    tn__world_tell(world, &(struct tn__sight){.kind = TN_SIGHT_OBSTACLE, .obstacle = &obstacle},
+                   process);
+}
+
+static bool is_reason_refuted(enum tn__obstacle_kind kind, bool is_steady)
+{
+    struct false_reason reason = {kind, is_steady};
+    const struct tn__simulation_sabotage by = {&reason, give_reason};
+    const struct tn__simulation_request request = {.swarm = {.without = ~TN_MEMBER_FAULTS,
+                                                             .seed = 1,
+                                                             .workload = TN_WORKLOAD_MEMBERS,
+                                                             .nodes = 3},
+                                                   .events_max = 1,
+                                                   .sabotage = &by};
+    struct tn__simulation_result result;
+    tn__simulation_run(&request, &result);
+    assert_true(count_of(&result, "Z6") + result.counts.allowances[TN_ALLOWANCE_UNSTEADY] > 0);
+    return count_of(&result, "Z6") != 0;
+}
+
+static void Z6_a_false_reason_passes_only_about_health_and_while_faults_change(void **state)
+{
+    (void)state;
+    assert_true(is_reason_refuted(TN_OBSTACLE_ISOLATED, true));
+    assert_false(is_reason_refuted(TN_OBSTACLE_ISOLATED, false));
+    assert_true(is_reason_refuted(TN_OBSTACLE_REPLACED, false));
+}
+
 static void Z4_a_run_that_does_not_converge_prints_the_obstacle(void **state)
 {
     (void)state;
@@ -461,6 +590,8 @@ int main(void)
         cmocka_unit_test(G4_a_recovered_store_must_serve_its_clients),
         cmocka_unit_test(G4_the_stores_of_a_recovered_cluster_must_be_equal),
         cmocka_unit_test(S4_writes_that_stop_beside_a_slow_member_are_seen),
+        cmocka_unit_test(S4_each_broken_rule_of_suspicion_is_seen),
+        cmocka_unit_test(Z6_a_false_reason_passes_only_about_health_and_while_faults_change),
         cmocka_unit_test(A_cluster_that_finds_no_owner_is_seen_by_liveness),
         cmocka_unit_test(A_name_that_goes_round_is_seen_by_steady),
         cmocka_unit_test(A_cluster_that_does_not_come_back_is_seen_by_restart),

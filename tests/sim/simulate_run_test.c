@@ -85,6 +85,22 @@ static void Logs_are_run_and_counted_in_the_same_way(void **state)
     assert_non_null(strstr(output, "ACCEPTED"));
 }
 
+static void Allowances_are_counted_in_the_table_and_in_the_object(void **state)
+{
+    (void)state;
+    assert_int_equal(run("--workload log --slow --seed 1 --seeds 8 --events 300 --json"), 0);
+    const char *row = strstr(output, "\nFAULTY_MEMBER ");
+    unsigned seeds = 0;
+    unsigned times = 0;
+    assert_non_null(row);
+    assert_int_equal(sscanf(row, " FAULTY_MEMBER %u %u", &seeds, &times), 2);
+    assert_in_range(seeds, 1, 8);
+    char field[64];
+    snprintf(field, sizeof(field), "\"FAULTY_MEMBER\":%u,", times);
+    assert_non_null(strstr(output, field));
+    assert_non_null(strstr(output, "\"RACING_LOGIN\":0,"));
+}
+
 static void A_campaign_that_is_ended_prints_its_totals(void **state)
 {
     (void)state;
@@ -123,6 +139,7 @@ int main(void)
         cmocka_unit_test(Seconds_and_nodes_bound_the_run_and_threads_do_not_change_it),
         cmocka_unit_test(The_trace_prints_what_happens),
         cmocka_unit_test(Logs_are_run_and_counted_in_the_same_way),
+        cmocka_unit_test(Allowances_are_counted_in_the_table_and_in_the_object),
         cmocka_unit_test(A_campaign_that_is_ended_prints_its_totals),
         cmocka_unit_test(Wrong_arguments_end_with_2_and_name_themselves),
     };

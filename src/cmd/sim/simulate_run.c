@@ -31,7 +31,7 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "slow",
             "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),
-    TN_FLAG(SWITCH, "quiet", "no table of faults"),
+    TN_FLAG(SWITCH, "quiet", "no tables of faults and allowances"),
     TN_FLAG(SWITCH, "json", "end with one JSON object"),
 };
 

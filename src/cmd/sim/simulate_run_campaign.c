@@ -19,6 +19,7 @@
 #include "base/numbers.h"
 #include "cmd/sim/simulate_run.h"
 #include "sim/coverage.h"
+#include "sim/judges/allowances.h"
 
 #define FAILED_SEEDS_MAX 32U
 
@@ -33,6 +34,16 @@ static const char *const count_names[COUNTS][2] = {{"tenures", "tenures"},
                                                    {"calls", "operations"},
                                                    {"answered", "answered"}};
 
+static const struct {
+    const char *name;
+    const char *rule;
+    const char *reason;
+} allowances[TN_ALLOWANCES_COUNT] = {
+#define ALLOWANCE_ROW(name, rule, reason) {#name, rule, reason},
+    TN_ALLOWANCE_TABLE(ALLOWANCE_ROW)
+#undef ALLOWANCE_ROW
+};
+
 struct totals {
     const struct tn__run_campaign *campaign;
     atomic_uint_fast64_t next; /* offset of the next seed to run */
@@ -46,6 +57,8 @@ struct totals {
     uint64_t on[TN_FAULTS_COUNT];
     uint64_t hit_seeds[TN_FAULTS_COUNT];
     uint64_t hits[TN_FAULTS_COUNT];
+    uint64_t allowed_seeds[TN_ALLOWANCES_COUNT];
+    uint64_t allowed[TN_ALLOWANCES_COUNT];
     struct tn__coverage coverage;
     struct tn__jobs_counts jobs; /* only the outages */
     double simulated_seconds;
@@ -120,6 +133,10 @@ static void add_result(struct totals *totals, uint64_t seed,
         totals->on[i] += (result->faults_on >> i & 1U) != 0;
         totals->hit_seeds[i] += result->counts.hits[i] != 0;
         totals->hits[i] += result->counts.hits[i];
+    }
+    for (uint32_t i = 0; i < TN_ALLOWANCES_COUNT; i++) {
+        totals->allowed_seeds[i] += result->counts.allowances[i] != 0;
+        totals->allowed[i] += result->counts.allowances[i];
     }
     for (uint32_t i = 0; i < TN_OUTAGES_COUNT; i++) {
         totals->jobs.outages[i] += result->jobs.outages[i];
@@ -210,6 +227,16 @@ static void print_states(const struct tn__coverage *coverage)
                    row->seeds, row->seeds_reached, row->seeds_under_faults, row->times_under_faults,
                    state.floor / 10.0, state.text);
         }
+    }
+}
+
+static void print_allowances(const struct totals *totals)
+{
+    printf("%-18s %8s %12s  %s\n", "allowance", "used in", "times", "rule: reason");
+    for (uint32_t i = 0; i < TN_ALLOWANCES_COUNT; i++) {
+        printf("%-18s %8" PRIu64 " %12" PRIu64 "  %s: %s\n", allowances[i].name,
+               totals->allowed_seeds[i], totals->allowed[i], allowances[i].rule,
+               allowances[i].reason);
     }
 }
 
@@ -311,6 +338,10 @@ static void print_json(const struct totals *totals)
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
         printf("%s\"%s\":%" PRIu64, i == 0 ? "" : ",", tn__fault_words[i].name, totals->hits[i]);
     }
+    printf("},\"allowances\":{");
+    for (uint32_t i = 0; i < TN_ALLOWANCES_COUNT; i++) {
+        printf("%s\"%s\":%" PRIu64, i == 0 ? "" : ",", allowances[i].name, totals->allowed[i]);
+    }
     printf("},\"failed_seeds\":[");
     for (uint32_t i = 0; i < totals->failed_count; i++) {
         printf("%s%" PRIu64, i == 0 ? "" : ",", totals->failed[i]);
@@ -368,6 +399,7 @@ int tn__run_campaign(const struct tn__run_campaign *campaign)
     if (!campaign->quiet) {
         print_faults(&totals);
         print_states(&totals.coverage);
+        print_allowances(&totals);
     }
     uint32_t missed = faults_missed(&totals) + states_missed(&totals);
     print_totals(&totals, took);

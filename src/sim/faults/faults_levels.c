@@ -3,6 +3,7 @@
  * member, usually with the newest build and sometimes with the former one. When fault injection
  * ends, all members are upgraded. */
 #include "sim/faults/faults_internal.h"
+#include "sim/judges/allowances.h"
 
 static void restart_with(struct tn__faults *faults, uint32_t process, uint32_t level_known)
 {
@@ -39,8 +40,6 @@ void tn__faults_upgrade_all(struct tn__faults *faults)
     }
 }
 
-/* members.md, U2: "If all answer before a connection or the roster changes, it proposes the level."
- * A member with a failing disk can't store the level. */
 static bool may_keep_old_level(const struct tn__faults *faults)
 {
     bool may = false;
@@ -54,9 +53,9 @@ static bool may_keep_old_level(const struct tn__faults *faults)
 bool tn__faults_are_upgraded(const struct tn__faults *faults)
 {
     bool all = true;
-    for (uint32_t i = 0; i < faults->nodes_count && !may_keep_old_level(faults); i++) {
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
         const struct tn__replica *replica = faults->world->processes[i].replica;
         all = all && (replica == NULL || tn__replica_level(replica) == TN_FEATURE_LEVEL);
     }
-    return all;
+    return all || TN_ALLOWS(faults->world, OLD_SETTING, may_keep_old_level(faults));
 }

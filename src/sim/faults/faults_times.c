@@ -4,6 +4,7 @@
  * members get the full duration again. */
 #include "base/numbers.h"
 #include "sim/faults/faults_internal.h"
+#include "sim/judges/allowances.h"
 
 static void restart_with_time(struct tn__faults *faults, uint32_t process, uint32_t halvings)
 {
@@ -13,9 +14,8 @@ static void restart_with_time(struct tn__faults *faults, uint32_t process, uint3
 }
 
 /* Beside a lasting fault the members may keep a shorter time to the end (Q5), and must then work
- * with it. Its back-off shrinks in proportion, and simulation.md asks for "two steps of the
- * clock", and for a lease time of ten round trips. In other seeds, times that are too short end
- * with the healing. */
+ * with it. Its back-off shrinks in proportion, and must stay two steps of the clock. The time must
+ * stay ten round trips. In other seeds, times that are too short end with the healing. */
 static uint32_t draw_halvings(struct tn__faults *faults)
 {
     const struct tn__faults_options *options = &faults->options;
@@ -69,20 +69,12 @@ void tn__faults_retime_all(struct tn__faults *faults)
     }
 }
 
-/* May a member still use the old lease duration? lease.md, Q5: "A node keeps the time in its node
- * file until all members are connected and ask for its new one." A member with a failing disk can't
- * store the new time. */
-static bool may_keep_old_time(const struct tn__faults *faults)
-{
-    return tn__faults_lasting(faults) != 0;
-}
-
 bool tn__faults_are_timed(const struct tn__faults *faults)
 {
     bool all = true;
-    for (uint32_t i = 0; i < faults->nodes_count && !may_keep_old_time(faults); i++) {
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
         const struct tn__replica *replica = faults->world->processes[i].replica;
         all = all && (replica == NULL || replica->lease_ns[0] == faults->table->proposer_ns);
     }
-    return all;
+    return all || TN_ALLOWS(faults->world, OLD_SETTING, tn__faults_lasting(faults) != 0);
 }

@@ -131,9 +131,8 @@ void tn__operator_answered(struct tn__faults *faults, const struct tn__operator_
 
 /* ---- The poll -------------------------------------------------------------------------------- */
 
-/* members.md: "A roster reaches a member by the cluster log, or in another member's greeting." So a
- * member that was removed while it was away may never learn that. The operator switches its machine
- * off, once the member is no longer listed. */
+/* A member that was removed while it was away may never learn that. The operator switches its
+ * machine off, once the member is no longer listed. */
 static bool is_retired(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;
@@ -144,7 +143,7 @@ static bool is_retired(const struct tn__faults *faults, uint32_t process)
 
 /* Is it time to start a stopped machine? While faults are injected, it is stopped for a limited
  * time. Afterwards it stays down until an obstacle names it, or until no server is left to show an
- * obstacle (replace_member.md: "Start it again"). */
+ * obstacle. */
 static bool is_start_due(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__world *world = faults->world;

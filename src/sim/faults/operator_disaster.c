@@ -10,7 +10,7 @@
 #define STAGE_EVENTS_MAX 1500U
 #define CATCH_UP_BATCHES_MAX 8U
 
-/* witness_failure.md: "`tenure recover` and `tenure backup` refuse a witness's directory." */
+/* A witness's directory can be neither recovered nor backed up. */
 static tn_member_set find_directories(const struct tn__world *world)
 {
     tn_member_set found = 0;

@@ -43,9 +43,8 @@ static bool keeps_majority(const struct tn__faults *faults, uint32_t gone)
     return keeps;
 }
 
-/* witness_failure.md: a replacement "is refused while the lost member has the only copy of some
- * writes", and only `tenure recover` helps then. So each full voter that stays must have the slots
- * that a witness may have dropped (X5). */
+/* Only `tenure recover` helps if a lost member had the only copy of some writes. So each full voter
+ * that stays must have the slots that a witness may have dropped (X5). */
 static bool keeps_copies(const struct tn__faults *faults, uint32_t gone)
 {
     const struct tn__members_truth *truth = faults->op.truth;
@@ -75,10 +74,10 @@ static bool has_sound_copy(const struct tn__faults *faults, uint32_t group, uint
     return has;
 }
 
-/* log.md, S4: "A bad link may go unnoticed without a sound majority that has the data." A group
- * with members of its own can lose that majority to a second fault. Any other log can only if a
- * change has come to rely on the link, which members.md rules out "from feature level 5 on". But in
- * each log, the member with the bad link may have come to hold the only copy (X5). */
+/* Only a sound majority with the data detects a bad link. A group with members of its own can lose
+ * that majority to a second fault. Any other log can only if a change has come to rely on the link,
+ * which is ruled out from feature level 5 on. But in each log, the member with the bad link may
+ * have come to hold the only copy (X5). */
 tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
 {
     const struct tn__world *world = faults->world;
@@ -102,9 +101,8 @@ tn_member_set tn__operator_needed_links(const struct tn__faults *faults)
     return processes & world->bad_links & world->lasting;
 }
 
-/* members.md: "If the quick voters are no majority, the group depends on slow ones already. The
- * planner then counts as many of those as a majority needs". The group then works at their pace.
- * Z1.quick judges these steps. A slow member that no proposer has noticed is not repaired. */
+/* A group whose quorum needs a slow member works at its pace. That member is repaired only if a
+ * change had to rely on it. */
 tn_member_set tn__operator_needed_slow(const struct tn__faults *faults)
 {
     const struct tn__world *world = faults->world;
@@ -113,7 +111,7 @@ tn_member_set tn__operator_needed_slow(const struct tn__faults *faults)
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         bool is_slow = tn__conditions_slow_disk(&world->conditions, i) ||
                        tn__conditions_slow_links(&world->conditions, i);
-        slow |= is_slow && truth->processes[i].was_known_slow ? 1U << i : 0;
+        slow |= is_slow && truth->processes[i].was_needed ? 1U << i : 0;
     }
     tn_member_set needed = 0;
     for (slow &= world->lasting; slow != 0; slow &= slow - 1) {
@@ -144,8 +142,8 @@ bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
     return keeps_majority(faults, gone) && keeps_copies(faults, gone);
 }
 
-/* members.md, Z5: an answer "stays true if any one member that may stop does so". That can't cover
- * a second failure of which the node has not learned yet, or an order given at the same time. */
+/* Z5 covers one member that stops. It can't cover a second failure of which the node has not
+ * learned yet, or an order given at the same time. */
 bool tn__operator_is_informed(const struct tn__faults *faults, uint32_t process)
 {
     const struct tn__members_truth *truth = faults->op.truth;

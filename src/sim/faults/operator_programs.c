@@ -7,8 +7,7 @@
 #include "sim/faults/faults_internal.h"
 
 /* A witness has no program: it deletes a group when it learns of a higher key (node_witness.c). A
- * former member with only its promise need not delete it (shards.md: "A member removed earlier
- * gets `has_left` again"), but half of them do. */
+ * former member with only its promise need not delete it, but half of them do. */
 static bool can_delete(const struct tn__world_process *process, uint32_t group)
 {
     const struct tn__replica_group *here = tn__world_here(process->world, process->index, group);

@@ -115,7 +115,7 @@ static void stop_all(struct tn__faults *faults)
     op->replacements = 0;
 }
 
-/* lost_quorum.md: "choose the member with the highest index". */
+/* The survivor with the highest index. */
 static uint32_t choose_survivor(struct tn__faults *faults)
 {
     tn_member_set survivors = faults->op.recovery.survivors;
@@ -211,8 +211,7 @@ static bool recover(struct tn__faults *faults, uint32_t survivor)
     return accept_loss(faults, survivor);
 }
 
-/* replace_member.md, of a damaged WAL: "At a single server, save what can be read, and restore
- * that". */
+/* Save what can be read of the survivor, and restore that. */
 static void restore(struct tn__faults *faults, uint32_t survivor)
 {
     stop_all(faults);

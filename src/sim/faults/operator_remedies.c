@@ -5,10 +5,11 @@
  * permanently faulty.
  *
  * If no obstacle is reported, the operator follows replace_member.md: it restarts a stopped member,
- * and replaces or removes a lost one. Quotations below are from the remedies and the manual. */
+ * and replaces or removes a lost one. Quotations below are from the remedies. */
 #include "base/feature_level.h"
 #include "replica/members/obstacle_text.h"
 #include "sim/faults/faults_internal.h"
+#include "sim/judges/allowances.h"
 
 /* The operator applies a remedy when nothing has changed for a random time. This bounds the random
  * part of that time. */
@@ -111,7 +112,7 @@ static bool may_have_failed_unnoticed(const struct tn__faults *faults, uint32_t 
 static void repair_one(struct tn__faults *faults, tn_member_set machines)
 {
     int32_t machine = tn__operator_pick(faults, machines);
-    if (machine >= 0) {
+    if (TN_ALLOWS(faults->world, NEEDED_MEMBER, machine >= 0)) {
         tn__faults_lasting_end(faults, (uint32_t)machine);
         tn__world_crash(faults->world, (uint32_t)machine, TN_SIM_DISK_LOSE_ALL, 0);
         tn__faults_start(faults, (uint32_t)machine);
@@ -175,8 +176,7 @@ static void keep_a_voter_in_group(const struct notice *notice)
 }
 
 /* May the operator repair a faulty voter to unblock a removal? That is the last resort when the
- * simulator has no spare machine, and the feature level is too low to cancel the removal.
- * simulation.md allows it for "a fault below feature level 4". */
+ * simulator has no spare machine, and the feature level is too low to cancel the removal. */
 static bool may_repair_instead(const struct tn__faults *faults, bool may_cancel)
 {
     return faults->is_calm && !may_cancel;
@@ -446,8 +446,7 @@ static tn_member_set find_needed_disks(const struct tn__faults *faults, uint32_t
 }
 
 /* True while a leadership test slows down all disks (lead_judge.h). A group may then lose its
- * quorum for a while. The operator must not dissolve it: shards.md advises that only "if a
- * majority of a group is lost for good". */
+ * quorum for a while. The operator must not dissolve it, since no member is lost. */
 static bool are_disks_slowed(const struct tn__faults *faults)
 {
     return faults->slow_write_ns != 0;
@@ -466,10 +465,12 @@ void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
     }
     op->patience_ns = op->truth->notice_ns / 2 + tn__faults_below(faults, PATIENCE_NS);
     op->remedy_at = now + TN_SECOND;
-    tn_member_set to_mend = tn__operator_needed_links(faults) | tn__operator_needed_slow(faults);
+    tn_member_set links = tn__operator_needed_links(faults);
+    tn_member_set to_mend = links | tn__operator_needed_slow(faults);
     tn_member_set disks = find_needed_disks(faults, process);
     bool needs_stopped = may_miss_quorum_unnoticed(faults, process);
-    if (to_mend != 0) {
+    if (TN_ALLOWS(faults->world, NEEDED_LINK, links != 0) ||
+        TN_ALLOWS(faults->world, NEEDED_SLOW, to_mend != 0)) {
         tn__faults_lasting_end(faults, (uint32_t)__builtin_ctz(to_mend));
     } else if (disks != 0 && !needs_stopped) {
         repair_one(faults, disks);
@@ -494,7 +495,8 @@ bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t pro
 {
     struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
     uint32_t count = tn__world_obstacles(faults->world, process, list);
-    while (count > 0 && lacks_machine(faults, process, list[count - 1])) {
+    while (count > 0 &&
+           TN_ALLOWS(faults->world, NO_MACHINE, lacks_machine(faults, process, list[count - 1]))) {
         count--;
     }
     return count == 0;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "sim/jobs/jobs_internal.h"
+#include "sim/judges/allowances.h"
 
 static bool may_run_together(const struct tn__job *one, const struct tn__job *other)
 {
@@ -89,11 +90,11 @@ static void judge_survival(const struct tn__job *job)
     tn_time lease_ns = tn__jobs_lease_time(world);
     bool has_time = 2 * job->delay_ns <= lease_ns / TN_JOBS_ROUND_TRIPS_MIN &&
                     job->client.margin <= lease_ns / 4;
-    if (job->plan.is_durable || !has_time || jobs->locks->forced_at[*TN_JOBS_LOCK - 'x'] > since) {
+    if (job->plan.is_durable || jobs->locks->forced_at[*TN_JOBS_LOCK - 'x'] > since) {
         return;
     }
     tn_member_set majority = tn__jobs_steady_majority(jobs, since);
-    if (majority != 0) {
+    if (majority != 0 && !TN_ALLOWS(world, HASTY_JOB, !has_time)) {
         tn__world_object(
             world, TN_WORLD_NONE, "job.keeps",
             "job %c with %s loses its lock (reason %d), though the members %#x are steady",

@@ -14,7 +14,7 @@ tn_time tn__jobs_lease_time(const struct tn__world *world)
     tn_time lease_ns = world->options.lease.tables[0].proposer_ns;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__world_is_up(world, i)) {
-            lease_ns = tn__smaller(lease_ns, world->processes[i].replica->lease_ns[0]);
+            lease_ns = tn__smaller(lease_ns, world->processes[i].lease_ns);
         }
     }
     return lease_ns;
@@ -52,7 +52,7 @@ static void rate_member(struct tn__jobs *jobs, uint32_t index, tn_time delay_ns)
     rate(jobs, index, index,
          votes && !waits_for_disk && status.voters == jobs->steadiness.voters[index] &&
              now <= tn__time_after(process->timer_due, delay_ns) &&
-             tn__replica_level(process->replica) >= TN_FEATURE_ADOPTION);
+             process->level_used >= TN_FEATURE_ADOPTION);
     jobs->steadiness.voters[index] = status.voters;
 }
 

@@ -33,7 +33,7 @@ static tn_member_set find_steady_voters(const struct tn__world *world)
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__lock_trials_is_voter(world, i) && !tn__world_stays_faulty(world, i) &&
             status_at(world, i).restart_wait_end <= tn__world_local(world, i) &&
-            tn__replica_level(world->processes[i].replica) >= TN_FEATURE_ADOPTION) {
+            world->processes[i].level_used >= TN_FEATURE_ADOPTION) {
             steady |= 1U << i;
         }
     }

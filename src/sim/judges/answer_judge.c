@@ -29,18 +29,16 @@ static void object_to(struct tn__answer_judge *judge, const struct tn__sight *si
     BROKEN(rule, "%s: %s", what, bytes);
 }
 
-/* members.md: "A lagging or faulty member may show an outdated obstacle." */
 static bool has_old_roster(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     return tn__world_roster(judge->world, sight->process)->version != judge->truth->roster->version;
 }
 
-/* members.md: "A lagging or faulty member may show an outdated obstacle." And members report their
- * disks only "from feature level 4 on", and their delays from level 5 on. */
-static bool may_stay_uninformed(const struct tn__answer_judge *judge, const struct tn__sight *sight)
+static bool allows_ignorance(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
-    return tn__world_stays_faulty(judge->world, sight->process) ||
-           tn__replica_level(judge->world->processes[sight->process].replica) < TN_FEATURE_DELAYS;
+    bool is_old = judge->world->processes[sight->process].level_used < TN_FEATURE_DELAYS;
+    return TN_ALLOWS(judge->world, UNINFORMED,
+                     is_old || tn__world_stays_faulty(judge->world, sight->process));
 }
 
 /* ---- Pending changes ------------------------------------------------------------------------- */
@@ -48,8 +46,8 @@ static bool may_stay_uninformed(const struct tn__answer_judge *judge, const stru
 static bool is_overdue(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__members_truth *truth = judge->truth;
-    return !may_stay_uninformed(judge, sight) &&
-           tn__truth_is_quiet(truth, WAIT_NS_MAX + 2 * truth->notice_ns);
+    return tn__truth_is_quiet(truth, WAIT_NS_MAX + 2 * truth->notice_ns) &&
+           !allows_ignorance(judge, sight);
 }
 
 /* Does the obstacle ask an operator to start a member, or to have it open a group, although that
@@ -102,8 +100,7 @@ static uint32_t find_fragile(const struct tn__members_truth *truth)
     return fragile;
 }
 
-/* members.md: "The new voters need a majority without members whose repair (W3) is not on
- * their disks yet." A group without a quorum holds that repair up. */
+/* W3: the new voters need a majority without the members whose repair is not stored yet. */
 static bool may_await_repair(const struct tn__members_truth *truth, const struct tn__sight *sight,
                              uint32_t log)
 {
@@ -117,7 +114,7 @@ static bool may_await_repair(const struct tn__members_truth *truth, const struct
             tn__truth_group(truth, g).is_placed ? 0 : tn__truth_doubtful(truth, sight->process, g);
     }
     return !tn__truth_is_majority(~missing, voters) &&
-           (fragile & tn__truth_lately_troubled(truth, sight->process, log, TN_TRUTH_DAMAGED)) != 0;
+           (fragile & tn__truth_troubled(truth, sight->process, log, TN_TRUTH_DAMAGED)) != 0;
 }
 
 static bool is_held_by_its_group(const struct tn__members_truth *truth,
@@ -129,7 +126,7 @@ static bool is_held_by_its_group(const struct tn__members_truth *truth,
     uint32_t log = tn__world_index_of(sight->obstacle->group);
     const struct tn__true_group group = tn__truth_group(truth, log);
     return group.is_placed && (group.members & tn__truth_bit((tn_node_id)sight->word)) != 0 &&
-           !may_await_repair(truth, sight, log);
+           !TN_ALLOWS(truth->world, AWAITS_REPAIR, may_await_repair(truth, sight, log));
 }
 
 /* Z1: must a member know that this held learner can't be promoted? */
@@ -155,8 +152,8 @@ static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn_
     if (obstacle->kind == TN_OBSTACLE_NONE) {
         if ((rests >> place & 1U) == 0) {
             BROKEN("Z4.named", "the change of member %u has no obstacle", roster->ids[place]);
-        } else if ((roster->held >> place & 1U) != 0 && !may_stay_uninformed(judge, sight) &&
-                   is_promotion_blocked(judge->truth, sight)) {
+        } else if ((roster->held >> place & 1U) != 0 && is_promotion_blocked(judge->truth, sight) &&
+                   !allows_ignorance(judge, sight)) {
             BROKEN("Z4.named", "member %u can't be promoted, and has no obstacle",
                    roster->ids[place]);
         }
@@ -174,9 +171,8 @@ static void judge_settled(struct tn__answer_judge *judge, const struct tn__sight
     const struct tn__members_truth *truth = judge->truth;
     const struct tn__true_group group = tn__truth_group(truth, sight->group);
     uint32_t missed = tn__truth_missed(truth, sight->process, sight->group);
-    bool sees_all =
-        tn__truth_is_quiet(truth, truth->notice_ns) && !may_stay_uninformed(judge, sight);
-    if (sees_all && !tn__truth_is_majority(~missed, group.voters)) {
+    if (tn__truth_is_quiet(truth, truth->notice_ns) &&
+        !tn__truth_is_majority(~missed, group.voters) && !allows_ignorance(judge, sight)) {
         BROKEN("Z5.settled", "group %u is settled, and has no quorum", sight->group);
     } else if (group.is_placed &&
                (group.leaving != 0 || !tn__truth_survives(truth, sight->group, ~group.voters))) {
@@ -190,12 +186,16 @@ static void judge_may_stop(struct tn__answer_judge *judge, const struct tn__sigh
 {
     const struct tn__members_truth *truth = judge->truth;
     tn_node_id id = (tn_node_id)sight->word;
+    uint32_t stopped = tn__truth_stopped(truth);
     for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
         uint32_t unsound =
             tn__truth_unsound(truth, sight->process, g) | tn__truth_slow(truth, sight->process, g);
         if (tn__truth_survives(truth, g, unsound) &&
             !tn__truth_survives(truth, g, unsound | tn__truth_bit(id))) {
             BROKEN("Z5.may_stop", "member %u may stop, and log %u has no quorum without it", id, g);
+        } else if (tn__truth_survives(truth, g, stopped)) {
+            (void)TN_ALLOWS(judge->world, UNNOTICED_FAULT,
+                            !tn__truth_survives(truth, g, stopped | tn__truth_bit(id)));
         }
     }
 }
@@ -206,7 +206,8 @@ static void see_for_answers(void *context, const struct tn__sight *sight)
 {
     struct tn__answer_judge *judge = context;
     const struct tn__obstacle *obstacle = sight->obstacle;
-    if ((obstacle == NULL && sight->kind != TN_SIGHT_MAY_STOP) || has_old_roster(judge, sight)) {
+    if ((obstacle == NULL && sight->kind != TN_SIGHT_MAY_STOP) ||
+        TN_ALLOWS(judge->world, OLD_ROSTER, has_old_roster(judge, sight))) {
         return;
     }
     if (obstacle == NULL) {

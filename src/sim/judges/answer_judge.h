@@ -5,13 +5,13 @@
  *   Z3.ends      An obstacle whose remedy is to wait ends in time, once the network is healed.
  *   Z4.named     A pending change has an obstacle. So has a held learner that can't be promoted.
  *   Z4.calm      A member that was admitted a moment ago is no reason to call an operator.
- *   Z4.true      That obstacle is true, or was so a moment ago.
+ *   Z4.true      That obstacle is true (obstacle_truth.h).
  *   Z4.replaced  A lost member whose name a successor has taken loses its vote in the cluster,
  *                also if one of its groups has no quorum, unless a voter needs a repair there (W3).
  *   Z5.settled   A settled group has a quorum, and needs no former voter.
  *   Z5.may_stop  If MAY STOP is yes, each log that has a quorum keeps one without that member,
  *                and without the slow ones.
- *   Z6           The reason of a refusal or a time-out is true, or was so a moment ago.
+ *   Z6           The reason of a refusal or a time-out is true (obstacle_truth.h).
  *
  * That each remedy works (Z4) is judged by the run: it must converge with no other help. */
 #ifndef TN_SIM_ANSWER_JUDGE_H

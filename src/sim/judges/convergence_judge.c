@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "log/log_witness.h"
+#include "sim/judges/allowances.h"
 
 /* S1: a member with the group's lease is known as its leader. */
 static bool is_led(const struct tn__world *world, uint32_t group)
@@ -16,40 +17,32 @@ static bool is_led(const struct tn__world *world, uint32_t group)
     return is;
 }
 
-/* The voters of the group, as a process that is up knows them. */
-static tn_member_set voters_of(const struct tn__world *world, uint32_t process, uint32_t group)
+/* X3: a witness's position moves only with two or more full voters, all of which store the log. */
+static bool must_move_position(const struct tn__members_truth *truth, uint32_t group)
 {
-    const struct tn__replica_members *members = &world->processes[process].replica->members;
-    uint32_t key = world->processes[process].groups[group].key;
-    return tn__placements_find(members->placements, tn__world_roster(world, process), key).voters;
-}
-
-/* log.md, X3: "Its position moves to a slot when each full voter, and two full members that stay,
- * have that slot on disk as committed." V4: some full voters stay damaged. */
-static bool must_move_position(const struct tn__world *world, uint32_t process, uint32_t group)
-{
-    tn_member_set full =
-        voters_of(world, process, group) & ~tn__world_roster(world, process)->witnesses;
-    bool must = __builtin_popcount(full) >= 2 && (full & world->lasting) == 0;
+    uint32_t full = tn__truth_group(truth, group).voters &
+                    tn__truth_ids(truth->roster, ~truth->roster->witnesses);
+    bool must = __builtin_popcount(full) >= 2;
     for (; full != 0; full &= full - 1) {
-        uint32_t voter = (uint32_t)__builtin_ctz(full);
-        must = must && tn__world_log_status(world, voter, group).state != TN_LOG_STATE_DAMAGED;
+        uint32_t voter = tn__truth_process_of(truth, (tn_node_id)__builtin_ctz(full) + 1);
+        must = must && voter != TN_WORLD_NONE && !tn__world_stays_faulty(truth->world, voter) &&
+               tn__world_log_status(truth->world, voter, group).state != TN_LOG_STATE_DAMAGED;
     }
     return must;
 }
 
 /* The slot that a process has reached in a group: by execution, or as a witness by its position or
  * its log. */
-static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint32_t group)
+static uint64_t reached_by(const struct tn__members_truth *truth, uint32_t process, uint32_t group)
 {
+    const struct tn__world *world = truth->world;
     const struct tn__executor *executor = world->processes[process].groups[group].executor;
-    if (executor->options.is_witness && !must_move_position(world, process, group)) {
+    if (executor->options.is_witness && !must_move_position(truth, group)) {
         return tn__world_log_status(world, process, group).committed;
     }
     return tn__executor_executed(executor);
 }
 
-/* log.md, X4, of a witness: "A free group without a leader sends it nothing." */
 static bool is_free_and_unled(const struct tn__world *world, uint32_t group)
 {
     bool is = true;
@@ -62,16 +55,16 @@ static bool is_free_and_unled(const struct tn__world *world, uint32_t group)
     return is;
 }
 
-/* log.md, X4: "It gets only positions while all full voters keep up and are a majority." So a
- * witness without a vote gets nothing while no position is due. One with a vote rests until a
- * leader wakes it. */
-static bool is_idle_witness(const struct tn__world *world, uint32_t process, uint32_t group)
+/* X4: a witness without a vote gets only positions. One with a vote rests until a leader wakes
+ * it. */
+static bool is_idle_witness(const struct tn__members_truth *truth, uint32_t process, uint32_t group)
 {
+    const struct tn__world *world = truth->world;
     const struct tn__world_group *own = &world->processes[process].groups[group];
     return own->executor->options.is_witness &&
-           ((voters_of(world, process, group) >> process & 1U) == 0 ||
+           ((tn__truth_group(truth, group).voters & tn__truth_bit(own->process->id)) == 0 ||
             (tn__log_resting(own->log) != 0 && is_free_and_unled(world, group))) &&
-           !must_move_position(world, process, group);
+           !must_move_position(truth, group);
 }
 
 /* Is the process a sound member of the group? One that has deleted the group is none. */
@@ -83,33 +76,35 @@ static bool must_converge(const struct tn__world *world, uint32_t process, uint3
             world->processes[process].groups[group].log != NULL);
 }
 
-/* members.md: "A group whose members have failed unnoticed looks sound until its next write." Until
- * then, a member that has executed all slots serves its group like a sound one. */
-static bool is_fault_latent(const struct tn__world *world, uint32_t process, uint32_t group,
+static bool is_fault_latent(const struct tn__members_truth *truth, uint32_t process, uint32_t group,
                             uint64_t committed)
 {
+    const struct tn__world *world = truth->world;
     const struct tn__world_process *own = &world->processes[process];
     return tn__world_stays_faulty(world, process) && tn__world_is_up(world, process) &&
            own->writer.job == TN_LOG_JOB_NONE && own->writer.disk == TN_LOG_DISK_SOUND &&
            own->groups[group].log != NULL && !tn__world_is_outside(world, process, group) &&
-           reached_by(world, process, group) >= committed;
+           reached_by(truth, process, group) >= committed;
 }
 
-static bool has_group_converged(const struct tn__world *world, uint32_t group, uint64_t committed,
-                                struct tn__text *why)
+static bool has_group_converged(const struct tn__members_truth *truth, uint32_t group,
+                                uint64_t committed, struct tn__text *why)
 {
+    struct tn__world *world = truth->world;
     bool has_member = false;
+    bool is_latent = false;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (!must_converge(world, i, group)) {
-            has_member = has_member || is_fault_latent(world, i, group, committed);
+            is_latent = is_latent || is_fault_latent(truth, i, group, committed);
             continue;
         }
         if (!tn__world_is_up(world, i)) {
             tn__text_add(why, "process %u is down", i);
             return false;
         }
-        uint64_t reached = reached_by(world, i, group);
-        if (reached < committed && !is_idle_witness(world, i, group)) {
+        uint64_t reached = reached_by(truth, i, group);
+        if (reached < committed &&
+            !TN_ALLOWS(world, IDLE_WITNESS, is_idle_witness(truth, i, group))) {
             tn__text_add(why, "%s %u is at slot %" PRIu64 " of %" PRIu64 " in group %u",
                          tn__world_is_witness(world, i) ? "witness" : "process", i, reached,
                          committed, group);
@@ -117,6 +112,7 @@ static bool has_group_converged(const struct tn__world *world, uint32_t group, u
         }
         has_member = true;
     }
+    has_member = has_member || TN_ALLOWS(world, LATENT_FAULT, is_latent);
     if (!has_member || !is_led(world, group)) {
         tn__text_add(why, "group %u has no %s", group, has_member ? "leader" : "sound member");
         return false;
@@ -124,13 +120,12 @@ static bool has_group_converged(const struct tn__world *world, uint32_t group, u
     return true;
 }
 
-bool tn__has_converged(const struct tn__world *world, const struct tn__log_judge *logs,
-                       struct tn__text *why)
+bool tn__has_converged(const struct tn__members_truth *truth, struct tn__text *why)
 {
     bool has = true;
-    for (uint32_t g = 0; g < world->options.groups_count && has; g++) {
-        has = tn__log_judge_is_dissolved(logs, g) ||
-              has_group_converged(world, g, tn__log_judge_committed(logs, g), why);
+    for (uint32_t g = 0; g < truth->world->options.groups_count && has; g++) {
+        has = tn__log_judge_is_dissolved(truth->logs, g) ||
+              has_group_converged(truth, g, tn__log_judge_committed(truth->logs, g), why);
     }
     return has;
 }

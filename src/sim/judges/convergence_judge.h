@@ -5,10 +5,9 @@
 #define TN_SIM_CONVERGENCE_JUDGE_H
 
 #include "base/text.h"
-#include "sim/judges/log_judge.h"
+#include "sim/judges/members_truth.h"
 
 /* Have all groups converged? If not, `why` gets the first obstacle. */
-bool tn__has_converged(const struct tn__world *world, const struct tn__log_judge *logs,
-                       struct tn__text *why);
+bool tn__has_converged(const struct tn__members_truth *truth, struct tn__text *why);
 
 #endif

@@ -80,7 +80,7 @@ static tn_member_set find_sound(const struct tn__digest_judge *judge)
         if (tn__world_runs(world, i) && tn__world_is_full(world, i) &&
             !tn__world_stays_faulty(world, i) && tn__world_serves(world, i, judge->group) &&
             !tn__world_is_outside(world, i, judge->group) &&
-            tn__replica_level(world->processes[i].replica) >= TN_FEATURE_DIGESTS) {
+            world->processes[i].level_used >= TN_FEATURE_DIGESTS) {
             sound |= 1U << i;
         }
     }

@@ -3,6 +3,7 @@
 
 #include "base/random.h"
 #include "locks/lease_forward.h"
+#include "sim/judges/allowances.h"
 
 enum { TESTED = 0, RIVAL, CLIENTS_COUNT };
 
@@ -155,14 +156,12 @@ static bool keep_lock(struct forward_trials *trials, uint32_t closed, tn_time sp
     return true;
 }
 
-/* lease.md, Q4: "A node takes over no lock (H4) that lasts longer than its own lease time." A
- * change of the lease time stays half done if a member dies during it. */
+/* A change of the lease time stays half done if a member dies during it. */
 static bool do_lease_times_differ(const struct forward_trials *trials)
 {
     bool differ = false;
     for (uint32_t i = 0; i < trials->voters_count; i++) {
-        const struct tn__replica *replica = trials->world->processes[trials->voters[i]].replica;
-        differ = differ || replica->lease_ns[0] != trials->lease_ns;
+        differ = differ || trials->world->processes[trials->voters[i]].lease_ns != trials->lease_ns;
     }
     return differ;
 }
@@ -172,12 +171,6 @@ static bool are_linked(const struct forward_trials *trials, uint32_t one, uint32
 {
     tn_member_set missing = trials->world->conditions.of[trials->voters[one]].missing;
     return (missing >> trials->voters[other] & 1U) == 0;
-}
-
-/* lease.md, C18: "A witness relays no request". Only two full voters are left, without a link. */
-static bool lacks_full_relay(const struct forward_trials *trials)
-{
-    return trials->voters_count == 2 && !are_linked(trials, 0, 1);
 }
 
 /* A member that stops moves its locks to one that is connected. */
@@ -191,7 +184,8 @@ static uint32_t pick_successor(const struct forward_trials *trials, uint32_t ind
 static void try_rolling_stops(struct forward_trials *trials)
 {
     bool has_id = true;
-    if (do_lease_times_differ(trials) || !hold(trials, TESTED, trials->voters[0], "lock.roll")) {
+    if (TN_ALLOWS(trials->world, TIMES_DIFFER, do_lease_times_differ(trials)) ||
+        !hold(trials, TESTED, trials->voters[0], "lock.roll")) {
         return;
     }
     for (uint32_t i = 0; i < trials->voters_count && i < 3; i++) {
@@ -220,15 +214,16 @@ void tn__forward_trials_run(struct tn__world *world, struct tn__lock_clients *cl
     bool is_on = true;
     for (uint32_t process = 0; process < world->nodes_count; process++) {
         if (tn__lock_trials_is_voter(world, process) && !tn__world_is_witness(world, process)) {
-            const struct tn__replica *replica = world->processes[process].replica;
             uint64_t place = tn__random_below(&trials.random, trials.voters_count + 1);
             trials.voters[trials.voters_count++] = trials.voters[place];
             trials.voters[place] = process;
-            is_on = is_on && tn__replica_level(replica) >= TN_FEATURE_FORWARDING;
+            is_on = is_on && world->processes[process].level_used >= TN_FEATURE_FORWARDING;
         }
     }
+    bool lacks_relay = trials.voters_count == 2 && !are_linked(&trials, 0, 1);
     if (!is_on || trials.voters_count < 2 || world->violations.count != 0 ||
-        !tn__lock_trials_has_ten_round_trips(world, options) || lacks_full_relay(&trials)) {
+        TN_ALLOWS(world, NO_FORWARDING,
+                  lacks_relay || !tn__lock_trials_has_ten_round_trips(world, options))) {
         return;
     }
     for (uint32_t i = 0; i < trials.voters_count; i++) {

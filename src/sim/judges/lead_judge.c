@@ -4,14 +4,13 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
+#include "sim/judges/allowances.h"
 
 /* How often per lease duration this checker polls which member leads. */
 #define POLLS_IN_A_LEASE 32U
 
-/* A fault can change the leader for so many lease times after its end. A report covers the last
- * lease time, and counts for one more (give_way.h). So a leader may still give way for a link that
- * is sound again. Two more follow from log.md, S4: "The former leader is no candidate until it has
- * kept up for two lease times". */
+/* A report covers the last lease time, and counts for one more. A former leader then needs two more
+ * to recover. */
 #define AFTERMATH_LEASES 4U
 
 /* A slow uplink needs so many lease times to send the long value of a trial to all followers. */
@@ -20,8 +19,12 @@
 /* The length of the trial of a steady load, in lease times. */
 #define LOAD_LEASES 14U
 
-/* The length of the trial in which all links are slow, in lease times. */
-#define SLOW_LINKS_LEASES 20U
+/* The length of the trial in which all members are slow, in lease times. */
+#define ALL_SLOW_LEASES 20U
+
+/* The bounds of a period of suspicion, in lease times. */
+#define SUSPICION_LEASES_MIN 30U
+#define SUSPICION_LEASES_MAX 120U
 
 /* While all links are slow, each carries so many bytes in L. */
 #define SLOW_LINK_BYTES 125000U
@@ -49,9 +52,7 @@ static uint32_t find_leader(const struct trial *trial)
     return TN_WORLD_NONE;
 }
 
-/* Whether the simulated process has recovered from fault injection: its disk writes succeed, and no
- * pending work (write, apply, checkpoint) is delayed by more than `election_ns`. log.md, S4: "That
- * takes longer if the vote splits twice, or if another sick member wins it." */
+/* Whether the writes of the process succeed, and no earlier fault still delays its work. */
 static bool is_prompt(const struct trial *trial, const struct tn__world_process *process)
 {
     struct tn_lease_status lease;
@@ -63,9 +64,7 @@ static bool is_prompt(const struct trial *trial, const struct tn__world_process 
     return is;
 }
 
-/* Return the voters without a lasting fault, if each one is healthy enough to lead. Otherwise
- * return 0. Each must also have the feature level of former_releases.md: "From level 3 on, a member
- * of a leased group also gives way while its state machines are stuck". */
+/* The full voters without a lasting fault, if each one can lead and can give way. Otherwise 0. */
 static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world *world = trial->world;
@@ -75,7 +74,7 @@ static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leade
         uint32_t state = tn__world_log_status(world, i, trial->group).state;
         bool is_sound = state >= TN_LOG_STATE_FOLLOWER && state <= TN_LOG_STATE_UPDATING &&
                         tn__world_runs(world, i) && is_prompt(trial, &world->processes[i]) &&
-                        tn__replica_level(world->processes[i].replica) >= TN_FEATURE_LAG_QUERIES;
+                        world->processes[i].level_used >= TN_FEATURE_LAG_QUERIES;
         if ((voters & tn__member_bit(i)) != 0 && !is_sound) {
             return 0;
         }
@@ -83,8 +82,7 @@ static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leade
     return voters & ~tn__world_roster(world, leader)->witnesses;
 }
 
-/* log.md, S4: "another member leads within five lease times". That needs a second one among the
- * sound full `voters`. A leader with a lasting fault may give way for that fault. */
+/* A trial needs a sound leader, and a second one among the sound full `voters`. */
 static bool can_be_replaced(const struct trial *trial, uint32_t leader, tn_member_set voters)
 {
     return leader != TN_WORLD_NONE && tn__members_in(voters) >= 2 &&
@@ -174,13 +172,15 @@ static void note_splits(const struct trial *trial, struct splits *splits)
     }
 }
 
-/* log.md, S4: "That takes longer if the vote splits twice, or if another sick member wins it." The
- * second split may block the lease once more. A sick winner has to give way in turn. */
-static tn_time time_for_splits(const struct trial *trial, const struct splits *splits,
-                               tn_time to_give_way_ns)
+/* Is the time for a replacement over? Each faulty winner has `bound` to give way in turn. */
+static bool is_overdue(const struct trial *trial, const struct splits *splits, tn_time until,
+                       tn_time bound)
 {
-    return (splits->count >= 2 ? trial->times.acceptor_ns + trial->times.election_ns : 0) +
-           tn__members_in(splits->sick_winners) * to_give_way_ns;
+    struct tn__world *world = trial->world;
+    tn_time extended = until + tn__members_in(splits->sick_winners) * bound;
+    tn_time split_ns = splits->count >= 2 ? trial->times.acceptor_ns + trial->times.election_ns : 0;
+    return world->now > until && !TN_ALLOWS(world, FAULTY_WINNER, world->now <= extended) &&
+           !TN_ALLOWS(world, SPLIT_VOTES, world->now <= extended + split_ns);
 }
 
 static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t stuck)
@@ -204,7 +204,7 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
     while (world->now < detected || find_leader(trial) == TN_WORLD_NONE ||
            find_leader(trial) == stuck) {
         note_splits(trial, &splits);
-        if (world->now > until + time_for_splits(trial, &splits, bound)) {
+        if (is_overdue(trial, &splits, until, bound)) {
             tn__world_object(world, stuck, "S4", "group %u has no leader that can work",
                              trial->group);
             return;
@@ -234,8 +234,7 @@ static void try_all_stuck(const struct trial *trial, uint32_t leader)
     }
 }
 
-/* lease.md, H3: "An owner that gets a Prepare of a more preferred node hands over to it". So only a
- * leader with the best priority must stay. */
+/* Only a leader with the best priority must stay (H3). */
 static bool has_best_priority(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world_process *processes = trial->world->processes;
@@ -319,6 +318,19 @@ static bool is_free(const struct trial *trial, uint32_t process)
     return tn__world_log_status(trial->world, process, trial->group).mode == TN_LOG_MODE_FREE;
 }
 
+/* As find_proposer(), but the owner of the lease counts even before it has finished Phase 1. */
+static uint32_t find_winner(const struct trial *trial)
+{
+    for (uint32_t i = 0; i < trial->world->nodes_count; i++) {
+        const struct tn__world_group *group = &trial->world->processes[i].groups[trial->group];
+        if (group->log != NULL && !is_free(trial, i) && group->token != 0 &&
+            tn__world_local(trial->world, i) < group->deadline) {
+            return i;
+        }
+    }
+    return find_proposer(trial);
+}
+
 static struct writer make_writer(const struct trial *trial, uint32_t process)
 {
     return (struct writer){.process = process,
@@ -326,8 +338,7 @@ static struct writer make_writer(const struct trial *trial, uint32_t process)
                                                               : trial->times.lease_ns};
 }
 
-/* log.md, S4: "If a member's values wait". A successor with a lasting fault need not give way while
- * it commits them. On a full disk it can do so until its WAL segment ends. */
+/* On a full disk, a leader can commit until its WAL segment ends. */
 static bool serves_despite_fault(const struct trial *trial, uint32_t leader,
                                  const struct writer *writer)
 {
@@ -353,8 +364,8 @@ static void try_sick_leader(const struct trial *trial, enum tn__fault fault, uin
     tn_time successor_until = 0; /* if that one stops serving, it has `bound` to give way */
     while (leader == sick || leader == TN_WORLD_NONE || tn__world_stays_faulty(world, leader)) {
         note_splits(trial, &splits);
-        if (world->now > until + time_for_splits(trial, &splits, bound)) {
-            if (leader == sick || world->now > successor_until) {
+        if (is_overdue(trial, &splits, until, bound)) {
+            if (leader == sick || !TN_ALLOWS(world, FAULTY_SERVES, world->now <= successor_until)) {
                 tn__world_object(world, sick, "S4",
                                  "it holds up group %u by %s, and no other member leads",
                                  trial->group, tn__fault_words[fault].name);
@@ -398,24 +409,48 @@ static void try_sound_leader(const struct trial *trial, uint32_t leader, struct 
     }
 }
 
-/* The trial is shorter than a period of suspicion, so no member may give up the lead twice (S4). */
-static void try_slow_links(const struct trial *trial, uint32_t leader, struct writer *writer)
+/* Returns the members that have given up the lead. Each measures its period on its own clock. */
+static tn_member_set try_all_slow(const struct trial *trial, uint32_t leader, struct writer *writer)
 {
     struct tn__world *world = trial->world;
+    tn_time suspect_until[TN_WORLD_NODES_MAX] = {0};
     tn_member_set former = 0;
-    for (tn_time until = world->now + SLOW_LINKS_LEASES * writer->unit_ns; world->now < until;) {
+    for (tn_time until = world->now + ALL_SLOW_LEASES * writer->unit_ns; world->now < until;) {
         write_and_poll(trial, writer);
-        uint32_t next = find_proposer(trial);
+        uint32_t next = find_winner(trial);
         if (next == TN_WORLD_NONE || next == leader) {
             continue;
         }
-        if ((former & ~world->lasting & tn__member_bit(leader)) != 0) {
-            tn__world_object(world, leader, "S4",
-                             "all links are slow, and it gives up group %u twice", trial->group);
-            return;
+        tn_time local = tn__world_local(world, leader);
+        if (local < suspect_until[leader] &&
+            !TN_ALLOWS(world, FAULTY_RESIGNS, tn__world_stays_faulty(world, leader))) {
+            tn__world_object(world, leader, "S4.once",
+                             "all are slow, and it gives up group %u twice", trial->group);
+            break;
         }
+        tn_time lease_ns = is_free(trial, leader) ? world->options.log.election_ns
+                                                  : world->processes[leader].lease_ns;
+        suspect_until[leader] = local + SUSPICION_LEASES_MIN * lease_ns;
         former |= tn__member_bit(leader);
         leader = next;
+    }
+    return former;
+}
+
+/* The priority of a former leader counts again when its period of suspicion has ended. */
+static void try_return(const struct trial *trial, uint32_t former, const struct writer *writer)
+{
+    struct tn__world *world = trial->world;
+    tn_time until = world->now + (SUSPICION_LEASES_MAX + AFTERMATH_LEASES) * writer->unit_ns +
+                    time_to_give_way(trial, writer);
+    while (world->violations.count == 0 && tn__world_runs(world, former) &&
+           (find_leader(trial) == TN_WORLD_NONE || !has_best_priority(trial, find_leader(trial)))) {
+        if (world->now > until) {
+            tn__world_object(world, former, "S4.returns",
+                             "it is preferred and sound again, and does not lead group %u",
+                             trial->group);
+        }
+        poll_once(trial);
     }
 }
 
@@ -441,8 +476,7 @@ static uint32_t count_returns(const struct tn__flapping *flapping, tn_time since
                       (since - flapping->since + flapping->up_ns) / period);
 }
 
-/* How often a sound leader may have lost the lead since `since`. lease.md, H3: "An owner that gets
- * a Prepare of a more preferred node hands over to it". That may happen once for each better
+/* How often a sound leader may have lost the lead since `since` (H3): once for each better
  * priority, and as often again after each return of a preferred member that flaps. */
 static uint32_t count_hand_overs(const struct trial *trial, uint32_t leader, tn_time since)
 {
@@ -483,14 +517,14 @@ static void try_load(const struct trial *trial, struct writer *writer, tn_member
         if (next != TN_WORLD_NONE && leader != TN_WORLD_NONE && next != leader &&
             (sick >> leader & 1U) == 0) {
             allowed = (uint32_t)tn__larger(allowed, count_hand_overs(trial, leader, since));
-            deposed++;
+            if (!TN_ALLOWS(world, PREFERRED_LEADER, ++deposed <= allowed)) {
+                tn__world_object(world, leader, "S4.steady",
+                                 "sound leaders have lost group %u %u times", trial->group,
+                                 deposed);
+            }
         }
         leader = next != TN_WORLD_NONE ? next : leader;
-        if (deposed > allowed) {
-            tn__world_object(world, leader, "S4.steady",
-                             "sound leaders have lost group %u %u times", trial->group, deposed);
-        } else if (world->now > writer->served_at + writer->unit_ns + bound +
-                                    time_for_splits(trial, &splits, bound)) {
+        if (is_overdue(trial, &splits, writer->served_at + writer->unit_ns + bound, bound)) {
             tn__world_object(world, writer->process, "S4.writes",
                              "a quick majority exists, and no write succeeds in group %u",
                              trial->group);
@@ -516,13 +550,13 @@ static void try_load_beside_lasting(const struct trial *trial)
 
 /* ---- Imposed faults -------------------------------------------------------------------------- */
 
-/* former_releases.md: "Finding a bad link needs feature level 4." */
+/* Members detect a bad link from feature level 4 on, and slowness from level 5 on. */
 static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
 {
     const enum tn__fault faults[] = {TN_FAULT_DISK_HANGS, TN_FAULT_LOSES_LONG, TN_FAULT_JAMMED};
     const enum tn__fault slow[] = {TN_FAULT_SLOW_WRITES, TN_FAULT_SLOW_UPLINK,
                                    TN_FAULT_SLOW_UPLINK};
-    uint32_t level = tn__replica_level(trial->world->processes[leader].replica);
+    uint32_t level = trial->world->processes[leader].level_used;
     if (trial->times.tries_slow && level >= TN_FEATURE_DELAYS &&
         tn__random_below(&trial->world->random, 4) != 0) {
         return slow[tn__random_below(&trial->world->random, 3)];
@@ -530,7 +564,7 @@ static enum tn__fault pick_sickness(const struct trial *trial, uint32_t leader)
     return faults[tn__random_below(&trial->world->random, level >= TN_FEATURE_GIVING_WAY ? 3 : 1)];
 }
 
-/* log.md, S4: "If a member's values wait, and a majority without the leader could commit them". */
+/* Could a majority commit without the leader? */
 static bool has_spare_voter(const struct trial *trial, uint32_t leader)
 {
     tn_member_set voters = tn__world_log_status(trial->world, leader, trial->group).voters;
@@ -560,6 +594,26 @@ static void impose(const struct trial *trial, enum tn__fault fault, uint32_t pro
     }
 }
 
+/* After all members were slow, each one may be suspect. A leader that commits nothing must go. */
+static void try_among_suspects(const struct trial *trial, tn_member_set former, tn_time unit_ns)
+{
+    tn__world_run(trial->world, trial->world->now + 2ULL * AFTERMATH_LEASES * unit_ns);
+    uint32_t leader = find_proposer(trial);
+    tn_member_set full = leader != TN_WORLD_NONE ? find_sound_voters(trial, leader) : 0;
+    if (can_be_replaced(trial, leader, full) && has_spare_voter(trial, leader)) {
+        struct writer writer =
+            make_writer(trial, (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)));
+        enum tn__fault fault = pick_sickness(trial, leader);
+        if (TN_ALLOWS(trial->world, SLOW_AGAIN,
+                      fault == TN_FAULT_SLOW_UPLINK && (former >> leader & 1U) != 0)) {
+            fault = TN_FAULT_LOSES_LONG;
+        }
+        impose(trial, fault, leader, &writer);
+        try_sick_leader(trial, fault, leader, &writer);
+        tn__faults_lift(trial->faults, fault, leader);
+    }
+}
+
 static void try_sickness(const struct trial *trial)
 {
     struct tn__world *world = trial->world;
@@ -584,6 +638,9 @@ static void try_sickness(const struct trial *trial)
             try_load(trial, &writer, tn__member_bit(leader));
         }
         tn__faults_lift(trial->faults, fault, leader);
+        if (world->lasting == 0 && !is_free(trial, leader) && has_best_priority(trial, leader)) {
+            try_return(trial, leader, &writer);
+        }
     } else if (kind == 1 && has_spare_voter(trial, leader)) {
         impose(trial, fault, writer.process, &writer);
         try_sound_leader(trial, leader, &writer, "one follower is sick");
@@ -592,17 +649,17 @@ static void try_sickness(const struct trial *trial)
         uint64_t rate = world->conditions.link_rate;
         world->conditions.link_rate = SLOW_LINK_BYTES * TN_SECOND / writer.unit_ns;
         writer.more_bytes = 3 * SLOW_LINK_BYTES;
-        try_slow_links(trial, leader, &writer);
+        tn_member_set former = try_all_slow(trial, leader, &writer);
         world->conditions.link_rate = rate;
+        try_among_suspects(trial, former, writer.unit_ns);
     } else if (kind == 2) {
         tn__faults_slow_disks(trial->faults, 3 * writer.unit_ns);
-        try_sound_leader(trial, leader, &writer, "all disks are slow");
+        try_all_slow(trial, leader, &writer);
         tn__faults_slow_disks(trial->faults, 0);
     }
 }
 
-/* lease.md, A4: "After a restart the acceptor answers no Prepare, Accept or Release for D_Q." That
- * is a second fault. The leader's lease may run out until it has been renewed after the wait. */
+/* A restart wait (A4) is a second fault, so the trial begins one renewal after it. */
 static void await_acceptors(struct tn__world *world, tn_time lease_ns)
 {
     tn_time until = world->now;
@@ -627,7 +684,7 @@ static void await_aftermath(const struct trial *trial, tn_time healed_at)
         unit_ns = is_free(trial, i) ? tn__larger(unit_ns, trial->times.timeout_ns) : unit_ns;
     }
     tn_time until = healed_at + AFTERMATH_LEASES * unit_ns;
-    if (until > trial->world->now) {
+    if (TN_ALLOWS(trial->world, AFTERMATH, until > trial->world->now)) {
         tn__world_run(trial->world, until);
     }
 }

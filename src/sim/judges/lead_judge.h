@@ -6,15 +6,17 @@
  *                            another member must lead, and the stuck one must not lead again
  *   all machines are stuck   at one slot. The leader must not change
  *   the leader is sick       its disk hangs, or its links lose long frames or jam. One other member
- *                            writes. Within 5 L another member must lead and
- *                            commit that member's writes. The sick one must not lead again
+ *                            writes. Within 5 L another member must lead and commit these writes.
+ *                            The sick one must not lead again. Once it is sound, its priority must
+ *                            count again within 120 L (S4.returns)
  *   a follower is sick       in the same ways, and only it writes. The leader must not change
- *   all disks are slow       each write takes 3 L. The leader must not change
+ *   all disks are slow       each write takes 3 L. No member gives up the lead twice (S4.once)
  *
  * Slow worlds have more trials. A sick member may also have a slow disk, or an uplink that needs
  * 8 L for the writer's first value.
  *
- *   all links are slow       a value needs 3 L on each link. No member gives up the lead twice
+ *   all links are slow       a value needs 3 L on each link (S4.once). Then the links recover, and
+ *                            the leader gets sick while the others are still suspect
  *   a steady load            one sound member writes for 14 L, beside the lasting faults and beside
  *                            a leader that has given way. Its writes never pause for longer than a
  *                            leader may need to give way (S4.writes). A sound leader loses the lead

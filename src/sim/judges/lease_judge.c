@@ -108,8 +108,7 @@ static void judge_version(struct tn__lease_judge *judge, const struct tn__sight 
     judge->persons[sight->process].version = version;
 }
 
-/* disk_format.md, of V4: "Nodes without a data directory are not checked." lease.md: without one
- * "there is no ceiling". */
+/* A node without a data directory has no restart count, no ceiling and no tokens. */
 static bool is_diskless(const struct tn__lease_judge *judge)
 {
     return judge->options->diskless != 0;
@@ -151,8 +150,7 @@ static void judge_started(struct tn__lease_judge *judge, const struct tn__sight 
 
 /* ---- Activations ----------------------------------------------------------------------------- */
 
-/* inv.Q2. lease.md: "From feature level 2 on, members with data directories may use different lease
- * times." troubleshooting.md, of a wrong directory: "the member does not vote". */
+/* inv.Q2 applies where lease times may differ. A member with a wrong directory does not vote. */
 static bool must_store_restart_wait(const struct tn__world_process *member)
 {
     return member->data.disk != NULL && member->level_known >= TN_FEATURE_LEASE_TIMES &&
@@ -181,13 +179,6 @@ static tn_time exclusion_end(const struct tn__lease_judge *judge, uint32_t proce
     return tn__world_real(judge->world, process, until);
 }
 
-/* lease.md, J3: "A lease that is held stays held until its deadline, and is renewed in a newer
- * version." */
-static bool may_overlap(struct tn_ballot earlier, struct tn_ballot later)
-{
-    return tn_ballot_same_owner(earlier, later);
-}
-
 /* inv.L12: the leases of one name, each and the next, share a member; where the voters have
  * changed so far that they need not, the earlier one is over (J6). */
 static void judge_succession(struct tn__lease_judge *judge, const struct tn__sight *sight,
@@ -201,7 +192,8 @@ static void judge_succession(struct tn__lease_judge *judge, const struct tn__sig
             BROKEN("inv.L12", "two certificates share no member", notice->ballot);
         }
     } else if (!first && judged->ends > sight->real &&
-               !may_overlap(judged->ballot, notice->ballot)) {
+               !TN_ALLOWS(judge->world, OWN_OVERLAP,
+                          tn_ballot_same_owner(judged->ballot, notice->ballot))) {
         BROKEN("inv.L12", "a lease of earlier voters is not over", notice->ballot);
     }
     judged->certificate = set;
@@ -267,15 +259,15 @@ static void judge_owners(struct tn__lease_judge *judge, const struct tn__sight *
             tn__world_view(judge->world, i, judged->table, judged->bytes, judged->bytes_count,
                            &other) &&
             other.owned != 0 &&
-            !tn__judged_may_both_own(judged, won, &judge->persons[i].names[name].held)) {
+            !TN_ALLOWS(judge->world, ADOPTED_LOCK,
+                       tn__judged_may_both_own(judged, won, &judge->persons[i].names[name].held))) {
             BROKEN("inv.L1", "two owners at one instant; the other's is", other.ballot);
         }
     }
 }
 
 /* The only voter of a version asks itself alone, which is on no network. It may do so even if it
- * knows a newer version. lease.md, J3: "An attempt names one version, whose record its node has
- * executed." */
+ * knows a newer version (J3). */
 static bool may_have_asked_only_itself(const struct person *person, const struct attempt *seen,
                                        struct tn_ballot won)
 {
@@ -383,8 +375,7 @@ static void judge_view(struct tn__lease_judge *judge, const struct tn__sight *si
     }
 }
 
-/* lease.md, H4, of the heir of a ballot c: "To such an attempt a live lease of c's process up to c
- * is open". */
+/* H4: the giver's leases up to the inherited ballot do not block its heir. */
 static bool may_be_inherited(const struct grant *grant, struct tn_ballot heir_of)
 {
     return tn_ballot_same_owner(grant->ballot, heir_of) && grant->ballot.counter <= heir_of.counter;
@@ -444,8 +435,6 @@ static void on_turn_ended(struct tn__lease_judge *judge, const struct tn__sight 
 
 /* ---- Messages sent --------------------------------------------------------------------------- */
 
-/* The ballots still differ, by their restart words. lease.md: "a restarted node, or a copy of its
- * data directory, is a different owner". */
 static bool may_repeat_counters(const struct tn__lease_judge *judge, uint32_t member)
 {
     return (judge->copied >> member & 1U) != 0 || is_diskless(judge);
@@ -474,7 +463,9 @@ static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight 
     }
     if (is_used) {
         BROKEN("inv.L6", "a ballot is used for a second time", ballot);
-    } else if (ballot.counter <= person->floor && !may_repeat_counters(judge, process->member)) {
+    } else if (ballot.counter <= person->floor &&
+               !TN_ALLOWS(judge->world, REUSED_COUNTER,
+                          may_repeat_counters(judge, process->member))) {
         BROKEN("inv.L6", "a counter is used by a second incarnation", ballot);
     }
     *highest = ballot.counter > *highest ? ballot.counter : *highest;
@@ -487,13 +478,6 @@ static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight 
         .grants = counters.accepted,
         .version = message->configuration,
     };
-}
-
-/* The node may have made the message earlier: in a former version, or before t_d. event.h: "Send
- * the message only when that write is durable." */
-static bool may_have_awaited_write(const struct person *person)
-{
-    return person->written;
 }
 
 static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight)
@@ -520,7 +504,8 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
     bool asks = kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_ACCEPT;
     bool is_answer = grants || kind == TN_MESSAGE_CLOSED || kind == TN_MESSAGE_REJECTED ||
                      kind == TN_MESSAGE_REFUSED;
-    if (!may_have_awaited_write(person) && is_answer && message->configuration != person->version) {
+    if (is_answer && message->configuration != person->version &&
+        !TN_ALLOWS(judge->world, QUEUED_MESSAGE, person->written)) {
         BROKEN("J2", "answers for another version than it votes in", message->ballot);
     }
     if (asks && (message->configuration == 0 || message->configuration > person->executed)) {
@@ -540,9 +525,9 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
         if ((message->flags & TN__MESSAGE_ADOPTS) != 0) { /* its own acceptor gets it, too */
             tn__judged_note_adopter(mine, message->token, message->ballot, message->lease);
         }
-        if (!may_have_awaited_write(person) &&
-            tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
-            sight->local >= mine->attempt.prepared + table->proposer_ns) {
+        if (tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
+            sight->local >= mine->attempt.prepared + table->proposer_ns &&
+            !TN_ALLOWS(judge->world, QUEUED_MESSAGE, person->written)) {
             BROKEN("inv.L2", "Accept after t_d", message->ballot);
         }
     } else if (kind == TN_MESSAGE_LEARN &&

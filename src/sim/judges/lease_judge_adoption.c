@@ -30,8 +30,7 @@ bool tn__judged_displaces(const struct adoption *adoption, const struct held *le
            adoption->counter > lease->ballot.counter;
 }
 
-/* lease.md, H14: "All owners of a name at one instant serve the same lock, or one that has ended."
- * The judge of the clients checks that the lock was allowed to end. */
+/* H14. The judge of the clients checks that the lock was allowed to end. */
 bool tn__judged_may_both_own(struct judged_name *judged, const struct held *one,
                              const struct held *other)
 {

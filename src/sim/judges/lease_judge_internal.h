@@ -2,6 +2,7 @@
 #ifndef TN_SIM_LEASE_JUDGE_INTERNAL_H
 #define TN_SIM_LEASE_JUDGE_INTERNAL_H
 
+#include "sim/judges/allowances.h"
 #include "sim/judges/lease_judge.h"
 
 #define NAMES_MAX 32U

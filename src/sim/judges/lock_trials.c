@@ -7,6 +7,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
+#include "sim/judges/allowances.h"
 
 #define ENTRANTS_MAX 6U
 #define TURNS_EACH 3U
@@ -81,9 +82,8 @@ static void run_until(struct tn__lock_trials *trials, trial_condition *is_over, 
     }
 }
 
-/* promises.md: "The promises of speed and fairness need a lease time of at least ten round trips."
- * The time counts as a client gets it, less the allowance for drift. The margin of 1 % keeps the
- * worlds that are at this limit. */
+/* The lease time counts as a client gets it, less the drift. The margin of 1 % keeps the worlds
+ * that are at this limit. */
 bool tn__lock_trials_has_ten_round_trips(const struct tn__world *world,
                                          const struct tn__lock_trials_options *options)
 {
@@ -97,7 +97,7 @@ tn_time tn__lock_trials_lease_time(const struct tn__world *world)
     tn_time shortest = world->options.lease.tables[0].proposer_ns;
     for (uint32_t process = 0; process < world->nodes_count; process++) {
         if (tn__world_runs(world, process) && tn__world_is_member(world, process)) {
-            shortest = tn__smaller(shortest, world->processes[process].replica->lease_ns[0]);
+            shortest = tn__smaller(shortest, world->processes[process].lease_ns);
         }
     }
     return shortest;
@@ -117,13 +117,10 @@ static bool is_link_missing(const struct tn__lock_trials *trials)
     return is_missing;
 }
 
-/* promises.md, of a missing link: "Below feature level 5 they do not know of each other's
- * waiters." */
 static bool lacks_relay(const struct tn__lock_trials *trials)
 {
     return is_link_missing(trials) &&
-           tn__replica_level(trials->world->processes[trials->voters[0]].replica) <
-               TN_FEATURE_FORWARDING;
+           trials->world->processes[trials->voters[0]].level_used < TN_FEATURE_FORWARDING;
 }
 
 /* Check lock.prompt. Call this after each change of a client's state. */
@@ -139,10 +136,11 @@ static void judge_promptness(struct tn__lock_trials *trials)
     tn_time since = tn__smaller(trials->free_since, now);
     trials->free_since = is_wanted && !is_held ? since : TN_TIME_NEVER;
     tn_time delay = trials->options.delay_ns + trials->options.step_ns;
-    tn_time most =
-        is_link_missing(trials) ? 2 * trials->options.lease_ns : TN_LOCK_FREE_DELAYS_MAX * delay;
-    if (now - since > most &&
-        tn__lock_trials_has_ten_round_trips(trials->world, &trials->options)) {
+    bool is_short = !tn__lock_trials_has_ten_round_trips(trials->world, &trials->options);
+    bool may_wait = is_link_missing(trials) && now - since <= 2 * trials->options.lease_ns;
+    if (now - since > TN_LOCK_FREE_DELAYS_MAX * delay &&
+        !TN_ALLOWS(trials->world, MISSING_LINK, may_wait) &&
+        !TN_ALLOWS(trials->world, SHORT_LEASE, is_short)) {
         tn__world_object(trials->world, TN_WORLD_NONE, "lock.prompt",
                          "a name is free for %u message delays while a client waits for it",
                          (uint32_t)((now - since) / delay));
@@ -204,12 +202,13 @@ static void judge_turn(struct tn__lock_trials *trials, uint32_t process)
 {
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         struct entrant *other = &trials->entrants[i];
-        if (other->process == process || !other->is_waiting || lacks_relay(trials)) {
+        if (other->process == process || !other->is_waiting) {
             for (uint32_t member = 0; member < TN_MEMBERS_MAX; member++) {
                 other->overtaken[member] = 0;
             }
         } else if (trials->world->now > other->asked + 4 * trials->options.delay_ns &&
-                   ++other->overtaken[process] > OVERTAKEN_MAX) {
+                   ++other->overtaken[process] > OVERTAKEN_MAX &&
+                   !TN_ALLOWS(trials->world, NO_RELAY, lacks_relay(trials))) {
             tn__world_object(trials->world, other->process, "lock.turns",
                              "a member waits while another one grants the name %u times",
                              other->overtaken[process]);
@@ -317,19 +316,16 @@ static bool are_answered(const struct tn__lock_trials *trials)
     return !waits;
 }
 
-/* lease.md, C3: "A lease that opens with less than two thirds of its time left is renewed before
- * the grant". Two round trips can take that long on a fast clock, if the member still uses a
- * shortened lease duration. */
-static bool may_renew_first(const struct tn__lock_trials *trials, uint32_t process)
-{
-    return 16 * trials->options.delay_ns > trials->world->processes[process].replica->lease_ns[0];
-}
-
 static void take_free_name(struct tn__lock_trials *trials)
 {
-    uint64_t delays = may_renew_first(trials, trials->entrants[0].process) ? 8 : 4;
+    tn_time two_trips_ns = 4 * trials->options.delay_ns;
+    tn_time lease_ns = trials->world->processes[trials->entrants[0].process].lease_ns;
     acquire(trials, 0, 0);
-    run_until(trials, are_answered, delays * trials->options.delay_ns + TN_MICROSECOND);
+    run_until(trials, are_answered, two_trips_ns + TN_MICROSECOND);
+    if (!are_answered(trials) &&
+        TN_ALLOWS(trials->world, RENEWED_FIRST, 4 * two_trips_ns > lease_ns)) {
+        run_until(trials, are_answered, two_trips_ns);
+    }
     if (!trials->entrants[0].is_holding && trials->world->violations.count == 0) {
         tn__world_object(trials->world, trials->entrants[0].process, "lock.fast",
                          "a name that no other client wants is not granted after two round trips");
@@ -412,8 +408,9 @@ static const struct entrant *find_starved(const struct tn__lock_trials *trials)
 {
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         const struct entrant *entrant = &trials->entrants[i];
-        if (entrant->is_waiting && !may_starve(trials, entrant) &&
-            trials->world->now > entrant->asked + TURN_LEASES * trials->options.lease_ns) {
+        if (entrant->is_waiting &&
+            trials->world->now > entrant->asked + TURN_LEASES * trials->options.lease_ns &&
+            !TN_ALLOWS(trials->world, NO_RELAY, may_starve(trials, entrant))) {
             return entrant;
         }
     }

@@ -167,14 +167,6 @@ static void see_harmed(struct tn__log_judge *judge, const struct tn__sight *sigh
     judge->harmed |= 1U << sight->process;
 }
 
-/* members.md, G10: "If it comes back, it counts as damaged, and votes only when it has all again".
- * simulation.md, inv.P4: a restart "reports damage if the disk lied". */
-static bool may_be_damaged(struct tn__log_judge *judge, const struct tn__sight *sight)
-{
-    return tn__judged_group_of(judge, sight->key)->nodes[sight->process].has_left ||
-           (judge->harmed >> sight->process & 1U) != 0;
-}
-
 /* A member that crashed before its first write to a group that was founded anew starts under a
  * former key. What it had done in memory under a later key is gone. */
 static void forget_later_keys(struct tn__log_judge *judge, const struct tn__sight *sight)
@@ -199,7 +191,8 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
     if (whole && tn_log_ballot_compare(found->promise, node->durable) < 0) {
         BROKEN("inv.P2", "a restart found a lower promise");
     }
-    if (!whole && !may_be_damaged(judge, sight)) {
+    if (!whole && (judge->harmed >> sight->process & 1U) == 0 &&
+        !TN_ALLOWS(judge->world, DELETED_LOG, node->has_left)) {
         BROKEN("inv.P4", "a log is called damaged, and its disk has not lied");
     }
     uint32_t at = 0;
@@ -241,8 +234,6 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
                                      .was_damaged = found->damaged != 0};
 }
 
-/* group.h, of a repeated request: "its result was dropped for newer ones, or lost in a restart: see
- * covered()". */
 static bool has_lost_results(const struct tn__log_judge *judge, const struct tn__once *once)
 {
     const struct tn__once_client *client = NULL;
@@ -290,9 +281,8 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
     struct tn__judged_slot *slot = tn__judged_slot_at(judge, own->key, number);
     /* The system state has the results of once-only requests, which may show a flipped bit. */
     bool is_flipped = own->service != NULL && own->service->has_flipped_bit;
-    uint64_t digest = is_flipped || has_lost_results(judge, &system->once)
-                          ? slot->digest
-                          : digest_of(judge, system);
+    bool is_lost = TN_ALLOWS(judge->world, LOST_RESULTS, has_lost_results(judge, &system->once));
+    uint64_t digest = is_flipped || is_lost ? slot->digest : digest_of(judge, system);
     bool differs = memcmp(&expected, &own->registers, sizeof(expected)) != 0;
     const char *part = number > judged->replayed || system->slot != number         ? "slot"
                        : slot->checksum != 0 && slot->checksum != system->checksum ? "checksum"
@@ -497,13 +487,6 @@ static void see_status(struct tn__log_judge *judge, const struct tn__sight *sigh
     tn__judge_commit_delay(judge, sight, key, &status);
 }
 
-/* A witness loads its position again after a start. log.md: "It takes the place of a checkpoint",
- * and "A start loads the checkpoint". */
-static bool may_load_again(const struct tn__log_judge *judge, const struct tn__sight *sight)
-{
-    return tn__world_is_witness(judge->world, sight->process);
-}
-
 /* G4: a survivor that begins a group empty puts its own options into slot 1. A crash may undo that
  * slot while no disk and no other member has it. */
 static void forget_undone_founding(struct tn__log_judge *judge, const struct tn__sight *sight)
@@ -556,7 +539,8 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
     }
     if (sight->word == TN_LOG_EVENT_CHECKPOINT) { /* K2 */
         uint64_t slot = sight->event->recovered->committed;
-        if (slot < node->executed + (may_load_again(judge, sight) ? 0 : 1)) {
+        bool reloads = slot == node->executed && tn__world_is_witness(judge->world, sight->process);
+        if (slot <= node->executed && !TN_ALLOWS(judge->world, WITNESS_RELOADS, reloads)) {
             BROKEN("K2", SLOT " is loaded after slot %" PRIu64, slot, node->executed);
         }
         node->executed = slot;
@@ -621,17 +605,10 @@ void tn__log_judge_see(void *context, const struct tn__sight *sight)
     }
 }
 
-/* group.h, of the values that had no effect: "a checkpoint of feature level 1 or 2 does not have
- * this knowledge". */
-static bool may_forget_skipped_slots(const struct tn__world *world)
-{
-    return world->options.level < TN_FEATURE_CHECKPOINT_SLOTS;
-}
-
 void tn__log_judge_readers(struct tn__log_judge *judge)
 {
     struct tn__world *world = judge->world;
-    if (may_forget_skipped_slots(world) || world->options.store != 0) {
+    if (world->options.store != 0) {
         return;
     }
     for (uint32_t i = 0; i < world->nodes_count * world->options.groups_count; i++) {
@@ -647,7 +624,9 @@ void tn__log_judge_readers(struct tn__log_judge *judge)
             enum tn__slot_effect effect = tn__replica_slot_effect(replica, group->key, slot);
             bool was_skipped =
                 tn__judged_slot_at(judge, group->key, slot)->told != TN__LOG_ANSWER_EXECUTED;
-            if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED)) {
+            if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED) &&
+                !TN_ALLOWS(world, OLD_CHECKPOINT,
+                           world->options.level < TN_FEATURE_CHECKPOINT_SLOTS)) {
                 tn__world_object(world, process, "K4",
                                  "a reader of group %u sees " SLOT " otherwise than its machine", g,
                                  slot);

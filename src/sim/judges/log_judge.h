@@ -103,7 +103,7 @@ void tn__log_judge_readers(struct tn__log_judge *judge);
 /* After the run: every history, by the log's order and by search (check/linear.h). */
 void tn__log_judge_histories(struct tn__log_judge *judge);
 
-/* group_members.h: such a group "has no members any more, and commits nothing". */
+/* A dissolved group has no members, and commits nothing. */
 bool tn__log_judge_is_dissolved(const struct tn__log_judge *judge, uint32_t group);
 
 /* Is this sight of a group about its newest key? */

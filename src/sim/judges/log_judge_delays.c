@@ -1,7 +1,5 @@
 /*
- * R4: how long the holder of a read lease may delay a commit. log.md: "A member that does not
- * answer therefore delays commits until its read lease is over. A renewal does not prolong that
- * delay."
+ * R4: how long the holder of a read lease may delay a commit.
  *
  * The judge counts the votes that reach a leader. From the moment at which a majority has accepted
  * the next slot, the leader may wait for four round trips, or for three heartbeats if that is
@@ -22,9 +20,9 @@ static struct tn__judged_wait *wait_of(struct tn__log_judge *judge, uint32_t key
 
 void tn__judge_read_lease(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    const struct tn__replica *replica = judge->world->processes[sight->process].replica;
+    const struct tn__world_process *leader = &judge->world->processes[sight->process];
     struct tn__judged_wait *wait = wait_of(judge, sight->key, sight->process);
-    tn_time measured_ns = replica->round_trips.to[__builtin_ctzll(sight->word)].distance_ns;
+    tn_time measured_ns = leader->round_trips.to[__builtin_ctzll(sight->word)].distance_ns;
     wait->round_trip_ns = tn__larger(wait->round_trip_ns, measured_ns);
 }
 

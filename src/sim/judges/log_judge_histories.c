@@ -43,14 +43,6 @@ static size_t history_of(const struct tn__log_judge *judge, uint32_t key,
     return count;
 }
 
-/* simulation.md: the second check is "by a search that does not use them, and may give up". The
- * first one, by the order of the slots, is exact. */
-static bool is_refuted_within_budget(const struct tn__linear_operation *history, size_t count,
-                                     struct tn__linear_report *report)
-{
-    return tn__linear_search(history, count, SEARCH_BUDGET, report) == TN_LINEAR_NO;
-}
-
 void tn__log_judge_histories(struct tn__log_judge *judge)
 {
     if (judge->operations_count == 0) {
@@ -67,7 +59,9 @@ void tn__log_judge_histories(struct tn__log_judge *judge)
         if (tn__linear_witness(history, count, &report) == TN_LINEAR_NO) {
             OBJECT("Reads 3", "group %u: %s", g, report.why);
         }
-        if (is_refuted_within_budget(history, count, &report)) {
+        enum tn__linear_verdict verdict = tn__linear_search(history, count, SEARCH_BUDGET, &report);
+        if (verdict != TN_LINEAR_YES &&
+            !TN_ALLOWS(judge->world, SEARCH_ENDS, verdict != TN_LINEAR_NO)) {
             OBJECT("linear", "group %u: %s", g, report.why);
         }
     }

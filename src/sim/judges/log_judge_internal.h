@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 
+#include "sim/judges/allowances.h"
 #include "sim/judges/log_judge.h"
 
 /* What was accepted in a slot under one ballot, and on whose disks it is. */

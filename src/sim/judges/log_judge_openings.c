@@ -59,7 +59,7 @@ static bool has_lost_promise(struct tn__log_judge *judge, const struct tn__sight
     return false;
 }
 
-/* V4. disk_format.md: "The member then never votes in that group again". That includes the group's
+/* V4: a member that has lost a promise never votes in that group again. That includes the group's
  * later keys, since the member can't know under which of them it has promised. */
 static void judge_doubt(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group,
                         const struct tn_log_recovered *found)

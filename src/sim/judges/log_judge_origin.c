@@ -49,7 +49,7 @@ static uint64_t find_kept_max(struct tn__log_judge *judge, const struct tn__worl
     return last;
 }
 
-/* lost_quorum.md: "Writes that only the lost members had are lost." */
+/* The last slot that a recovery must keep: the end of the survivor's chosen prefix. */
 static uint64_t find_kept_min(struct tn__log_judge *judge, const struct tn__world_origin *found)
 {
     uint64_t last = found->committed;
@@ -242,7 +242,8 @@ void tn__judge_skip(struct tn__log_judge *judge, const struct tn__sight *sight, 
     uint64_t last = slot - tn__world_first_slot(slot) + tn__world_first_slot(group->replayed);
     while (group->replayed < last && replay_next_kept(judge, sight, group)) {
     }
-    if (group->replayed < group->origin.kept_min && !may_end_with_machine(group)) {
+    if (group->replayed < group->origin.kept_min &&
+        !TN_ALLOWS(judge->world, MACHINE_AHEAD, may_end_with_machine(group))) {
         BROKEN("G4.kept", SLOT " of group %u is lost", group->origin.kept_min, sight->group);
     }
     if (sight->system != NULL) {

@@ -164,8 +164,7 @@ static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *si
     return true;
 }
 
-/* G4, shards.md: "the survivor is the only member of the groups that it was in", and "Each other
- * group is dissolved". */
+/* G4: the survivor's groups go on with it alone, and the others are dissolved. */
 static struct tn__placement place_on_survivor(const struct tn__roster *first,
                                               const struct tn__placement *former)
 {
@@ -376,13 +375,6 @@ struct tn__log_operation *tn__log_judge_operation(const struct tn__log_judge *ju
     return &judge->operations[name - 1];
 }
 
-/* group.h, of a repeated request: "its result was dropped for newer ones, or lost in a restart: see
- * covered()". */
-static bool may_lose_result(const struct tn__log_judge *judge, const struct tn__judged_slot *slot)
-{
-    return judge->world->options.covers != 0 && slot->told == TN__LOG_ANSWER_REPEATED;
-}
-
 static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
                      struct tn__log_operation *operation)
 {
@@ -399,8 +391,9 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
     uint32_t told = outcome->repeated == 1   ? TN__LOG_ANSWER_REPEATED
                     : outcome->repeated == 2 ? TN__LOG_ANSWER_NO_RESULT
                                              : TN__LOG_ANSWER_EXECUTED;
-    bool is_lost = may_lose_result(judge, slot) && told == TN__LOG_ANSWER_NO_RESULT;
-    if ((slot->told != told && !is_lost) ||
+    bool is_lost = judge->world->options.covers != 0 && slot->told == TN__LOG_ANSWER_REPEATED &&
+                   told == TN__LOG_ANSWER_NO_RESULT;
+    if ((slot->told != told && !TN_ALLOWS(judge->world, LOST_RESULT, is_lost)) ||
         result != (told == TN__LOG_ANSWER_NO_RESULT ? 0 : slot->answer)) {
         BROKEN("N4", COMMAND " was told another result than slot %" PRIu64 " has", name,
                outcome->slot);

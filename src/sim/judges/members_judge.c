@@ -47,15 +47,14 @@ static uint32_t voters_of(const struct tn__judged_group *group, uint64_t first, 
     return voters;
 }
 
-/* members.md, Z4: "A lost group, which has no quorum that holds its data, delays only the removal
- * of its own members." The promoted member or a coordinator has taken it for lost. */
+/* May the promoted member or a coordinator have taken the group for lost? */
 static bool may_be_lost(const struct tn__members_judge *judge, uint32_t group)
 {
     uint32_t troubles = TN_TRUTH_MISSING;
     bool may = false;
     for (uint32_t i = 0; i < judge->world->nodes_count && !may; i++) {
         may = !tn__truth_survives(judge->truth, group,
-                                  tn__truth_lately_troubled(judge->truth, i, group, troubles));
+                                  tn__truth_troubled(judge->truth, i, group, troubles));
     }
     return may && !tn__world_decides_members(&judge->world->options, group);
 }
@@ -81,7 +80,8 @@ static void judge_success(struct tn__members_judge *judge, const struct tn__sigh
         }
         if (sight->order->kind == TN_ORDER_PROMOTE && group->placed_in == 0 &&
             judge->world->options.founders[g][0] == '\0' &&
-            (voters_of(group, 1, next) & tn__truth_bit(id)) == 0 && !may_be_lost(judge, g)) {
+            (voters_of(group, 1, next) & tn__truth_bit(id)) == 0 &&
+            !TN_ALLOWS(judge->world, LOST_GROUP, may_be_lost(judge, g))) {
             BROKEN("G6.promoted", "member %u does not vote in group %u yet", id, g);
         }
     }

@@ -6,8 +6,6 @@
 
 #include "base/numbers.h"
 #include "lease/quorum.h"
-#include "replica/peers/replica_delays.h"
-#include "replica/replica_give_way.h"
 #include "sim/judges/log_judge_internal.h"
 
 #define SAMPLE_NS (50 * TN_MILLISECOND)
@@ -139,12 +137,9 @@ bool tn__truth_may_seem_lost(const struct tn__members_truth *truth, uint32_t gro
  * not at both sides at once. */
 static uint32_t find_reached(const struct tn__world *world, uint32_t index)
 {
-    const struct tn__world_process *own = &world->processes[index];
-    tn_member_set connected =
-        own->replica != NULL ? own->replica->frames.connected[TN_CHANNEL_CONTROL] : 0;
     uint32_t reached = 0;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
-        if (((connected | 1U << index) >> i & 1U) != 0 && tn__world_is_up(world, i)) {
+        if ((i == index || tn__world_is_connected(world, index, i)) && tn__world_is_up(world, i)) {
             reached |= tn__truth_bit(world->processes[i].id);
         }
     }
@@ -163,21 +158,24 @@ static uint32_t find_troubles_of_log(const struct tn__world *world, uint32_t ind
            (state == TN_LOG_STATE_BEHIND ? TN_TRUTH_BEHIND : 0);
 }
 
-/* A disk that is only slow still counts for a quorum: members.md, "the planner then counts as many
- * slow voters as a majority needs". Records also wait while it prepares the next segment. */
+/* A slow disk still counts for a quorum. Records also wait while it prepares the next segment. */
 static bool is_only_slow(const struct tn__world_process *process)
 {
     return process->writer.disk == TN_LOG_DISK_SOUND && process->writer.job != TN_LOG_JOB_NONE &&
            process->jobs[TN_JOB_WRITE].at != TN_TIME_NEVER;
 }
 
+static bool is_informed(const struct tn__members_truth *truth, uint32_t observer)
+{
+    return has_lasted(truth, truth->healed_at, truth->notice_ns) &&
+           has_lasted(truth, truth->processes[observer].runs_since, truth->notice_ns);
+}
+
 uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
-    bool gets_reports =
-        has_lasted(truth, truth->healed_at, truth->notice_ns) &&
-        has_lasted(truth, own->runs_since, truth->notice_ns) &&
-        tn__replica_level(truth->world->processes[observer].replica) >= TN_FEATURE_DELAYS;
+    bool gets_reports = is_informed(truth, observer) &&
+                        truth->world->processes[observer].level_used >= TN_FEATURE_DELAYS;
     uint32_t unsound = 0;
     for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
         unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
@@ -216,17 +214,17 @@ uint32_t tn__truth_missed(const struct tn__members_truth *truth, uint32_t observ
     uint32_t missed = tn__truth_unsound(truth, observer, group);
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
         const struct tn__world_process *other = &truth->world->processes[i];
-        if (i != observer && other->replica != NULL && (reached & tn__truth_bit(other->id)) != 0) {
-            tn_member_set links = other->replica->frames.connected[TN_CHANNEL_CONTROL];
-            missed &= reached | ~tn__truth_ids(truth->roster, links);
+        if (i != observer && tn__world_is_up(truth->world, i) &&
+            (reached & tn__truth_bit(other->id)) != 0) {
+            missed &= reached | ~tn__truth_ids(truth->roster, other->connected);
             missed &= other->is_paused ? ~tn__truth_bit(other->id) : UINT32_MAX;
         }
     }
     return missed;
 }
 
-uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32_t observer,
-                                   uint32_t group, uint32_t troubles)
+uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group, uint32_t troubles)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
     tn_time now = truth->world->now;
@@ -252,22 +250,26 @@ uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32
     return ~sound;
 }
 
-uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
-                            uint32_t group, uint32_t troubles)
+uint32_t tn__truth_stopped(const struct tn__members_truth *truth)
 {
-    bool is_informed = has_lasted(truth, truth->healed_at, truth->notice_ns) &&
-                       has_lasted(truth, truth->processes[observer].runs_since, truth->notice_ns);
-    return is_informed ? tn__truth_lately_troubled(truth, observer, group, troubles) : UINT32_MAX;
+    uint32_t running = 0;
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        running |=
+            tn__world_runs(truth->world, i) ? tn__truth_bit(truth->world->processes[i].id) : 0;
+    }
+    return ~running;
 }
 
 uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group)
 {
+    if (!is_informed(truth, observer)) {
+        return UINT32_MAX;
+    }
     return tn__truth_troubled(truth, observer, group, UINT32_MAX) | tn__truth_may_seem_slow(truth);
 }
 
-/* log.md: a member "is slow if its delay is at least half a lease time". With a short lease time
- * and a fast clock, that is before a sample records the write as a trouble. */
+/* With a short lease time, a write may count as slow before a sample records it as a trouble. */
 static bool is_in_slow_write(const struct tn__members_truth *truth, uint32_t index)
 {
     const struct tn__world_process *process = &truth->world->processes[index];
@@ -304,7 +306,7 @@ uint32_t tn__truth_slow(const struct tn__members_truth *truth, uint32_t observer
     const struct tn__true_group decided = tn__truth_group(truth, group);
     uint32_t quick = ~tn__truth_doubtful(truth, observer, group);
     uint32_t slow = 0;
-    if (tn__replica_level(world->processes[observer].replica) < TN_FEATURE_DELAYS ||
+    if (world->processes[observer].level_used < TN_FEATURE_DELAYS ||
         tn__world_stays_faulty(world, observer) || !tn__truth_is_majority(quick, decided.voters) ||
         !tn__truth_is_majority(quick, decided.log_voters)) {
         return 0;
@@ -355,35 +357,6 @@ static void sample_connections(struct tn__members_truth *truth, uint32_t index)
     }
 }
 
-static bool calls_itself_isolated(const struct tn__replica *replica)
-{
-    bool is_isolated = false;
-    for (uint32_t i = 0; i < replica->groups_count; i++) {
-        is_isolated = is_isolated || replica->groups[replica->order[i]].way.is_isolated;
-    }
-    return is_isolated;
-}
-
-/* Between two members there is one link. It is bad for both, whichever has got the fault.
- * log.md: "The ends of a bad one report `bad_link`". Likewise, a learner has one link to a majority
- * if there is one voter. troubleshooting.md: "With one voter, check that one too". */
-static bool has_only_a_bad_link(const struct tn__members_truth *truth, uint32_t index)
-{
-    tn_member_set others = tn__roster_members(truth->roster) & ~tn__member_bit(index);
-    tn_member_set ends = tn__members_in(others) == 1 ? others : truth->roster->voters;
-    return tn__members_in(ends) == 1 && (ends & truth->world->bad_links) != 0;
-}
-
-/* May the member still report isolation or a bad link, although links have been repaired? It takes
- * a round of probes to find that out, or reports that expire. A witness and a free group measure
- * both in election timeouts (give_way.h), which `notice_ns` does not allow for. troubleshooting.md:
- * "A repair takes seconds to show". */
-static bool awaits_probes(const struct tn__members_truth *truth)
-{
-    tn_time span = 2 * truth->world->options.log.election_ns;
-    return truth->mended_at != 0 && !has_lasted(truth, truth->mended_at, span);
-}
-
 /* How long the process has kept the others waiting, by a lasting fault: with the write in flight,
  * or with an outage of its links that is long enough to end the connections. */
 static tn_time find_delay(const struct tn__members_truth *truth, uint32_t index)
@@ -405,7 +378,7 @@ static tn_time find_delay(const struct tn__members_truth *truth, uint32_t index)
 static void sample_delay(struct tn__members_truth *truth, uint32_t index)
 {
     struct tn__truth_process *own = &truth->processes[index];
-    tn_time lease_ns = tn__replica_shortest_lease(truth->world->processes[index].replica);
+    tn_time lease_ns = truth->world->processes[index].lease_ns;
     tn_time delay_ns = find_delay(truth, index);
     tn_time now = truth->world->now;
     if (delay_ns >= lease_ns) {
@@ -421,7 +394,7 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
     const struct tn__world *world = truth->world;
     const struct tn__world_process *process = &world->processes[index];
     const struct tn__log_writer *writer = &process->writer;
-    const struct tn__levels *levels = &process->replica->levels;
+    uint32_t level = tn__level_of_protocol(process->greeting.hello.version_min);
     struct tn__truth_process *own = &truth->processes[index];
     tn_time local = tn__world_local(world, index);
     struct tn_lease_status lease;
@@ -431,15 +404,12 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
     record(&own->stalled_since, writes && writer->durable == own->batch, world->now);
     own->batch = writer->durable;
     record(&own->full_since, tn__world_free_bytes(world, index) == 0, world->now);
-    record(&own->level_since, levels->stored < levels->decided, world->now);
+    record(&own->level_since, process->node_file.record.level < level, world->now);
     bool is_failing = has_lasted(truth, own->stalled_since, SLOW_WRITE_NS) ||
                       has_lasted(truth, own->level_since, SLOW_WRITE_NS) ||
                       writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
                       own->full_since != 0;
-    bool has_bad_links = (world->bad_links >> index & 1U) != 0 ||
-                         (calls_itself_isolated(process->replica) &&
-                          (has_only_a_bad_link(truth, index) || awaits_probes(truth))) ||
-                         (tn__replica_bad_links(process->replica) != 0 && awaits_probes(truth));
+    bool has_bad_links = (world->bad_links >> index & 1U) != 0;
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) | (has_bad_links ? TN_TRUTH_LINKS : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
@@ -452,10 +422,6 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
 static void sample(struct tn__members_truth *truth)
 {
     truth->sampled_at = truth->world->now;
-    if ((truth->bad_links & ~truth->world->bad_links) != 0) {
-        truth->mended_at = truth->world->now;
-    }
-    truth->bad_links = truth->world->bad_links;
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
         sample_connections(truth, i);
         if (tn__world_runs(truth->world, i)) {
@@ -518,12 +484,20 @@ static void see_stored(struct tn__members_truth *truth, const struct tn__sight *
         slot != 0 ? tn__truth_bit(truth->world->processes[sight->process].id) : 0;
 }
 
+/* A step may rely on a slow member below the level of delays, or if a log has no majority of
+ * untroubled voters. A group on some members can also lose that majority to a later fault. */
 static void see_cluster_proposal(struct tn__members_truth *truth, uint32_t proposer)
 {
-    const struct tn__replica *replica = truth->world->processes[proposer].replica;
-    tn_member_set slow = tn__replica_slow_members(replica, tn__replica_all_voters(replica));
-    for (slow &= truth->world->lasting; slow != 0; slow &= slow - 1) {
-        truth->processes[__builtin_ctz(slow)].was_known_slow = true;
+    const struct tn__world *world = truth->world;
+    uint32_t needed = world->processes[proposer].level_used < TN_FEATURE_DELAYS ? UINT32_MAX : 0;
+    for (uint32_t g = 0; g < world->options.groups_count; g++) {
+        const struct tn__true_group group = tn__truth_group(truth, g);
+        uint32_t troubled = tn__truth_troubled(truth, proposer, g, UINT32_MAX);
+        needed |= group.is_placed || !tn__truth_survives(truth, g, troubled) ? group.members : 0;
+    }
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        truth->processes[i].was_needed |= tn__world_stays_faulty(world, i) &&
+                                          (needed & tn__truth_bit(world->processes[i].id)) != 0;
     }
 }
 
@@ -551,6 +525,8 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
     } else if (sight->kind == TN_SIGHT_STARTED || sight->kind == TN_SIGHT_CRASHED ||
                sight->kind == TN_SIGHT_PAUSED || sight->kind == TN_SIGHT_RESUMED) {
         see_move(truth, sight);
+    } else if (sight->kind == TN_SIGHT_FAULT) {
+        truth->faulted_at = sight->real;
     } else if (sight->kind == TN_SIGHT_NEW_CLUSTER) {
         see_new_cluster(truth, sight);
     } else if (sight->kind == TN_SIGHT_ADMITTED) {
@@ -584,7 +560,7 @@ struct tn__members_truth *tn__members_truth_new(struct tn__world *world,
 {
     struct tn__members_truth *truth = malloc(sizeof(*truth));
     tn_assert(truth != NULL);
-    /* A member detects a hanging disk after two lease times of its own clock (stall.h). */
+    /* A member detects a hanging disk after two lease times of its own clock. */
     *truth = (struct tn__members_truth){.world = world,
                                         .logs = logs,
                                         .roster = &logs->roster,
@@ -599,5 +575,5 @@ struct tn__members_truth *tn__members_truth_new(struct tn__world *world,
 
 void tn__members_truth_heal(struct tn__members_truth *truth)
 {
-    truth->healed_at = truth->mended_at = truth->world->now;
+    truth->healed_at = truth->world->now;
 }

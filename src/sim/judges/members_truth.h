@@ -3,8 +3,7 @@
  * (members.md) compare the planner's decisions with it. It shares no code with the planner.
  *
  * A member is *sound* for a log if it is connected, and can store and vote there. No node can know
- * that at once (members.md: "a member that freezes counts until its connections time out"). So each
- * question has two answers, with a margin between them:
+ * that at once. So each question has two answers, with a margin between them:
  *
  *   unsound    The observer must know it. The member has had no connection to the observer for
  *              TN_TRUTH_APART_NS. Or the network is healed, and the member's disk or log has been
@@ -47,8 +46,7 @@ struct tn__truth_process {
     tn_time full_since;                    /* its disk has no free space */
     tn_time slow_since; /* it has been slow, or has had to be remembered as that */
     tn_time slow_until; /* the end of that, unless another write is slow */
-    bool
-        was_known_slow; /* a member has proposed in the cluster log while it judged this one slow */
+    bool was_needed;    /* it was faulty at a step of a change that could not do without it */
     tn_time damaged_since[TN_WORLD_GROUPS_MAX];
     tn_time troubled_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_TROUBLES]; /* when each was last seen */
     tn_time runs_since;                   /* its start, or the end of its pause */
@@ -67,9 +65,8 @@ struct tn__members_truth {
     tn_time healed_at;  /* when fault injection ended; TN_TIME_NEVER: not yet */
     tn_time changed_at; /* when `roster` was decided */
     tn_time moved_at;   /* when a process last started, ended or went on after a pause */
-    tn_time mended_at;  /* when a bad link, or fault injection, last ended; 0: never */
+    tn_time faulted_at; /* when a lasting or imposed fault last began or ended */
     tn_time sampled_at;
-    tn_member_set bad_links;                   /* of the world, at `sampled_at` */
     uint32_t version;                          /* of the roster at `changed_at` */
     uint32_t have_stored[TN_WORLD_GROUPS_MAX]; /* the members that have ever had a slot of it */
     struct tn__truth_process processes[TN_WORLD_NODES_MAX];
@@ -125,8 +122,7 @@ uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t obse
  * failing for a lease time. 0 unless the other voters are a majority, and beyond doubt. */
 uint32_t tn__truth_slow(const struct tn__members_truth *truth, uint32_t observer, uint32_t group);
 
-/* The members that an observer may count as slow. members.md: such a member "counts again only when
- * it has been well for a while". */
+/* The members that an observer may count as slow, or remember as that. */
 uint32_t tn__truth_may_seem_slow(const struct tn__members_truth *truth);
 
 /* The unsound members that the observer must miss in the quorum of `group`. A group does not need
@@ -137,14 +133,12 @@ uint32_t tn__truth_missed(const struct tn__members_truth *truth, uint32_t observ
 /* The members whose connections to the observer are so new that their reports may be missing. */
 uint32_t tn__truth_reconnected(const struct tn__members_truth *truth, uint32_t observer);
 
-/* As tn__truth_doubtful(), for a set of enum tn__truth_trouble. */
+/* The members that have had one of these troubles (enum tn__truth_trouble) within `notice_ns`. */
 uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
                             uint32_t group, uint32_t troubles);
 
-/* The members that have recently had one of these troubles. Unlike tn__truth_troubled(), this does
- * not count all members as troubled while faults are injected. */
-uint32_t tn__truth_lately_troubled(const struct tn__members_truth *truth, uint32_t observer,
-                                   uint32_t group, uint32_t troubles);
+/* The members that are down or paused now. */
+uint32_t tn__truth_stopped(const struct tn__members_truth *truth);
 
 /* Has the network been healed for `span`, without a new roster, a start or a crash? */
 bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span);
@@ -155,8 +149,7 @@ bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, u
 
 /* May an observer think that the group can't commit without the members `gone`? A report of new
  * voters takes time, like that of a trouble, so the configurations of the last `notice_ns` count,
- * too. Each one needs a majority, and one of `leaders`. members.md: "A lagging or faulty member
- * may show an outdated obstacle." */
+ * too. Each one needs a majority, and one of `leaders`. */
 bool tn__truth_may_seem_lost(const struct tn__members_truth *truth, uint32_t group, uint32_t gone,
                              uint32_t leaders);
 

@@ -1,7 +1,10 @@
 /* See obstacle_truth.h. Sets of members are bit masks by member id. */
 #include "sim/judges/obstacle_truth.h"
 
+#include "base/numbers.h"
 #include "sim/judges/log_judge_internal.h"
+
+#define STEADY_LEASES 10U
 
 /* What an obstacle is about. */
 struct claim {
@@ -43,9 +46,10 @@ static bool has_had_a_bad_link(const struct claim *claim, struct tn__obstacle ob
     const struct tn__members_truth *truth = claim->truth;
     uint32_t ends = claim->member | tn__truth_bit(obstacle.other);
     uint32_t process = tn__truth_process_of(truth, obstacle.member);
-    return process == TN_WORLD_NONE || (tn__truth_may_seem_slow(truth) & ends) != 0 ||
+    return process == TN_WORLD_NONE ||
            (tn__truth_troubled(truth, process, claim->log, TN_TRUTH_APART | TN_TRUTH_LINKS) &
-            ends) != 0;
+            ends) != 0 ||
+           TN_ALLOWS(truth->world, WAS_SLOW, (tn__truth_may_seem_slow(truth) & ends) != 0);
 }
 
 /* G7: a member that lacks the record, as after the loss of its checkpoint, uses its own options. */
@@ -126,16 +130,33 @@ static bool is_true_of_cancelling(const struct claim *claim, struct tn__obstacle
     }
 }
 
-/* members.md: "A group whose members have failed unnoticed looks sound until its next write." */
-static bool may_look_sound(const struct tn__members_truth *truth)
+/* Has the member only one link to a majority, whose other end has a fault of its links? */
+static bool has_only_a_bad_link(const struct claim *claim)
 {
-    return !tn__truth_is_quiet(truth, truth->notice_ns);
+    const struct tn__roster *roster = claim->truth->roster;
+    uint32_t others = tn__truth_ids(roster, UINT32_MAX) & ~claim->member;
+    uint32_t ends = count_of(others) == 1 ? others : tn__truth_ids(roster, roster->voters);
+    return count_of(ends) == 1 &&
+           (ends & tn__truth_ids(roster, claim->truth->world->bad_links)) != 0;
 }
 
-static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
+/* Timeouts of connections do not shrink with the lease time, and witnesses and free groups probe
+ * their links by the election timeout. An observer that has just started has no reports yet. */
+static bool are_faults_steady(const struct claim *claim, enum tn__obstacle_kind kind)
 {
     const struct tn__members_truth *truth = claim->truth;
-    const struct tn__true_group *group = &claim->group;
+    const struct tn__world_options *options = &truth->world->options;
+    bool needs_probes =
+        kind == TN_OBSTACLE_ISOLATED || kind == TN_OBSTACLE_LINK || kind == TN_OBSTACLE_NO_QUORUM;
+    tn_time span = tn__larger(STEADY_LEASES * options->lease.tables[0].proposer_ns,
+                              truth->notice_ns + (needs_probes ? 2 * options->log.election_ns : 0));
+    tn_time since = tn__larger(truth->faulted_at, truth->processes[claim->observer].runs_since);
+    return truth->world->now >= tn__time_after(tn__larger(since, truth->healed_at), span);
+}
+
+static bool is_true_of_health(const struct claim *claim, struct tn__obstacle obstacle)
+{
+    const struct tn__members_truth *truth = claim->truth;
     switch (obstacle.kind) {
     case TN_OBSTACLE_RESTART_WAIT:
         return has_had(claim, TN_TRUTH_RESTARTING);
@@ -151,18 +172,36 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
     case TN_OBSTACLE_ISOLATED:
         return has_had(claim, TN_TRUTH_LINKS) ||
                tn__truth_may_seem_lost(truth, claim->log, find_troubled(claim, TN_TRUTH_LINKS),
-                                       UINT32_MAX);
+                                       UINT32_MAX) ||
+               TN_ALLOWS(truth->world, ONLY_LINK, has_only_a_bad_link(claim));
     case TN_OBSTACLE_SLOW:
-        return (tn__truth_may_seem_slow(truth) & claim->member) != 0;
+        return has_had(claim, TN_TRUTH_DISK | TN_TRUTH_LINKS) ||
+               TN_ALLOWS(truth->world, WAS_SLOW,
+                         (tn__truth_may_seem_slow(truth) & claim->member) != 0);
     case TN_OBSTACLE_LINK:
         return has_had_a_bad_link(claim, obstacle);
     case TN_OBSTACLE_OPENING:
     case TN_OBSTACLE_CLOSED:
         return has_had(claim, TN_TRUTH_CLOSED);
+    case TN_OBSTACLE_NO_QUORUM:
+        return lacks_quorum(claim) ||
+               TN_ALLOWS(truth->world, ONLY_LINK, has_only_a_bad_link(claim));
+    case TN_OBSTACLE_HAS_LEADER:
+        return tn__truth_is_majority(~tn__truth_missed(truth, claim->observer, claim->log),
+                                     claim->group.log_voters) ||
+               TN_ALLOWS(truth->world, IDLE_GROUP, !tn__truth_is_quiet(truth, truth->notice_ns));
+    default: /* a mere delay: answer_judge.c checks that it ends */
+        return true;
+    }
+}
+
+static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
+{
+    const struct tn__members_truth *truth = claim->truth;
+    const struct tn__true_group *group = &claim->group;
+    switch (obstacle.kind) {
     case TN_OBSTACLE_SETTINGS:
         return do_settings_differ(claim);
-    case TN_OBSTACLE_NO_QUORUM:
-        return lacks_quorum(claim);
     case TN_OBSTACLE_THIRD_MEMBER:
         return count_of(group->voters) == 1 && !is_voter(claim);
     case TN_OBSTACLE_WITNESS_MAJORITY:
@@ -173,17 +212,14 @@ static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
         return truth->world->options.listed_count != 0;
     case TN_OBSTACLE_ONLY_COPY:
         return is_only_copy(claim);
-    case TN_OBSTACLE_HAS_LEADER:
-        return may_look_sound(truth) ||
-               tn__truth_is_majority(~tn__truth_missed(truth, claim->observer, claim->log),
-                                     group->log_voters);
     case TN_OBSTACLE_TOO_LATE:
     case TN_OBSTACLE_REPLACED:
     case TN_OBSTACLE_LEAVES_CLUSTER:
     case TN_OBSTACLE_NOTHING_PENDING:
         return is_true_of_cancelling(claim, obstacle);
-    default: /* a mere delay: answer_judge.c checks that it ends */
-        return true;
+    default:
+        return is_true_of_health(claim, obstacle) ||
+               TN_ALLOWS(truth->world, UNSTEADY, !are_faults_steady(claim, obstacle.kind));
     }
 }
 

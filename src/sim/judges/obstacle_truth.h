@@ -1,5 +1,6 @@
 /* Whether an obstacle that a node names is true in the simulated world (Z4, Z6). It shares no code
- * with the planner. A trouble of a member counts if it was there a moment ago (members_truth.h). */
+ * with the planner. A reason about the health of members must be true once the faults have been
+ * steady for ten lease times. Any other reason must always be true. */
 #ifndef TN_SIM_OBSTACLE_TRUTH_H
 #define TN_SIM_OBSTACLE_TRUTH_H
 

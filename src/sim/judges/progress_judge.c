@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "lease/quorum.h"
 #include "sim/faults/faults.h"
+#include "sim/judges/allowances.h"
 
 #define POLLS_IN_A_CALL 16U
 
@@ -60,8 +61,7 @@ static void call(struct tn__progress_judge *judge, uint32_t process, uint32_t gr
     }
 }
 
-/* The ends of a missing link must serve, too, unless the other end leads. log.md, S4: "A member
- * that has no connection to the leader at all cannot report to it." */
+/* The ends of a missing link must serve, too, unless the other end leads. */
 static bool is_excused(const struct tn__world *world, uint32_t process, uint32_t group)
 {
     tn_member_set missing = world->conditions.of[process].missing;
@@ -72,8 +72,7 @@ static bool is_excused(const struct tn__world *world, uint32_t process, uint32_t
     return tn__world_log_status(world, other, group).ready != 0;
 }
 
-/* Does each majority include the other end of the member's missing link? It must still write, but
- * may be unable to read. log.md, Reads 3: "A member without a read lease asks a majority". */
+/* Does each majority include the other end of the member's missing link? */
 static bool reaches_no_majority(const struct tn__world *world, uint32_t process, uint32_t group)
 {
     tn_member_set missing = world->conditions.of[process].missing;
@@ -82,9 +81,10 @@ static bool reaches_no_majority(const struct tn__world *world, uint32_t process,
 }
 
 /* Is this a sound full member of the group? One that has deleted the group is none. */
-static bool must_serve(const struct tn__world *world, uint32_t process, uint32_t group)
+static bool must_serve(struct tn__world *world, uint32_t process, uint32_t group)
 {
-    return tn__world_is_full(world, process) && !is_excused(world, process, group) &&
+    return tn__world_is_full(world, process) &&
+           !TN_ALLOWS(world, FAULTY_MEMBER, is_excused(world, process, group)) &&
            (!tn__world_is_up(world, process) || tn__world_serves(world, process, group)) &&
            !tn__world_is_outside(world, process, group);
 }
@@ -102,7 +102,8 @@ static bool poll_probes(struct tn__progress_judge *judge, tn_time call_ns, bool 
         struct probe *probe = &judge->probes[process][group];
         if (!must_serve(world, process, group) ||
             (probe->has_written &&
-             (probe->has_read || reaches_no_majority(world, process, group)))) {
+             (probe->has_read ||
+              TN_ALLOWS(world, NO_READ_QUORUM, reaches_no_majority(world, process, group))))) {
             continue;
         }
         if (is_late) {

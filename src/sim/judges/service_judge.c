@@ -140,8 +140,7 @@ static void see_asked(struct tn__service_judge *judge, const struct tn__sight *s
 /* ---- What clients get ------------------------------------------------------------------------ */
 
 /* Whether any member is applying a large command in several steps. The simulator injects no fault
- * during that time. etcd_compatibility.md: a request waits "after a long command until its own
- * deadline". */
+ * during that time. */
 static bool has_long_command(const struct tn__service_judge *judge)
 {
     bool has = false;
@@ -152,26 +151,10 @@ static bool has_long_command(const struct tn__service_judge *judge)
     return has;
 }
 
-/* group.h, of a repeated request: "its result was dropped for newer ones". The server then answers
- * with a timeout. Only a small table of results drops any in a run. */
+/* Only a small table of results drops any in a run. */
 static bool may_drop_results(const struct tn__service_judge *judge)
 {
     return judge->world->options.once_bytes_max != TN_ONCE_BYTES_MAX;
-}
-
-/* etcd_compatibility.md, of "no leader": "A lease call can fail sooner." It can share a proposal or
- * read with a call that has waited longer. */
-static bool may_fail_early(const struct tn__judged_call *call)
-{
-    return strncmp(call->method->name, "Lease/", 6) == 0;
-}
-
-/* log.md, S4: a leader whose disk hangs or whose links are slow "*gives way*: it hands over to a
- * better member". That may happen during a long command, and end the calls of that moment. */
-static bool has_met_sick_leader(const struct tn__service_judge *judge,
-                                const struct tn__judged_call *call)
-{
-    return call->sent_at < judge->sick_leader_until;
 }
 
 static void judge_error(struct tn__service_judge *judge, const struct tn__judged_call *call,
@@ -189,30 +172,31 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
         tn__judge_denied(judge, call, error);
     }
     bool is_away = error == TN_ETCD_ERROR_NO_LEADER || tn__etcd_error_cause(error) != NULL;
-    if (is_away && !tn__judged_is_at_faulty_member(call) &&
-        call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
+    bool is_faulty = tn__judged_is_at_faulty_member(call);
+    if (is_away && call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS) &&
+        !TN_ALLOWS(judge->world, FAULTY_SERVER, is_faulty)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
     }
-    bool timed_out = error == TN_ETCD_ERROR_TIMEOUT && !may_drop_results(judge);
-    if ((is_away || timed_out) && has_long_command(judge) &&
-        !tn__judged_is_at_faulty_member(call) && !has_met_sick_leader(judge, call)) {
+    if ((is_away || error == TN_ETCD_ERROR_TIMEOUT) && has_long_command(judge) &&
+        !TN_ALLOWS(judge->world, FAULTY_SERVER, is_faulty) &&
+        !TN_ALLOWS(judge->world, DROPPED_RESULT, !is_away && may_drop_results(judge)) &&
+        !TN_ALLOWS(judge->world, FAULTY_LEADER, call->sent_at < judge->sick_leader_until)) {
         CALL_BREAKS("silent", "\"%s\" while a command takes its steps", parcel->text);
     }
     tn_time timeout = call->stream->options.timeout_ns;
     tn_time step = judge->world->processes[0].clock.granularity;
-    bool must_wait = error == TN_ETCD_ERROR_NO_LEADER && !call->stream->options.needs_leader &&
-                     !may_fail_early(call);
+    bool must_wait = error == TN_ETCD_ERROR_NO_LEADER && !call->stream->options.needs_leader;
+    bool may_share = must_wait && strncmp(call->method->name, "Lease/", 6) == 0;
     timeout =
         must_wait ? tn__etcd_hold(judge->world->options.lease.tables[0].proposer_ns) : timeout;
     if ((must_wait || parcel->code == CODE_DEADLINE_EXCEEDED) &&
-        (timeout == 0 || parcel->sent_at + step < call->sent_at + timeout / 2)) {
+        (timeout == 0 || parcel->sent_at + step < call->sent_at + timeout / 2) &&
+        !TN_ALLOWS(judge->world, SHARED_REQUEST, may_share)) {
         CALL_BREAKS("silent", "\"%s\" before its time", parcel->text);
     }
 }
 
-/* Whether the member may answer without a linearizable read. etcd_compatibility.md: "A
- * `serializable` read returns the member's local state, also without a quorum. So do `lease/leases`
- * and `maintenance/hashkv` while there is no leader." */
+/* Whether the call is defined to answer from the local state, without a linearizable read. */
 static bool may_be_stale(const struct tn__judged_call *call)
 {
     const struct tn__etcd_route *route = call->stream->route;
@@ -344,6 +328,7 @@ static void see_event(struct tn__service_judge *judge, const struct tn__sight *s
     }
 }
 
+/* A member that states that it has no leader must end its calls accordingly. */
 static void see_turn(struct tn__service_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__replica *replica = judge->world->processes[sight->process].replica;
@@ -409,7 +394,7 @@ static void check_waiting_call(struct tn__service_judge *judge, struct tn__judge
     } else if (follows && stuck > 3 * election + 2 * TICK_NS + slack) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns at a member that executes nothing",
                     stuck);
-    } else if (call->owed > election + TICK_NS + options->read_ns + tn__judged_command_ns(judge)) {
+    } else if (tn__judged_is_late(judge, call->owed, election + TICK_NS + options->read_ns)) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns in a steady cluster", call->owed);
     } else if (options->timeout_ns != 0 &&
                call->waited > tn__judged_real_span(judge, options->timeout_ns) + slack) {
@@ -417,9 +402,8 @@ static void check_waiting_call(struct tn__service_judge *judge, struct tn__judge
     }
 }
 
-/* connect_client.md: the members end the streams and waits of a revoked certificate "within a
- * second or two". That needs no leader and no steady cluster. A call that awaits an outcome from
- * the group has the time limit of that request. */
+/* The streams and waits of a revoked certificate must end within two ticks, even without a leader.
+ * A call that awaits an outcome from the group has the time limit of that request. */
 static void check_revoked_call(struct tn__service_judge *judge, struct tn__judged_call *call)
 {
     const struct tn__world_stream *stream = call->stream;
@@ -498,7 +482,8 @@ static void check_periodically(void *context, uint64_t word)
         if (call->stream->is_over || call->stream->call == NULL) {
             continue;
         }
-        if (tn__world_runs(world, call->stream->options.process) && !has_long_command(judge)) {
+        if (tn__world_runs(world, call->stream->options.process) &&
+            !TN_ALLOWS(judge->world, LONG_COMMAND, has_long_command(judge))) {
             check_revoked_call(judge, call);
             check_waiting_call(judge, call);
         } else {

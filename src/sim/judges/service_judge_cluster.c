@@ -123,18 +123,12 @@ bool tn__judge_owes_health(struct tn__service_judge *judge, struct tn__judged_ca
     return call->answers_count == 0;
 }
 
-/* etcd_compatibility.md, of a revision's hash: "An import changes it". An import takes several log
- * commands, which create no new revision. */
-static bool may_be_changed_by_import(const struct tn__service_judge *judge, int64_t revision)
-{
-    return revision <= judge->imported_at;
-}
-
 void tn__judge_hash(struct tn__service_judge *judge, struct tn__judged_call *call,
                     const struct tn__world_parcel *parcel)
 {
     const struct tn__etcd_hash_kv_response *response = parcel->message;
-    if (response == NULL || may_be_changed_by_import(judge, response->hash_revision)) {
+    if (response == NULL ||
+        TN_ALLOWS(judge->world, IMPORTED, response->hash_revision <= judge->imported_at)) {
         return;
     }
     uint64_t hash = (uint64_t)response->hash + 1;

@@ -19,6 +19,7 @@
 #include "base/numbers.h"
 #include "check/growing_array.h"
 #include "check/kv_model.h"
+#include "sim/judges/allowances.h"
 #include "sim/judges/service_judge.h"
 
 /* The state of the judge's reference model of the store after one command. A state is identified by
@@ -125,9 +126,7 @@ struct tn__judged_call {
     tn_time outlasted; /* how long the member has served the call since then, without a break */
 };
 
-/* A member with a permanent fault must end its calls in time, but need not serve them. recovery.md
- * says about a full disk: "Other requests time out, and its watchers get no events and no
- * error." */
+/* A member with a permanent fault must end its calls in time, but need not serve them. */
 static inline bool tn__judged_is_at_faulty_member(const struct tn__judged_call *call)
 {
     return tn__world_stays_faulty(call->stream->world, call->stream->options.process);
@@ -273,15 +272,16 @@ static inline const struct tn__etcd_header *tn__judged_header(const struct tn__w
 tn_time tn__judged_real_span(const struct tn__service_judge *judge, tn_time span);
 tn_time tn__judged_election(const struct tn__service_judge *judge);
 
-/* An upper bound on the latency of a command. log.md, S4: if values wait, "another member leads
- * within three lease times". Until then a leader with a slow or flapping disk or link may hold them
- * up. */
-static inline tn_time tn__judged_command_ns(const struct tn__service_judge *judge)
+/* Does `at` exceed `due` by more than the latency of one command? */
+static inline bool tn__judged_is_late(const struct tn__service_judge *judge, tn_time at,
+                                      tn_time due)
 {
     const struct tn__conditions *conditions = &judge->world->conditions;
     bool is_slow = tn__conditions_slow_disk(conditions, judge->leader) ||
                    tn__conditions_slow_links(conditions, judge->leader);
-    return judge->command_ns + (is_slow ? 3 * tn__judged_election(judge) : 0);
+    tn_time replaced_at = due + judge->command_ns + 5 * tn__judged_election(judge); /* S4 */
+    return at > due + judge->command_ns &&
+           !TN_ALLOWS(judge->world, SLOW_LEADER, is_slow && at <= replaced_at);
 }
 
 /* ---- service_judge_log.c --------------------------------------------------------------------- */

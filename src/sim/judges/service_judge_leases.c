@@ -132,8 +132,7 @@ void tn__judge_slow_renewals(struct tn__service_judge *judge, const struct tn__s
 
 /* ---- No lease expires early ------------------------------------------------------------------ */
 
-/* former_releases.md: at feature level 1 "a restart prolongs leases, an outage counts, clock drift
- * can shorten a lease slightly". */
+/* At feature level 1, renewals are commands, and outages count against the TTL. */
 static bool is_renewed_by_log(const struct tn__service_judge *judge, uint32_t state)
 {
     return judge->states[state].level < TN_FEATURE_HELD_RENEWALS;
@@ -230,7 +229,6 @@ void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has
 
 /* ---- No lease expires late ------------------------------------------------------------------- */
 
-/* renewals.md, of a witness: "When its answer is needed, a lease can begin its time anew." */
 static bool may_renew_all_leases(const struct tn__world *world, tn_member_set voters,
                                  uint32_t process)
 {
@@ -245,8 +243,7 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
     const struct tn__world *world = judge->world;
     tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
     /* Voters that have neither restarted nor loaded a checkpoint since faults stopped, and so still
-     * know when each lease was renewed. renewals.md: "If a new leader reaches no majority of sure
-     * voters, all leases begin their time anew." It need not reach a faulty one. */
+     * know when each lease was renewed. The leader need not reach a faulty one. */
     tn_member_set sure = voters & ~world->lasting;
     if (is_renewed_by_log(judge, judge->last)) {
         const struct tn__judged_member *leader = &judge->members[judge->leader];
@@ -289,12 +286,21 @@ void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time
     }
 }
 
+/* Time without a leader (`credit_max`) postpones the expiry. But once the cluster has a stable
+ * leader again, at most one full TTL remains. */
+static bool is_overdue(const struct tn__service_judge *judge, const struct tn__judged_lease *lease,
+                       tn_time begins, tn_time ttl_ns)
+{
+    tn_time due =
+        tn__smaller(begins + lease->credit_max, tn__larger(begins, judge->steady_at)) + ttl_ns;
+    tn_time slack = tn__judged_real_span(judge, TN_KV_GRACE_NS + EXPIRY_POLL_NS);
+    return tn__judged_is_late(judge, judge->world->now, tn__larger(due, judge->steady_at) + slack);
+}
+
 void tn__judge_late_leases(struct tn__service_judge *judge)
 {
     uint32_t drift = judge->world->options.lease.drift_ppm;
     tn_time restarted_at = ttls_restarted_at(judge);
-    tn_time slack =
-        tn__judged_real_span(judge, TN_KV_GRACE_NS + EXPIRY_POLL_NS) + tn__judged_command_ns(judge);
     for (uint32_t i = 0; i < judge->leases_count; i++) {
         const struct tn__judged_lease *lease = &judge->leases[i];
         tn_time begins = lease->touched_at >= judge->calm_at
@@ -304,11 +310,9 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
         begins = tn__larger(begins, lease->learned_by);
         tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);
         tn_time whole = tn__judged_real_span(judge, ttl);
-        tn_time due = tn__larger(begins, restarted_at) + whole;
-        /* Time without a leader (`credit_max`) postpones the expiry. But once the cluster has a
-         * stable leader again, at most one full TTL remains. */
-        due = tn__smaller(due + lease->credit_max, tn__larger(due, judge->steady_at + whole));
-        if (lease->ended == 0 && judge->world->now > tn__larger(due, judge->steady_at) + slack) {
+        if (lease->ended == 0 && is_overdue(judge, lease, begins, whole) &&
+            !TN_ALLOWS(judge->world, TTLS_RESTARTED,
+                       restarted_at > begins && !is_overdue(judge, lease, restarted_at, whole))) {
             LEASE_BREAKS("lease.P3", "is still there, and was last renewed at %" PRIu64 " ns",
                          lease->touched_at);
         }

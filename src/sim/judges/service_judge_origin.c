@@ -17,7 +17,7 @@ static void rewind_leases(struct tn__service_judge *judge)
         if (lease->ended == 0 || lease->ended > judge->last) {
             lease->ended = 0;
             lease->has_expired = false;
-            lease->promised_at = 0; /* lost_quorum.md: "clients have lost their locks" */
+            lease->promised_at = 0; /* a recovery ends the promise */
             tn_assert(tn__kv_model_grant(&judge->model, lease->id, lease->ttl, 0) ==
                       TN_ETCD_ERROR_NONE);
         }
@@ -57,7 +57,7 @@ void tn__judge_new_store(struct tn__service_judge *judge, const struct tn__sight
     }
 }
 
-/* lost_quorum.md: "The store has raised its revision and dropped its history". */
+/* G4: a recovered store serves only above all former revisions, and without its history. */
 void tn__judge_new_revision(struct tn__service_judge *judge, const struct tn__judged_call *call,
                             const struct tn__world_parcel *parcel)
 {

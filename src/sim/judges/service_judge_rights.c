@@ -115,9 +115,6 @@ static uint64_t secret_of_token(struct tn__span token)
     return secret;
 }
 
-/* Whether a login may fail although its password is right: a password was set, or authentication
- * was off, while the member compared the hashes. etcd_compatibility.md: "a login that runs
- * meanwhile may fail". */
 static bool may_fail_beside_change(const struct tn__service_judge *judge,
                                    const struct tn__judged_call *call, bool was_off)
 {
@@ -154,7 +151,7 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     if ((response != NULL && (!is_accepted || !is_signed)) ||
         (error == TN_ETCD_ERROR_AUTH_NOT_ENABLED && !was_off) ||
         (error == TN_ETCD_ERROR_AUTH_FAILED && !was_wrong &&
-         !may_fail_beside_change(judge, call, was_off))) {
+         !TN_ALLOWS(judge->world, RACING_LOGIN, may_fail_beside_change(judge, call, was_off)))) {
         CALL_BREAKS("rights", "no state gives the answer \"%s\"", parcel->text);
     }
     if (response != NULL) {
@@ -195,8 +192,8 @@ bool tn__judged_is_revoked(const struct tn__judged_state *state, const struct tn
            call->method->answered != tn__judge_health;
 }
 
-/* SECURITY.md: a revocation holds at "each member that has applied it". Its place in the log also
- * decides about the writes of the other members, unless they have not reached its feature level. */
+/* A revocation holds at a member once that has applied it. Its place in the log also decides about
+ * the writes of the other members, unless they have not reached its feature level. */
 static bool refuses_certificate(const struct tn__service_judge *judge,
                                 const struct tn__judged_state *state,
                                 const struct tn__judged_call *call)
@@ -271,8 +268,7 @@ bool tn__judged_is_denial(enum tn__etcd_error error)
 }
 
 /* A call that starts while authentication is off has no user, even with a token. It is refused if
- * authentication is on later. etcd_compatibility.md: "A write is authorized when it is applied, and
- * a watch ends when its permission does." */
+ * authentication is on later. */
 static bool may_be_anonymous(const struct tn__judged_call *call, bool was_off)
 {
     return call->login.token.count == 0 || was_off;
@@ -289,8 +285,8 @@ static bool has_risen(const struct tn__service_judge *judge)
     return has;
 }
 
-/* etcd_compatibility.md: "A new password, or enabling authentication anew, ends tokens". So does a
- * new secret, and the feature level from which a secret needs a tag. */
+/* Tokens end with a new password or secret, when authentication is enabled anew, and at the feature
+ * level from which a secret needs a tag. */
 static bool may_have_old_token(const struct tn__service_judge *judge,
                                const struct tn__judged_call *call)
 {
@@ -305,8 +301,7 @@ static bool has_all_permissions(const struct tn__judged_state *state)
 }
 
 /* While the user's permission for some keys is missing, any request may be denied, because it may
- * use a lease with one of those keys. etcd_compatibility.md: "Transactions within a transaction are
- * checked, too, and so are `prev_kv` and the lease of a put in all of them". */
+ * use a lease with one of those keys. */
 static bool may_lack_permission(const struct tn__judged_call *call, bool was_revoked)
 {
     return call->login.token.count > 0 && !call->login.is_root &&

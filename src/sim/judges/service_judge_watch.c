@@ -119,13 +119,6 @@ static enum tn__etcd_error error_of(struct tn__span reason)
     return TN_ETCD_ERROR_NONE;
 }
 
-/* etcd_compatibility.md: "a call holds one part of its response, and all calls of a client its
- * share of 128 MiB". Some simulated clients have a far smaller share. */
-static bool may_lack_room(const struct tn__judged_call *call)
-{
-    return call->stream->options.share_bytes < TN_ETCD_ARENA_BYTES_MAX;
-}
-
 static void judge_created(struct tn__service_judge *judge, struct tn__judged_call *call,
                           const struct tn__world_parcel *parcel)
 {
@@ -138,7 +131,9 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
         request->start_revision < 0 ||
         (request->range_end.count > 0 && tn__span_compare(request->range_end, request->key) <= 0) ||
         (request->watch_id != 0 && find_watcher(call, request->watch_id) != NULL);
-    bool lacks_room = error == TN_ETCD_ERROR_TOO_MANY_REQUESTS && may_lack_room(call);
+    bool lacks_room = error == TN_ETCD_ERROR_TOO_MANY_REQUESTS &&
+                      TN_ALLOWS(judge->world, SMALL_SHARE,
+                                call->stream->options.share_bytes < TN_ETCD_ARENA_BYTES_MAX);
     if (tn__judged_is_denial(error)) {
         tn__judge_denied(judge, call, error);
     } else if (response->canceled
@@ -163,9 +158,8 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
     }
 }
 
-/* etcd_compatibility.md: "A compaction cancels a watcher only if it is reading the history, is
- * still behind after eight responses, its client stops reading for over a second, or its member has
- * received a snapshot." */
+/* A compaction cancels only a watcher that lags, reads the history, or whose member has loaded a
+ * checkpoint. */
 static bool may_have_missed_events(struct tn__service_judge *judge,
                                    const struct tn__judged_call *call,
                                    struct tn__judged_watcher *watcher, int64_t compacted)
@@ -194,14 +188,6 @@ static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_c
     }
 }
 
-/* etcd_compatibility.md, of `kv/compaction`: "as in etcd". That reads prev_kv at the revision
- * before the event, and omits it if the revision is compacted. */
-static bool may_lack_prev_kv(const struct tn__service_judge *judge,
-                             const struct tn__judged_call *call, const struct tn__etcd_event *event)
-{
-    return event->kv->mod_revision <= judge->states[call->to].compacted;
-}
-
 /* Compare the events with the expected ones. */
 static void judge_events(struct tn__service_judge *judge, struct tn__judged_call *call,
                          struct tn__judged_watcher *watcher,
@@ -212,7 +198,9 @@ static void judge_events(struct tn__service_judge *judge, struct tn__judged_call
         const struct tn__etcd_event *event = &response->events.at[i];
         size_t place = watcher->judge.count + i;
         if (place < watcher->judge.wanted_count && event->prev_kv == NULL &&
-            may_lack_prev_kv(judge, call, event)) {
+            watcher->wanted[place].prev_kv != NULL &&
+            TN_ALLOWS(judge->world, COMPACTED_PREV,
+                      event->kv->mod_revision <= judge->states[call->to].compacted)) {
             watcher->wanted[place].prev_kv = NULL;
         }
     }

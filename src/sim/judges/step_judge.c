@@ -36,6 +36,9 @@ static void judge_quorum(struct tn__step_judge *judge, const struct tn__sight *s
         BROKEN("Z1.quick", "member %d is to %s its vote, and log %u will need the slow member %d",
                first_id(before ^ after), (after & ~before) != 0 ? "get" : "lose", group,
                first_id(after & slow));
+    } else {
+        (void)TN_ALLOWS(judge->world, UNNOTICED_FAULT,
+                        !tn__truth_is_majority(~tn__truth_stopped(judge->truth), after));
     }
 }
 
@@ -47,11 +50,11 @@ static void judge_cluster_step(struct tn__step_judge *judge, const struct tn__si
     for (uint32_t g = 0; g < options->groups_count; g++) {
         const struct tn__true_group group = tn__truth_group(judge->truth, g);
         uint32_t unsound = tn__truth_unsound(judge->truth, sight->process, g);
-        /* Z1 covers "each group on all members that has a quorum". A lost log keeps its voters. */
         bool has_quorum = tn__truth_is_majority(~unsound, group.voters) &&
                           tn__truth_is_majority(~unsound, group.log_voters);
         if (!group.is_placed && group.voters != after &&
-            (tn__world_decides_members(options, g) || has_quorum)) {
+            (tn__world_decides_members(options, g) ||
+             !TN_ALLOWS(judge->world, LOST_LOG, !has_quorum))) {
             judge_quorum(judge, sight, g, group.voters, after);
         }
     }
@@ -81,13 +84,6 @@ static uint32_t find_awaited(const struct tn__roster *roster, const struct tn__p
                                      ~roster->witnesses & ~roster->followers & ~roster->held);
 }
 
-/* These members lose their logs in any case. members.md, G11: "A member that leaves the cluster
- * leaves its groups". */
-static uint32_t find_cluster_leavers(const struct tn__roster *roster)
-{
-    return tn__truth_ids(roster, roster->leaving);
-}
-
 static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *sight,
                          const struct tn__roster *roster, const struct tn__placement *next)
 {
@@ -99,21 +95,16 @@ static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *s
                        ~tn__truth_ids(roster, next->voters) &
                        ~tn__truth_doubtful(judge->truth, sight->process, index);
     uint32_t released = leavers & judge->have_voted[index] & ~tn__truth_lost(judge->truth) &
-                        ~tn__truth_ids(roster, next->members) & ~find_cluster_leavers(roster);
+                        ~tn__truth_ids(roster, next->members);
+    uint32_t staying = released & ~tn__truth_ids(roster, roster->leaving);
     if (awaited != 0 && demoted != 0) {
         BROKEN("Z2.vote", "the sound member %d is to lose its vote in group %u before %d has one",
                first_id(demoted), index, first_id(awaited));
-    } else if (awaited != 0 && released != 0) {
+    } else if (awaited != 0 && released != 0 &&
+               !TN_ALLOWS(judge->world, CLUSTER_LEAVER, staying == 0)) {
         BROKEN("Z2.log", "member %d is to delete its log of group %u before member %d votes",
-               first_id(released), index, first_id(awaited));
+               first_id(staying), index, first_id(awaited));
     }
-}
-
-/* A step back to the voters of the group's log changes no vote. members.md, G9: "If a step can't be
- * followed because a member has failed, the leader takes it back." */
-static bool is_step_back(const struct tn__true_group *group, uint32_t after)
-{
-    return after == group->log_voters;
 }
 
 static void judge_group_step(struct tn__step_judge *judge, const struct tn__sight *sight,
@@ -122,7 +113,8 @@ static void judge_group_step(struct tn__step_judge *judge, const struct tn__sigh
     uint32_t index = tn__world_index_of(next->key);
     const struct tn__true_group group = tn__truth_group(judge->truth, index);
     uint32_t after = tn__truth_ids(roster, next->voters);
-    if (after != group.voters && !is_step_back(&group, after)) {
+    /* G9: a step back to the voters of the group's log changes no vote. */
+    if (after != group.voters && after != group.log_voters) {
         judge_quorum(judge, sight, index, group.voters, after);
     }
     judge_copies(judge, sight, roster, next);

@@ -58,14 +58,6 @@ static uint32_t lasting_voters(const struct tn__judged_group *group, uint64_t sl
     return voters;
 }
 
-/* The witness drops the slots that it had when it left the group. members.md, G10: "The member then
- * deletes its part". */
-static bool is_deleting_its_part(const struct tn__witness_judge *judge,
-                                 const struct tn__sight *sight, uint64_t slot)
-{
-    return slot <= judge->left_at[sight->group][sight->process];
-}
-
 static void see_position(struct tn__witness_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__executor *executor =
@@ -74,7 +66,8 @@ static void see_position(struct tn__witness_judge *judge, const struct tn__sight
     uint32_t holders = tn__witness_judge_holders(judge, sight->group, slot);
     uint32_t voters = lasting_voters(&judge->logs->groups[sight->group], slot + 1);
     bool is_safe = executor->positions.holders == 0;
-    if (is_deleting_its_part(judge, sight, slot)) {
+    if (TN_ALLOWS(judge->world, WITNESS_LEAVES,
+                  slot <= judge->left_at[sight->group][sight->process])) {
         return;
     }
     if (holders == 0) {
@@ -110,13 +103,6 @@ static bool has_full_majorities(const struct tn__witness_judge *judge, uint32_t 
     return __builtin_popcount(voters & judge->witnesses) < __builtin_popcount(voters) / 2 + 1;
 }
 
-/* log.md, X8: "A learner gets its vote when it has on disk, as committed, all slots before the
- * present configuration, or is leaving." */
-static uint32_t find_leaving_learners(const struct tn__witness_judge *judge)
-{
-    return judge->leaving;
-}
-
 /* Check the new configurations. X8 applies only to those that follow a configuration with
  * witnesses, or that belong to a placement (G9). */
 static void see_configurations(struct tn__witness_judge *judge, const struct tn__sight *sight)
@@ -136,9 +122,10 @@ static void see_configurations(struct tn__witness_judge *judge, const struct tn_
             tn__world_decides_members(&judge->world->options, sight->group)) {
             continue;
         }
-        uint32_t promoted =
-            one->voters & ~one[-1].voters & ~judge->witnesses & ~find_leaving_learners(judge);
-        if ((promoted & ~tn__witness_judge_holders(judge, sight->group, one[-1].from - 1)) != 0) {
+        uint32_t promoted = one->voters & ~one[-1].voters & ~judge->witnesses &
+                            ~tn__witness_judge_holders(judge, sight->group, one[-1].from - 1);
+        if (promoted != 0 &&
+            !TN_ALLOWS(judge->world, LEARNER_LEAVES, (promoted & ~judge->leaving) == 0)) {
             BROKEN("X8", "member %d votes in group %u, and has not stored what came before",
                    __builtin_ctz(promoted) + 1, sight->group);
         }

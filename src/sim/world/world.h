@@ -319,7 +319,9 @@ struct tn__violations {
     struct tn__violation list[TN_VIOLATIONS_MAX];
 };
 
-/* What clients and faults count. */
+#define TN_ALLOWANCES_MAX 80U
+
+/* What clients, faults and judges count. */
 struct tn__world_counts {
     uint64_t locks;           /* granted */
     uint64_t locks_moved;     /* with which a client went on at another node */
@@ -332,6 +334,8 @@ struct tn__world_counts {
     uint64_t changes[TN_CHANGES_COUNT];
     uint64_t marks[TN_MARKS_MAX]; /* by the index of tn__mark_at() */
     uint64_t served[32];          /* by enum tn__served (service_judge.h) */
+
+    uint64_t allowances[TN_ALLOWANCES_MAX]; /* by enum tn__allowance (allowances.h) */
 };
 
 /* ---- The world ------------------------------------------------------------------------------- */
@@ -467,6 +471,12 @@ struct tn__world_process {
     uint32_t timers;     /* in a row, without time passing */
     struct tn__world_plan jobs[TN_JOBS_END]; /* by enum tn__world_job */
     struct tn__sim_disk_plan faults[TN_JOBS_END];
+
+    /* The world's own record of this run, so that the judges need not read the replica's. */
+    tn_member_set connected;            /* the places to which it has a connection */
+    struct tn__round_trips round_trips; /* the samples that the world has given it */
+    uint32_t level_used;                /* the feature level in force */
+    tn_time lease_ns;                   /* the lease time in force, of table 0 */
 
     struct tn__greeting greeting;
     tn_member_set greeted;    /* the processes whose present run it accepts, and they its own */
@@ -741,6 +751,8 @@ void tn__world_round_trip(struct tn__world *world, uint32_t process, uint32_t pe
                           tn_time sample_ns);
 /* A running process closes its connection to a peer. False: it had none. */
 bool tn__world_end_connection(struct tn__world *world, uint32_t process, uint32_t peer);
+/* The replica of a process learns that a connection has ended. The caller ends the turn. */
+void tn__world_hang_up(struct tn__world_process *process, uint32_t peer);
 /* Each process sees which others have ended, and connects to those that it can. */
 void tn__world_keep_connections(struct tn__world *world);
 /* A machine with an empty directory asks a running process for admission. TN_OK: it is a member,

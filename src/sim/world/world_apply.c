@@ -268,7 +268,7 @@ struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *p
                                          .machines = {files, process->directory, "data"}};
 }
 
-/* K1. checkpoints.h: "the disk never has a state without the log that led to it". */
+/* K1: the log must be on the disk before the state that it leads to. */
 static void judge_save(const struct tn__world_process *process, uint32_t key, uint64_t slot)
 {
     struct tn__wal_position position;

@@ -120,9 +120,8 @@ static bool read_database(const struct tn__world_group *group, const char *direc
     return length == length_of(file) && memcmp(bytes, file, length) == 0;
 }
 
-/* state_machine.h: the group calls load_files() "again with the same directory, until covered()
- * shows the new state", so "pass over files that are gone already". covered() never shows a state
- * without a value, and a crash may have interrupted the removal of the inbox. */
+/* The group repeats load_files() until covered() shows the new state, which it never does for a
+ * state without a value. A crash may have interrupted the removal of the inbox. */
 static bool repeats_empty_load(const struct tn__world_group *group, const char *directory)
 {
     static const char *const names[] = {"first", "second"};

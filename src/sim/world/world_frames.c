@@ -162,6 +162,11 @@ void tn__sim_on_members(void *context, const struct tn__roster *roster)
         return;
     }
     TN__TELL(process, .kind = TN_SIGHT_MEMBERS, .roster = roster);
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        if (roster->ids[i] != process->greeting.hello.members.ids[i]) {
+            process->connected &= ~(1U << i);
+        }
+    }
     tn__greeting_learn(&process->greeting, roster);
     tn__sim_levels_look(process);
     for (uint32_t i = 0; i <= process->world->nodes_count; i++) {
@@ -339,7 +344,7 @@ uint32_t tn__world_knowing(const struct tn__world *world, uint32_t process, uint
 
 static bool is_connected(const struct tn__world_process *process, uint32_t peer)
 {
-    return (process->replica->frames.connected[TN_CHANNEL_BULK] >> peer & 1U) != 0;
+    return (process->connected >> peer & 1U) != 0;
 }
 
 /* Has the peer started another program than the one that has announced itself to the replica? */
@@ -367,6 +372,7 @@ void tn__world_connect(struct tn__world *world, uint32_t index, uint32_t peer)
                               &program, local, tn__sim_random(process));
         report_health(process);
     }
+    process->connected |= 1U << other->member;
     tn__replica_connected_bulk(process->replica, other->member, local, tn__sim_random(process));
     tn__sim_turn_end(process);
     if (world->hooks.connected != NULL) {
@@ -382,6 +388,7 @@ bool tn__world_is_connected(const struct tn__world *world, uint32_t index, uint3
 void tn__world_round_trip(struct tn__world *world, uint32_t index, uint32_t peer, tn_time sample_ns)
 {
     struct tn__world_process *process = &world->processes[index];
+    tn__round_trips_add(&process->round_trips, peer, sample_ns);
     TN__GIVE(process, tn__replica_round_trip, peer, sample_ns);
     bool is_due = world->options.changes == 0 && world->now >= process->reported_at + REPORT_NS;
     if (is_due && needs_reports(world)) {
@@ -394,6 +401,15 @@ void tn__world_round_trip(struct tn__world *world, uint32_t index, uint32_t peer
     tn__sim_turn_end(process);
 }
 
+void tn__world_hang_up(struct tn__world_process *process, uint32_t peer)
+{
+    process->connected &= ~(1U << peer);
+    if (peer < TN_MEMBERS_MAX) {
+        tn__round_trips_forget(&process->round_trips, peer);
+    }
+    tn__replica_disconnected(process->replica, peer);
+}
+
 bool tn__world_end_connection(struct tn__world *world, uint32_t index, uint32_t peer)
 {
     struct tn__world_process *process = &world->processes[index];
@@ -404,7 +420,7 @@ bool tn__world_end_connection(struct tn__world *world, uint32_t index, uint32_t 
         return false;
     }
     tn__sim_disconnect(process, peer);
-    tn__replica_disconnected(process->replica, peer);
+    tn__world_hang_up(process, peer);
     tn__sim_turn_end(process);
     return true;
 }
@@ -420,7 +436,7 @@ void tn__world_keep_connections(struct tn__world *world)
             if (!is_connected(process, peer)) {
                 tn__world_connect(world, i, peer);
             } else if (!tn__world_is_up(world, peer) || has_other_program(process, peer)) {
-                tn__replica_disconnected(process->replica, peer);
+                tn__world_hang_up(process, peer);
                 tn__sim_turn_end(process);
             }
         }

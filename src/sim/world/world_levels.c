@@ -54,6 +54,7 @@ void tn__sim_on_levels(void *context, const struct tn__levels *levels)
 {
     struct tn__world_process *process = context;
     struct tn__world *world = process->world;
+    process->level_used = levels->used;
     if (!tn__sim_effect(process)) {
         return;
     }
@@ -78,7 +79,7 @@ void tn__sim_level_finish(struct tn__world_process *process)
     const struct tn__levels *levels = &process->replica->levels;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         if (levels->peers[i].known != 0 && levels->peers[i].known < levels->decided) {
-            tn__replica_disconnected(process->replica, i);
+            tn__world_hang_up(process, i);
         }
     }
     tn__sim_disk_arm(process->data.disk, &process->faults[TN_JOB_LEVEL]);

@@ -487,6 +487,10 @@ static void open_replica(struct tn__world_process *process)
     if (wanted->changes != 0) {
         add_changes(process, &options);
     }
+    process->connected = options.frames.connected;
+    process->round_trips = (struct tn__round_trips){0};
+    process->level_used = options.level;
+    process->lease_ns = options.lease_ns[0];
     process->notes = (struct tn__crash_notes){0};
     process->replica =
         tn__replica_init(tn__world_aligned(tn__replica_size(TN_WORLD_GROUPS_MAX)), &options);

@@ -12,6 +12,7 @@
 #include "replica/durable/leftovers.h"
 #include "replica/durable/prefix_cut.h"
 #include "replica/durable/repair.h"
+#include "sim/judges/allowances.h"
 #include "sim/world/world_internal.h"
 
 /* Tables never change in a world. */
@@ -530,8 +531,7 @@ void tn__sim_store_crash(struct tn__world_process *process)
     }
 }
 
-/* log.md: "The log is dropped only when it durably records how far it was committed, or the disk is
- * full." The disk may have failed since the replica saw it full. */
+/* The disk may have failed since the replica saw it full. */
 static bool may_drop_unrecorded(const struct tn__world_process *process)
 {
     return process->writer.disk != TN_LOG_DISK_SOUND;
@@ -545,7 +545,8 @@ void tn__sim_store_give_up(void *context, uint32_t group, uint64_t slot, uint64_
         (void)tn__wal_found(process->wal, group, &durable);
         uint64_t *excused = &process->dropped_while_full[group & TN_GROUP_ID_MAX];
         *excused = may_drop_unrecorded(process) ? slot : *excused;
-        if (durable.committed + 1 < slot && slot > *excused) {
+        if (durable.committed + 1 < slot &&
+            !TN_ALLOWS(process->world, FULL_DISK_DROPS, slot <= *excused)) {
             tn__world_object(process->world, process->index, "K1",
                              "the log is dropped and does not say that it was committed");
         }

@@ -61,6 +61,7 @@ void tn__sim_on_lease_time(void *context, uint32_t table, tn_time proposer_ns)
         }
     }
     tn_assert(proposer_ns == tn__world_asked(process, table).proposer_ns);
+    process->lease_ns = table == 0 ? proposer_ns : process->lease_ns;
     world->counts.changes[TN_CHANGE_RETIMED]++;
     /* In a quarter of the cases, do not store the new lease durations on disk. That simulates a
      * write that has not happened by the next restart. */
