@@ -4,14 +4,16 @@
  *                              '--yes---------------------^  |
  *                                                         '--'  not known, and there is a leader
  *
- * An attempt lasts one and a half election timeouts at most. If no member has led for as long, the
- * operation ends. Otherwise members, disks or the network are slow, and it goes on for as long as
- * etcd's servers wait. When another member leads, each command is proposed again at once, since the
- * former leader may have got it and died. All attempts have the same once-only id, so the command
- * is executed once.
+ * An operation ends when no member has led for one and a half election timeouts. Otherwise members,
+ * disks or the network are slow, and it goes on for as long as etcd's servers wait. With a leader,
+ * one attempt to propose gets all that time: a second copy in the log would only commit later, and
+ * delay other commands. The health check cancels that attempt if the leader is lost.
+ *
+ * When another member leads, each command is proposed again at once, since the former leader may
+ * have got it and died. All attempts have the same once-only id, so the command is executed once.
  *
  * While the member is busy with a long command (etcd_member.c), the time of a client's ask does not
- * count. An attempt to propose is long then, since each one puts the command into the log again.
+ * count. An attempt to propose is longer then.
  *
  * The group takes a limited number of commands. Further ones wait in the *backlog*, in their order.
  * That wait does not count as their time while the commands before them succeed.
@@ -82,6 +84,7 @@ static enum tn__etcd_error verdict_of(const struct tn__etcd_ask *ask, int error)
     case TN_ERROR_DISK_FULL:
         return TN_ETCD_ERROR_DISK_FULL;
     case TN_ERROR_UNKNOWN: /* of a registration */
+    case TN_ERROR_CANCELLED:
     case TN_ERROR_TIMEOUT:
     case TN_ERROR_NO_QUORUM:
         return tn__etcd_is_led(ask->service) ? TN_ETCD_ERROR_TIMEOUT : TN_ETCD_ERROR_NO_LEADER;
@@ -90,13 +93,18 @@ static enum tn__etcd_error verdict_of(const struct tn__etcd_ask *ask, int error)
     }
 }
 
+static tn_time longest_ask(const struct tn__service *service)
+{
+    return ASK_NS_MAX + 2 * service->options.election_ns;
+}
+
 bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at)
 {
     tn_time election_ns = service->options.election_ns;
     tn_assert(service->now >= begun_at);
     tn_time passed = service->now - begun_at;
     return passed < tn__etcd_hold(election_ns) ||
-           (passed < ASK_NS_MAX + 2 * election_ns && tn__etcd_expects_leader(service));
+           (passed < longest_ask(service) && tn__etcd_expects_leader(service));
 }
 
 /* Is it worth another attempt? */
@@ -106,7 +114,8 @@ static bool may_try_again(const struct tn__etcd_ask *ask, int error)
     case TN_ERROR_EVICTED:
         return !ask->may_happen && tn__etcd_has_patience(ask->service, ask->begun_at);
     case TN_ERROR_CANCELLED: /* tn__etcd_cancel_attempts() */
-        return true;
+        return tn__etcd_expects_leader(ask->service) ||
+               tn__etcd_has_patience(ask->service, ask->begun_at);
     case TN_ERROR_UNKNOWN:
     case TN_ERROR_NO_QUORUM:
     case TN_ERROR_TIMEOUT:
@@ -165,6 +174,14 @@ void tn__service_led(struct tn__service *service, tn_time now)
 
 /* ---- Attempts -------------------------------------------------------------------------------- */
 
+/* The timeout of an attempt that is to last for the rest of its operation. */
+static tn_time remaining_time(const struct tn__etcd_ask *ask)
+{
+    const struct tn__service *service = ask->service;
+    tn_time earliest = service->now + tn__etcd_hold(service->options.election_ns);
+    return tn__larger(ask->begun_at + longest_ask(service), earliest) - service->now;
+}
+
 static void attempt_command(struct tn__etcd_ask *ask)
 {
     struct tn__service *service = ask->service;
@@ -173,10 +190,21 @@ static void attempt_command(struct tn__etcd_ask *ask)
     }
     ask->state = ask->client == 0 ? TN_ETCD_ASK_REGISTERS : TN_ETCD_ASK_PROPOSES;
     enlist(ask);
+    tn_time timeout = tn__etcd_hold(service->options.election_ns);
     /* A renewal in the log is repeated instead, as the leader may be done (etcd_lease.c). */
-    bool is_long = service->member.is_busy && ask != &service->renewals.line.ask;
-    TN__HOST_WITH(service, propose, ask,
-                  is_long ? BUSY_ATTEMPT_NS : tn__etcd_hold(service->options.election_ns));
+    if (ask != &service->renewals.line.ask && tn__etcd_is_led(service)) {
+        timeout = service->member.is_busy ? BUSY_ATTEMPT_NS : remaining_time(ask);
+        service->member.has_long_attempts = true;
+    }
+    TN__HOST_WITH(service, propose, ask, timeout);
+}
+
+/* A read can't be cancelled when the leader is lost, so its first attempt is short. */
+static tn_time timeout_of_read(const struct tn__etcd_ask *ask)
+{
+    tn_time hold_ns = tn__etcd_hold(ask->service->options.election_ns);
+    bool is_slow = ask->service->now >= ask->begun_at + hold_ns && tn__etcd_is_led(ask->service);
+    return is_slow ? remaining_time(ask) : hold_ns;
 }
 
 /* The first read of an attempt goes to the host, and has the others behind it. A host that has
@@ -197,7 +225,7 @@ static void move_reads(struct tn__service *service)
         reads->first = last->after;
         last->after = NULL;
         reads->attempts_count += 1;
-        TN__HOST_WITH(service, read, ask, tn__etcd_hold(service->options.election_ns));
+        TN__HOST_WITH(service, read, ask, timeout_of_read(ask));
     }
     reads->is_moving = false;
 }

@@ -295,6 +295,9 @@ void tn__etcd_find_fitness(struct tn__service *service)
     bool is_led = view.owner != 0;
     if (is_led) {
         member->led_at = now;
+    } else if (member->has_long_attempts && !tn__etcd_expects_leader(service)) {
+        member->has_long_attempts = false;
+        tn__etcd_cancel_attempts(service);
     }
     if (!lacks || view.standing.executed + 1 != member->lacked_slot || has_stepped) {
         member->kept_up_at = now;

@@ -230,7 +230,8 @@ struct tn__etcd_own_state {
     uint64_t lacked_slot; /* first committed slot not executed at the last health check; 0: none */
     uint64_t committed;   /* the last committed slot at the last health check */
     uint32_t steps;       /* progress counter of long commands at the last health check */
-    bool is_busy;         /* a long command was executing at the last health check */
+    bool has_long_attempts; /* attempts to propose may be running that count on a leader */
+    bool is_busy;           /* a long command was executing at the last health check */
 };
 
 /* The kind of notification that is being delivered to watchers and other subscribers. */

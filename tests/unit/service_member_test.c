@@ -440,6 +440,34 @@ static uint32_t lack_slot(uint32_t seconds, bool takes_steps, int error)
     return attempts_count;
 }
 
+static void a_slow_write_is_proposed_once_and_a_slow_read_twice(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    end_attempt(TN_OK);
+    assert_int_equal(lack_slot(4, false, TN_ERROR_UNKNOWN), 0);
+    commit();
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+    call(&client, "kv/range", &(struct tn__etcd_range_request){.key = text("k")});
+    assert_int_equal(lack_slot(6, false, TN_ERROR_TIMEOUT), 1);
+    end_attempt(TN_OK);
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+}
+
+static void a_write_ends_soon_after_the_leader_is_lost(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    end_attempt(TN_OK);
+    world.leader = 0;
+    assert_int_equal(lack_slot(2, false, TN_ERROR_CANCELLED), 1);
+    expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
+}
+
 static void a_read_waits_for_a_long_command_within_its_deadline(void **state)
 {
     (void)state;
@@ -617,6 +645,8 @@ int main(void)
         OPEN(a_tick_goes_through_many_calls_in_steps),
         OPEN(a_watch_goes_on_behind_the_last_request),
         OPEN(a_deletion_that_takes_its_steps_sends_no_client_away),
+        OPEN(a_slow_write_is_proposed_once_and_a_slow_read_twice),
+        OPEN(a_write_ends_soon_after_the_leader_is_lost),
         OPEN(a_read_waits_for_a_long_command_within_its_deadline),
         OPEN(a_write_waits_for_a_long_command_without_filling_the_log),
         OPEN(a_write_ends_when_the_steps_or_the_leader_do),
