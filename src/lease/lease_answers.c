@@ -205,6 +205,10 @@ static void consider_yielding(struct tn__lease_turn *turn, const struct tn_messa
         turn->now - contender->handed_over < table->options.hand_over_ns) {
         return; /* H3: at most once an interval */
     }
+    if (turn->lease->may_yield != NULL &&
+        !turn->lease->may_yield(turn->lease->yield_context, turn->event->from, message)) {
+        return;
+    }
     contender->handed_over = turn->now == 0 ? 1 : turn->now;
     /* The program was told that it may act until t_d, so the lease is kept until then. */
     tn__lease_give_up(turn, message->table, contender, tn_ballot_node(message->ballot),

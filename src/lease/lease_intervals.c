@@ -40,6 +40,13 @@ void tn__lease_follow_round_trips(struct tn_lease *lease, const struct tn__round
     lease->round_trips = trips;
 }
 
+void tn__lease_limit_yielding(struct tn_lease *lease, tn__yield_filter *may_yield,
+                              const void *context)
+{
+    lease->may_yield = may_yield;
+    lease->yield_context = context;
+}
+
 tn_time tn__lease_longest_trip(const struct tn_lease *lease, tn_member_set members)
 {
     return within_lease_times(lease, tn__round_trips_longest(lease->round_trips, members));

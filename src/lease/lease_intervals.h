@@ -18,6 +18,12 @@
 /* The machine reads `trips` in each later step, so they must last as long as it does. */
 void tn__lease_follow_round_trips(struct tn_lease *lease, const struct tn__round_trips *trips);
 
+/* H3: the owner of a name yields to a preferred member only if `may_yield` returns true. */
+typedef bool tn__yield_filter(const void *context, uint32_t member,
+                              const struct tn_message *prepare);
+void tn__lease_limit_yielding(struct tn_lease *lease, tn__yield_filter *may_yield,
+                              const void *context);
+
 /* The longest round trip to one of these members; 0: none is measured. */
 tn_time tn__lease_longest_trip(const struct tn_lease *lease, tn_member_set members);
 

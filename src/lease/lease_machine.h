@@ -76,6 +76,9 @@ struct tn_lease {
     tn_time restart_seen_at; /* A4: when a new process of another member was last seen; 0: never */
     struct tn__lease_member known[TN_MEMBERS_MAX];
     const struct tn__round_trips *round_trips; /* borrowed; NULL: none are measured */
+    /* H3: may the owner yield to the sender of this Prepare? NULL: always. */
+    bool (*may_yield)(const void *context, uint32_t member, const struct tn_message *prepare);
+    const void *yield_context;
     struct tn_lease_counters counters;
     uint64_t tables_at[TN_TABLES_MAX]; /* offsets of the tables from this struct */
 };

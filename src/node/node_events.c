@@ -98,17 +98,11 @@ static tn_time pause_before_expiry(const struct tn_node *node, tn_time lease_ns)
 
 static void report_own_end(struct tn_node *node, uint32_t group, const struct tn_notice *notice)
 {
-    tn_time pause_ns = 0;
-    const char *reason = "was suspended";
-    if (notice->kind == TN_NOTICE_RELEASED) {
-        reason = atomic_load(&node->stop_wanted)
-                     ? "is stopping"
-                     : tn__replica_release_reason(node->replica, group, notice->node);
-    } else if (notice->reason == TN_REASON_EXPIRED) {
-        pause_ns = pause_before_expiry(node, node->replica->lease_ns[notice->table]);
-        reason = pause_ns != 0 ? "has lost its lease in a pause"
-                               : "has not got a majority to renew its lease in time";
-    }
+    bool has_expired = notice->kind != TN_NOTICE_RELEASED && notice->reason == TN_REASON_EXPIRED;
+    tn_time pause_ns =
+        has_expired ? pause_before_expiry(node, node->replica->lease_ns[notice->table]) : 0;
+    const char *reason = tn__replica_end_reason(node->replica, group, notice,
+                                                atomic_load(&node->stop_wanted), pause_ns != 0);
     const char **recorded = &node->events.end_reasons[group];
     *recorded = *recorded != NULL ? *recorded : reason;
     if (group == TN_STORE_GROUP && pause_ns != 0) {

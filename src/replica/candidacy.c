@@ -5,6 +5,26 @@
 #include "replica/durable/replica_witness.h"
 #include "replica/replica_give_way.h"
 
+/* An owner of the lease that is still in Phase 1 counts as a candidate. */
+enum tn__stall_verdict tn__replica_stall_verdict(const struct tn__replica_group *group, bool owns)
+{
+    const struct tn__replica *replica = group->replica;
+    tn_time lease_ns = replica->lease_ns[group->table];
+    if (group->line.appended == group->line.durable ||
+        !tn__health_disk_is_overdue(&replica->health, replica->now, lease_ns)) {
+        return TN_STALL_NONE;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    bool is_only_voter = status.voters == tn__member_bit(tn__replica_self(replica));
+    if (is_only_voter || (owns && status.able != 0 && group->way.cause == 0)) {
+        bool is_about_to_give_way = group->way.better_ns != 0;
+        return is_about_to_give_way ? TN_STALL_NONE : TN_STALL_LEADS_ON;
+    }
+    return tn__health_disk_hangs(&replica->health, replica->now, lease_ns) ? TN_STALL_STANDS_ASIDE
+                                                                           : TN_STALL_NONE;
+}
+
 /* A member that cannot vote or lead must not keep the lease from the others. */
 static enum tn__unfit why_not_hold_lease(const struct tn__replica_group *group,
                                          const struct tn_log_status *status, bool leads)
@@ -35,7 +55,7 @@ enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, b
 {
     const struct tn__replica *replica = group->replica;
     if (group->way.cause != 0) {
-        return TN_UNFIT_GAVE_WAY;
+        return group->way.cause;
     }
     if (tn__replica_leaves_lead(group)) {
         return TN_UNFIT_HOLDS_UP_CHANGES;

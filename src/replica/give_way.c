@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "lease/quorum.h"
+#include "replica/peers/health.h"
 
 #define CHECKS_PER_LEASE 4U
 
@@ -16,8 +17,8 @@
 /* A member tests its links once in so many lease times. */
 #define TEST_LEASES 20U
 
-/* A check that is so late shows a process that is throttled, paused or busy. */
-#define LATE_CHECK_NS (25 * TN_MILLISECOND)
+/* From this part of L on, a delay shows which end of a late link is the slow one. */
+#define NOTABLE_DELAY_PARTS 32U
 
 /* ---- The reports ----------------------------------------------------------------------------- */
 
@@ -219,10 +220,18 @@ tn_time tn__way_forward_wait(const struct tn__way *way, struct tn__log_progress 
 
 /* ---- Transitions ----------------------------------------------------------------------------- */
 
-/* The start of a condition that must hold at consecutive checks; 0: it does not hold. */
-static tn_time held_since(tn_time since, bool holds, tn_time now)
+static bool is_late_check(const struct tn__way *way, const struct tn__way_view *view)
 {
-    return !holds ? 0 : since != 0 ? since : now;
+    return view->now - way->check_at >= TN_LATE_TIMER_NS;
+}
+
+/* Time a condition that must hold at consecutive checks. Returns true once it has lasted L. */
+static bool has_lasted(const struct tn__way *way, const struct tn__way_view *view, tn_time *held_ns,
+                       bool holds)
+{
+    tn_time period_ns = view->lease_ns / CHECKS_PER_LEASE;
+    *held_ns = holds ? *held_ns + (is_late_check(way, view) ? period_ns / 4 : period_ns) : 0;
+    return *held_ns > view->lease_ns;
 }
 
 /* The link to one of `unlinked` is failing if that member has a majority. Else it is isolated. */
@@ -234,144 +243,127 @@ static void follow_bad_links(struct tn__way *way, const struct tn__way_view *vie
         tn_member_set partners = find_partners(way, view, (uint32_t)__builtin_ctz(unlinked));
         failing |= is_majority_of(partners, view->voters) ? tn__first_member(unlinked) : 0;
     }
-    way->failing_since = failing == way->failing ? way->failing_since : view->now;
+    way->failing_ns = failing == way->failing ? way->failing_ns : 0;
     way->failing = failing;
     way->bad_links =
-        view->now - way->failing_since >= view->lease_ns ? failing : way->bad_links & failing;
+        has_lasted(way, view, &way->failing_ns, true) ? failing : way->bad_links & failing;
 }
 
-/* Returns true if the values of another member wait. */
-static bool check_own_lead(struct tn__way *way, const struct tn__way_view *view)
+/* ---- Causes to give way ---------------------------------------------------------------------- */
+
+struct hand_over {
+    enum tn__unfit cause;
+    uint32_t successor; /* TN_WAY_NOBODY: the cause does not apply, or no member can take over */
+    tn_time waited_ns;  /* how long the work has waited that this leader holds up */
+};
+
+/* The other members whose forwarded values wait. */
+static tn_member_set find_waiting(const struct tn__way *way, const struct tn__way_view *view)
 {
-    tn_time longest = view->now - way->waits_since;
-    bool has_stalled = longest >= view->lease_ns / 2 && !is_transferring(way, view);
-    tn_member_set served = view->own.hears | view->guests | tn__member_bit(view->self);
     tn_member_set waiting = 0;
-    tn_member_set slow = view->traffic.slow_from; /* check_congestion() judges their links */
-    longest = has_stalled ? longest : 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        const struct tn__way_report report = report_of(way, view, i);
-        if (report.waits_ns != 0 && i != view->self) {
-            waiting |= tn__member_bit(i);
-            tn_time waits_ns = report.waits_ns + (view->now - report.at);
-            longest = ((served | slow) >> i & 1U) == 0 ? tn__larger(longest, waits_ns) : longest;
+        waiting |= i != view->self && report_of(way, view, i).waits_ns != 0 ? tn__member_bit(i) : 0;
+    }
+    return waiting;
+}
+
+/* The leader commits nothing, or the values of a member do not reach it. */
+static struct hand_over check_stall(const struct tn__way *way, const struct tn__way_view *view)
+{
+    tn_member_set served = view->own.hears | view->guests | tn__member_bit(view->self);
+    tn_member_set cut_off = 0;
+    tn_time longest = 0;
+    for (tn_member_set left = find_waiting(way, view) & ~served & ~view->arriving; left != 0;
+         left &= left - 1) {
+        const struct tn__way_report *report = &way->reports[__builtin_ctz(left)];
+        if (view->delays_ns[__builtin_ctz(left)] < view->lease_ns / 2) {
+            cut_off |= tn__first_member(left);
+            longest = tn__larger(longest, report->waits_ns + (view->now - report->at));
         }
     }
-    uint32_t better = has_stalled ? find_better_leader(way, view, 0, UINT32_MAX)
-                                  : find_better_leader(way, view, served, waiting & ~slow);
-    way->better_since = held_since(way->better_since, better != TN_WAY_NOBODY, view->now);
-    if (better != TN_WAY_NOBODY && view->now - way->better_since >= view->lease_ns &&
-        longest / PATIENCE_LEASES >= view->lease_ns) {
-        way->successor = better;
-        way->cause = !has_stalled                              ? TN_WAY_NO_FORWARDS
-                     : view->progress.wait == TN_WAIT_OWN_DISK ? TN_WAY_OWN_DISK
-                                                               : TN_WAY_NO_COMMIT;
+    tn_time own_ns = view->now - way->waits_since;
+    if (own_ns < view->lease_ns / 2 || is_transferring(way, view)) {
+        return (struct hand_over){TN_UNFIT_NO_FORWARDS,
+                                  find_better_leader(way, view, served, cut_off), longest};
     }
-    return waiting != 0;
+    bool is_disk = view->progress.wait == TN_WAIT_OWN_DISK;
+    return (struct hand_over){is_disk ? TN_UNFIT_OWN_DISK : TN_UNFIT_NO_COMMIT,
+                              find_better_leader(way, view, 0, UINT32_MAX),
+                              tn__larger(longest, own_ns)};
 }
-
-/* ---- Slow links ------------------------------------------------------------------------------ */
 
 /* Has a slot waited for L / 2? Unlike the oldest one, that shows a queue that moves too slowly. */
 static bool has_backlog(struct tn__way *way, const struct tn__way_view *view)
 {
     if (way->backlog_since == 0 || view->own.committed >= way->backlog) {
-        way->backlog = view->traffic.proposed;
+        way->backlog = view->proposed;
         way->backlog_since = view->own.committed < way->backlog ? view->now : 0;
     }
     return way->backlog_since != 0 && view->now - way->backlog_since >= view->lease_ns / 2;
 }
 
-/* The members that answer queries, and this one. */
-static tn_member_set find_reporting(const struct tn__way *way, const struct tn__way_view *view)
+static bool is_congested(const struct tn__way *way, const struct tn__way_view *view)
 {
-    tn_member_set members = 0;
+    tn_time own_ns = view->delays_ns[view->self];
+    tn_member_set prompt = 0;
+    tn_member_set quicker = 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        members |= report_of(way, view, i).at != 0 ? tn__member_bit(i) : 0;
+        prompt |= report_of(way, view, i).at != 0 ? tn__member_bit(i) & ~view->late : 0;
+        quicker |= view->delays_ns[i] <= own_ns / 4 ? tn__member_bit(i) : 0;
     }
-    return members;
+    bool has_work = view->own.committed < view->proposed || view->progress.wait == TN_WAIT_PROMISES;
+    return (has_work && view->late != 0 && !is_majority_of(prompt, view->voters)) ||
+           (own_ns >= view->lease_ns / NOTABLE_DELAY_PARTS &&
+            (find_waiting(way, view) & view->late & quicker) != 0);
 }
 
-/* The members whose forwarded values or promises are held up on their way to this one, and whose
- * other links do not explain that. */
-static tn_member_set find_held_up(const struct tn__way *way, const struct tn__way_view *view)
+/* The successor of a congested leader. */
+static uint32_t find_leader_to_try(const struct tn__way *way, const struct tn__way_view *view)
 {
-    tn_member_set waiting = 0;
-    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
-        bool waits = report_of(way, view, i).waits_ns != 0 ||
-                     (view->progress.wait == TN_WAIT_PROMISES && (view->voters >> i & 1U) != 0);
-        tn_member_set partners = find_partners(way, view, i) & ~tn__member_bit(view->self);
-        waiting |= waits && is_majority_of(partners, view->voters) ? tn__member_bit(i) : 0;
-    }
-    return waiting & view->traffic.late_from & ~view->traffic.delayed;
-}
-
-static tn_member_set avoid_if_possible(tn_member_set members, tn_member_set avoided)
-{
-    return (members & ~avoided) != 0 ? members & ~avoided : members;
-}
-
-/* The successor of a congested leader. The slow end of a link may still be that of `held_up`. */
-static uint32_t find_leader_to_try(const struct tn__way *way, const struct tn__way_view *view,
-                                   tn_member_set held_up)
-{
-    tn_member_set suspects = view->traffic.suspects;
-    if (view->now < way->tried_until && suspects != 0) {
+    if (view->now < way->tried_until && view->poor != 0) {
         return TN_WAY_NOBODY;
     }
     tn_member_set able = 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         able |= can_take_over(way, view, i) ? tn__member_bit(i) : 0;
     }
-    able = avoid_if_possible(able, held_up);
     bool commits = (view->now - way->waits_since) / PATIENCE_LEASES < view->lease_ns;
-    able = commits ? able & ~suspects : avoid_if_possible(able, suspects);
-    return pick_successor(way, view, avoid_if_possible(able, view->traffic.delayed));
+    return pick_successor(way, view,
+                          commits || (able & ~view->poor) != 0 ? able & ~view->poor : able);
 }
 
-/* Returns true while this leader is congested, or may be. */
-static bool check_congestion(struct tn__way *way, const struct tn__way_view *view)
+/* The others can't fetch a slot that only an isolated leader has committed. They execute nothing
+ * and answer no read until another leader decides it again, even if no value waits. */
+static struct hand_over check_fetches(struct tn__way *way, const struct tn__way_view *view)
 {
-    const struct tn__way_traffic *traffic = &view->traffic;
-    if (!view->leads || way->cause != 0) {
-        way->congested_since = way->backlog_since = 0;
-        return false;
-    }
-    bool is_outbound = view->own.committed < traffic->proposed && traffic->late_to != 0 &&
-                       !is_majority_of(find_reporting(way, view) & ~traffic->late_to, view->voters);
-    tn_member_set held_up = is_outbound ? 0 : find_held_up(way, view);
-    bool is_congested = is_outbound || held_up != 0;
-    bool is_late = view->now - way->check_at >= LATE_CHECK_NS;
-    way->congested_since = held_since(is_late ? 0 : way->congested_since, is_congested, view->now);
-    /* A member that is held up needs time to measure and report its other links. */
-    tn_time patience_ns = (is_outbound ? 1 : PATIENCE_LEASES) * view->lease_ns;
-    bool is_due = is_congested && view->now - way->congested_since >= patience_ns;
-    uint32_t next = is_due ? find_leader_to_try(way, view, held_up) : TN_WAY_NOBODY;
-    /* With `better_since` it is about to give way for a link that passes nothing. */
-    if (next != TN_WAY_NOBODY && way->better_since == 0) {
-        way->successor = next;
-        way->cause = TN_WAY_SLOW_LINKS;
-    }
-    return has_backlog(way, view) || is_congested;
+    uint32_t better =
+        way->is_isolated ? find_better_leader(way, view, 0, UINT32_MAX) : TN_WAY_NOBODY;
+    uint64_t before = way->lacked;
+    way->lacked = better != TN_WAY_NOBODY ? way->reports[better].committed + 1 : 0;
+    bool is_stuck = way->lacked == before && way->lacked <= view->own.committed;
+    return (struct hand_over){TN_UNFIT_NO_FETCH, is_stuck ? better : TN_WAY_NOBODY, way->better_ns};
 }
 
 /* ---- Checks ---------------------------------------------------------------------------------- */
 
-/* The others can't fetch a slot that only an isolated leader has committed. They execute nothing
- * and answer no read until another leader decides it again, even if no value waits. */
-static void check_fetches(struct tn__way *way, const struct tn__way_view *view)
+/* Returns true while this leader may hold up the others. */
+static bool check_own_lead(struct tn__way *way, const struct tn__way_view *view)
 {
-    uint32_t better = way->is_isolated && view->leads && way->cause == 0
-                          ? find_better_leader(way, view, 0, UINT32_MAX)
-                          : TN_WAY_NOBODY;
-    bool lacks = better != TN_WAY_NOBODY && way->reports[better].committed < view->own.committed;
-    uint64_t lacked = lacks ? way->reports[better].committed + 1 : 0;
-    way->lacked_since = held_since(lacked == way->lacked ? way->lacked_since : 0, lacks, view->now);
-    way->lacked = lacked;
-    if (lacks && (view->now - way->lacked_since) / PATIENCE_LEASES >= view->lease_ns) {
-        way->successor = better;
-        way->cause = TN_WAY_NO_FETCH;
+    struct hand_over next = check_stall(way, view);
+    if (next.successor == TN_WAY_NOBODY && way->is_congested && !is_late_check(way, view)) {
+        /* A queue moves, so it has no single wait to time. */
+        next =
+            (struct hand_over){TN_UNFIT_SLOW_LINKS, find_leader_to_try(way, view), TN_TIME_NEVER};
     }
+    if (next.successor == TN_WAY_NOBODY) {
+        next = check_fetches(way, view);
+    }
+    if (has_lasted(way, view, &way->better_ns, next.successor != TN_WAY_NOBODY) &&
+        next.waited_ns / PATIENCE_LEASES >= view->lease_ns) {
+        way->successor = next.successor;
+        way->cause = next.cause;
+    }
+    return has_backlog(way, view) || way->is_congested || find_waiting(way, view) != 0;
 }
 
 static void check_recovery(struct tn__way *way, const struct tn__way_view *view, bool is_isolated)
@@ -382,7 +374,7 @@ static void check_recovery(struct tn__way *way, const struct tn__way_view *view,
     uint64_t committed = most_committed(way, view, tn__members_all(TN_MEMBERS_MAX));
     /* The mark falls when the member that had it is gone. */
     way->mark = way->kept_up_since != 0 ? tn__smaller(way->mark, committed) : committed;
-    way->kept_up_since = held_since(way->kept_up_since, keeps_up, view->now);
+    way->kept_up_since = !keeps_up ? 0 : way->kept_up_since != 0 ? way->kept_up_since : view->now;
     if (keeps_up && (view->now - way->kept_up_since) / PATIENCE_LEASES >= view->lease_ns &&
         view->own.committed >= way->mark) {
         way->cause = 0;
@@ -429,21 +421,18 @@ bool tn__way_check(struct tn__way *way, const struct tn__way_view *view)
     bool queries = way->cause != 0 || way->is_isolated || way->is_testing || way->failing != 0 ||
                    view->now - way->waits_since >= view->lease_ns / 2;
     bool is_isolated =
-        (queries || way->better_since != 0) && !has_majority && has_worse_links(way, view);
-    way->isolated_since = held_since(way->isolated_since, is_isolated, view->now);
-    way->is_isolated = is_isolated && view->now - way->isolated_since >= view->lease_ns;
-    if (way->cause != 0 || !view->leads) {
-        way->better_since = 0;
-    } else if (way->better_since != 0 && view->now - way->check_at >= LATE_CHECK_NS) {
-        way->better_since += view->now - way->check_at; /* the process did not run meanwhile */
-    }
+        (queries || way->better_ns != 0) && !has_majority && has_worse_links(way, view);
+    way->is_isolated = has_lasted(way, view, &way->isolated_ns, is_isolated);
+    bool leads = view->leads && way->cause == 0;
+    way->is_congested = leads && is_congested(way, view);
     if (way->cause != 0) {
         check_recovery(way, view, is_isolated);
-    } else if (view->leads) {
-        queries = check_own_lead(way, view) || queries;
     }
-    queries = check_congestion(way, view) || queries;
-    check_fetches(way, view);
+    if (leads) {
+        queries = check_own_lead(way, view) || queries;
+    } else {
+        way->better_ns = way->backlog_since = 0;
+    }
     bool goes_on = queries || way->progress.wait != TN_WAIT_NONE;
     way->check_at = goes_on ? view->now + view->lease_ns / CHECKS_PER_LEASE : 0;
     return queries;

@@ -31,7 +31,6 @@
  *                                and that member reaches a majority. The leader gives way.
  *   a follower's links are bad   Its values wait, but no other member would serve it.
  *   a follower's uplink is slow  Its probes reach one member after the other, which shows nothing.
- *                                Its own report shows that it is *delayed* (below).
  *   one link of the leader is    It gives way only to a member that reaches both ends. With two
  *   bad                          full members there is none.
  *   all disks are slow           No majority is quick.
@@ -41,18 +40,17 @@
  *   the leader is overloaded     Its slots move. It serves a member whose values are in its queue.
  *   any other cause              The leader has stalled, and gives way.
  *
- * From TN_FEATURE_DELAYS on, a leader is *congested* while its probes are late by L / 2 (links.h):
- * those to a majority while a slot is open, or those from a member whose values wait. That member
- * does not count if it is delayed on its other links, too. After L of congestion, or 2 L of the
- * second kind, the leader gives way to a member that is not suspect, and becomes suspect itself
- * (suspicion.h). If it has committed nothing for 2 L, a suspect successor will do. Until its period
- * of suspicion ends, congestion makes it give way again only if no other member is suspect.
+ * A leader is *congested* while its work waits, and its links to a majority are late by L / 2. It
+ * is also congested while the values of a member wait behind a late link, if its own delay is four
+ * times that member's. It then tries a member that is not suspect, and becomes suspect itself
+ * (peers/health.h). If it has committed nothing for 2 L, a suspect successor will do. Until its
+ * period of suspicion ends, congestion makes it give way again only if no other member is suspect.
  *
- * A check that runs late shows that the process was short of processor time. That makes probes
- * late, too, so the congestion is timed anew.
+ * A check that runs late shows that the process was paused, or short of processor time. That makes
+ * links seem late, too. Such a check finds no congestion, and counts for a quarter of its period.
  *
  * A member that queries is *isolated* if for L it has exchanged long frames with no majority, while
- * another member has; or with no member, while two others have. It then reports that as a trouble
+ * another member has; or with no member, while two others have. It then reports that as a condition
  * (health.h), does not campaign, and goes on querying until that has ended.
  *
  * Two members have a *bad link* if for L they have exchanged no long frames, while each of them has
@@ -75,6 +73,7 @@
 #include <tenure/limits.h>
 
 #include "log/log_progress.h"
+#include "replica/unfit.h"
 
 #define TN_WAY_NOBODY UINT32_MAX
 
@@ -90,16 +89,6 @@ struct tn__way_report {
     bool can_lead;
 };
 
-/* What a leader knows from receipts (peers/links.h) and from reports of delays. */
-struct tn__way_traffic {
-    uint64_t proposed;       /* the highest slot that it has proposed */
-    tn_member_set late_to;   /* its probes to these members are late by L / 2 */
-    tn_member_set late_from; /* those of these members to it */
-    tn_member_set slow_from; /* their long frames arrive in parts, or their pings are late */
-    tn_member_set delayed;   /* they report a notable delay to a majority (peers/delays.h) */
-    tn_member_set suspects;  /* the other members that are suspect or slow */
-};
-
 /* What a member knows at one check, apart from the reports of the others. */
 struct tn__way_view {
     tn_time now;
@@ -110,19 +99,14 @@ struct tn__way_view {
     uint32_t window_slots;
     tn_member_set voters;
     tn_member_set guests; /* members whose values wait in this leader's queue */
-    tn_member_set poor;   /* another better leader goes before these (peers/replica_delays.h) */
+    tn_member_set poor;   /* the other members that are slow or suspect */
     bool leads;           /* or is about to */
     bool is_cluster_log;  /* only that log looks for bad links */
-    struct tn__way_traffic traffic;
-};
-
-/* Why a leader gives way. */
-enum tn__way_cause {
-    TN_WAY_OWN_DISK = 1, /* its own disk has not written a slot */
-    TN_WAY_NO_COMMIT,    /* it has committed nothing */
-    TN_WAY_NO_FORWARDS,  /* the values of another member do not reach it */
-    TN_WAY_NO_FETCH,     /* the others can't fetch a slot that it has committed */
-    TN_WAY_SLOW_LINKS,   /* it is congested */
+    uint64_t proposed;    /* the highest slot that this member has proposed */
+    /* The rest is zero below TN_FEATURE_DELAYS. */
+    tn_member_set late;     /* the links to these members have a delay of L / 2 (health.h) */
+    tn_member_set arriving; /* a part of a long frame of these members has arrived within L */
+    tn_time delays_ns[TN_MEMBERS_MAX]; /* as each member has reported its own */
 };
 
 /* The state of one member in one group. Starts zeroed. */
@@ -131,24 +115,23 @@ struct tn__way {
     struct tn__log_progress progress; /* at the last check at which something waited */
     tn_time waits_since;              /* when that position was first seen */
     tn_time waited_at;                /* when it was last seen */
-    tn_time better_since;             /* a better leader has been in sight since; 0: none is */
-    tn_time isolated_since;  /* the condition of `is_isolated` has held since; 0: it does not */
-    tn_time failing_since;   /* when `failing` last changed */
-    tn_time lacked_since;    /* a better leader has lacked the slot `lacked` since; 0: none does */
-    uint64_t lacked;         /* 0: none */
+    tn_time better_ns;   /* for so long a cause to give way, and a successor, have been in sight */
+    tn_time isolated_ns; /* for so long the condition of `is_isolated` has held */
+    tn_time failing_ns;  /* for so long `failing` has not changed */
+    uint64_t lacked;     /* a slot that a better leader has lacked at the last check; 0: none */
     tn_time kept_up_since;   /* GAVE WAY; 0: it does not keep up */
     uint64_t mark;           /* the others' commit index at `kept_up_since` */
     tn_time test_at;         /* the next test of the links */
     uint64_t backlog;        /* the highest slot that this leader had proposed at `backlog_since` */
     tn_time backlog_since;   /* 0: that slot is committed */
-    tn_time congested_since; /* 0: this member is no congested leader */
-    tn_time tried_until;     /* set by the caller: the end of the suspicion for TN_WAY_SLOW_LINKS */
+    tn_time tried_until;     /* set by the caller: the end of the suspicion for congestion */
     tn_node_id predecessor;  /* the last other owner of the lease, unless it has released that */
     tn_time opened_at;       /* the start of this member's last tenure */
     uint32_t successor;      /* GAVE WAY: the place of the better leader */
-    uint32_t cause;          /* enum tn__way_cause; not 0: GAVE WAY */
+    enum tn__unfit cause;    /* not 0: GAVE WAY */
     tn_member_set failing;   /* the links to these members were bad at the last check */
     tn_member_set bad_links; /* the same, once that has lasted L */
+    bool is_congested;
     bool is_isolated;
     bool is_testing; /* its last test of the links has not ended */
     struct tn__way_report reports[TN_MEMBERS_MAX];

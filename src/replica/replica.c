@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "lease/lease_intervals.h"
 #include "lease/lease_locks.h"
 #include "lease/quorum.h"
 #include "replica/peers/replica_delays.h"
@@ -145,6 +146,7 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
         tn_assert(status.self == options->frames.self);
         tn__replica_begin_times(replica);
         tn__lease_read_tags(replica->lease);
+        tn__lease_limit_yielding(replica->lease, tn__replica_may_yield, replica);
     }
     return replica;
 }
@@ -167,6 +169,10 @@ void tn__replica_free(struct tn__replica *replica)
 void tn__replica_enter(struct tn__replica *replica, tn_time now, uint64_t random)
 {
     tn_assert(replica->outbox.ready.first == NULL);
+    if (now > replica->now + TN_LATE_TIMER_NS && replica->lease != NULL &&
+        now - TN_LATE_TIMER_NS > tn_lease_deadline(replica->lease)) {
+        replica->health.resumed_at = now;
+    }
     replica->now = now > replica->now ? now : replica->now;
     replica->random = random;
 }
@@ -349,7 +355,6 @@ static enum tn__frame_fault take_items(struct tn__replica *replica, uint32_t mem
     if (fault != TN_FRAME_FAULT_NONE) {
         return fault;
     }
-    tn__replica_rank_candidate(replica, member, replica->items, header->items_count);
     replica->frames.options.counters->items_in += header->items_count;
     struct tn_event event = {
         .kind = TN_EVENT_FRAME,
@@ -438,8 +443,8 @@ void tn__replica_connected(struct tn__replica *replica, uint32_t member, uint64_
     replica->frames.awaits_bulk |= replica->groups_count > 0 ? 1U << member : 0;
     if (member < TN_MEMBERS_MAX) {
         replica->members.seen_at[member] = replica->now;
-        tn__link_delay_connected(&replica->delays.links[member], restart_word, replica->now,
-                                 tn__replica_shortest_lease(replica));
+        tn__health_connected(&replica->health.links[member], restart_word, replica->now,
+                             tn__replica_shortest_lease(replica));
     }
     tn__replica_announced(replica, member, program);
     memcpy(replica->asked_ns[member], program->asked_ns, sizeof(program->asked_ns));
@@ -466,7 +471,7 @@ void tn__replica_disconnected(struct tn__replica *replica, uint32_t member)
         tn__health_forget(&replica->health, member);
         tn__round_trips_forget(&replica->round_trips, member);
         tn__bulk_links_disconnected(&replica->links, member);
-        replica->delays.have_reported &= ~tn__member_bit(member);
+        tn__health_disconnected(&replica->health.links[member]);
         replica->left |= tn__member_bit(member);
     }
 }
@@ -482,9 +487,13 @@ void tn__replica_round_trip(struct tn__replica *replica, uint32_t member, tn_tim
         /* It has had two seconds and five round trips. A member without groups makes none. */
         replica->frames.awaits_bulk &= ~tn__member_bit(member);
     }
-    replica->delays.has_samples = true;
-    tn__link_delay_sample(&replica->delays.links[member], &replica->round_trips.to[member],
-                          replica->now, tn__replica_shortest_lease(replica));
+    const struct tn__round_trip *trip = &replica->round_trips.to[member];
+    struct tn__link_health *link = &replica->health.links[member];
+    tn__health_heard(link, trip->least_ns, replica->now);
+    if ((replica->links.pings.members >> member & 1U) == 0) { /* it gets no bulk pings */
+        tn__wait_clock_stop(&link->clock, trip->median_ns - link->distance_ns, replica->now,
+                            tn__replica_shortest_lease(replica));
+    }
 }
 
 void tn__replica_flush(struct tn__replica *replica)

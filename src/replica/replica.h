@@ -72,7 +72,6 @@
 #include "base/group_view.h"
 #include "base/round_trips.h"
 #include "replica/peers/crash.h"
-#include "replica/peers/delays.h"
 #include "replica/peers/frames.h"
 #include "replica/peers/group_report.h"
 #include "replica/peers/health.h"
@@ -87,7 +86,6 @@
 #include "replica/apply/reads.h"
 #include "replica/durable/recovery.h"
 #include "replica/members/settings.h"
-#include "replica/durable/stall.h"
 #include "replica/give_way.h"
 #include "replica/sweep.h"
 
@@ -133,12 +131,11 @@ struct tn__replica_world {
                               const struct tn__transfer_progress *progress);
     /* K6: the files of the group's machines could not be pinned or read. May be NULL. */
     void (*export_failed)(void *context, uint32_t group, int error);
-    /* No write of the group has ended for `waits_ns`, and this follows (stall.h). May be NULL. */
+    /* No write of the group has ended for `waits_ns`, and this follows (health.h). May be NULL. */
     void (*stalled)(void *context, uint32_t group, enum tn__stall_verdict verdict,
                     tn_time waits_ns);
     /* S4: this member gives way to `successor`. Cause 0: it has kept up again. May be NULL. */
-    void (*gives_way)(void *context, uint32_t group, enum tn__way_cause cause,
-                      tn_node_id successor);
+    void (*gives_way)(void *context, uint32_t group, enum tn__unfit cause, tn_node_id successor);
     /* S4, at each check: `ahead` executes faster than this member; 0: no longer. May be NULL. */
     void (*lags)(void *context, uint32_t group, tn_node_id ahead);
     /* G7: `member` has stated other settings. 0: the log has, and they count. May be NULL. */
@@ -280,7 +277,7 @@ struct tn__replica_group {
     uint64_t token;    /* of this node's tenure; 0: none */
     uint64_t record;   /* number of the leader record that waits for a slot; 0: none does */
     tn_time record_at; /* when to look if the leader record is executed; NEVER: it is */
-    struct tn__stall stall;
+    enum tn__stall_verdict stall; /* the last one reported since a write of the group has ended */
     struct tn__lag lag;
     struct tn__comparison comparison;
     struct tn__placement placement; /* resolved, when the placements were last current */
@@ -326,7 +323,6 @@ struct tn__replica {
     struct tn__levels levels;
     struct tn__health health;
     struct tn__bulk_links links;
-    struct tn__delays delays;
     struct tn__round_trips round_trips;
     struct tn__member_changes changes;
     const struct tn__recovery *recovery; /* NULL: no group was added yet */
@@ -352,7 +348,8 @@ struct tn__replica {
 
     uint64_t witness_bytes_max;
     uint32_t groups_max;
-    uint32_t groups_count; /* here or leaving */
+    uint32_t groups_count;   /* here or leaving */
+    uint32_t groups_writing; /* those that have a write in flight */
     uint32_t heap_count;
     struct tn__replica_group *groups;
     uint32_t *order; /* groups_count places in `groups`, by rising id */

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/feature_level.h"
+#include "base/numbers.h"
 #include "lease/quorum.h"
 #include "replica/candidacy.h"
 #include "replica/durable/replica_witness.h"
@@ -17,9 +18,6 @@ enum { WAY_IS_QUICK = 1, WAY_CAN_LEAD = 2, WAY_IS_QUERY = 4 };
 
 /* No time or slot in a report is beyond this, so that sums never overflow. */
 #define WAY_NUMBER_MAX (1ULL << 62)
-
-/* From this part of L on, a delay shows which end of a congested link is the slow one. */
-#define NOTABLE_DELAY_PARTS 32U
 
 /* L of give_way.h. A witness does not know the lease of a group. */
 static tn_time lease_time_of(const struct tn__replica_group *group)
@@ -52,12 +50,16 @@ static struct tn__way_report make_own_report(const struct tn__replica_group *gro
     const struct tn__replica *replica = group->replica;
     tn_time now = replica->now;
     bool votes = tn__log_is_able(group->log) && replica->disk == TN_LOG_DISK_SOUND;
+    /* A write that has ended two lease times ago says nothing about the present. */
+    bool is_idle =
+        !replica->health.disk.is_waiting && (now - replica->health.disk.since) / 2 >= lease_ns;
     struct tn__way_report own = {
         .at = now,
         .waits_ns = tn__way_forward_wait(&group->way, tn__log_progress(group->log), now, lease_ns),
         .committed = status->committed,
         .voters = status->voters,
-        .is_quick = votes && tn__replica_writes_quickly(replica, lease_ns),
+        .is_quick =
+            votes && (is_idle || tn__health_disk_delay(&replica->health, now) < lease_ns / 2),
         .can_lead = why_not_propose(group) == TN_UNFIT_NONE,
     };
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
@@ -128,7 +130,7 @@ static void note_leaving(struct tn__replica_group *group, uint32_t member)
 static void answer_query(const struct tn__replica_group *group, uint32_t member, tn_time lease_ns)
 {
     const struct tn__replica *replica = group->replica;
-    if (tn__log_is_proposer(group->log) && group->way.congested_since != 0) {
+    if (tn__log_is_proposer(group->log) && group->way.is_congested) {
         return;
     }
     struct tn_log_status status;
@@ -188,50 +190,6 @@ bool tn__replica_take_way_note(struct tn__replica *replica, uint32_t member, str
     return true;
 }
 
-static bool is_link_late(const struct tn__replica_group *group, uint32_t member)
-{
-    return member != tn__replica_self(group->replica) &&
-           tn__delay_is_slow(tn__replica_latest_delay(group->replica, member), 0,
-                             lease_time_of(group));
-}
-
-/* Does `voter` report a slow link to the leader? That takes several pings, each of which waits in
- * the leader's queue. So it is enough that the voter gets long frames, but none of the leader. */
-static bool confirms_slow_link(const struct tn__replica_group *group,
-                               const struct tn_log_status *status, uint32_t voter, uint32_t leader)
-{
-    const struct tn__replica *replica = group->replica;
-    tn_time lease_ns = lease_time_of(group);
-    const struct tn__way_report report = voter == tn__replica_self(replica)
-                                             ? make_own_report(group, status, lease_ns)
-                                             : group->way.reports[voter];
-    bool hears_only_others = voter != leader && was_within(report.at, replica->now, lease_ns) &&
-                             report.hears != 0 && (report.hears >> leader & 1U) == 0;
-    return hears_only_others || (tn__replica_slow_links(replica, voter) >> leader & 1U) != 0;
-}
-
-bool tn__replica_is_too_late(const struct tn__replica_group *group,
-                             const struct tn_log_message *message)
-{
-    const struct tn__replica *replica = group->replica;
-    if ((message->kind != TN_LOG_HEARTBEAT && message->kind != TN_LOG_ACCEPT) ||
-        group->table >= 0 || !takes_part_in_way(group) || !is_link_late(group, message->from)) {
-        return false;
-    }
-    struct tn_log_status status;
-    tn_log_status(group->log, replica->now, &status);
-    tn_member_set agree = 0;
-    for (tn_member_set left = status.voters; left != 0; left &= left - 1) {
-        uint32_t voter = (uint32_t)__builtin_ctz(left);
-        if (!is_link_late(group, voter) &&
-            confirms_slow_link(group, &status, voter, message->from)) {
-            agree |= tn__member_bit(voter);
-        }
-    }
-    return why_not_propose(group) == TN_UNFIT_NONE && tn__log_is_able(group->log) &&
-           tn__quorum_reached(agree, status.voters);
-}
-
 /* ---- Checks ---------------------------------------------------------------------------------- */
 
 void tn__replica_watch_way(struct tn__replica_group *group)
@@ -265,12 +223,8 @@ static void infer_reports(struct tn__replica_group *group, struct tn__way_view *
  * matter if the other disks are as slow. */
 static bool hangs_in(const struct tn__replica_group *cluster)
 {
-    const struct tn__replica *replica = cluster->replica;
-    tn_member_set voters = tn__replica_all_voters(replica);
     return cluster->line.appended > cluster->line.durable &&
-           tn__stall_hangs(&cluster->stall, replica->now, lease_time_of(cluster)) &&
-           (tn__replica_level(replica) < TN_FEATURE_DELAYS ||
-            (tn__replica_slow_members(replica, voters) >> tn__replica_self(replica) & 1U) != 0);
+           tn__replica_disk_holds_up(cluster->replica, lease_time_of(cluster));
 }
 
 /* Has this member reported neither isolation nor a faulty disk? */
@@ -362,11 +316,11 @@ static void follow_way(struct tn__replica_group *group)
         replica->world.gives_way(replica->world.context, group->id, way->cause,
                                  replica->frames.options.members[way->successor]);
     }
-    if (way->cause != 0 && way->cause != TN_WAY_OWN_DISK) {
+    if (way->cause != 0 && way->cause != TN_UNFIT_OWN_DISK) {
         tn__replica_become_suspect(replica);
     }
-    if (way->cause == TN_WAY_SLOW_LINKS) {
-        group->way.tried_until = replica->delays.suspicion.until;
+    if (way->cause == TN_UNFIT_SLOW_LINKS) {
+        group->way.tried_until = replica->health.suspect_until;
     }
     tn__replica_look(replica, group, 0);
 }
@@ -388,40 +342,23 @@ static tn_member_set find_way_voters(const struct tn__replica_group *group,
     return voters;
 }
 
-/* Does the member report a notable delay, which that of this member does not dwarf? */
-static bool is_delayed(const struct tn__replica *replica, uint32_t member, tn_time lease_ns)
-{
-    const struct tn__delay_report *reports = replica->delays.reports;
-    return reports[member].present_ns >= lease_ns / NOTABLE_DELAY_PARTS &&
-           !tn__delay_is_slow(reports[tn__replica_self(replica)].present_ns,
-                              reports[member].present_ns, 0);
-}
-
-static struct tn__way_traffic find_traffic(const struct tn__replica_group *group,
-                                           const struct tn_log_status *status, tn_time lease_ns)
+/* A probe tests one direction. So if each other member's receipt shows a delay of its link to this
+ * one, that counts as this member's delay, too. */
+static void read_clocks(const struct tn__replica_group *group, struct tn__way_view *view)
 {
     const struct tn__replica *replica = group->replica;
-    const struct tn__bulk_links *links = &replica->links;
-    tn_member_set peers = find_way_peers(group);
-    tn_member_set slow = tn__replica_slow_members(replica, tn__replica_all_voters(replica));
-    struct tn__way_traffic traffic = {.proposed = status->proposed,
-                                      .suspects = (tn__replica_suspects(replica) | slow) & peers};
-    for (; peers != 0; peers &= peers - 1) {
-        uint32_t i = (uint32_t)__builtin_ctz(peers);
-        const struct tn__bulk_link *link = &links->to[i];
-        if (was_within(link->receipt_at, replica->now, lease_ns)) {
-            tn_time late_ns = tn__bulk_link_lateness(link, replica->now);
-            traffic.late_to |= tn__delay_is_slow(late_ns, 0, lease_ns) ? 1U << i : 0;
-            traffic.late_from |=
-                tn__delay_is_slow(link->receipt.late_ns, 0, lease_ns) ? 1U << i : 0;
-        }
-        if (was_within(link->part_at, replica->now, lease_ns) ||
-            tn__delay_is_slow(tn__replica_latest_delay(replica, i), 0, lease_ns)) {
-            traffic.slow_from |= tn__member_bit(i);
-        }
-        traffic.delayed |= is_delayed(replica, i, lease_ns) ? tn__member_bit(i) : 0;
+    tn_time inbound_ns = TN_TIME_NEVER;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        tn_member_set peer = find_way_peers(group) & tn__member_bit(i);
+        tn_time link_ns = tn__health_link_delay(&replica->health.links[i], view->now);
+        view->late |= link_ns >= view->lease_ns / 2 ? peer : 0;
+        view->arriving |=
+            was_within(replica->links.to[i].part_at, view->now, view->lease_ns) ? peer : 0;
+        view->delays_ns[i] = replica->health.delays[i].present_ns;
+        inbound_ns =
+            peer != 0 ? tn__smaller(inbound_ns, replica->links.to[i].receipt.late_ns) : inbound_ns;
     }
-    return traffic;
+    view->delays_ns[view->self] = tn__larger(view->delays_ns[view->self], inbound_ns);
 }
 
 void tn__replica_check_way(struct tn__replica_group *group)
@@ -437,7 +374,8 @@ void tn__replica_check_way(struct tn__replica_group *group)
                                 .window_slots = status.window_slots,
                                 .voters = find_way_voters(group, &status),
                                 .guests = tn__log_guest_members(group->log),
-                                .poor = tn__replica_poor_leaders(replica),
+                                .proposed = status.proposed,
+                                .poor = tn__replica_poor_leaders(replica) & find_way_peers(group),
                                 .leads = tn__log_is_proposer(group->log),
                                 .is_cluster_log = group->id == replica->members.group};
     bool has_queries = tn__replica_level(replica) >= TN_FEATURE_GIVING_WAY;
@@ -447,7 +385,7 @@ void tn__replica_check_way(struct tn__replica_group *group)
     uint32_t cause = group->way.cause;
     bool was_isolated = group->way.is_isolated;
     if (tn__replica_level(replica) >= TN_FEATURE_DELAYS) {
-        view.traffic = find_traffic(group, &status, view.lease_ns);
+        read_clocks(group, &view);
     }
     bool queries = tn__way_check(&group->way, &view);
     if (queries && has_queries) {

@@ -51,19 +51,9 @@ tn_member_set tn__replica_bad_links(const struct tn__replica *replica);
  * disk leaves the cluster log's lead during a change, if the others are a majority. */
 bool tn__replica_leaves_lead(const struct tn__replica_group *group);
 
-/* Must this message be dropped? A leader's uplink may be too slow even for its reports. A lease
- * then runs out, but in a free group old heartbeats and Accepts keep arriving, and prevent an
- * election. So a member that could lead drops them while its link to the leader is late by L / 2,
- * if a majority of the voters reports slow links to that leader, or gets only the long frames of
- * other members. A voter counts only while the link to it is not late. A member whose own uplink is
- * slow gets the same reports, because a leader sends no probe until a query has reached it. */
-bool tn__replica_is_too_late(const struct tn__replica_group *group,
-                             const struct tn_log_message *message);
-
-/* replica_leaders.c: these items have come from `member`. If it is a poor leader, take the better
- * priority out of its Prepares for the leases of groups, so that no leader yields to it (H3). */
-void tn__replica_rank_candidate(const struct tn__replica *replica, uint32_t member,
-                                struct tn_message *items, uint32_t count);
+/* replica_leaders.c, H3: the leader of a group yields to no poor leader (peers/replica_delays.h),
+ * and to no member behind a slow link. `context` is the replica. */
+bool tn__replica_may_yield(const void *context, uint32_t member, const struct tn_message *prepare);
 
 /* Call this before each periodic report. The groups follow tn__replica_leaves_lead(), and the
  * member tests its links if that is due. */

@@ -11,7 +11,7 @@
  *                              +-- one lease later -+--> ACQUIRE or RELEASE
  *
  * After a release the member stands back for one lease, so that another one comes first. It does so
- * for longer if its links were too congested to renew the lease even once.
+ * for longer if its lease has expired, and a majority has much quicker links.
  *
  * The leader record (S1). In each tenure this node proposes one entry that names it as the leader,
  * before the proposals that are waiting already. The slot of the entry is the leader's version:
@@ -25,7 +25,7 @@
  * A new leader first fetches what it lacks, and commits nothing meanwhile. If it lacks more than a
  * window, it gives the lease to a connected member that has it (E14). So does a leader that
  * holds up the others (give_way.h). A member is no candidate after that, nor while its disk hangs
- * (stall.h) or its state machines lag (lag.h). A leader yields to a preferred member (H3) only if
+ * (health.h) or its state machines lag (lag.h). A leader yields to a preferred member (H3) only if
  * that is no poor leader (replica_delays.h).
  *
  * R6. While other members hold read leases, the lease of the group must not be released. Each
@@ -47,7 +47,6 @@
 #include "replica/candidacy.h"
 #include "log/log_round_trips.h"
 #include "replica/peers/replica_delays.h"
-#include "replica/peers/replica_links.h"
 #include "replica/peers/replica_status.h"
 #include "replica/replica_give_way.h"
 
@@ -131,26 +130,19 @@ void tn__replica_look(struct tn__replica *replica, struct tn__replica_group *gro
 
 /* A member whose lease has run out reports that it is a poor leader. But the Prepares by which it
  * has tried to renew the lease arrive before that report. */
-static bool is_poor_leader(const struct tn__replica_group *group, uint32_t member)
+bool tn__replica_may_yield(const void *context, uint32_t member, const struct tn_message *prepare)
 {
-    const struct tn__replica *replica = group->replica;
-    return (tn__replica_poor_leaders(replica) >> member & 1U) != 0 ||
-           (replica->frames.options.members[member] == group->way.predecessor &&
-            replica->now < group->way.opened_at + one_lease(replica, group));
-}
-
-void tn__replica_rank_candidate(const struct tn__replica *replica, uint32_t member,
-                                struct tn_message *items, uint32_t count)
-{
-    for (struct tn_message *item = items; item < items + count; item++) {
-        const struct tn__replica_group *group =
-            item->kind == TN_MESSAGE_PREPARE
-                ? led_group(replica, item->table, item->name, item->name_bytes)
-                : NULL;
-        if (group != NULL && item->priority < group->priority && is_poor_leader(group, member)) {
-            item->priority = group->priority;
-        }
+    const struct tn__replica *replica = context;
+    const struct tn__replica_group *group =
+        led_group(replica, prepare->table, prepare->name, prepare->name_bytes);
+    if (group == NULL) {
+        return true;
     }
+    tn_member_set poor = tn__replica_poor_leaders(replica) |
+                         tn__replica_slow_links(replica, tn__replica_self(replica));
+    return (poor >> member & 1U) == 0 &&
+           (replica->frames.options.members[member] != group->way.predecessor ||
+            replica->now >= group->way.opened_at + one_lease(replica, group));
 }
 
 /* E14: a new leader first fetches what it lacks, and nothing is committed meanwhile. If it lacks
@@ -176,47 +168,26 @@ static tn_node_id find_ahead(const struct tn__replica *replica,
     return 0;
 }
 
-/* A full or failed disk has answered, and tn__replica_why_not_lead() covers it. */
-static bool waits_for_disk(const struct tn__replica_group *group)
-{
-    return group->line.appended > group->line.durable && group->replica->disk == TN_LOG_DISK_SOUND;
-}
-
-/* When to look at a write that takes long; TN_TIME_NEVER: none does. */
+/* When to look at a write that takes long; TN_TIME_NEVER: none does. Each event of the lease asks
+ * this, so starting a write needs no timer. */
 static tn_time next_stall_look(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
-    return waits_for_disk(group)
-               ? tn__stall_next_look(&group->stall, replica->now, one_lease(replica, group))
-               : TN_TIME_NEVER;
-}
-
-enum tn__stall_verdict tn__replica_stall_verdict(const struct tn__replica_group *group, bool owns)
-{
-    const struct tn__replica *replica = group->replica;
-    if (!waits_for_disk(group)) {
-        return TN_STALL_NONE;
-    }
-    struct tn_log_status status;
-    tn_log_status(group->log, replica->now, &status);
-    bool is_only_voter = status.voters == 1U << replica->frames.options.self;
-    bool leads = is_only_voter || (owns && status.able != 0 && group->way.cause == 0);
-    if (leads && group->way.better_since != 0) {
-        return TN_STALL_NONE; /* it is about to give way */
-    }
-    return tn__stall_look(&group->stall, replica->now, one_lease(replica, group), leads);
+    tn_time step = one_lease(replica, group) / 4;
+    bool is_long = group->line.appended > group->line.durable &&
+                   tn__wait_clock_age(&replica->health.disk, replica->now) >= step;
+    return is_long ? replica->now + step : TN_TIME_NEVER;
 }
 
 static void report_stall(struct tn__replica_group *group, bool owns)
 {
     const struct tn__replica *replica = group->replica;
-    struct tn__stall *stall = &group->stall;
     enum tn__stall_verdict verdict = tn__replica_stall_verdict(group, owns);
-    if (verdict != TN_STALL_NONE && verdict != stall->verdict) {
-        stall->verdict = verdict;
+    if (verdict != TN_STALL_NONE && verdict != group->stall) {
+        group->stall = verdict;
         if (replica->world.stalled != NULL) {
             replica->world.stalled(replica->world.context, group->id, verdict,
-                                   replica->now - stall->since);
+                                   tn__wait_clock_age(&replica->health.disk, replica->now));
         }
     }
 }
@@ -568,28 +539,24 @@ static void follow_tenure(struct tn__replica_group *group, const struct tn_log_e
 
 /* ---- Leaders --------------------------------------------------------------------------------- */
 
-/* S4: has the lease run out because pings to a majority wait in queues? The acceptors still hold it
- * for this member, which would win and lose it again and again. A lease that was renewed before may
- * also have run out in a short outage. So then only answered pings count, and only if the other
- * members can elect a leader. */
-static bool is_too_congested_to_renew(const struct tn__replica_group *group)
+/* Do this member's links explain a lost lease, while the other voters are a much quicker majority?
+ * A pause of this process makes its links seem late, and explains the loss by itself. */
+static bool is_outpaced(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
-    tn_time lease_ns = one_lease(replica, group);
-    bool was_renewed = replica->now >= group->way.opened_at + lease_ns;
-    tn_member_set voters = tn__replica_all_voters(replica);
-    tn_member_set quick = 0;
-    for (tn_member_set left = voters; left != 0; left &= left - 1) {
-        uint32_t member = (uint32_t)__builtin_ctz(left);
-        tn_time delay_ns = was_renewed ? tn__replica_answered_delay(replica, member)
-                                       : tn__replica_latest_delay(replica, member);
-        quick |= delay_ns < lease_ns / 10 ? tn__member_bit(member) : 0;
-    }
+    const struct tn__health *health = &replica->health;
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
-    tn_member_set others = tn__replica_connected_peers(replica) & status.voters;
-    return !tn__quorum_reached(quick, voters) &&
-           (!was_renewed || tn__quorum_reached(others, status.voters));
+    tn_member_set quicker = 0;
+    for (tn_member_set left = health->have_delays; left != 0; left &= left - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(left);
+        tn_time link_ns = tn__health_link_delay(&health->links[i], replica->now);
+        bool is_late = link_ns >= one_lease(replica, group) / 8;
+        quicker |=
+            is_late && health->delays[i].remembered_ns <= link_ns / 4 ? tn__member_bit(i) : 0;
+    }
+    return replica->now >= health->resumed_at + 2 * one_lease(replica, group) &&
+           tn__quorum_reached(quicker & status.voters, status.voters);
 }
 
 void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notice)
@@ -624,7 +591,9 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
         group->releasing = (struct tn_request){0};
         group->stand_back_until =
             notice->kind == TN_NOTICE_RELEASED ? replica->now + one_lease(replica, group) : 0;
-        if (notice->kind == TN_NOTICE_LOST && is_too_congested_to_renew(group)) {
+        /* S4: the acceptors still hold the lease for this member, which would win and lose it
+         * again and again. */
+        if (notice->kind == TN_NOTICE_LOST && is_outpaced(group)) {
             (void)view_lease(group, replica->now, &group->releasing);
             group->releasing.kind = TN_REQUEST_RELEASE;
             group->stand_back_until = replica->now + CONGESTED_LEASES * one_lease(replica, group);

@@ -345,8 +345,8 @@ static void write_all(struct tn__replica *replica, struct tn__replica_group *gro
         tn_assert(record->write > group->line.appended);
         tn_assert(record->entries_first + record->entries_count <= effects->entries_count);
         if (group->line.appended == group->line.durable) {
-            tn__stall_begin(&group->stall, replica->now);
-            tn__replica_begin_writing(replica);
+            replica->groups_writing++;
+            tn__replica_time_disk(replica, true);
         }
         group->line.appended = record->write;
         record->group = group->id;
@@ -593,7 +593,7 @@ static void take_written(struct tn__replica *replica, struct tn__replica_group *
 {
     tn_assert(write <= written->line.appended);
     if (write == written->line.appended && write > written->line.durable) {
-        tn__replica_end_writing(replica);
+        replica->groups_writing--;
     }
     if (written->presence == TN__GROUP_LEAVING) {
         if (write == written->line.appended) {
@@ -604,10 +604,10 @@ static void take_written(struct tn__replica *replica, struct tn__replica_group *
     if (write <= written->line.durable) {
         return;
     }
-    if (written->stall.verdict != TN_STALL_NONE) {
+    if (written->stall != TN_STALL_NONE) {
         tn__replica_look(replica, written, 0); /* it is a candidate again */
     }
-    tn__stall_end(&written->stall, replica->now);
+    written->stall = TN_STALL_NONE;
     struct tn_log_event event = {.kind = TN_LOG_EVENT_WRITTEN, .number = write};
     /* The machine first: it knows what is durable before its own votes come back to it. */
     tn__outbox_written(&replica->outbox, &written->line, write);
@@ -637,6 +637,7 @@ void tn__replica_written(struct tn__replica *replica, const struct tn__replica_w
             take_written(replica, group, writes[i].write);
         }
     }
+    tn__replica_time_disk(replica, false);
 }
 
 void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_time now,
@@ -645,7 +646,7 @@ void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_ti
     tn_assert(replica->disk != TN_LOG_DISK_FAILED || disk == TN_LOG_DISK_FAILED); /* W2 */
     tn__replica_enter(replica, now, random);
     replica->disk = disk;
-    replica->delays.writes_since = replica->now; /* a wait for space is no delay */
+    tn__replica_time_disk(replica, false);
     for (uint32_t i = 0; i < replica->groups_max; i++) {
         struct tn__replica_group *group = &replica->groups[i];
         if (group->presence == TN__GROUP_HERE) {

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "kv/kv_internal.h"
+#include "replica/peers/replica_links.h"
 #include "sim/judges/allowances.h"
 #include "sim/simulation.h"
 #include "sim/world/world_internal.h"
@@ -199,6 +200,27 @@ static void spoil_recovery(void *context, struct tn__world *world, enum tn__simu
     }
 }
 
+/* Pings and probes pass, so that no member can name a slow link as the reason of its wait. */
+static void pass_only_pings(void *context, struct tn__world_frame *frame)
+{
+    struct tn__world *world = context;
+    const struct tn__span body = {frame->bytes + TN_FRAME_HEADER_BYTES,
+                                  frame->bytes_count - TN_FRAME_HEADER_BYTES};
+    if (!tn__is_link_note(body)) {
+        hold(context, frame);
+    } else {
+        tn__world_plan_frame(world, frame, world->now + TN_MICROSECOND);
+    }
+}
+
+static void stand_still_unnoticed(void *context, struct tn__world *world,
+                                  enum tn__simulation_phase phase)
+{
+    if (phase == *(const enum tn__simulation_phase *)context) {
+        world->hooks = (struct tn__world_hooks){.context = world, .sent = pass_only_pings};
+    }
+}
+
 static bool recovery_breaks(const char *rule, const struct tn__simulation_sabotage *by)
 {
     struct tn__simulation_result result = {0};
@@ -225,7 +247,7 @@ static void G4_a_recovery_that_breaks_a_promise(void **state)
         const struct tn__simulation_sabotage by = {rules[i], spoil_recovery};
         assert_true(recovery_breaks(rules[i], &by));
     }
-    const struct tn__simulation_sabotage silence = {&phase, stand_still};
+    const struct tn__simulation_sabotage silence = {&phase, stand_still_unnoticed};
     assert_true(recovery_breaks("Z3.ends", &silence));
 }
 

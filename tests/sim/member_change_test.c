@@ -209,7 +209,7 @@ static void Z1_at_each_level_no_step_of_a_group_counts_on_a_frozen_member(void *
         story_pass(&story, 5 * TN_SECOND);
         assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14);
         tn__world_resume(story.world, frozen, true);
-        story_pass(&story, 5 * TN_SECOND);
+        story_pass(&story, (TN_DELAY_MEMORY_LEASES + 5) * TN_SECOND); /* it has been slow */
         assert_int_equal(tn__world_log_status(story.world, leader, 0).voters, 14 & ~(1U << leaver));
         story_end(&story);
     }

@@ -310,6 +310,7 @@ static void try_slow_leader(const struct shape *shape, bool is_inbound, bool is_
     (void)put(1, is_stream ? 9000 : 400000);
     for (tn_time end = world->now + bound; world->now < end; step()) {
         (void)put(1, is_stream ? 9000 : 10);
+        tn__world_keep_connections(world);
     }
     assert_int_not_equal(judged_leader(), 0);
     assert_true(write_for(1, LEASE));

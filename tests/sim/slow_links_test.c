@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/numbers.h"
+#include "base/random.h"
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_links.h"
 #include "replica/replica_give_way.h"
@@ -138,7 +139,7 @@ static void make_all_suspect(void)
     for (uint32_t i = 0; i < NODES; i++) {
         struct tn__replica *replica = world->processes[i].replica;
         tn__replica_become_suspect(replica);
-        tn__replica_here(replica, 0)->way.tried_until = replica->delays.suspicion.until;
+        tn__replica_here(replica, 0)->way.tried_until = replica->health.suspect_until;
         tn__replica_flush(replica);
     }
 }
@@ -377,8 +378,7 @@ static void a_former_leader_that_is_only_distant_is_not_slow(void **state)
     assert_int_not_equal(find_leader(), leader);
 }
 
-/* The leader's report that it gives way waits behind old heartbeats. Pings follow the lease time,
- * and need longer than four election timeouts to show a slow link. */
+/* The leader's report that it gives way waits behind old heartbeats. S4 allows five timeouts. */
 static void old_heartbeats_do_not_prevent_an_election_in_a_free_group(void **state)
 {
     (void)state;
@@ -388,32 +388,68 @@ static void old_heartbeats_do_not_prevent_an_election_in_a_free_group(void **sta
     assert_int_equal(seen.successes, 1);
     world->conditions.of[0].uplink_rate = 3000;
     put(1, RATE);
-    for (uint32_t i = 0; i < 8; i++) {
+    for (uint32_t i = 0; i < 10; i++) {
         run_for(TN_SECOND / 2);
         put(1, 1);
     }
     assert_int_not_equal(tn__world_log_status(world, 1, 0).ready, 0);
 }
 
-/* A follower's queries may reach the leader last. Until then only the followers exchange probes, as
- * they do beside a slow leader. The follower's other links show whose uplink is slow. */
-static void a_follower_whose_own_links_are_late_drops_no_heartbeat(void **state)
+/* All members pause: first the followers, so that they answer the leader's pings late. */
+static void a_leader_regains_its_lease_after_a_short_pause(void **state)
 {
     (void)state;
-    begin_world(TN_LOG_MODE_FREE, TN_SECOND, 0, 0);
-    put(0, 1);
-    run_for(5 * TN_SECOND);
-    assert_int_equal(seen.successes, 1);
-    struct tn__replica *follower = world->processes[1].replica;
-    struct tn__replica_group *group = tn__replica_here(follower, 0);
-    const struct tn_log_message heartbeat = {.kind = TN_LOG_HEARTBEAT, .from = 0};
-    follower->links.to[0].heard_at = 0;
-    follower->links.to[2].heard_at = follower->now;
-    group->way.reports[2] = (struct tn__way_report){.at = follower->now, .hears = 1U << 1};
-    follower->round_trips.to[0].samples_ns[0] = TN_SECOND;
-    assert_true(tn__replica_is_too_late(group, &heartbeat));
-    follower->round_trips.to[2].samples_ns[0] = TN_SECOND;
-    assert_false(tn__replica_is_too_late(group, &heartbeat));
+    uint32_t leader = begin(0);
+    uint64_t token = token_of(leader);
+    tn__world_pause(world, (leader + 1) % NODES);
+    tn__world_pause(world, (leader + 2) % NODES);
+    run_for(650 * TN_MILLISECOND);
+    tn__world_resume(world, (leader + 1) % NODES, true);
+    tn__world_resume(world, (leader + 2) % NODES, true);
+    run_for(20 * TN_MILLISECOND);
+    for (uint32_t i = 0; i < NODES; i++) {
+        put(i, 200);
+        tn__world_pause(world, i);
+    }
+    run_for(TN_SECOND);
+    for (uint32_t i = 0; i < NODES; i++) {
+        tn__world_resume(world, (leader + i) % NODES, true);
+        run_for(10 * TN_MILLISECOND);
+    }
+    run_for(TN_SECOND / 2);
+    assert_true(token_of(leader) > token);
+    assert_int_equal(seen.successes, NODES);
+}
+
+/* Each process stands still for 0.45 L, and then runs for 0.15 L to 0.45 L. The service refuses
+ * writes at an isolated member, and after 1.5 L without a leader. Watches and leases last
+ * longer. */
+static void short_pauses_of_all_members_fail_no_proposal(void **state)
+{
+    (void)state;
+    (void)begin(0);
+    uint64_t random = 1;
+    tn_time switch_at[NODES] = {0};
+    tn_time led_at = world->now;
+    for (tn_time until = world->now + 240 * TN_SECOND; world->now < until;) {
+        for (uint32_t i = 0; i < NODES; i++) {
+            if (world->now >= switch_at[i] && tn__world_runs(world, i)) {
+                put(i, 200);
+                tn__world_pause(world, i);
+                switch_at[i] = world->now + 450 * TN_MILLISECOND;
+            } else if (world->now >= switch_at[i]) {
+                tn__world_resume(world, i, false);
+                switch_at[i] = world->now + (150 + tn__random_below(&random, 300)) * TN_MILLISECOND;
+            }
+            assert_false(tn__replica_is_isolated(world->processes[i].replica));
+            assert_int_equal(tn__world_here(world, i, 0)->stand_back_until, 0);
+            led_at = token_of(i) != 0 ? world->now : led_at;
+        }
+        assert_in_range(world->now - led_at, 0, 3 * TN_SECOND / 2);
+        run_for(5 * TN_MILLISECOND);
+    }
+    assert_in_range(seen.outcomes, 900, 1000);
+    assert_int_equal(seen.successes, seen.outcomes);
 }
 
 /* The member is down while the value is committed. Each of the others may send it once. */
@@ -471,7 +507,7 @@ static void a_running_copy_leaves_a_sender_whose_link_is_slow(void **state)
     assert_int_equal(receiver->state, TN_RECEIVER_COPIES);
     uint32_t first = receiver->member;
     for (uint32_t i = 0; i < 250; i++) {
-        replica->links.to[first].timing.probe_ns = TN_SECOND;
+        replica->health.links[first].probe_ns = TN_SECOND;
         run_for(10 * TN_MILLISECOND);
     }
     assert_int_equal(receiver->member, first == leader ? follower : leader);
@@ -508,7 +544,8 @@ int main(void)
         cmocka_unit_test(a_former_leader_is_slow_until_its_backlog_is_gone),
         cmocka_unit_test_teardown(a_former_leader_that_is_only_distant_is_not_slow, end),
         cmocka_unit_test_teardown(old_heartbeats_do_not_prevent_an_election_in_a_free_group, end),
-        cmocka_unit_test_teardown(a_follower_whose_own_links_are_late_drops_no_heartbeat, end),
+        cmocka_unit_test_teardown(a_leader_regains_its_lease_after_a_short_pause, end),
+        cmocka_unit_test_teardown(short_pauses_of_all_members_fail_no_proposal, end),
         cmocka_unit_test_teardown(catch_up_asks_no_member_twice_for_a_long_value, end),
         cmocka_unit_test_teardown(a_running_copy_leaves_a_sender_whose_link_is_slow, end),
         cmocka_unit_test_teardown(a_long_promise_is_sent_once, end),

@@ -1,4 +1,4 @@
-/* Members measure, report and remember their delays (delays.h), with whole simulated nodes. */
+/* Members measure, report and remember their delays (health.h), with whole simulated nodes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/feature_level.h"
+#include "base/numbers.h"
 #include "replica/members/planner.h"
 #include "replica/peers/replica_delays.h"
 #include "support/judged_world.h"
@@ -20,7 +21,9 @@ static struct {
     tn_time write_ns[NODES];
     tn_member_set loses_long[NODES]; /* by sender: the receivers */
     tn_member_set cut_off;
-    tn_time long_ns[NODES]; /* by sender: a long frame takes so much longer */
+    tn_time long_ns[NODES];        /* by sender: a long frame takes so much longer */
+    tn_time free_at[NODES][NODES]; /* of each bulk connection, which keeps the order */
+    tn_member_set gets_no_bulk;
 } faults;
 
 static bool are_parted(void *context, uint32_t one, uint32_t other)
@@ -33,12 +36,17 @@ static void on_frame(void *context, struct tn__world_frame *frame)
 {
     bool is_long = frame->bytes_count >= TN_PROBE_BYTES;
     if (are_parted(context, frame->from, frame->to) ||
+        (frame->is_bulk && (faults.gets_no_bulk >> frame->to & 1U) != 0) ||
         (is_long && (faults.loses_long[frame->from] >> frame->to & 1U) != 0)) {
         tn__world_drop_frame(world, frame);
     } else {
-        tn__world_plan_frame(world, frame,
-                             world->now + 100 * TN_MICROSECOND +
-                                 (is_long ? faults.long_ns[frame->from] : 0));
+        tn_time at =
+            world->now + 100 * TN_MICROSECOND + (is_long ? faults.long_ns[frame->from] : 0);
+        if (frame->is_bulk) {
+            tn_time *free_at = &faults.free_at[frame->from][frame->to];
+            at = *free_at = tn__larger(at, *free_at);
+        }
+        tn__world_plan_frame(world, frame, at);
     }
 }
 
@@ -137,13 +145,11 @@ static void a_member_that_was_cut_off_has_flapped(void **state)
     judged_end(state);
 }
 
-static void a_link_whose_first_ping_has_no_answer_is_slow(void **state)
+static void a_link_whose_ping_has_no_answer_is_slow(void **state)
 {
     begin(TN_FEATURE_LEVEL);
-    for (uint32_t i = 0; i < 20; i++) {
-        tn__world_round_trip(world, 0, 1, TN_MILLISECOND);
-        rest_for(LEASE / 2);
-    }
+    faults.gets_no_bulk = 4;
+    rest_for(2 * LEASE);
     assert_int_equal(tn__replica_slow_links(world->processes[0].replica, 0), 4);
     judged_end(state);
 }
@@ -208,7 +214,7 @@ static void a_change_does_not_rely_on_an_uplink_that_is_too_slow_for_a_probe(voi
     expect_slow(4, 30 * LEASE);
     assert_int_equal(roster->voters, ALL);
     faults.long_ns[2] = 0;
-    rest_for(10 * LEASE);
+    rest_for((TN_DELAY_MEMORY_LEASES + 10) * LEASE);
     assert_int_equal(roster->voters, 5);
     judged_end(state);
 }
@@ -293,7 +299,7 @@ int main(void)
         cmocka_unit_test(a_slow_disk_counts_again_when_it_has_been_well_for_a_while),
         cmocka_unit_test(equally_slow_disks_all_count),
         cmocka_unit_test(a_member_that_was_cut_off_has_flapped),
-        cmocka_unit_test(a_link_whose_first_ping_has_no_answer_is_slow),
+        cmocka_unit_test(a_link_whose_ping_has_no_answer_is_slow),
         cmocka_unit_test(a_checkpoint_is_copied_from_the_leader_rather_than_from_a_slow_follower),
         cmocka_unit_test(a_restart_is_no_flap),
         cmocka_unit_test(each_roster_tests_the_links_anew),

@@ -1,4 +1,4 @@
-/* Leadership of a group while disks hang or are slow (stall.h), with whole simulated
+/* Leadership of a group while disks hang or are slow (health.h), with whole simulated
  * nodes. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -8,7 +8,7 @@
 
 #include "lease/quorum.h"
 #include "replica/give_way.h"
-#include "replica/peers/suspicion.h"
+#include "replica/peers/health.h"
 
 #define LEASE TN_SECOND
 #define NODES_MAX 5U
@@ -95,7 +95,7 @@ static void run_checks(const struct cluster *cluster, uint32_t self, struct tn__
                                           .self = self,
                                           .voters = tn__members_all(cluster->count),
                                           .guests = cluster->guests,
-                                          .traffic.slow_from = cluster->slow,
+                                          .arriving = cluster->slow,
                                           .leads = leads};
         (void)tn__way_check(way, &view);
         assert_true(way->cause == 0 || now > 2 * LEASE);
@@ -225,7 +225,7 @@ static void S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_le
         struct tn__way way = {0};
         (void)assign(&cluster, GETS_NO_LONG);
         run_checks(&cluster, 0, &way);
-        assert_int_equal(way.cause, TN_WAY_NO_FORWARDS);
+        assert_int_equal(way.cause, TN_UNFIT_NO_FORWARDS);
         (void)assign(&cluster, later[i]);
         run_checks(&cluster, 0, &way);
         assert_int_equal(way.cause, 0);
@@ -240,13 +240,17 @@ static void a_follower_with_a_slow_uplink_deposes_no_leader(void **state)
     for (cluster.slow = 0; cluster.slow <= 0x2; cluster.slow += 0x2) {
         struct tn__way way = {0};
         run_checks(&cluster, 0, &way);
-        assert_int_equal(way.cause, cluster.slow != 0 ? 0 : TN_WAY_NO_FORWARDS);
+        assert_int_equal(way.cause, cluster.slow != 0 ? 0 : TN_UNFIT_NO_FORWARDS);
     }
 }
 
 /* Member 0 leads three members, whose long frames all arrive. */
 struct congestion {
-    struct tn__way_traffic traffic;
+    tn_member_set late;
+    tn_member_set suspects;
+    tn_member_set waiting;
+    tn_time own_ns; /* the delay of the leader */
+    tn_time others_ns;
     bool is_stuck; /* it commits nothing */
     tn_time tried_until;
     tn_time late_ns; /* of each check */
@@ -257,19 +261,22 @@ static uint32_t successor_in(struct congestion congestion)
 {
     const struct cluster cluster = {.count = 3, .hears = {0x6, 0x5, 0x3}};
     struct tn__way way = {.tried_until = congestion.tried_until};
-    struct tn__way_view view = {.lease_ns = LEASE,
-                                .progress.wait = TN_WAIT_VOTES,
-                                .voters = 0x7,
-                                .leads = true,
-                                .traffic = congestion.traffic};
-    view.traffic.proposed = UINT32_MAX;
+    struct tn__way_view view = {
+        .lease_ns = LEASE,
+        .progress.wait = TN_WAIT_VOTES,
+        .voters = 0x7,
+        .leads = true,
+        .proposed = UINT32_MAX,
+        .late = congestion.late,
+        .poor = congestion.suspects,
+        .delays_ns = {congestion.own_ns, congestion.others_ns, congestion.others_ns}};
     tn__way_watch(&way, view.progress, 1, LEASE);
     while (way.check_at < 4 * LEASE && way.cause == 0) {
         view.now = way.check_at + congestion.late_ns;
         for (uint32_t i = 1; i < cluster.count; i++) {
             way.reports[i] = report_of(&cluster, i, view.now);
             way.reports[i].busy = 0x1;
-            way.reports[i].waits_ns = has(view.traffic.late_from, i) ? view.now : 0;
+            way.reports[i].waits_ns = has(congestion.waiting, i) ? view.now : 0;
         }
         view.own = report_of(&cluster, 0, view.now);
         view.progress.position += !congestion.is_stuck;
@@ -281,40 +288,42 @@ static uint32_t successor_in(struct congestion congestion)
 static void S4_a_congested_leader_tries_a_member_that_is_not_suspect(void **state)
 {
     (void)state;
-    struct congestion congestion = {.traffic.late_to = 0x6};
+    struct congestion congestion = {.late = 0x6};
     assert_int_equal(successor_in(congestion), 1);
-    congestion.traffic.suspects = 0x2;
+    congestion.suspects = 0x2;
     assert_int_equal(successor_in(congestion), 2);
-    congestion.traffic.suspects = 0x6;
+    congestion.suspects = 0x6;
     assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
 }
 
 static void S4_a_leader_that_commits_nothing_tries_a_suspect_once(void **state)
 {
     (void)state;
-    struct congestion congestion = {.traffic = {.late_to = 0x6, .suspects = 0x6}, .is_stuck = true};
+    struct congestion congestion = {.late = 0x6, .suspects = 0x6, .is_stuck = true};
     assert_int_equal(successor_in(congestion), 1);
     congestion.tried_until = 30 * LEASE;
     assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
-    congestion.traffic.suspects = 0;
+    congestion.suspects = 0;
     assert_int_equal(successor_in(congestion), 1);
 }
 
 static void S4_a_leader_that_is_short_of_processor_time_stays(void **state)
 {
     (void)state;
-    struct congestion congestion = {.traffic.late_to = 0x6, .late_ns = 40 * TN_MILLISECOND};
+    struct congestion congestion = {.late = 0x6, .late_ns = 40 * TN_MILLISECOND};
     assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
     congestion.late_ns = 5 * TN_MILLISECOND;
     assert_int_equal(successor_in(congestion), 1);
 }
 
-static void S4_late_forwards_count_unless_their_sender_is_delayed(void **state)
+static void S4_late_forwards_count_only_if_the_leader_is_the_slower_end(void **state)
 {
     (void)state;
-    struct congestion congestion = {.traffic.late_from = 0x2};
-    assert_int_equal(successor_in(congestion), 2);
-    congestion.traffic.delayed = 0x2;
+    struct congestion congestion = {.late = 0x2, .waiting = 0x2};
+    assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
+    congestion.own_ns = LEASE / 10;
+    assert_int_equal(successor_in(congestion), 1);
+    congestion.others_ns = LEASE / 20;
     assert_int_equal(successor_in(congestion), TN_WAY_NOBODY);
 }
 
@@ -325,11 +334,10 @@ static void S4_suspicion_doubles_when_it_is_repeated(void **state)
         tn_time at;
         tn_time until;
     } losses[] = {{1, 31}, {2, 32}, {32, 92}, {211, 331}, {331, 451}, {571, 601}};
-    struct tn__suspicion suspicion = {0};
+    struct tn__health health = {0};
     for (size_t i = 0; i < sizeof(losses) / sizeof(losses[0]); i++) {
-        tn__suspicion_begin(&suspicion, losses[i].at * LEASE, LEASE);
-        assert_true(tn__suspicion_lasts(&suspicion, losses[i].until * LEASE - 1));
-        assert_false(tn__suspicion_lasts(&suspicion, losses[i].until * LEASE));
+        tn__health_begin_suspicion(&health, losses[i].at * LEASE, LEASE);
+        assert_int_equal(health.suspect_until, losses[i].until * LEASE);
     }
 }
 
@@ -483,8 +491,8 @@ static uint32_t cause_at_idle_leader(enum sickness sickness, uint64_t committed,
 static void S4_an_idle_leader_gives_way_if_the_others_cannot_fetch_its_slots(void **state)
 {
     (void)state;
-    assert_int_equal(cause_at_idle_leader(SENDS_NO_LONG, 3, 0), TN_WAY_NO_FETCH);
-    assert_int_equal(cause_at_idle_leader(NO_LONG, 99, 0), TN_WAY_NO_FETCH);
+    assert_int_equal(cause_at_idle_leader(SENDS_NO_LONG, 3, 0), TN_UNFIT_NO_FETCH);
+    assert_int_equal(cause_at_idle_leader(NO_LONG, 99, 0), TN_UNFIT_NO_FETCH);
     assert_int_equal(cause_at_idle_leader(NO_LONG, 100, 0), 0);
     assert_int_equal(cause_at_idle_leader(GETS_NO_LONG, 3, 1), 0);
     assert_int_equal(cause_at_idle_leader(SOUND, 3, 0), 0);
@@ -496,7 +504,7 @@ int main(void)
         cmocka_unit_test(S4_a_congested_leader_tries_a_member_that_is_not_suspect),
         cmocka_unit_test(S4_a_leader_that_commits_nothing_tries_a_suspect_once),
         cmocka_unit_test(S4_a_leader_that_is_short_of_processor_time_stays),
-        cmocka_unit_test(S4_late_forwards_count_unless_their_sender_is_delayed),
+        cmocka_unit_test(S4_late_forwards_count_only_if_the_leader_is_the_slower_end),
         cmocka_unit_test(S4_suspicion_doubles_when_it_is_repeated),
         cmocka_unit_test(a_follower_with_a_slow_uplink_deposes_no_leader),
         cmocka_unit_test(S4_a_sound_majority_writes_and_a_sound_leader_stays),

@@ -11,7 +11,7 @@
 /* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
 #define FAILED_READ_LOG_NS (60 * TN_SECOND)
 
-/* A write that no lease time measures (stall.h) counts as hanging after this long. */
+/* A write that no lease time measures (health.h) counts as hanging after this long. */
 #define UNLEASED_HANG_NS (5 * TN_SECOND)
 
 #define HOW_TO_REPLACE                                                                             \

@@ -5,7 +5,7 @@
 #ifndef TN_NODE_NODE_STORE_FAULT_H
 #define TN_NODE_NODE_STORE_FAULT_H
 
-#include "replica/durable/stall.h"
+#include "replica/peers/health.h"
 
 struct tn_node;
 struct tn__store;

@@ -107,21 +107,11 @@ static void world_lags(void *context, uint32_t key, tn_node_id ahead)
                  (unsigned long long)tn__executor_committed(group->executor), name);
 }
 
-static void world_gives_way(void *context, uint32_t key, enum tn__way_cause cause,
-                            tn_node_id successor)
+#define REASON_AND_ADVICE(name, reason, advice) [TN_UNFIT_##name] = reason ". " advice,
+
+static void world_gives_way(void *context, uint32_t key, enum tn__unfit cause, tn_node_id successor)
 {
-    static const char *const reasons[] = {
-        [TN_WAY_OWN_DISK] = "its own disk hangs. Check the disk",
-        [TN_WAY_NO_COMMIT] =
-            "it commits nothing, although the other members reach each other. "
-            "Check that long packets pass to and from this member (MTU), and its bandwidth",
-        [TN_WAY_NO_FORWARDS] = "the writes of another member do not reach it. Check that long "
-                               "packets pass to this member (MTU)",
-        [TN_WAY_NO_FETCH] = "the other members can't fetch what it has committed. Check that long "
-                            "packets pass to and from this member (MTU)",
-        [TN_WAY_SLOW_LINKS] = "its links are too slow for the writes, which wait in a queue. "
-                              "Check the bandwidth to and from this member",
-    };
+    static const char *const reasons[] = {TN_UNFIT_TABLE(REASON_AND_ADVICE)};
     struct tn_node *node = context;
     uint32_t id = key & TN_GROUP_ID_MAX;
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];

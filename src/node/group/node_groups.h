@@ -179,7 +179,7 @@ struct tn__store {
     struct tn__store_batch batches[2];
     uint16_t *places;           /* by group id: 1 more than its place in the gathering batch */
     tn_time heal_at;            /* W3: when all groups are looked at next */
-    bool hangs;                 /* the job under way takes too long (replica/durable/stall.h) */
+    bool hangs;                 /* the job under way takes too long (replica/peers/health.h) */
     bool lost_promise_told;     /* the message about a lost promise was written [loop] */
     struct tn__file_ring *ring; /* NULL: the kernel offers none, or the writes are not direct */
     uv_poll_t ring_poll;

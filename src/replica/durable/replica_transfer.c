@@ -168,9 +168,8 @@ static tn_time find_quicker_link(struct tn__replica_group *group)
     if (next == TN_TRANSFER_NOBODY) {
         next = tn__replica_transfer_next(group, (tn_member_set)1 << receiver->member);
     }
-    return next < TN_MEMBERS_MAX && (slow >> next & 1U) == 0
-               ? replica->links.to[next].timing.probe_ns
-               : TN_TIME_NEVER;
+    return next < TN_MEMBERS_MAX && (slow >> next & 1U) == 0 ? replica->health.links[next].probe_ns
+                                                             : TN_TIME_NEVER;
 }
 
 void tn__replica_look_at_transfer(struct tn__replica_group *group)

@@ -31,7 +31,7 @@
  * It soon leaves such a sender for a member that it has not tried yet. For one that it has tried,
  * it waits much longer, and twice as long each time.
  *
- * The sender's link may become slow (peers/delays.h) while its pieces keep arriving. The receiver
+ * The sender's link may become slow (peers/health.h) while its pieces keep arriving. The receiver
  * does not know how many are left. It changes to an untried member with a quick link once the link
  * has been slow for as long as that member would need for all pieces so far. So a change just
  * before the end about doubles the time of a copy, and a short disturbance ends no long copy.

@@ -139,8 +139,7 @@ static void change_place(struct tn__replica *replica, uint32_t place, tn_node_id
     tn__frames_disconnected(&replica->frames, place);
     tn__levels_disconnected(&replica->levels, place);
     tn__health_forget(&replica->health, place);
-    replica->delays.links[place] = (struct tn__link_delay){0};
-    replica->delays.have_reported &= ~tn__member_bit(place);
+    replica->health.links[place] = (struct tn__link_health){0};
     replica->frames.options.members[place] = id;
     replica->members.seen_at[place] = replica->now;
     for (uint32_t i = 0; i < replica->groups_count; i++) {

@@ -16,7 +16,7 @@ struct tn__member_report {
     uint32_t troubles;        /* conditions.h */
     tn_member_set reached;    /* by a sound link; 0: it has not reported that */
     struct tn__span groups;   /* group_report.h; empty: none. This node's own has only the head */
-    tn_member_set slow_links; /* delays.h */
+    tn_member_set slow_links; /* health.h */
     tn_member_set untested_links; /* no probe has passed them since the newest roster */
     bool is_slow;
     bool is_below_level; /* U5: it fails to store the feature level in use */

@@ -1,7 +1,8 @@
 /*
- * The replica's part of delays.h: it measures this member's delays, and keeps the reports of the
- * others. From TN_FEATURE_DELAYS on, this note precedes each periodic health report (health.h). It
- * is also sent when the member becomes slow, or a test ends. It is valid until its connection ends.
+ * The replica's part of the clocks in health.h: it measures this member's delays, and keeps the
+ * reports of the others. From TN_FEATURE_DELAYS on, this note precedes each periodic health report
+ * (health.h). It is also sent when the member becomes slow, or a test ends. It is valid until its
+ * connection ends.
  *
  *   offset  bytes  field of struct tn__delay_report
  *        0      8  TN_DELAY_REPORT_KIND
@@ -14,12 +15,7 @@
  *       44      4  flags: 1 is_suspect. Unknown bits are ignored
  *
  * While a delay of its disk is remembered, a member writes a record with each report. So an idle
- * disk shows whether it is well. L is the shortest lease time of the node's tables.
- *
- * Pings overtake the long frames that wait for a slow link. So a member that is suspect
- * (suspicion.h) sends a bulk ping with each report. A wait of L or more for the pong is the link's
- * *backlog*. Other members measure none, because load alone causes such waits. Nor does an isolated
- * one, whose long frames are lost.
+ * disk shows whether it is well.
  *
  * Below TN_FEATURE_DELAYS no member and no link is slow, and each link counts as tested.
  */
@@ -44,53 +40,36 @@ bool tn__replica_is_slow_itself(const struct tn__replica *replica);
 /* The members to which `member` reports a link that is slow, or was so a moment ago. */
 tn_member_set tn__replica_slow_links(const struct tn__replica *replica, uint32_t member);
 
-/* The delay of the last ping that a connected member has answered. */
-tn_time tn__replica_answered_delay(const struct tn__replica *replica, uint32_t member);
-
-/* The same, or that of the outstanding one so far. */
-tn_time tn__replica_latest_delay(const struct tn__replica *replica, uint32_t member);
-
 /* The members that a probe of `member` has reached since it got the present roster, and `member`
  * itself. */
 tn_member_set tn__replica_tested_links(const struct tn__replica *replica, uint32_t member);
 
-/* How long the disk of `member` needs for a write (delays.h). 0: that is not known. */
+/* How long the disk of `member` needs for a write. 0: that is not known. */
 tn_time tn__replica_write_time(const struct tn__replica *replica, uint32_t member);
 
-/* Is this member's disk slow for each write, and no slower than those of the others? Then a long
- * write is no hang. */
-bool tn__replica_is_equally_slow(const struct tn__replica *replica);
+/* Has a write waited for two of these lease times, while the other disks are not as slow? */
+bool tn__replica_disk_holds_up(const struct tn__replica *replica, tn_time lease_ns);
 
-/* S4: does this member's disk write quickly at present, by this lease time? */
-bool tn__replica_writes_quickly(const struct tn__replica *replica, tn_time lease_ns);
-
-/* The connected members, and this one, that are suspect (suspicion.h). */
-tn_member_set tn__replica_suspects(const struct tn__replica *replica);
-
-/* The members that should not lead if another one can: they or this member's links to them are
- * slow or were so a moment ago, or they are suspect. */
+/* The members that should not lead if another one can: they are slow, or suspect. */
 tn_member_set tn__replica_poor_leaders(const struct tn__replica *replica);
 
 /* The voters of the cluster. Without a roster these are all members. */
 tn_member_set tn__replica_all_voters(const struct tn__replica *replica);
 
-/* L of delays.h. */
+/* L of health.h. */
 tn_time tn__replica_shortest_lease(const struct tn__replica *replica);
 
 /* ---- Events ---------------------------------------------------------------------------------- */
 
-/* A group that had no write in flight begins one. */
-static inline void tn__replica_begin_writing(struct tn__replica *replica)
+/* Run the disk's clock while a group writes, or while `has_records` is true. A wait for free space
+ * says nothing of the disk's speed, and is reported as a full disk. */
+static inline void tn__replica_time_disk(struct tn__replica *replica, bool has_records)
 {
-    if (replica->delays.groups_writing++ == 0) {
-        replica->delays.writes_since = replica->now;
+    if ((has_records || replica->groups_writing > 0) && replica->disk == TN_LOG_DISK_SOUND) {
+        tn__wait_clock_start(&replica->health.disk, replica->now);
+    } else {
+        replica->health.disk.is_waiting = false;
     }
-}
-
-/* The last write of a group has ended. */
-static inline void tn__replica_end_writing(struct tn__replica *replica)
-{
-    replica->delays.groups_writing--;
 }
 
 /* This member has lost the lead, and its links may be the cause. */

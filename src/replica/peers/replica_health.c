@@ -18,23 +18,24 @@
 #include "replica/peers/replica_links.h"
 #include "replica/replica_give_way.h"
 
-static uint32_t find_troubles_of_logs(const struct tn__replica *replica)
+static uint32_t find_conditions_of_logs(const struct tn__replica *replica)
 {
-    uint32_t troubles = tn__replica_closed_group(replica) != TN_NO_GROUP ? TN_TROUBLE_BEHIND : 0;
+    uint32_t conditions = tn__replica_closed_group(replica) != TN_NO_GROUP ? TN_TROUBLE_BEHIND : 0;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_status status = {0};
         tn_member_set unheard;
         if (group->presence == TN__GROUP_HERE && tn__replica_is_relied_on(group)) {
             tn_log_status(group->log, replica->now, &status);
-            troubles |= tn__log_witnesses_ahead(group->log, &unheard) != 0 ? TN_TROUBLE_BEHIND : 0;
+            conditions |=
+                tn__log_witnesses_ahead(group->log, &unheard) != 0 ? TN_TROUBLE_BEHIND : 0;
         }
         bool is_damaged =
             status.state == TN_LOG_STATE_DAMAGED || status.state == TN_LOG_STATE_STOPPED;
-        troubles |= is_damaged ? TN_TROUBLE_DAMAGED : 0;
-        troubles |= status.state == TN_LOG_STATE_BEHIND ? TN_TROUBLE_BEHIND : 0;
+        conditions |= is_damaged ? TN_TROUBLE_DAMAGED : 0;
+        conditions |= status.state == TN_LOG_STATE_BEHIND ? TN_TROUBLE_BEHIND : 0;
     }
-    return troubles | (replica->disk == TN_LOG_DISK_FULL ? TN_TROUBLE_DISK_FULL : 0);
+    return conditions | (replica->disk == TN_LOG_DISK_FULL ? TN_TROUBLE_DISK_FULL : 0);
 }
 
 const struct tn__replica_group *tn__replica_stuck_group(const struct tn__replica *replica)
@@ -76,18 +77,18 @@ void tn__replica_free_space(struct tn__replica *replica, uint64_t free_bytes,
     tn__free_space_update(&replica->health.space, free_bytes, &needs, now);
 }
 
-static uint32_t find_own_troubles(const struct tn__replica *replica)
+static uint32_t find_own_conditions(const struct tn__replica *replica)
 {
     struct tn_lease_status lease = {0};
     if (replica->lease != NULL) {
         tn_lease_status(replica->lease, replica->now, &lease);
     }
-    return replica->health.of_world | find_troubles_of_logs(replica) |
+    uint32_t slow = tn__replica_is_slow_itself(replica) ? TN_TROUBLE_SLOW : 0;
+    return replica->health.of_world | find_conditions_of_logs(replica) |
            replica->health.space.trouble |
            (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
-           (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : 0) |
            (tn__replica_bad_links(replica) != 0 ? TN_TROUBLE_BAD_LINK : 0) |
-           (tn__replica_is_slow_itself(replica) ? TN_TROUBLE_SLOW : 0) |
+           (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : slow) |
            (tn__replica_drops_writes(replica) ? TN_TROUBLE_DROPS_WRITES : 0) |
            (lease.ceiling_failed != 0 ? TN_TROUBLE_DISK_FAULT : 0) |
            (lease.restart_wait_end > replica->now ? TN_TROUBLE_RESTART_WAIT : 0);
@@ -95,7 +96,7 @@ static uint32_t find_own_troubles(const struct tn__replica *replica)
 
 bool tn__replica_is_mute(const struct tn__replica *replica)
 {
-    return (find_troubles_of_logs(replica) & TN_TROUBLE_DAMAGED) != 0;
+    return (find_conditions_of_logs(replica) & TN_TROUBLE_DAMAGED) != 0;
 }
 
 /* ---- What the planner needs ------------------------------------------------------------------ */
@@ -127,14 +128,6 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
     return own;
 }
 
-/* The WAL's next batch, if records wait for it; else 0. They need not belong to an open group. */
-static uint64_t find_awaited_batch(const struct tn__replica *replica)
-{
-    const struct tn__log_writer *writer = replica->writer;
-    bool waits = writer != NULL && (writer->gathered || writer->gathering > writer->durable + 1);
-    return waits ? writer->durable + 1 : 0;
-}
-
 /* The cluster log has no lease, so the shortest one measures a hang. */
 uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
 {
@@ -143,10 +136,8 @@ uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
     if (replica->lease != NULL) {
         tn_lease_status(replica->lease, replica->now, &lease);
     }
-    uint64_t batch = find_awaited_batch(replica);
-    bool hangs = batch != 0 && batch == replica->health.awaited_batch &&
-                 tn__stall_hangs(&replica->health.stall, replica->now, lease_ns) &&
-                 !tn__replica_is_equally_slow(replica);
+    bool hangs = tn__health_disk_hangs(&replica->health, replica->now, lease_ns) ||
+                 tn__replica_disk_holds_up(replica, lease_ns);
     bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
                      replica->health.space.trouble == TN_TROUBLE_DISK_FULL || hangs;
     return (is_faulty ? TN_DISK_FAULTY : 0) |
@@ -213,7 +204,7 @@ static void send_reports(struct tn__replica *replica, bool repeats)
                               ~replica->frames.connected[TN_CHANNEL_CONTROL];
     unreached |= tn__replica_bad_links(replica);
     bool checks_all = repeats || tn__replica_are_all_due(replica);
-    replica->health.own = checks_all ? find_own_troubles(replica) : replica->health.own;
+    replica->health.own = checks_all ? find_own_conditions(replica) : replica->health.own;
     size_t length = tn__health_note_write(note, replica->health.own, options->members, unreached);
     bool has_groups = tn__replica_level(replica) >= TN_FEATURE_GROUP_REPORTS;
     size_t groups_length = has_groups ? write_group_report(replica, checks_all, groups) : 0;
@@ -237,11 +228,10 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
 {
     tn__replica_enter(replica, now, random);
     replica->health.of_world = of_world;
-    uint64_t batch = find_awaited_batch(replica);
-    if (batch != replica->health.awaited_batch) {
-        replica->health.awaited_batch = batch;
-        tn__stall_begin(&replica->health.stall, replica->now);
-    }
+    const struct tn__log_writer *writer =
+        replica->writer; /* it has records of closed groups, too */
+    tn__replica_time_disk(
+        replica, writer != NULL && (writer->gathered || writer->gathering > writer->durable + 1));
     tn__replica_follow_isolation(replica);
     tn__replica_test_links(replica);
     tn__replica_report_delays(replica);
@@ -300,7 +290,7 @@ uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member
 {
     tn_assert(member < TN_MEMBERS_MAX);
     if (member == replica->frames.options.self) {
-        return find_own_troubles(replica);
+        return find_own_conditions(replica);
     }
     if (tn__replica_level(replica) < TN_FEATURE_HEALTH ||
         (replica->frames.connected[TN_CHANNEL_CONTROL] >> member & 1U) == 0) {

@@ -10,6 +10,11 @@
 /* No time or count in a receipt is beyond this, so that sums never overflow. */
 #define RECEIPT_NUMBER_MAX (1ULL << 58)
 
+/* The wait behind a probe matters from this part of L on: as the usual delay, it can excuse a slow
+ * member. It is measured again after so many times its length, or after RETEST_LEASES. */
+#define NOTABLE_PARTS 8U
+#define RETEST_LEASES 5U
+
 _Static_assert(TN_PROBE_BYTES <= TN_FRAME_BYTES_MAX, "a probe is a note");
 
 tn_member_set tn__replica_connected_peers(const struct tn__replica *replica)
@@ -44,6 +49,9 @@ static void send_probes(struct tn__replica *replica, uint32_t member, uint32_t b
     }
     if (has_receipts(replica)) {
         tn__put_u64(probe + 8, tn__bulk_links_stamp(&replica->links, member, replica->now));
+        tn__bulk_pings_request(&replica->links.pings, member, replica->now);
+        struct tn__link_health *link = &replica->health.links[member];
+        link->probe_since = link->probe_since != 0 ? link->probe_since : replica->now;
     }
     replica->links.to[member].probed_at = replica->now;
     replica->links.to[member].owes_probe = false;
@@ -72,15 +80,14 @@ void tn__replica_send_receipts(struct tn__replica *replica, tn_member_set to)
 {
     for (to = has_receipts(replica) ? to : 0; to != 0; to &= to - 1) {
         uint32_t member = (uint32_t)__builtin_ctz(to);
-        const struct tn__receipt receipt =
-            tn__bulk_links_receipt(&replica->links, member, replica->now);
+        const struct tn__bulk_link *link = &replica->links.to[member];
         uint8_t note[TN_RECEIPT_BYTES] = {0};
         tn__put_u64(note, TN_RECEIPT_KIND);
-        tn__put_u64(note + 8, receipt.stamp);
-        tn__put_u64(note + 16, receipt.received);
-        tn__put_u64(note + 24, receipt.late_ns);
-        tn__put_u64(note + 56, receipt.test_id);
-        tn__put_u32(note + 64, receipt.passed);
+        tn__put_u64(note + 8, link->arrived);
+        tn__put_u64(note + 16, link->received + link->partial);
+        tn__put_u64(note + 24, tn__health_link_delay(&replica->health.links[member], replica->now));
+        tn__put_u64(note + 56, link->test.id);
+        tn__put_u32(note + 64, link->test.passed);
         tn__frames_send_note(&replica->frames, member, note, sizeof(note));
     }
 }
@@ -102,6 +109,7 @@ void tn__replica_send_bulk_pings(struct tn__replica *replica)
     pings->members = has_receipts(replica) ? replica->frames.connected[TN_CHANNEL_BULK] : 0;
     for (; pings->due != 0; pings->due &= pings->due - 1) {
         uint32_t member = (uint32_t)__builtin_ctz(pings->due);
+        tn__wait_clock_start(&replica->health.links[member].clock, pings->to[member].last_at);
         send_bulk_ping(replica, member, TN_BULK_PING_KIND, pings->to[member].last_at);
     }
 }
@@ -115,7 +123,14 @@ static bool take_bulk_ping(struct tn__replica *replica, uint32_t member, struct 
         send_bulk_ping(replica, member, TN_BULK_PONG_KIND, tn__get_u64(note.at + 8));
         return true;
     }
-    tn__bulk_pings_take_pong(&replica->links.pings, member, tn__get_u64(note.at + 8));
+    tn_time sent_at = tn__get_u64(note.at + 8);
+    const struct tn__bulk_ping *ping = &replica->links.pings.to[member];
+    if (sent_at > ping->confirmed && sent_at <= ping->last_at) {
+        tn__health_take_pong(&replica->health.links[member], sent_at, replica->now,
+                             tn__replica_shortest_lease(replica));
+    }
+    tn__bulk_pings_take_pong(&replica->links.pings, member, sent_at);
+    tn__replica_report_tests(replica);
     if (replica->links.to[member].owes_probe && tn__bulk_links_may_probe(&replica->links, member)) {
         send_probes(replica, member, TN_PROBE_BYTES);
     }
@@ -160,15 +175,19 @@ void tn__replica_test_links(struct tn__replica *replica)
     }
     if (links->roster_version != replica->members.roster.version) {
         links->roster_version = replica->members.roster.version;
-        links->roster_stamp = links->stamp;
+        for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+            links->to[i].roster_probe = 0;
+        }
     }
     tn_member_set untested = links->roster_version != 0 ? ~tn__bulk_links_tested(links) : 0;
     for (tn_member_set left = tn__replica_connected_peers(replica); left != 0; left &= left - 1) {
         tn_member_set member = tn__first_member(left);
-        tn_time gap_ns = tn__bulk_link_timing_gap(&links->to[__builtin_ctz(left)],
-                                                  (untested & member) != 0, lease_ns);
-        if (gap_ns != TN_TIME_NEVER) {
-            tn__replica_probe(replica, member, gap_ns);
+        tn_time gap_ns = NOTABLE_PARTS * replica->health.links[__builtin_ctz(left)].probe_ns;
+        if ((untested & member) != 0) {
+            bool is_first = links->to[__builtin_ctz(left)].roster_probe == 0;
+            tn__replica_probe(replica, member, is_first ? 0 : lease_ns);
+        } else if (gap_ns >= lease_ns) {
+            tn__replica_probe(replica, member, tn__smaller(gap_ns, RETEST_LEASES * lease_ns));
         }
     }
 }
@@ -198,15 +217,15 @@ static void take_receipt(struct tn__replica *replica, uint32_t member,
 {
     struct tn__bulk_links *links = &replica->links;
     tn_time distance_ns = replica->round_trips.to[member].distance_ns;
-    tn__bulk_links_take_receipt(links, member, receipt, replica->now);
-    tn__bulk_link_time_probe(&links->to[member], distance_ns, tn__replica_shortest_lease(replica),
-                             replica->now);
+    struct tn__bulk_link *link = &links->to[member];
+    link->receipt = *receipt;
+    /* A later stamp than any that was sent is one of a former process, which had another clock. */
+    link->receipt.stamp = receipt->stamp <= link->sent ? receipt->stamp : 0;
     follow_speed_tests(replica, member, distance_ns);
     /* The id may fall: another process of the member has another clock. */
     if (receipt->request.id != 0 && receipt->request.id != links->to[member].test.id) {
         run_speed_test(replica, member, receipt->request);
     }
-    tn__replica_test_links(replica); /* the probe may have been one for a former roster */
     tn__replica_report_tests(replica);
 }
 

@@ -5,7 +5,6 @@
 
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
-#include "replica/replica_give_way.h"
 #include "wire/log_codec.h"
 
 /* The payloads of the message that was read go into one block, which the group's list holds, and
@@ -97,7 +96,7 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             tn__replica_transfer_message(group, &message, NULL, 0);
         }
         if (group == NULL || !tn__replica_counts(group, member, message.kind) ||
-            !tn__replica_admits(group, &message) || tn__replica_is_too_late(group, &message) ||
+            !tn__replica_admits(group, &message) ||
             !take_payloads(replica, group, message.entries_count)) {
             counters->log_messages_stray += 1;
             continue;

@@ -249,12 +249,12 @@ static bool needs_reports(const struct tn__world *world)
     return world->options.changes != 0 || lacks_link;
 }
 
-/* The runtime reports a disk that hangs from the first verdict of stall.h until the write ends. */
+/* The runtime reports a disk that hangs from the first verdict on it until the write ends. */
 static uint32_t find_disk_fault(const struct tn__world_process *process)
 {
     for (uint32_t g = 0; g < process->world->options.groups_count; g++) {
         const struct tn__replica_group *group = tn__world_here(process->world, process->index, g);
-        if (group != NULL && group->stall.verdict != TN_STALL_NONE) {
+        if (group != NULL && group->stall != TN_STALL_NONE) {
             return TN_TROUBLE_DISK_FAULT;
         }
     }
