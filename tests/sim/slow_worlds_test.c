@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "sim/faults/processors.h"
 #include "sim/simulation.h"
 
 #define NODES 3U
@@ -315,6 +316,43 @@ static void A_slow_seed_has_a_lease_time_of_ten_round_trips(void **state)
     assert_int_equal(farthest, 300 * TN_MILLISECOND);
 }
 
+static void count_success(void *context, const struct tn__sight *sight)
+{
+    *(uint32_t *)context += sight->kind == TN_SIGHT_ENDED && sight->outcome->error == TN_OK;
+}
+
+/* Do all requests of a burst succeed within the tenure in which they have begun? */
+static bool bears_burst(tn_member_set members, uint32_t count, tn_time request_ns)
+{
+    begin(TN_FAULT_BURST, 1);
+    run_for(LEASE);
+    tn__faults_heal(faults);
+    uint32_t leader = await_leader();
+    uint64_t version = tn__world_leads(world, leader, 0);
+    uint32_t successes = 0;
+    tn__world_observe(world, count_success, &successes);
+    const struct tn__processors_options options = {
+        .members = members, .requests_count = count, .request_ns = request_ns};
+    struct tn__processors *processors = tn__processors_begin(faults, &options);
+    run_for(count * request_ns / 2);
+    assert_true(successes <= (count / 2 + 1) * (uint32_t)__builtin_popcount(members));
+    run_for(3 * count * request_ns);
+    tn__processors_end(processors);
+    bool bears = tn__world_leads(world, leader, 0) == version &&
+                 successes == count * (uint32_t)__builtin_popcount(members);
+    end();
+    return bears;
+}
+
+static void S4_a_leader_stays_while_large_requests_use_up_the_processor_time(void **state)
+{
+    (void)state;
+    for (tn_member_set members = 1; members < 1U << NODES; members++) {
+        assert_true(bears_burst(members, 100, LEASE / 24));
+    }
+    assert_false(bears_burst((1U << NODES) - 1, 2, LEASE)); /* no request is divided */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -327,6 +365,7 @@ int main(void)
         cmocka_unit_test(Only_an_outage_that_ends_connections_loses_frames),
         cmocka_unit_test(Disks_stay_slow_or_flap_after_the_healing),
         cmocka_unit_test(S4_a_leader_that_cannot_renew_does_not_win_again_and_again),
+        cmocka_unit_test(S4_a_leader_stays_while_large_requests_use_up_the_processor_time),
         cmocka_unit_test(A_slow_seed_has_a_lease_time_of_ten_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
+#include "sim/faults/processors.h"
 #include "sim/judges/allowances.h"
 
 /* How often per lease duration this checker polls which member leads. */
@@ -614,6 +615,25 @@ static void try_among_suspects(const struct trial *trial, tn_member_set former, 
     }
 }
 
+/* The leader, a follower, or all sound `voters` need L to parse a burst of large requests. A turn
+ * of the leader may pass a value of each member on to all others, and a renewal waits for several
+ * turns. So a larger cluster needs quicker processors. */
+static void try_busy(const struct trial *trial, uint32_t leader, tn_member_set voters,
+                     struct writer *writer)
+{
+    const tn_member_set sets[] = {tn__member_bit(leader), tn__member_bit(writer->process), voters};
+    uint32_t count = 12 * trial->world->nodes_count;
+    const struct tn__processors_options options = {
+        .members = sets[tn__random_below(&trial->world->random, 3)],
+        .group = trial->group,
+        .requests_count = count,
+        .request_ns = tn__smaller(writer->unit_ns, trial->times.lease_ns) / count,
+        .judge = trial->judge};
+    struct tn__processors *processors = tn__processors_begin(trial->faults, &options);
+    try_sound_leader(trial, leader, writer, "processor time is short");
+    tn__processors_end(processors);
+}
+
 static void try_sickness(const struct trial *trial)
 {
     struct tn__world *world = trial->world;
@@ -625,6 +645,11 @@ static void try_sickness(const struct trial *trial)
     }
     struct writer writer =
         make_writer(trial, (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)));
+    if (trial->times.tries_slow && has_best_priority(trial, leader) &&
+        tn__random_below(&world->random, 4) == 0) {
+        try_busy(trial, leader, full, &writer);
+        return;
+    }
     enum tn__fault fault = pick_sickness(trial, leader);
     uint64_t kind = has_best_priority(trial, leader) ? tn__random_below(&world->random, 3) : 0;
     if (trial->times.tries_slow && tn__random_below(&world->random, 2) == 0) {

@@ -17,6 +17,7 @@
  *
  *   all links are slow       a value needs 3 L on each link (S4.once). Then the links recover, and
  *                            the leader gets sick while the others are still suspect
+ *   processors are slow      one member or all get large requests. The leader must not change
  *   a steady load            one sound member writes for 14 L, beside the lasting faults and beside
  *                            a leader that has given way. Its writes never pause for longer than a
  *                            leader may need to give way (S4.writes). A sound leader loses the lead
