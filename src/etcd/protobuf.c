@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include <tenure/limits.h>
+
 #include "base/assert.h"
 #include "base/span.h"
 #include "etcd/items.h"
@@ -177,6 +179,7 @@ struct message_reader {
     struct tn__arena *arena;
     uint32_t levels_left; /* how much deeper messages may be nested */
     struct tn__protobuf_unknown *unknown;
+    size_t items_max; /* of one list */
 };
 
 static bool take_varint(struct tn__span *rest, uint64_t *value)
@@ -277,7 +280,7 @@ static bool read_item(const struct message_reader *reader, const struct tn__etcd
     }
     if (field->kind == TN_ETCD_MESSAGE) {
         struct message_reader inner = {raw->bytes, reader->arena, reader->levels_left - 1,
-                                       reader->unknown};
+                                       reader->unknown, reader->items_max};
         reader->unknown->depth = reader->levels_left == 0;
         return reader->levels_left > 0 && read_message(inner, field->type, item);
     }
@@ -299,6 +302,10 @@ static bool read_field(const struct message_reader *reader, const struct tn__etc
     size_t room = 1;
     if (field->repeated && tn__etcd_items(type, field, message).at == NULL) {
         room = items_left(field, *raw, reader->rest);
+    }
+    if (room > reader->items_max) {
+        reader->unknown->length = true;
+        return false;
     }
     if (!is_packed(field, raw)) {
         void *item = tn__etcd_item_add(type, field, room, reader->arena, message);
@@ -343,7 +350,7 @@ bool tn__protobuf_read_noting(const struct tn__etcd_type *type, const uint8_t *b
                               struct tn__arena *arena, void *message,
                               struct tn__protobuf_unknown *unknown)
 {
-    struct message_reader reader = {{bytes, count}, arena, TN__ETCD_NESTING_MAX, unknown};
+    struct message_reader reader = {{bytes, count}, arena, TN__ETCD_NESTING_MAX, unknown, SIZE_MAX};
     *unknown = (struct tn__protobuf_unknown){0};
     return read_message(reader, type, message);
 }
@@ -355,10 +362,21 @@ bool tn__protobuf_read(const struct tn__etcd_type *type, const uint8_t *bytes, s
     return tn__protobuf_read_noting(type, bytes, count, arena, message, &unknown);
 }
 
+bool tn__protobuf_read_request(const struct tn__etcd_type *type, struct tn__span bytes,
+                               struct tn__arena *arena, void *message,
+                               struct tn__protobuf_unknown *unknown)
+{
+    struct message_reader reader = {bytes, arena, TN__ETCD_NESTING_MAX, unknown,
+                                    TN_STORE_TXN_OPS_MAX};
+    *unknown = (struct tn__protobuf_unknown){0};
+    return read_message(reader, type, message);
+}
+
 bool tn__protobuf_read_response(const struct tn__etcd_type *type, const uint8_t *bytes,
                                 size_t count, struct tn__arena *arena, void *message)
 {
     struct tn__protobuf_unknown unknown = {0};
-    struct message_reader reader = {{bytes, count}, arena, TN__ETCD_NESTING_MAX + 1, &unknown};
+    struct message_reader reader = {
+        {bytes, count}, arena, TN__ETCD_NESTING_MAX + 1, &unknown, SIZE_MAX};
     return read_message(reader, type, message);
 }

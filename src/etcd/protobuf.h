@@ -53,13 +53,20 @@ uint8_t *tn__protobuf_write_marked_before(const struct tn__etcd_type *type, cons
 /* What a message has, and the tables have not. */
 struct tn__protobuf_unknown {
     bool field;
-    bool value; /* of an enum, without the mark */
-    bool depth; /* the reading has failed, as the message is nested too deep */
+    bool value;  /* of an enum, without the mark */
+    bool depth;  /* the reading has failed, as the message is nested too deep */
+    bool length; /* the reading has failed, as a list is too long */
 };
 
 /* As tn__protobuf_read(), and note in `unknown` what was met. */
 bool tn__protobuf_read_noting(const struct tn__etcd_type *type, const uint8_t *bytes, size_t count,
                               struct tn__arena *arena, void *message,
                               struct tn__protobuf_unknown *unknown);
+
+/* The same for a client's request. A list of more than TN_STORE_TXN_OPS_MAX items fails before they
+ * get memory: no transaction may have so many, and decoding them would delay the event loop. */
+bool tn__protobuf_read_request(const struct tn__etcd_type *type, struct tn__span bytes,
+                               struct tn__arena *arena, void *message,
+                               struct tn__protobuf_unknown *unknown);
 
 #endif

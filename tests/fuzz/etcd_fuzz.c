@@ -72,7 +72,7 @@ static void try_json(const struct tn__etcd_type *type, const uint8_t *data, size
                      struct tn__arena *arena)
 {
     size_t used;
-    json_error_t fault;
+    struct tn__json_fault fault;
     json_t *object = tn__etcd_json_load((const char *)data, size, &used, &fault);
     tn_assert(used <= size);
     struct message first = {0};

@@ -151,7 +151,7 @@ static void numbers_are_numbers_or_strings(void **state)
 static bool loads(const struct tn__etcd_type *type, const char *text, void *message)
 {
     size_t used;
-    json_error_t fault;
+    struct tn__json_fault fault;
     json_t *object = tn__etcd_json_load(text, strlen(text), &used, &fault);
     assert_true(object == NULL || used == strlen(text));
     memset(message, 0, type->bytes);
@@ -244,11 +244,12 @@ static bool parses_as_in_jansson(const char *text, size_t length)
     assert_non_null(copy);
     memcpy(copy, text, length);
     size_t used;
-    json_error_t fault;
+    struct tn__json_fault fault;
     json_t *own = tn__etcd_json_load(copy, length, &used, &fault);
-    json_t *other = json_loadb(copy, length, JSON_DISABLE_EOF_CHECK, &fault);
+    json_error_t error;
+    json_t *other = json_loadb(copy, length, JSON_DISABLE_EOF_CHECK, &error);
     bool is_valid = other != NULL;
-    if (is_valid ? !json_equal(own, other) || used != (size_t)fault.position : own != NULL) {
+    if (is_valid ? !json_equal(own, other) || used != (size_t)error.position : own != NULL) {
         fail_msg("the parsers differ at %.*s", (int)length, text);
     }
     json_decref(own);
@@ -285,9 +286,25 @@ static void a_syntax_error_has_its_position(void **state)
 {
     (void)state;
     size_t used;
-    json_error_t fault;
+    struct tn__json_fault fault;
     assert_null(tn__etcd_json_load("{\"key\" 1}", 9, &used, &fault));
     assert_string_equal(fault.text, "at byte 8, expected ':'");
+}
+
+static void the_parser_stops_at_a_list_that_no_transaction_may_have(void **state)
+{
+    (void)state;
+    static char text[1 + 3 * 20000] = "[";
+    for (size_t i = 1; i < sizeof(text); i += 3) {
+        memcpy(text + i, "{},", 3);
+    }
+    size_t used;
+    struct tn__json_fault fault;
+    assert_null(tn__etcd_json_load(text, sizeof(text), &used, &fault));
+    assert_true(fault.has_long_list);
+    assert_int_equal(used, 1 + 3 * 10000);
+    text[used - 1] = ']';
+    assert_true(parses_as_in_jansson(text, used));
 }
 
 static void null_and_unknown_fields_are_ignored(void **state)
@@ -483,6 +500,7 @@ int main(void)
         cmocka_unit_test(null_and_unknown_fields_are_ignored),
         cmocka_unit_test(each_prefix_and_each_changed_byte_is_parsed_as_in_jansson),
         cmocka_unit_test(a_syntax_error_has_its_position),
+        cmocka_unit_test(the_parser_stops_at_a_list_that_no_transaction_may_have),
         cmocka_unit_test(a_fault_is_named),
         cmocka_unit_test(nesting_and_memory_are_bounded),
         cmocka_unit_test(the_answer_to_a_put_is_written_as_etcd_writes_it),

@@ -259,6 +259,27 @@ static void a_small_arena_refuses_a_large_message(void **state)
     tn__arena_clear(&small);
 }
 
+static void only_a_request_has_a_bound_on_its_lists(void **state)
+{
+    (void)state;
+    static uint8_t bytes[2 * 10001];
+    for (size_t i = 0; i < sizeof(bytes); i += 2) {
+        bytes[i] = 0x0a; /* an empty comparison */
+    }
+    const struct tn__etcd_type *type = &tn__etcd_txn_request_type;
+    struct tn__etcd_txn_request txns[3] = {0};
+    struct tn__protobuf_unknown unknown;
+    struct tn__arena large;
+    tn__arena_init(&large, &memory, SIZE_MAX);
+    struct tn__span request = {bytes, sizeof(bytes)};
+    assert_false(tn__protobuf_read_request(type, request, &large, &txns[0], &unknown));
+    assert_true(unknown.length && large.bytes == 0);
+    request.count -= 2;
+    assert_true(tn__protobuf_read_request(type, request, &large, &txns[1], &unknown));
+    assert_true(tn__protobuf_read(type, bytes, sizeof(bytes), &large, &txns[2]));
+    tn__arena_clear(&large);
+}
+
 static void random_messages_come_back(void **state)
 {
     (void)state;
@@ -324,6 +345,7 @@ int main(void)
         cmocka_unit_test(what_is_no_message_is_refused),
         cmocka_unit_test(nesting_is_bounded),
         cmocka_unit_test(a_small_arena_refuses_a_large_message),
+        cmocka_unit_test(only_a_request_has_a_bound_on_its_lists),
         cmocka_unit_test(random_messages_come_back),
         cmocka_unit_test(tables_describe_their_structs),
     };

@@ -462,34 +462,8 @@ static bool is_field_of(const struct route *route, const char *key)
     return false;
 }
 
-/* Parse a usual body with the faster parser of etcd's API. Returns NULL wherever jansson's result
- * could differ: for an error, trailing text, a repeated key, or a number that is kept as a list. */
-static json_t *load_simple_object(const char *text, size_t length)
-{
-    size_t used;
-    json_error_t error;
-    json_t *object = tn__etcd_json_load(text, length, &used, &error);
-    size_t commas = 0;
-    for (size_t i = 0; i < length; i++) {
-        commas += text[i] == ',';
-    }
-    /* A repeated key adds a comma, but no field. */
-    bool is_simple = used == length && json_object_size(object) == commas + 1;
-    const char *key;
-    json_t *value;
-    json_object_foreach(object, key, value)
-    {
-        is_simple = is_simple && !json_is_array(value) && !json_is_object(value);
-    }
-    if (!is_simple) {
-        json_decref(object);
-        return NULL;
-    }
-    return object;
-}
-
 /* The body as JSON. An empty one is an empty object, and a byte order mark is passed over. */
-static json_t *load_body(const struct tn__http_request *request, json_error_t *error)
+static json_t *load_body(const struct tn__http_request *request, struct tn__json_fault *error)
 {
     static const char mark[] = "\xef\xbb\xbf";
     const char *body = request->body;
@@ -498,18 +472,16 @@ static json_t *load_body(const struct tn__http_request *request, json_error_t *e
         body += 3;
         length -= 3;
     }
-    json_t *object = length == 0 ? json_object() : load_simple_object(body, length);
-    return object != NULL ? object : json_loadb(body, length, JSON_REJECT_DUPLICATES, error);
+    return length == 0 ? json_object() : tn__json_load_strict(body, length, error);
 }
 
 /* An object with known fields, or the fault is answered and NULL returned. */
 static json_t *parse_body(struct tn__api_call *call, const struct route *route)
 {
-    json_error_t error = {.text = "out of memory"};
+    struct tn__json_fault error = {.text = "out of memory"};
     json_t *body = load_body(&call->connection->request, &error);
     if (body == NULL) {
-        BAD(call, "the body must be one JSON object: %s (line %d, column %d)", error.text,
-            error.line, error.column);
+        BAD(call, "the body must be one JSON object: %s", error.text);
         return NULL;
     }
     if (!json_is_object(body)) {

@@ -110,4 +110,7 @@ struct tn__connection *tn__etcd_leave(struct tn__etcd_call *call);
 struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
                                          const struct tn__etcd_route *route);
 
+/* Refuse a request of this type for a list of more than TN_STORE_TXN_OPS_MAX items. */
+void tn__etcd_fail_long_list(struct tn__etcd_call *call, const struct tn__etcd_type *type);
+
 #endif

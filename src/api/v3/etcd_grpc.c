@@ -275,13 +275,17 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
     if (prefix.is_compressed && !unpack(own, arena, &bytes)) {
         return TN_ETCD_INPUT_GONE;
     }
-    if (!tn__protobuf_read_noting(type, bytes.at, bytes.count, arena, message, &unknown)) {
-        tn__etcd_refuse(call, unknown.depth ? TN_GRPC_INVALID_ARGUMENT : TN_GRPC_INTERNAL,
-                        unknown.depth ? "the request " TN__ETCD_TOO_DEEP
-                                      : "grpc: error unmarshalling request");
-        return TN_ETCD_INPUT_GONE;
+    if (tn__protobuf_read_request(type, bytes, arena, message, &unknown)) {
+        return TN_ETCD_INPUT_MESSAGE;
     }
-    return TN_ETCD_INPUT_MESSAGE;
+    if (unknown.length) {
+        tn__etcd_fail_long_list(call, type);
+    } else if (unknown.depth) {
+        tn__etcd_refuse(call, TN_GRPC_INVALID_ARGUMENT, "the request " TN__ETCD_TOO_DEEP);
+    } else {
+        tn__etcd_refuse(call, TN_GRPC_INTERNAL, "grpc: error unmarshalling request");
+    }
+    return TN_ETCD_INPUT_GONE;
 }
 
 /* ---- Messages out ---------------------------------------------------------------------------- */

@@ -61,9 +61,13 @@ static bool read_message(struct http_call *http, const struct tn__etcd_type *typ
                          struct tn__arena *arena, void *message)
 {
     char why[TN_WHY_BYTES_MAX + 1] = "the body is not a JSON object";
-    json_error_t fault = {.text = "out of memory"};
+    struct tn__json_fault fault;
     size_t used;
     json_t *json = tn__etcd_json_load(http->rest, http->rest_bytes, &used, &fault);
+    if (json == NULL && fault.has_long_list) {
+        tn__etcd_fail_long_list(&http->port.call, type);
+        return false;
+    }
     if (json == NULL) {
         snprintf(why, sizeof(why), "the body is not JSON: %s", fault.text);
     }

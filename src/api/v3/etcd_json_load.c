@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <tenure/limits.h>
+
 #include "api/v3/etcd_json_numbers.h"
 #include "base/plain.h"
 
@@ -16,7 +18,10 @@ struct parser {
     const char *at;
     const char *end;
     const char *expected; /* after a failure: what should stand at `at`. NULL: memory ran out */
+    bool is_strict;       /* tn__json_load_strict() */
 };
+
+static const char shorter_array[] = "an array with fewer items";
 
 static void *fail(struct parser *parser, const char *expected)
 {
@@ -176,13 +181,19 @@ static json_t *parse_value(struct parser *parser, uint32_t depth);
 static bool parse_item(struct parser *parser, json_t *container, uint32_t depth)
 {
     if (json_is_array(container)) {
-        return json_array_append_new(container, parse_value(parser, depth)) == 0;
+        bool is_full = json_array_size(container) == TN_STORE_TXN_OPS_MAX;
+        json_t *item = is_full ? fail(parser, shorter_array) : parse_value(parser, depth);
+        return json_array_append_new(container, item) == 0;
     }
     json_t *key = accept_sign(parser, '"') ? parse_string(parser) : fail(parser, "a quoted key");
     if (key == NULL) {
         return false;
     }
-    json_t *value = accept_sign(parser, ':') ? parse_value(parser, depth) : fail(parser, "':'");
+    bool is_refused =
+        parser->is_strict && json_object_get(container, json_string_value(key)) != NULL;
+    json_t *value = is_refused                 ? fail(parser, "no duplicate key")
+                    : accept_sign(parser, ':') ? parse_value(parser, depth)
+                                               : fail(parser, "':'");
     bool is_added = json_object_set_new_nocheck(container, json_string_value(key), value) == 0;
     json_decref(key);
     return is_added;
@@ -207,6 +218,21 @@ static json_t *parse_items(struct parser *parser, json_t *container, char bracke
     return NULL;
 }
 
+static json_t *parse_number(struct parser *parser)
+{
+    const char *start = parser->at;
+    json_t *number;
+    if (!tn__etcd_json_number(&parser->at, parser->end, &number)) {
+        return fail(parser, "a value");
+    }
+    if (!parser->is_strict || !json_is_array(number)) {
+        return number;
+    }
+    json_decref(number); /* it is no short integer, so jansson converts it */
+    number = json_loadb(start, (size_t)(parser->at - start), JSON_DECODE_ANY, NULL);
+    return number != NULL ? number : fail(parser, "a smaller number");
+}
+
 /* `depth`: the number of arrays and objects around the value. */
 static json_t *parse_value(struct parser *parser, uint32_t depth)
 {
@@ -225,26 +251,44 @@ static json_t *parse_value(struct parser *parser, uint32_t depth)
     if (accept_word(parser, "\"")) {
         return parse_string(parser);
     }
-    json_t *number;
-    if (tn__etcd_json_number(&parser->at, parser->end, &number)) {
-        return number;
-    }
     return accept_word(parser, "true")    ? json_true()
            : accept_word(parser, "false") ? json_false()
            : accept_word(parser, "null")  ? json_null()
-                                          : fail(parser, "a value");
+                                          : parse_number(parser);
 }
 
-json_t *tn__etcd_json_load(const char *text, size_t length, size_t *used, json_error_t *fault)
+static void describe_fault(const struct parser *parser, const char *text,
+                           struct tn__json_fault *fault)
+{
+    *fault = (struct tn__json_fault){"out of memory", parser->expected == shorter_array};
+    if (parser->expected != NULL) {
+        snprintf(fault->text, sizeof(fault->text), "at byte %td, expected %s",
+                 parser->at - text + 1, parser->expected);
+    }
+}
+
+json_t *tn__etcd_json_load(const char *text, size_t length, size_t *used,
+                           struct tn__json_fault *fault)
 {
     struct parser parser = {.at = text, .end = text + length};
     json_t *json = parse_value(&parser, 0);
     *used = (size_t)(parser.at - text);
-    if (parser.expected != NULL) {
-        snprintf(fault->text, sizeof(fault->text), "at byte %zu, expected %s", *used + 1,
-                 parser.expected);
-    } else if (json == NULL) {
-        snprintf(fault->text, sizeof(fault->text), "out of memory");
+    if (json == NULL) {
+        describe_fault(&parser, text, fault);
+    }
+    return json;
+}
+
+json_t *tn__json_load_strict(const char *text, size_t length, struct tn__json_fault *fault)
+{
+    struct parser parser = {.at = text, .end = text + length, .is_strict = true};
+    json_t *json = parse_value(&parser, 0);
+    if (json != NULL && tn__etcd_json_skip_blanks(parser.at, parser.end) != parser.end) {
+        json_decref(json);
+        json = fail(&parser, "the end of the body");
+    }
+    if (json == NULL) {
+        describe_fault(&parser, text, fault);
     }
     return json;
 }
