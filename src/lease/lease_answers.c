@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "lease/lease_intervals.h"
 #include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
@@ -188,6 +189,27 @@ static void hide_open_attempt(struct tn_message *sent, const struct tn__lease_tu
     }
 }
 
+/* H3: after a member has failed to keep the name, the owner waits for so many intervals before it
+ * yields to that member again. Each further failure doubles that, at most twice. */
+#define FAILED_YIELD_INTERVALS 3U
+#define FAILED_YIELDS_MAX 2U
+
+/* H3: a member has kept the name if it renews it so many lease times after the yield. The first of
+ * them is the former owner's. */
+#define KEPT_LEASES 3U
+
+/* H3: the sender renews the name, or releases it of its own accord. That shows the success of a
+ * yield which is at least `age_ns` old. */
+static void note_yield_succeeded(const struct tn__lease_turn *turn,
+                                 const struct tn__lease_table *table, uint32_t slot, tn_time age_ns)
+{
+    struct tn__lease_contender *contender =
+        tn__lease_table_contender(table, tn__lease_table_name(table, slot));
+    if (contender != NULL && turn->now >= contender->handed_over + age_ns) {
+        contender->unproven &= (uint16_t)~tn__member_bit(turn->event->from);
+    }
+}
+
 /* H3: a preferred contender is back, and well enough to ask: the owner yields to it. */
 static void consider_yielding(struct tn__lease_turn *turn, const struct tn_message *message,
                               const struct tn__lease_table *table, uint32_t slot)
@@ -201,14 +223,20 @@ static void consider_yielding(struct tn__lease_turn *turn, const struct tn_messa
         !tn__lease_proposer_holds(&contender->proposer, turn->now)) {
         return;
     }
+    tn_member_set sender = tn__member_bit(turn->event->from);
+    bool has_failed = (contender->unproven & sender) != 0;
+    uint32_t intervals = has_failed ? FAILED_YIELD_INTERVALS << contender->failed_yields : 1;
     if (contender->handed_over != 0 &&
-        turn->now - contender->handed_over < table->options.hand_over_ns) {
+        turn->now - contender->handed_over < intervals * table->options.hand_over_ns) {
         return; /* H3: at most once an interval */
     }
     if (turn->lease->may_yield != NULL &&
         !turn->lease->may_yield(turn->lease->yield_context, turn->event->from, message)) {
         return;
     }
+    contender->unproven |= (uint16_t)sender;
+    contender->failed_yields =
+        has_failed ? (uint8_t)tn__smaller(contender->failed_yields + 1U, FAILED_YIELDS_MAX) : 0;
     contender->handed_over = turn->now == 0 ? 1 : turn->now;
     /* The program was told that it may act until t_d, so the lease is kept until then. */
     tn__lease_give_up(turn, message->table, contender, tn_ballot_node(message->ballot),
@@ -359,6 +387,9 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         if (claim.adopts) {
             tn__lease_turns_note_displaced(turn, message->table, slot, former);
         }
+        if (!was_free && former == tn_ballot_node(message->ballot)) {
+            note_yield_succeeded(turn, table, slot, KEPT_LEASES * table->options.proposer_ns);
+        }
         break;
     case TN__LEASE_DUPLICATE:
         lease->counters.duplicates++;
@@ -396,6 +427,12 @@ void tn__lease_on_release(struct tn__lease_turn *turn, const struct tn_message *
         return;
     }
     struct tn__lease_name *name = tn__lease_table_name(table, slot);
+    struct tn__lease_learner *learner = tn__lease_table_learner(table, slot);
+    /* Without announcements, the votes of a failed attempt (P7) look like a lease. */
+    if (tn_ballot_equal(message->ballot,
+                        learner != NULL ? learner->lease : name->acceptor.accepted)) {
+        note_yield_succeeded(turn, table, slot, 0);
+    }
     uint64_t *silent = silent_because(turn, table);
     if (silent == NULL && message->ballot.counter >= name->acceptor.promised.counter) {
         tn__lease_turns_note_latest(turn, message, slot);
@@ -410,7 +447,6 @@ void tn__lease_on_release(struct tn__lease_turn *turn, const struct tn_message *
     /* A3: cleared or not, no late Accept of it can be granted now, unless this acceptor is silent.
      */
     tn_assert(silent != NULL || tn_ballot_compare(name->acceptor.promised, message->ballot) > 0);
-    struct tn__lease_learner *learner = tn__lease_table_learner(table, slot);
     if (learner != NULL && tn__lease_learner_forget(learner, message->ballot)) {
         struct tn_notice *notice = tn__lease_notify(turn, message->table, slot, TN_NOTICE_FREED);
         notice->node = tn_ballot_node(message->ballot);
