@@ -43,6 +43,26 @@ static void two_changes_with_a_fault_and_two_groups(void **state)
                           (struct holdings){.is_prompt = 1, .faults = 1});
 }
 
+static void one_change_with_a_fault_and_slow_members(void **state)
+{
+    (void)state;
+    holdings_assert_sound(holdings_one_group, 5, 1,
+                          (struct holdings){.is_prompt = 1, .faults = 1, .slowdowns = 2});
+}
+
+static void one_change_with_late_writes_and_a_slow_member(void **state)
+{
+    (void)state;
+    holdings_assert_sound(holdings_one_group, 5, 1, (struct holdings){.slowdowns = 1});
+}
+
+static void two_changes_with_a_slow_member(void **state)
+{
+    (void)state;
+    holdings_assert_sound(holdings_one_group, 3, 2,
+                          (struct holdings){.is_prompt = 1, .slowdowns = 1});
+}
+
 static void G4_a_recovery_may_come_before_during_and_after_a_change(void **state)
 {
     (void)state;
@@ -71,6 +91,7 @@ static void each_rule_is_needed(void **state)
         {A | B | C, {.lack = LACKS_SOUNDNESS, .group_orders = 1, .faults = 1}, "Z1"},
         {A | B | D, {.lack = LACKS_SUCCESSORS, .group_orders = 1}, "Z2"},
         {ON_ALL, {.lack = LACKS_KNOWING, .roster_orders = 2}, "Z5"},
+        {ON_ALL, {.lack = LACKS_DELAYS, .slowdowns = 1}, "Z5"},
     };
     for (uint32_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         const struct holdings_founders founders = {rows[i].of_group != ON_ALL ? 4 : 3,
@@ -90,6 +111,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(two_changes_with_an_unnoticed_fault),
         cmocka_unit_test(two_changes_with_a_fault_among_members_with_an_old_list),
         cmocka_unit_test(two_changes_with_a_fault_and_two_groups),
+        cmocka_unit_test(one_change_with_a_fault_and_slow_members),
+        cmocka_unit_test(one_change_with_late_writes_and_a_slow_member),
+        cmocka_unit_test(two_changes_with_a_slow_member),
         cmocka_unit_test(two_changes),
     };
     if (argc > 1) {

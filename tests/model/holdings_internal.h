@@ -69,7 +69,7 @@ void holdings_judge_step(struct holdings *state, const struct tn__placement *pla
 /* ---- holdings_operator.c, holdings_model.c --------------------------------------------------- */
 
 holdings_step holdings_add_member, holdings_replace_member, holdings_order_member,
-    holdings_change_group, holdings_cancel_group, holdings_recover;
+    holdings_change_group, holdings_cancel_group, holdings_recover, holdings_speed_up;
 
 bool holdings_apply_remedy(struct holdings *state);
 

@@ -30,23 +30,32 @@ static bool takes_quorum(tn_member_set sound, tn_member_set voters, tn_member_se
            (!is_majority(counted, voters ^ member) || (member & ~voters & ~sound) != 0);
 }
 
+/* The same, also for a majority of quick voters. */
+static bool takes_any_quorum(const struct holdings *state, tn_member_set sound,
+                             tn_member_set voters, tn_member_set member)
+{
+    return takes_quorum(sound, voters, member) ||
+           takes_quorum(sound & ~(tn_member_set)state->slow, voters, member);
+}
+
 void holdings_judge_step(struct holdings *state, const struct tn__placement *placement,
                          struct tn__step step)
 {
     bool is_cluster = placement->key == TN_NO_GROUP;
     bool changes_vote = step.kind == TN_STEP_GIVE_VOTE || step.kind == TN_STEP_TAKE_VOTE;
     tn_member_set sound = is_cluster ? up_of(state) : holdings_able(state, placement->key);
-    bool breaks = changes_vote && takes_quorum(sound, placement->voters, step.member);
+    bool breaks = changes_vote && takes_any_quorum(state, sound, placement->voters, step.member);
     for (uint32_t i = 0; i < state->groups_count && is_cluster && changes_vote; i++) {
-        breaks = breaks || (state->groups[i].placed.version == 0 && holdings_has_leader(state, i) &&
-                            takes_quorum(holdings_able(state, i), placement->voters, step.member));
+        breaks = breaks ||
+                 (state->groups[i].placed.version == 0 && holdings_has_leader(state, i) &&
+                  takes_any_quorum(state, holdings_able(state, i), placement->voters, step.member));
     }
     if (breaks && state->unnoticed == 0) {
         state->broken = BREAKS_Z1;
     }
     tn_member_set voteless = state->witnesses | state->followers | state->held;
     tn_member_set added = placement->members & ~(placement->voters | placement->leaving | voteless);
-    tn_member_set copies = step.kind == TN_STEP_TAKE_VOTE ? sound
+    tn_member_set copies = step.kind == TN_STEP_TAKE_VOTE ? sound & ~(tn_member_set)state->slow
                            : step.kind == TN_STEP_RELEASE ? ~(tn_member_set)state->lost
                                                           : 0;
     /* Beside a lone voter no learner can vote. A member without a vote does not wait for that. */
@@ -57,7 +66,22 @@ void holdings_judge_step(struct holdings *state, const struct tn__placement *pla
     }
 }
 
-/* Z5: if any member reports that another one may stop, the rest can go on without that one. */
+/* Can the rest of these members go on in each log in which all of them can? */
+static bool can_spare(const struct holdings *state, tn_member_set all, tn_member_set member)
+{
+    tn_member_set rest = all & ~member;
+    bool goes_on =
+        !is_majority(all, state->roster.voters) || is_majority(rest, state->roster.voters);
+    for (uint32_t i = 0; i < state->groups_count; i++) {
+        tn_member_set members = holdings_placement(state, i).members;
+        goes_on = goes_on && (!holdings_can_resume(state, i, members & all) ||
+                              holdings_can_resume(state, i, members & rest));
+    }
+    return goes_on;
+}
+
+/* Z5: if any member reports that another one may stop, the rest can go on without that one. They
+ * need no slow member for it, unless they did before. */
 static bool may_stop_is_true(const struct holdings *state)
 {
     struct tn__obstacle why[TN_MEMBERS_MAX];
@@ -68,14 +92,10 @@ static bool may_stop_is_true(const struct holdings *state)
             holdings_see(state, (uint32_t)__builtin_ctz(left), HOLDINGS_GROUPS), why);
     }
     for (may_stop &= up_of(state); may_stop != 0; may_stop &= may_stop - 1) {
-        tn_member_set rest = up_of(state) & ~tn__first_member(may_stop);
-        bool goes_on = !has_quorum(state) || is_majority(rest, state->roster.voters);
-        for (uint32_t i = 0; i < state->groups_count; i++) {
-            tn_member_set members = holdings_placement(state, i).members;
-            goes_on = goes_on && (!holdings_can_resume(state, i, members & up_of(state)) ||
-                                  holdings_can_resume(state, i, members & rest));
-        }
-        if (!goes_on) {
+        tn_member_set member = tn__first_member(may_stop);
+        if (!can_spare(state, up_of(state), member) ||
+            (state->slow != 0 &&
+             !can_spare(state, up_of(state) & ~(tn_member_set)state->slow, member))) {
             return false;
         }
     }

@@ -225,6 +225,21 @@ static bool notice(struct holdings *state, uint32_t unused)
     return is_any_unnoticed;
 }
 
+static bool slow_down(struct holdings *state, uint32_t member)
+{
+    bool is_quick = (up_of(state) & ~(tn_member_set)state->slow & BIT(member)) != 0;
+    state->is_hurt = 1;
+    state->slow |= (uint16_t)BIT(member);
+    return is_quick;
+}
+
+bool holdings_speed_up(struct holdings *state, uint32_t member)
+{
+    bool is_slow = (state->slow & BIT(member)) != 0;
+    state->slow &= (uint16_t)~BIT(member);
+    return is_slow;
+}
+
 /* A fault may take more members than a group tolerates. The decided and the proposed voters count
  * too. */
 static void note_loss(struct holdings *state, uint32_t key)
@@ -294,6 +309,8 @@ const struct holdings_event holdings_events[] = {
     {"fail", fail, PLACES, USES(faults)},
     {"lose the log", lose_log, OF_GROUPS, USES(faults)},
     {"lose the machine", lose_machine, PLACES, USES(faults)},
+    {"slow down", slow_down, PLACES, USES(slowdowns)},
+    {"speed up", holdings_speed_up, PLACES, 0},
     {NULL, NULL, 0, 0},
 };
 
@@ -412,6 +429,7 @@ void holdings_normalise(struct holdings *state)
         state->roster.members & ~(state->roster.voters | state->ready | state->leaving);
     state->down &= state->roster.members;
     state->lost &= state->roster.members;
+    state->slow &= state->roster.members & (uint16_t)~state->lost;
     state->unnoticed &= state->down;
     state->called[0] &= (uint16_t)unready;
     state->called[1] &= (uint16_t)(unready | state->held);

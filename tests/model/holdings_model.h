@@ -38,6 +38,7 @@ enum holdings_lack {
     LACKS_SOUNDNESS,
     LACKS_SUCCESSORS,
     LACKS_KNOWING,
+    LACKS_DELAYS,
 };
 
 /* Sets of members are bits. No struct here has padding, as states are compared by their bytes. */
@@ -78,10 +79,10 @@ struct holdings {
     uint8_t faults;        /* a member fails and comes back, loses a log, or is lost for good */
     uint8_t recoveries;    /* all members but one are lost */
     uint8_t values;
+    uint8_t slowdowns; /* a member becomes slow, for any time */
 
     uint8_t is_hurt; /* 1: there has been a fault */
-    uint8_t unused;
-    uint8_t broken; /* the invariant that the last step broke, as an index; 0: none */
+    uint8_t broken;  /* the invariant that the last step broke, as an index; 0: none */
     uint8_t founded;
     uint8_t places_count;           /* member indexes given out so far */
     uint8_t names[HOLDINGS_PLACES]; /* each member's name, as the first index that had it */
@@ -97,6 +98,7 @@ struct holdings {
     uint16_t down;
     uint16_t lost;      /* lost for good; these are also in `down` */
     uint16_t unnoticed; /* down, but the other members take them to be up */
+    uint16_t slow;      /* they work, and all members know that they are slow */
     uint16_t groups_count;
     struct holdings_group groups[HOLDINGS_GROUPS];
 };
@@ -104,7 +106,7 @@ struct holdings {
 static inline void holdings_clear_budgets(struct holdings *state)
 {
     state->group_orders = state->roster_orders = state->faults = 0;
-    state->recoveries = state->values = 0;
+    state->recoveries = state->values = state->slowdowns = 0;
 }
 
 /* Returns false if the step can't be taken. The state is then undefined. */
@@ -132,7 +134,7 @@ void holdings_normalise(struct holdings *state);
 /* The invariant that the state breaks; NULL: none. */
 const char *holdings_judge(const struct holdings *state);
 
-/* Take one step of a run without further faults. Members that are not lost come back. When the
+/* Take one step of a run without further faults. Members that are not lost come back, but slow ones stay slow. When the
  * members can do nothing more, the operator follows the advice of a blocked change, and finally
  * replaces or removes the lost member. Returns false if no step is left. */
 bool holdings_go_on(struct holdings *state);

@@ -158,6 +158,7 @@ static const struct tn__member_report *report_of(const struct holdings *state,
     }
     built.reporters |= BIT(member);
     *report = (struct tn__member_report){.groups.at = bytes};
+    report->is_slow = (state->slow & BIT(member)) != 0 && state->lack != LACKS_DELAYS;
     size_t length = tn__group_report_begin(bytes, state->roster.version, 0);
     for (uint32_t key = 0; key < state->groups_count; key++) {
         if ((built.placements[key].members & BIT(member)) != 0) {

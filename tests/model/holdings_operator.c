@@ -193,6 +193,8 @@ static bool apply(struct holdings *state, struct tn__obstacle why)
     case TN_OBSTACLE_NOT_CONNECTED:
         return is_cluster ? order_member(state, TN_ORDER_REMOVE, why.member - 1U)
                           : order_group(state, TN_ORDER_CHANGE_GROUP, why.group, 0, member);
+    case TN_OBSTACLE_SLOW:
+        return holdings_speed_up(state, why.member - 1U);
     case TN_OBSTACLE_NO_QUORUM:
         if (is_cluster && survivors != 0) {
             recover(state, (uint32_t)__builtin_ctz(survivors));

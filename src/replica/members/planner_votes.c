@@ -318,6 +318,17 @@ static tn_member_set held_up_by(const struct tn__seen *seen, const struct tn__se
     return held_up;
 }
 
+/* Z6: the obstacle of such learners, if the fault of a further voter is what holds them up. More
+ * learners would not help then. */
+static struct tn__step check_further_voters(const struct tn__seen *seen, tn_member_set leaver,
+                                            tn_member_set held_up)
+{
+    tn_member_set voters = seen->roster->voters;
+    bool would_vote =
+        held_up != 0 && tn__plan_keeps_quorum(~leaver, voters, voters | tn__first_member(held_up));
+    return would_vote ? tn__plan_check_sound(seen, &seen->cluster, voters & ~leaver) : done;
+}
+
 struct tn__step tn__plan_take_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
                                    tn_member_set member)
 {
@@ -325,7 +336,12 @@ struct tn__step tn__plan_take_vote(const struct tn__seen *seen, const struct tn_
     tn_member_set after = placement->voters & ~member;
     tn_member_set leaders = after & possible_leaders(seen->roster);
     if (leaders == 0 || !tn__has_full_majorities(after, seen->roster->witnesses)) {
-        tn_member_set room = making_room(seen, group) & ~member & ~held_up_by(seen, group, member);
+        tn_member_set held_up = held_up_by(seen, group, member);
+        tn_member_set room = making_room(seen, group) & ~member & ~held_up;
+        const struct tn__step fault = check_further_voters(seen, member, held_up);
+        if (room == 0 && !is_done(fault)) {
+            return fault;
+        }
         enum tn__obstacle_kind kind = room != 0      ? TN_OBSTACLE_TURN
                                       : leaders == 0 ? TN_OBSTACLE_LAST_VOTER
                                                      : TN_OBSTACLE_WITNESS_MAJORITY;
