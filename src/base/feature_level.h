@@ -167,6 +167,10 @@
  * cluster's level does not matter. */
 #define TN_FEATURE_REFUSAL_CAUSES 5U
 
+/* A program that knows this feature level sends each cause as a code, also to a member. So the text
+ * of its REFUSAL is only for people. The cluster's level does not matter. */
+#define TN_FEATURE_REFUSAL_CODES 6U
+
 /* From this feature level on, the secret that signs auth tokens can be replaced, and one of a lower
  * level is not valid (kv/kv_secret.h). */
 #define TN_FEATURE_NEW_SECRETS 5U

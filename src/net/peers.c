@@ -189,11 +189,12 @@ static void dial(struct peer *peer)
 
 /* Without a key or TLS any stranger can cause this, with another reason each time. What cannot be
  * written is not noted either, so that it is news the next time. */
-static void trouble_of_accepted(struct peer *peer, enum tn_member_state state, int error,
-                                const char *why)
+static void trouble_of_accepted(struct peer *peer, const struct link *link,
+                                enum tn_member_state state, int error, const char *why)
 {
     bool news = peer->state != state || strcmp(peer->why, why) != 0;
     if (news && tn__peers_may_log(peer->peers)) {
+        peer->refusal_cause = link->refusal_cause;
         tn__peer_trouble(peer, state, error, why);
     }
 }
@@ -213,14 +214,14 @@ void tn__link_forget(struct link *link, enum tn_member_state state, int error, c
     struct peer *peer = link->member == TN_HELLO_NO_MEMBER ? NULL : &peers->peers[link->member];
     if (peer == NULL || peer->link != link) {
         if (peer != NULL && peer->link == NULL) {
-            trouble_of_accepted(peer, state, error, why);
+            trouble_of_accepted(peer, link, state, error, why);
         }
         free(link);
         return;
     }
     peer->link = NULL;
     peer->offered_name[0] = '\0';
-    peer->refusal_cause = TN_REFUSAL_NO_CAUSE;
+    peer->refusal_cause = link->refusal_cause;
     peer->was_reached = tn__stream_is_dialled(link->stream);
     peer->needs_tls = error == TN_ERROR_TLS || (peer->needs_tls && state == TN_MEMBER_REFUSED);
     tn__peer_trouble(peer, state, error, why);

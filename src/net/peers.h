@@ -281,7 +281,7 @@ void tn__peers_offer_name(struct tn__peers *peers, const char *name);
 /* The cluster name in the last refusal by this member; "": none. */
 const char *tn__peers_offered_name(const struct tn__peers *peers, uint32_t member);
 
-/* The cause in the same refusal. */
+/* The cause of the refusal, by either side, that tn__peers_status() reports. */
 enum tn__refusal_cause tn__peers_refusal_cause(const struct tn__peers *peers, uint32_t member);
 
 /* Fill in what the connection knows of a member: all fields. Each place can be asked about, also

@@ -97,7 +97,7 @@ static bool repeats_message(struct tn__peers *peers, int error, const char *why)
     return repeats;
 }
 
-/* For a newcomer: the `name` of the cluster, or else a `cause`. "": no name. */
+/* Also send the `name` of the cluster, or else a `cause`. "": no name. */
 static bool refuse_with(struct link *link, int error, const char *why, const char *name,
                         enum tn__refusal_cause cause)
 {
@@ -252,10 +252,14 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
     }
     uint32_t member = tn__link_is_unproved(link) ? TN_HELLO_NO_MEMBER : link->member;
     struct tn__stream *stream = link->stream;
+    if (member != TN_HELLO_NO_MEMBER) {
+        link->refusal_cause = cause != TN_REFUSAL_NO_CAUSE
+                                  ? cause
+                                  : tn__refusal_cause_in_words(refusal.text, header->version);
+    }
     tn__link_forget(link, TN_MEMBER_REFUSED, refusal.error, why);
     if (member != TN_HELLO_NO_MEMBER) {
         memcpy(peers->peers[member].offered_name, name, sizeof(name));
-        peers->peers[member].refusal_cause = cause;
     }
     tn__stream_close(stream);
     peers->events->on_refused(peers->owner, member, header, refusal.error);
@@ -384,8 +388,8 @@ static bool ask_owner(struct link *link, const struct tn__hello *theirs)
     }
     link->accepted = answer.accepted;
     const char *name = lacks_name(&peers->hello, theirs, answer.error) ? peers->cluster_name : "";
-    bool reads_cause = theirs->node == TN_HELLO_NEWCOMER &&
-                       theirs->version_max >= tn__protocol_of_level(TN_FEATURE_REFUSAL_CAUSES);
+    bool reads_cause = tn__refusal_is_known(answer.cause, theirs->version_max);
+    link->refusal_cause = answer.cause;
     return answer.error == 0 || refuse_with(link, answer.error, answer.why, name,
                                             reads_cause ? answer.cause : TN_REFUSAL_NO_CAUSE);
 }

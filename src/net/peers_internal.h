@@ -48,6 +48,7 @@ struct link {
     uint64_t counter;
     struct tn__hello_accepted accepted; /* for on_agreed() */
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1];
+    enum tn__refusal_cause refusal_cause; /* set when either side refuses */
 };
 
 /* The dials of one member's fallback addresses (peers_fallback.c). */

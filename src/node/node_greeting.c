@@ -12,7 +12,6 @@
 #include "os/clock.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/peers/level_wait.h"
-#include "wire/refusal_words.h"
 
 /* The warning of another cluster outlasts the pause between two of its connections. */
 #define OTHER_CLUSTER_NS (30 * TN_SECOND)
@@ -173,29 +172,31 @@ static bool answers_at_its_address(struct tn_node *node, const struct tn__hello_
     return tn__greeting_answer_found(theirs, address, found, answer);
 }
 
-static void note_other_cluster(struct tn_node *node, const char *why)
+static void note_other_cluster(struct tn_node *node, const struct tn__hello_answer *answer)
 {
+    node->other_cluster_cause = answer->cause;
     node->other_cluster_until = tn__clock_now() + OTHER_CLUSTER_NS;
-    snprintf(node->other_cluster, sizeof(node->other_cluster), "%s", why);
+    snprintf(node->other_cluster, sizeof(node->other_cluster), "%s", answer->why);
 }
 
 /* A member that a restore has left out has no quorum either. Its recovery would bring back the data
  * that the backup is meant to replace. */
-static void explain_lost_quorum(const struct tn_node *node, struct tn__obstacle obstacle,
-                                struct tn__text *why)
+static enum tn__refusal_cause
+explain_lost_quorum(const struct tn_node *node, struct tn__obstacle obstacle, struct tn__text *why)
 {
     const char *other = tn__node_other_cluster(node, tn__clock_now());
-    if (other != NULL && strstr(other, TN_REFUSAL_WORDS_RESTORED) != NULL) {
+    if (other != NULL && node->other_cluster_cause == TN_REFUSAL_RESTORED) {
         tn__text_add(why, "%s", other);
-        return;
+        return TN_REFUSAL_RESTORED;
     }
     if (!tn__replica_has_quorum(node->replica) && tn__node_explain_split(node, why)) {
-        return;
+        return TN_REFUSAL_NO_CAUSE;
     }
     obstacle.also_missing = 0; /* a refusal has no room for more names */
     tn__obstacle_add(why, obstacle, &node->config.roster);
     tn__text_add(why, ". If you are restoring a backup, move the data of %s aside",
                  node->config.name);
+    return TN_REFUSAL_NO_CAUSE;
 }
 
 /* A node asks to become a member. */
@@ -206,9 +207,8 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
     int32_t place = tn__roster_find(&theirs->members, theirs->node);
     tn_assert(place >= 0); /* tn__hello_valid() */
     if (!tn__greeting_answer_newcomer(&node->greeting, arrival, answer)) {
-        if (strstr(answer->why, TN_REFUSAL_WORDS_RESTORED) != NULL &&
-            !tn__replica_has_quorum(node->replica)) {
-            note_other_cluster(node, answer->why);
+        if (answer->cause == TN_REFUSAL_RESTORED && !tn__replica_has_quorum(node->replica)) {
+            note_other_cluster(node, answer);
         }
         return;
     }
@@ -243,7 +243,7 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
         tn__level_wait_explain(&node->replica->levels, &node->config.roster, node->config.self,
                                answer->why, sizeof(answer->why));
     } else if (obstacle.kind == TN_OBSTACLE_NO_QUORUM && answer->cause == TN_REFUSAL_NO_CAUSE) {
-        explain_lost_quorum(node, obstacle, &why);
+        answer->cause = explain_lost_quorum(node, obstacle, &why);
     } else if (tn__obstacle_needs_operator(obstacle.kind)) {
         tn__obstacle_add(&why, obstacle, &node->config.roster);
     } else if (!answer->is_admitted) {
@@ -286,7 +286,7 @@ void tn__node_greeting_on_hello(void *owner, const struct tn__hello_arrival *arr
     }
     tn__greeting_answer(&node->greeting, arrival, answer);
     if (answer->error == TN_ERROR_WRONG_CLUSTER && arrival->objection == NULL) {
-        note_other_cluster(node, answer->why);
+        note_other_cluster(node, answer);
     }
 }
 

@@ -342,6 +342,7 @@ struct tn_node {
     uint64_t random;
     tn_time opened_at;
     tn_time other_cluster_until; /* tn__node_other_cluster() */
+    enum tn__refusal_cause other_cluster_cause;
     char other_cluster[TN_WHY_BYTES_MAX + 1];
 
     /* The turn. */

@@ -9,7 +9,6 @@
 #include "node/node_internal.h"
 #include "replica/members/obstacle_text.h"
 #include "replica/members/replica_seen.h"
-#include "wire/refusal_words.h"
 
 bool tn__node_explain_split(const struct tn_node *node, struct tn__text *remedy)
 {
@@ -17,7 +16,7 @@ bool tn__node_explain_split(const struct tn_node *node, struct tn__text *remedy)
         struct tn_node_member_status peer;
         tn__peers_status(node->peers, i, &peer);
         if (peer.state == TN_MEMBER_REFUSED &&
-            strstr(peer.why, TN_REFUSAL_WORDS_TWO_CLUSTERS) != NULL) {
+            tn__peers_refusal_cause(node->peers, i) == TN_REFUSAL_TWO_CLUSTERS) {
             tn__text_add(remedy,
                          "%s is in another cluster of the same name. If a recovery or restore has "
                          "made that one, stop %s, and start no other old member. Delete no data: "

@@ -402,7 +402,7 @@ void tn__start_hello(struct tn__start *start, const struct tn__hello_arrival *ar
     }
     if (answer->error == TN_ERROR_BUSY && why.length == 0) {
         answer->cause = TN_REFUSAL_STARTING;
-        tn__text_add(&why, "%s is starting, and is no member yet", start->hello.name);
+        tn__text_add(&why, "%s" TN_REFUSAL_WORDS_STARTING, start->hello.name);
     }
 }
 
@@ -592,23 +592,11 @@ static void explain_restored(const struct tn__start *start, struct tn__text *why
     add_reasons(start, why);
 }
 
-/* Releases up to 0.4.0 send no cause. These words are theirs, and never change. */
-static enum tn__refusal_cause cause_of_reply(const struct tn__start_reply *reply)
-{
-    if (reply->kind != TN_REPLY_REFUSED || reply->cause != TN_REFUSAL_NO_CAUSE) {
-        return reply->cause;
-    }
-    return strstr(reply->why, " is starting, and is no member yet") != NULL ? TN_REFUSAL_STARTING
-           : strstr(reply->why, "Free space on that disk, or repair it") != NULL
-               ? TN_REFUSAL_DISK
-               : TN_REFUSAL_NO_CAUSE;
-}
-
 static uint32_t count_causes(const struct tn__start *start, enum tn__refusal_cause cause)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < start->settings.targets_count; i++) {
-        count += cause_of_reply(&start->replies[i]) == cause ? 1 : 0;
+        count += start->replies[i].cause == cause ? 1 : 0;
     }
     return count;
 }
@@ -618,7 +606,7 @@ static bool reports_restore(const struct tn__start *start)
 {
     for (uint32_t i = 0; i < start->settings.targets_count; i++) {
         if (comes_from_member(&start->replies[i]) &&
-            strstr(start->replies[i].why, TN_REFUSAL_WORDS_RESTORED) != NULL) {
+            start->replies[i].cause == TN_REFUSAL_RESTORED) {
             return true;
         }
     }

@@ -108,12 +108,15 @@ struct tn__program {
     tn_time asked_ns[TN_TABLES_MAX]; /* the lease times of its options */
 };
 
-/* What the error number of a REFUSAL does not tell a newcomer. A released number never changes. */
+/* What the error number of a REFUSAL does not show. A released number never changes. */
 enum tn__refusal_cause {
     TN_REFUSAL_NO_CAUSE = 0,
     TN_REFUSAL_STARTING = 1,  /* TN_ERROR_BUSY: the sender is no member either */
     TN_REFUSAL_DISK = 2,      /* TN_ERROR_NO_QUORUM: the repair of a disk restores the quorum */
     TN_REFUSAL_OWN_LINKS = 3, /* TN_ERROR_NO_QUORUM: other members have a quorum */
+    /* From TN_FEATURE_REFUSAL_CODES on: */
+    TN_REFUSAL_RESTORED = 4,     /* a node has a restored backup, and the sender has other data */
+    TN_REFUSAL_TWO_CLUSTERS = 5, /* TN_ERROR_WRONG_CLUSTER: the name is equal, the history is not */
 };
 
 struct tn__refusal {

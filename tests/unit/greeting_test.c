@@ -326,6 +326,7 @@ static void G1_a_restored_directory_joins_only_the_cluster_that_names_it(void **
     theirs.restored.revision = 1;
     assert_false(tn__greeting_answer_newcomer(&greeting, &arrival, &answer));
     assert_non_null(strstr(answer.why, "is restored from a backup"));
+    assert_int_equal(answer.cause, TN_REFUSAL_RESTORED);
     memset(greeting.hello.members.disk_ids[2], 7, sizeof(theirs.disk_id));
     assert_true(tn__greeting_answer_newcomer(&greeting, &arrival, &answer));
 }

@@ -266,12 +266,36 @@ static void a_refusal_carries_a_cause_or_a_name(void **state)
     assert_int_equal(header.length, length);
 }
 
+static void only_former_releases_state_a_cause_in_words(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        enum tn__refusal_cause cause;
+        uint32_t first_version; /* that has its code */
+    } rows[] = {
+        {"a is starting, and is no member yet", TN_REFUSAL_STARTING, 8},
+        {"c is full. Free space on that disk, or repair it", TN_REFUSAL_DISK, 8},
+        {"a is restored from a backup, but b runs", TN_REFUSAL_RESTORED, 9},
+        {"two clusters of the same name: a", TN_REFUSAL_TWO_CLUSTERS, 9},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        uint32_t former = rows[i].first_version - 1;
+        assert_int_equal(tn__refusal_cause_in_words(rows[i].text, former), rows[i].cause);
+        assert_int_equal(tn__refusal_cause_in_words(rows[i].text, 9), TN_REFUSAL_NO_CAUSE);
+        assert_false(tn__refusal_is_known(rows[i].cause, former));
+        assert_true(tn__refusal_is_known(rows[i].cause, rows[i].first_version));
+    }
+    assert_int_equal(tn__refusal_cause_in_words("no", 8), TN_REFUSAL_NO_CAUSE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_second_part_of_the_roster_is_behind_what_the_first_level_reads),
         cmocka_unit_test(a_hello_comes_back_as_it_went),
         cmocka_unit_test(a_refusal_carries_a_cause_or_a_name),
+        cmocka_unit_test(only_former_releases_state_a_cause_in_words),
         cmocka_unit_test(a_hello_with_a_field_out_of_range_is_not_valid),
         cmocka_unit_test(a_hello_whose_counts_do_not_add_up_is_malformed),
         cmocka_unit_test(a_hello_cut_anywhere_is_malformed),

@@ -50,14 +50,24 @@ static void recovery_is_not_advised_where_a_disk_is_full(void **state)
     tn__start_explain(&start, &why);
     assert_null(strstr(said, "tenure recover"));
     assert_non_null(strstr(said, "c:1: the disk of c is full"));
+}
 
-    start.replies[1] = (struct tn__start_reply){
-        /* as release 0.4.0 sends it */
-        .kind = TN_REPLY_REFUSED,
-        .error = TN_ERROR_NO_QUORUM,
-        .why = "the disk of c is full. Free space on that disk, or repair it"};
+static void only_the_code_shows_that_a_restore_is_not_complete(void **state)
+{
+    (void)state;
+    static struct tn__start start = {
+        .options.path = "data",
+        .settings = {.targets_count = 1, .targets = {{.addresses = "a:1"}}},
+        .replies = {{.kind = TN_REPLY_REFUSED,
+                     .error = TN_ERROR_NO_QUORUM,
+                     .cause = TN_REFUSAL_RESTORED,
+                     .why = "any words"}},
+    };
+    char said[1000];
+    struct tn__text why;
     tn__text_init(&why, said, sizeof(said));
     tn__start_explain(&start, &why);
+    assert_non_null(strstr(said, "A restore is not complete"));
     assert_null(strstr(said, "tenure recover"));
 }
 
@@ -87,7 +97,7 @@ static void a_restore_is_advised_only_if_no_peer_is_a_member(void **state)
         .settings = {.targets_count = 2, .targets = {{.addresses = "a:1"}, {.addresses = "c:1"}}},
         .replies = {{.kind = TN_REPLY_REFUSED,
                      .error = TN_ERROR_BUSY,
-                     .why = "a is starting, and is no member yet"},
+                     .cause = TN_REFUSAL_STARTING},
                     {.kind = TN_REPLY_UNREACHABLE, .why = "connection refused"}},
     };
     char said[1000];
@@ -108,6 +118,7 @@ int main(void)
         cmocka_unit_test(without_a_quorum_all_survivors_are_named_and_none_is_preferred),
         cmocka_unit_test(recovery_is_not_advised_where_a_disk_is_full),
         cmocka_unit_test(recovery_is_not_advised_where_only_a_link_is_missing),
+        cmocka_unit_test(only_the_code_shows_that_a_restore_is_not_complete),
         cmocka_unit_test(a_restore_is_advised_only_if_no_peer_is_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

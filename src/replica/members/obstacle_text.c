@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/conditions.h"
+#include "wire/refusal_words.h"
 
 /* In the texts, @ stands for the member's name, % for that of the other member, & for the group's
  * name, # for its id, ! for the member's health problem, and + for the further missing voters. */
@@ -14,8 +15,7 @@ struct wording {
 };
 
 #define IS_SLOW "the disk or the network of @ has lately been slow"
-/* A newcomer of release 0.4.0 recognizes the cause by these words. */
-#define FREE_SPACE "Free space on that disk, or repair it"
+#define FREE_SPACE TN_REFUSAL_WORDS_DISK
 #define IF_LOST "see tenure status. If a majority is lost for good, see tenure recover"
 #define NEEDS_LINK "& needs the link between @ and %, which is down, slow or loses long packets"
 

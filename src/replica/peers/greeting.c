@@ -39,10 +39,15 @@ static int compare_versions(const struct tn__hello *ours, const struct tn__hello
     return TN_ERROR_VERSION;
 }
 
+static bool have_one_cluster_name(const struct tn__hello *ours, const struct tn__hello *theirs)
+{
+    return memcmp(ours->cluster_id, theirs->cluster_id, sizeof(ours->cluster_id)) == 0;
+}
+
 static int compare_clusters(const struct tn__hello *ours, const struct tn__hello *theirs,
                             struct tn__text *why)
 {
-    if (memcmp(ours->cluster_id, theirs->cluster_id, sizeof(ours->cluster_id)) == 0) {
+    if (have_one_cluster_name(ours, theirs)) {
         return TN_OK;
     }
     add_peer(why, theirs);
@@ -266,6 +271,21 @@ static int compare_hellos(const struct tn__hello *ours, const struct tn__hello *
     return error;
 }
 
+/* The cause of an error of the comparisons. Under one cluster name, only compare_members() and
+ * compare_origins() find another cluster. */
+static enum tn__refusal_cause cause_of_difference(const struct tn__hello *ours,
+                                                  const struct tn__hello *theirs, int error)
+{
+    if (error != TN_ERROR_WRONG_CLUSTER || !have_one_cluster_name(ours, theirs)) {
+        return TN_REFUSAL_NO_CAUSE;
+    }
+    if (theirs->node != TN_HELLO_NEWCOMER) {
+        return TN_REFUSAL_TWO_CLUSTERS;
+    }
+    return theirs->restored.revision != TN_RESTORED_FOUNDED ? TN_REFUSAL_RESTORED
+                                                            : TN_REFUSAL_NO_CAUSE;
+}
+
 /* ---- V4: data directories -------------------------------------------------------------------- */
 
 /* Was the latest known start made from the peer's directory, or from one that became it? */
@@ -455,6 +475,7 @@ void tn__greeting_answer(const struct tn__greeting *greeting,
     answer->error = arrival->is_fallback ? check_fallback(greeting, arrival, &why) : TN_OK;
     if (answer->error == TN_OK) {
         answer->error = compare_hellos(&greeting->hello, theirs, &why);
+        answer->cause = cause_of_difference(&greeting->hello, theirs, answer->error);
     }
     if (answer->error == TN_OK) {
         answer->error = check_member(greeting, arrival, answer->member, &why);
@@ -530,6 +551,7 @@ bool tn__greeting_answer_newcomer(const struct tn__greeting *greeting,
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && answer->error == TN_OK; i++) {
         answer->error = checks[i](&greeting->hello, theirs, &why);
     }
+    answer->cause = cause_of_difference(&greeting->hello, theirs, answer->error);
     return answer->error == TN_OK;
 }
 
