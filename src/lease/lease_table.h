@@ -118,7 +118,7 @@ struct tn__lease_contender {
     uint8_t has_rivals;                 /* H5, 1: another member has wanted or owned the name */
     uint8_t serves_locks;               /* H10, 1: a request has stated a tag */
     uint8_t failed_yields; /* H3: yields in a row to a member that was in `unproven` already */
-    uint16_t unproven;     /* H3: the members that it has yielded to, and has not seen win since */
+    uint16_t unproven;     /* H3: the members that have not kept the name after its last yield */
     uint8_t reserved[2];
 };
 

@@ -9,6 +9,7 @@
 
 #include "sim/faults/processors.h"
 #include "sim/simulation.h"
+#include "sim/world/world_service.h"
 
 #define NODES 3U
 #define LEASE TN_SECOND
@@ -300,6 +301,142 @@ static void S4_a_leader_that_cannot_renew_does_not_win_again_and_again(void **st
     end();
 }
 
+/* Three members without random faults, which have started and are connected. */
+static void begin_calm(struct tn__world_options shape)
+{
+    const struct tn__faults_options options = {
+        .seed = 1, .delay_ns = DELAY_NS, .sync_ns = TN_MILLISECOND, .episode_ns = TN_SECOND};
+    shape.seed = 1;
+    shape.nodes_count = NODES;
+    shape.level = TN_FEATURE_LEVEL;
+    shape.modes[0] = TN_LOG_MODE_LEASED;
+    shape.lease.tables_count = 1;
+    shape.lease.tables[0].proposer_ns = LEASE;
+    shape.lease.tables[0].names_max = 16;
+    world = tn__world_new(&shape, NULL, 0);
+    faults = tn__faults_new(world, &options);
+    run_for(LEASE);
+    tn__faults_heal(faults);
+    run_for(10 * LEASE);
+}
+
+static void count_releases(void *context, const struct tn__sight *sight)
+{
+    *(uint32_t *)context += sight->lease != NULL && sight->lease->kind == TN_NOTICE_RELEASED;
+}
+
+static void acquire(uint32_t process, uint8_t priority)
+{
+    const struct tn_request request = {
+        .kind = TN_REQUEST_ACQUIRE, .name = "x", .name_bytes = 1, .priority = priority};
+    tn__world_request(world, process, &request);
+}
+
+static bool owns(uint32_t process)
+{
+    struct tn_lease_view view;
+    return tn__world_view(world, process, 0, "x", 1, &view) && view.owned != 0;
+}
+
+/* Its pings are quick enough, but its messages queue up. So another member outbids it. */
+static void H3_a_preferred_member_that_fails_is_tried_less_and_less(void **state)
+{
+    (void)state;
+    uint32_t releases = 0;
+    begin_calm((struct tn__world_options){
+        .lease.tables = {{.observe = TN_OBSERVE_ONLINE, .back_off_ns = LEASE / 40}}});
+    world->conditions.of[0].uplink_rate = 4000;
+    acquire(1, 1);
+    run_for(LEASE);
+    acquire(2, 2);
+    acquire(0, 0);
+    tn__world_observe(world, count_releases, &releases);
+    run_for(300 * LEASE);
+    /* b yields at once, and after 30, 60 and 120 lease times. c may win, and then yields to b. */
+    assert_in_range(releases, 4, 2 * 4);
+    assert_true(owns(1));
+    world->conditions.of[0].uplink_rate = 0;
+    run_for(120 * LEASE);
+    assert_true(owns(0));
+    end();
+}
+
+/* It releases the name at once, or renews it for a while and then crashes. */
+static void H3_a_preferred_member_that_has_kept_the_name_waits_one_interval(void **state)
+{
+    (void)state;
+    const enum tn_observe modes[] = {TN_OBSERVE_ONLINE, TN_OBSERVE_OWNER};
+    for (uint32_t i = 0; i < 2; i++) {
+        begin_calm((struct tn__world_options){.lease.tables = {{.observe = modes[i]}}});
+        acquire(1, 1);
+        for (uint32_t round = 0; round < 3; round++) {
+            run_for(10 * LEASE);
+            assert_true(owns(1));
+            acquire(0, 0);
+            for (tn_time until = world->now + 4 * LEASE; !owns(0); run_for(LEASE / 10)) {
+                assert_true(world->now < until);
+            }
+            if (round == 0) {
+                run_for(LEASE / 10);
+                tn__world_ask(world, 0, TN_REQUEST_RELEASE, "x");
+            } else {
+                run_for(4 * LEASE);
+                tn__world_crash(world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+                assert_int_equal(tn__world_start(world, 0), TN_OK);
+            }
+        }
+        end();
+    }
+}
+
+static void count_successes(void *context, const struct tn__world_parcel *parcel)
+{
+    *(uint32_t *)context += parcel->kind == TN_PARCEL_END && parcel->code == 0;
+}
+
+static void put_key(uint32_t process, void *successes)
+{
+    const struct tn__etcd_put_request request = {.key = {(const uint8_t *)"k", 1}};
+    const struct tn__world_stream_options options = {.process = process,
+                                                     .method = "KV/Put",
+                                                     .delay_ns = DELAY_NS,
+                                                     .share_bytes = 1U << 20,
+                                                     .take = count_successes,
+                                                     .context = successes};
+    struct tn__world_stream *stream = tn__world_stream_open(world, &options);
+    tn__world_stream_send(stream, stream->route->request, &request);
+    tn__world_stream_close(stream);
+}
+
+/* A put waits for the running write and for its own, which is over 1.5 election timeouts. */
+static void Puts_succeed_on_slow_disks_and_leave_no_copies_in_the_log(void **state)
+{
+    (void)state;
+    uint32_t successes = 0;
+    begin_calm((struct tn__world_options){
+        .groups_count = 1,
+        .store = 1,
+        .once_max = 1000,
+        .segment_bytes = 4U << 20,
+        .log.window_slots = 16,
+        .service = {.notify_ns = TN_SECOND, .quota_bytes = 1U << 20, .request_bytes_max = 1000}});
+    for (uint32_t i = 0; i < 30; i++) { /* each member registers its once-only ids */
+        put_key(i % NODES, &successes);
+    }
+    run_for(10 * LEASE);
+    assert_int_equal(successes, 30);
+    uint64_t before = tn__world_log_status(world, 0, 0).committed;
+    tn__faults_slow_disks(faults, LEASE / 3 * 4);
+    for (uint32_t i = 0; i < 60; i++) {
+        put_key(i % NODES, &successes);
+        run_for(LEASE / 2);
+    }
+    run_for(10 * LEASE);
+    assert_int_equal(successes, 30 + 60);
+    assert_in_range(tn__world_log_status(world, 0, 0).committed - before, 60, 60);
+    end();
+}
+
 static void A_slow_seed_has_a_lease_time_of_ten_round_trips(void **state)
 {
     (void)state;
@@ -366,6 +503,9 @@ int main(void)
         cmocka_unit_test(Disks_stay_slow_or_flap_after_the_healing),
         cmocka_unit_test(S4_a_leader_that_cannot_renew_does_not_win_again_and_again),
         cmocka_unit_test(S4_a_leader_stays_while_large_requests_use_up_the_processor_time),
+        cmocka_unit_test(H3_a_preferred_member_that_fails_is_tried_less_and_less),
+        cmocka_unit_test(H3_a_preferred_member_that_has_kept_the_name_waits_one_interval),
+        cmocka_unit_test(Puts_succeed_on_slow_disks_and_leave_no_copies_in_the_log),
         cmocka_unit_test(A_slow_seed_has_a_lease_time_of_ten_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
