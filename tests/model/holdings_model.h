@@ -134,9 +134,10 @@ void holdings_normalise(struct holdings *state);
 /* The invariant that the state breaks; NULL: none. */
 const char *holdings_judge(const struct holdings *state);
 
-/* Take one step of a run without further faults. Members that are not lost come back, but slow ones stay slow. When the
- * members can do nothing more, the operator follows the advice of a blocked change, and finally
- * replaces or removes the lost member. Returns false if no step is left. */
+/* Take one step of a run without further faults. Members that are not lost come back, but slow
+ * ones stay slow. When the members can do nothing more, the operator follows the advice of a
+ * blocked change, and finally replaces or removes the lost member. Returns false if no step is
+ * left. */
 bool holdings_go_on(struct holdings *state);
 
 /* Print the members and the obstacles, as comments of TAP. */

@@ -658,7 +658,7 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b(lost_other_promise) c(witness) d(ready)", "b c d(learner)", "remove b",
          "ONLY_COPY last_voter 7 b"},
         {"a b(absent) c(absent) d(witness) e(witness) f(ready)", "[unfollowed] a b d e f(learner)",
-         "remove b", "ONLY_COPY witness_majority 7 b"},
+         "remove b", "NO_QUORUM not_connected c"}, /* f gets its vote once c is back */
         {"a(closed) b(absent,only_copy) c(witness)", NULL, "remove b", "ONLY_COPY closed 7 a"},
     };
     check_rows(rows, COUNT(rows), tell_order);
