@@ -437,6 +437,36 @@ static void Puts_succeed_on_slow_disks_and_leave_no_copies_in_the_log(void **sta
     end();
 }
 
+/* In a cluster that can change, members send their periodic reports only on this call. */
+static void run_with_reports(tn_time span)
+{
+    for (tn_time until = world->now + span; world->now < until; run_for(LEASE / 20)) {
+        tn__world_keep_connections(world);
+    }
+}
+
+/* The connections of c stay, but pass nothing for one lease time in nine. Without a, each such
+ * stall would end all leases. */
+static void Z1_no_removal_relies_on_a_member_whose_links_keep_stalling(void **state)
+{
+    (void)state;
+    for (uint32_t phase = 1; phase < 9; phase++) {
+        begin_calm((struct tn__world_options){.groups_count = 1, .changes = 1});
+        run_with_reports(2 * LEASE + phase * LEASE / 8);
+        struct tn__flapping *links = &world->conditions.of[2].links;
+        *links = (struct tn__flapping){
+            .since = world->now, .down_ns = LEASE, .up_ns = 8 * LEASE + LEASE / 5};
+        run_with_reports(links->down_ns + links->up_ns + phase * LEASE + LEASE / 3);
+        assert_int_equal(tn__world_remove(world, 1, "a"), TN_ERROR_NO_QUORUM);
+        *links = (struct tn__flapping){0};
+        run_with_reports(12 * LEASE);
+        assert_int_equal(tn__world_remove(world, 1, "a"), TN_ERROR_BUSY);
+        run_with_reports(10 * LEASE);
+        assert_int_equal(tn__world_roster(world, 1)->voters, 6);
+        end();
+    }
+}
+
 static void A_slow_seed_has_a_lease_time_of_ten_round_trips(void **state)
 {
     (void)state;
@@ -506,6 +536,7 @@ int main(void)
         cmocka_unit_test(H3_a_preferred_member_that_fails_is_tried_less_and_less),
         cmocka_unit_test(H3_a_preferred_member_that_has_kept_the_name_waits_one_interval),
         cmocka_unit_test(Puts_succeed_on_slow_disks_and_leave_no_copies_in_the_log),
+        cmocka_unit_test(Z1_no_removal_relies_on_a_member_whose_links_keep_stalling),
         cmocka_unit_test(A_slow_seed_has_a_lease_time_of_ten_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
