@@ -284,7 +284,6 @@ static tn_time slow_disks(void *context, uint32_t process, enum tn__world_job jo
     return job == TN_JOB_WRITE ? due + 50 * TN_MILLISECOND : due;
 }
 
-/* A member that has lost the lead measures the backlog of its links by bulk pings. */
 static void Z4_a_ping_that_was_lost_long_ago_is_no_backlog(void **state)
 {
     (void)state;

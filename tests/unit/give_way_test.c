@@ -374,8 +374,25 @@ static void S4_a_member_stays_isolated_until_its_links_work(void **state)
     check_isolation(TN_WAIT_CATCH_UP, LEASE / 4);
 }
 
-/* The sender of the probes has the slowest clock, and their receiver the fastest. The member that
- * queries may have any. */
+/* Each check runs after a pause, before the long frames that have arrived meanwhile are read. */
+static void S4_a_check_after_a_pause_counts_little_towards_isolation(void **state)
+{
+    (void)state;
+    struct cluster cluster = {.count = 3};
+    struct tn__way way = {0};
+    struct tn__way_view view = {.lease_ns = LEASE, .progress.wait = TN_WAIT_FORWARD, .voters = 7};
+    (void)assign(&cluster, GETS_NO_LONG);
+    tn__way_watch(&way, view.progress, 1, LEASE);
+    for (uint32_t check = 0; check < 20; check++) {
+        view.now = way.check_at + LEASE / 2;
+        view.own = report_of(&cluster, 0, view.now);
+        way.reports[1] = report_of(&cluster, 1, view.now);
+        way.reports[2] = report_of(&cluster, 2, view.now);
+        (void)tn__way_check(&way, &view);
+        assert_int_equal(way.is_isolated, check >= 16);
+    }
+}
+
 /* Member 1 gets no long frames from member 0. At the first check, the report of member 2 is older
  * than the probe of member 1, so that one seems to have no majority. */
 static void Z5_a_test_goes_on_until_it_has_judged_each_link(void **state)
@@ -399,6 +416,8 @@ static void Z5_a_test_goes_on_until_it_has_judged_each_link(void **state)
     assert_int_equal(way.bad_links, 2);
 }
 
+/* The sender of the probes has the slowest clock, and their receiver the fastest. The member that
+ * queries may have any. */
 static void S4_probes_arrive_within_each_lease_time_on_any_clock(void **state)
 {
     (void)state;
@@ -513,6 +532,7 @@ int main(void)
         cmocka_unit_test(S4_a_member_whose_values_are_in_the_queue_deposes_no_leader),
         cmocka_unit_test(S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead),
         cmocka_unit_test(S4_a_member_stays_isolated_until_its_links_work),
+        cmocka_unit_test(S4_a_check_after_a_pause_counts_little_towards_isolation),
         cmocka_unit_test(Z5_a_test_goes_on_until_it_has_judged_each_link),
         cmocka_unit_test(S4_probes_arrive_within_each_lease_time_on_any_clock),
         cmocka_unit_test(S4_a_member_that_is_behind_waits_on_through_its_tries_at_phase_1),
