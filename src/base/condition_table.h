@@ -11,7 +11,7 @@
  *
  * To add a condition, add its row here and in docs/reference/troubleshooting.md, and detect it:
  *
- *   - a trouble in find_own_troubles() of replica/peers/replica_health.c, or in node/node_health.c.
+ *   - a bit in find_own_conditions() of replica/peers/replica_health.c, or in node/node_health.c.
  *     If its texts have figures, node/node_conditions.c supplies them;
  *   - a local condition in node/node_conditions.c, or in api/monitor/api_conditions.c.
  */
@@ -211,7 +211,7 @@
     LOCAL(NO_COPY, .name = "no_copy",                                                              \
         .message = "{a group} waits for {a member}: no connected member has its newest writes",    \
         .alert = "TenureOneCopy")                                                                  \
-    /* See replica/peers/delays.h. MAY STOP and the planner ask that rule for each group. */       \
+    /* See replica/peers/health.h. MAY STOP and the planner ask that rule for each group. */       \
     REPORTED(SLOW, 15, .name = "slow",                                                             \
         .message = "this member is much slower than the others, or was slow or cut off a "         \
                    "moment ago",                                                                   \

@@ -147,7 +147,7 @@
  * them (locks/lease_forward.h). */
 #define TN_FEATURE_FORWARDING 5U
 
-/* From this feature level on, members report their delays (replica/peers/delays.h), confirm probes,
+/* From this feature level on, members report their delays (replica/peers/health.h), confirm probes,
  * and test the speed of their links (replica/peers/links.h). */
 #define TN_FEATURE_DELAYS 5U
 

@@ -40,7 +40,7 @@ enum tn__obstacle_distance {
     X(NOT_CONNECTED, "not_connected", OPERATOR, BLOCKED)                                           \
     X(DISK, "disk", OPERATOR, BLOCKED) /* full, failed or hanging; or a promise is lost (V4) */    \
     X(ISOLATED, "isolated", OPERATOR, BLOCKED) /* its long frames reach no majority (S4) */        \
-    X(SLOW, "slow", OPERATOR, BLOCKED)       /* its disk or links are slow, or flap (delays.h) */  \
+    X(SLOW, "slow", OPERATOR, BLOCKED)       /* its disk or links are slow, or flap (health.h) */  \
     X(LINK, "link", OPERATOR, BLOCKED)       /* its link to `other` is down, slow or bad */        \
     X(CLOSED, "closed", OPERATOR, BLOCKED)   /* the member does not have the group open */         \
     X(DELETED, "deleted", OPERATOR, BLOCKED) /* it has deleted the group, with its promise */      \

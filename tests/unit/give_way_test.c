@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "lease/quorum.h"
+#include "replica/apply/lag.h"
 #include "replica/give_way.h"
 #include "replica/peers/health.h"
 
@@ -517,6 +518,27 @@ static void S4_an_idle_leader_gives_way_if_the_others_cannot_fetch_its_slots(voi
     assert_int_equal(cause_at_idle_leader(SOUND, 3, 0), 0);
 }
 
+/* Another member is far ahead. This one applies `step` slots between two checks. */
+static bool lags_with(uint64_t step, tn_time late_ns)
+{
+    struct tn__lag lag = {0};
+    tn__lag_watch(&lag, 100, 1, LEASE);
+    for (uint64_t check = 1; check <= 8; check++) {
+        tn_time now = lag.check_at + late_ns;
+        (void)tn__lag_check(&lag, check * step, 0, 100, now, LEASE);
+        tn__lag_record_reply(&lag, 2, 100, check * step, now);
+    }
+    return lag.lags;
+}
+
+static void S4_a_member_that_is_short_of_processor_time_lags_only_if_it_is_stuck(void **state)
+{
+    (void)state;
+    assert_true(lags_with(1, 0));
+    assert_false(lags_with(1, TN_LATE_TIMER_NS));
+    assert_true(lags_with(0, TN_LATE_TIMER_NS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -533,6 +555,7 @@ int main(void)
         cmocka_unit_test(S4_a_member_is_a_candidate_again_when_it_keeps_up_or_no_other_can_lead),
         cmocka_unit_test(S4_a_member_stays_isolated_until_its_links_work),
         cmocka_unit_test(S4_a_check_after_a_pause_counts_little_towards_isolation),
+        cmocka_unit_test(S4_a_member_that_is_short_of_processor_time_lags_only_if_it_is_stuck),
         cmocka_unit_test(Z5_a_test_goes_on_until_it_has_judged_each_link),
         cmocka_unit_test(S4_probes_arrive_within_each_lease_time_on_any_clock),
         cmocka_unit_test(S4_a_member_that_is_behind_waits_on_through_its_tries_at_phase_1),

@@ -2,6 +2,7 @@
 #include "replica/apply/lag.h"
 
 #include "base/assert.h"
+#include "replica/peers/health.h"
 
 #define CHECKS_IN_A_LEASE 4U
 
@@ -16,7 +17,9 @@ bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint6
                    tn_time now, tn_time lease_ns)
 {
     tn_time period = lease_ns / CHECKS_IN_A_LEASE;
-    bool is_late = executed < lag->due_slot && executed < committed && steps == lag->steps;
+    bool is_busy = executed > lag->executed && now - lag->check_at >= TN_LATE_TIMER_NS;
+    bool is_late =
+        executed < lag->due_slot && executed < committed && steps == lag->steps && !is_busy;
     bool is_overdue = now >= lag->marked_at + lease_ns - period;
     tn_assert(lag->check_at != 0 && lag->check_at <= now);
     if (!is_late || now > lag->answered_at + lease_ns) {
@@ -29,6 +32,7 @@ bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint6
         lag->lags = lag->lags && is_overdue;
     }
     lag->steps = steps;
+    lag->executed = executed;
     lag->due_slot = committed;
     lag->check_at = executed < committed ? now + period : 0;
     return is_late;

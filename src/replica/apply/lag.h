@@ -19,7 +19,8 @@
  *            reaches a new mark within 3 L / 4, stops being late, or has seen no peer ahead for L.
  *
  * The key-value store reports progress during a long command. A member is not late while it makes
- * such progress, because a needless leader change would cause errors for its clients.
+ * such progress, because a needless leader change would cause errors for its clients. Nor is it
+ * late if it has applied some slots, and an overdue check shows that it is short of processor time.
  *
  * So a stuck member enters LAGS after at most 3 L / 2 and a round trip. The member that is furthest
  * ahead never enters LAGS, so one candidate always remains.
@@ -38,7 +39,8 @@ struct tn__lag {
     /* The commit index at the previous progress check. The member should have applied this slot by
      * the next check. */
     uint64_t due_slot;
-    uint64_t mark; /* catch-up target: a peer had applied this slot at `marked_at`; 0: none */
+    uint64_t executed; /* the applied slot at the previous check */
+    uint64_t mark;     /* catch-up target: a peer had applied this slot at `marked_at`; 0: none */
     tn_time marked_at;
     /* When a peer that is eligible to lead last reported that it has applied more of the log than
      * this member. */

@@ -39,7 +39,7 @@ struct tn__soundness {
     tn_member_set damaged; /* the other voters repair its log */
     tn_member_set closed;
     tn_member_set
-        slow; /* or has lately been (delays.h). It still counts where a group would be lost */
+        slow; /* or has lately been (health.h). It still counts where a group would be lost */
     tn_member_set behind;   /* it waits for a checkpoint */
     tn_member_set deleted;  /* it has deleted the group, and so is `faulty` there for good */
     tn_member_set isolated; /* it is `faulty` because of its links, not its disk (give_way.h) */
