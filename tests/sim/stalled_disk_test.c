@@ -158,6 +158,7 @@ static void a_member_whose_disk_hangs_does_not_keep_the_lease_from_others(void *
         hangs_until[hung] = world->now + 60 * LEASE;
         if (seed > SEEDS / 2) {
             (void)write_for(old, 3 * LEASE);
+            assert_int_equal(tn__world_here(world, hung, 0)->stall, TN_STALL_STANDS_ASIDE);
         }
         tn__world_crash(world, old, TN_SIM_DISK_PROCESS_ONLY, 0);
         judged_run(6 * LEASE);
