@@ -2,7 +2,7 @@
  *
  * A judge checks its rule first, and calls TN_ALLOWS() only for an outcome that breaks it. So a
  * count shows how many checks would have failed; a judge that polls counts each poll. The rows
- * after "Not tried" count skipped checks instead, and the last ones count the operator's repairs. */
+ * after "Not tried" count skipped checks instead, and the last ones the operator's repairs. */
 #ifndef TN_SIM_ALLOWANCES_H
 #define TN_SIM_ALLOWANCES_H
 

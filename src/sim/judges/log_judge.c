@@ -492,9 +492,7 @@ static void see_status(struct tn__log_judge *judge, const struct tn__sight *sigh
 static void forget_undone_founding(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     struct tn__judged_group *group = tn__judged_group_of(judge, sight->key);
-    const struct tn__replica *replica = judge->world->processes[sight->process].replica;
-    const struct tn__founding *founding = tn__founding_of(replica->members.placements, sight->key);
-    bool is_undone = founding != NULL && founding->voters == 0 && group->replayed == 1;
+    bool is_undone = group->has_no_founders && group->replayed == 1;
     for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
         is_undone = is_undone && group->nodes[i].committed == 0;
     }
@@ -533,10 +531,7 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
         node->token = sight->event->deadline == 0 ? node->token : sight->event->token;
         node->deadline = sight->event->deadline;
     }
-    if (sight->word == TN_LOG_EVENT_DISCARD) {
-        const struct tn__replica *replica = judge->world->processes[sight->process].replica;
-        node->has_left |= tn__replica_here(replica, sight->key)->part == TN_GROUP_DELETED;
-    }
+    node->has_left |= sight->word == TN_LOG_EVENT_DISCARD;
     if (sight->word == TN_LOG_EVENT_CHECKPOINT) { /* K2 */
         uint64_t slot = sight->event->recovered->committed;
         bool reloads = slot == node->executed && tn__world_is_witness(judge->world, sight->process);

@@ -154,8 +154,9 @@ struct tn__judged_group {
     uint32_t level;      /* the highest feature level of an envelope */
     struct tn__judged_configuration configurations[TN__JUDGED_CONFIGURATIONS_MAX];
     uint32_t configurations_count;
-    uint32_t founded_by; /* G5: by the members of this version; 0: not yet, or by the options */
-    uint32_t placed_in;  /* G8: the version of its first placement; 0: it has none */
+    uint32_t founded_by;  /* G5: by the members of this version; 0: not yet, or by the options */
+    bool has_no_founders; /* that founding names no voters */
+    uint32_t placed_in;   /* G8: the version of its first placement; 0: it has none */
     struct tn__placement placement; /* the newest one that is decided; version 0: none */
     uint64_t names;        /* of all members that it has had since, by tn__judged_name_bit() */
     uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */

@@ -233,6 +233,7 @@ static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint
     uint32_t keys_end = 16 + 4U * tn__get_u16(bytes + 2);
     for (uint32_t at = 16; founds && at < count && at < keys_end; at += 4) {
         struct tn__judged_group *group = tn__judged_group_of(judge, tn__get_u32(bytes + at));
+        group->has_no_founders |= group->founded_by == 0 && tn__get_u32(bytes + 8) == 0;
         group->founded_by = group->founded_by == 0 ? tn__get_u32(bytes + 4) : group->founded_by;
     }
     if (tn__roster_read(bytes + head, count - head, &roster) != 0 &&
