@@ -27,6 +27,7 @@
 #include "os/clock.h"
 #include "os/memory.h"
 #include "replica/members/planner.h"
+#include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_relay.h"
 
 #define REQUESTS_FIRST 64U
@@ -112,6 +113,11 @@ tn_time tn__node_enter(struct tn_node *node)
         node->now = tn__clock_now();
     }
     tn__node_turn_begin(node);
+    /* Each tick is an event of the replica. So this finds a pause in which no timer was due. */
+    if (node->replica != NULL &&
+        node->now > node->replica->now + TN_PEERS_TICK_MS * TN_MILLISECOND + TN_LATE_TIMER_NS) {
+        tn__replica_paused(node->replica, 0, node->now);
+    }
     node->stepping += 1;
     return node->now;
 }

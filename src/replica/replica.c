@@ -169,9 +169,8 @@ void tn__replica_free(struct tn__replica *replica)
 void tn__replica_enter(struct tn__replica *replica, tn_time now, uint64_t random)
 {
     tn_assert(replica->outbox.ready.first == NULL);
-    if (now > replica->now + TN_LATE_TIMER_NS && replica->lease != NULL &&
-        now - TN_LATE_TIMER_NS > tn_lease_deadline(replica->lease)) {
-        replica->health.resumed_at = now;
+    if (now > replica->now + TN_LATE_TIMER_NS && replica->lease != NULL) {
+        tn__replica_paused(replica, tn_lease_deadline(replica->lease), now);
     }
     replica->now = now > replica->now ? now : replica->now;
     replica->random = random;

@@ -382,17 +382,48 @@ static void a_former_leader_that_is_only_distant_is_not_slow(void **state)
 static void old_heartbeats_do_not_prevent_an_election_in_a_free_group(void **state)
 {
     (void)state;
-    begin_world(TN_LOG_MODE_FREE, 3 * TN_SECOND / 2, 10 * TN_MILLISECOND, 0);
-    put(0, 1);
-    run_for(5 * TN_SECOND);
-    assert_int_equal(seen.successes, 1);
-    world->conditions.of[0].uplink_rate = 3000;
-    put(1, RATE);
-    for (uint32_t i = 0; i < 10; i++) {
-        run_for(TN_SECOND / 2);
-        put(1, 1);
+    for (uint32_t rate = 1000; rate <= 3000; rate += 250) {
+        begin_world(TN_LOG_MODE_FREE, 3 * TN_SECOND / 2, 10 * TN_MILLISECOND, 0);
+        put(0, 1);
+        run_for(5 * TN_SECOND);
+        assert_int_equal(seen.successes, 1);
+        world->conditions.of[0].uplink_rate = rate;
+        put(1, RATE);
+        for (uint32_t i = 0; i < 10; i++) {
+            run_for(TN_SECOND / 2);
+            put(1, 1);
+        }
+        assert_int_not_equal(tn__world_log_status(world, 1, 0).ready, 0);
+        end(NULL);
     }
-    assert_int_not_equal(tn__world_log_status(world, 1, 0).ready, 0);
+}
+
+/* One member has a write and its pings under way when all pause. */
+static void a_pause_of_all_members_makes_no_member_or_link_slow(void **state)
+{
+    (void)state;
+    for (uint32_t member = 0; member < NODES; member++) {
+        put(begin(0), 1);
+        struct tn__replica *replica = world->processes[member].replica;
+        while (!replica->health.disk.is_waiting) {
+            assert_true(tn__world_step(world, 10 * TN_SECOND));
+        }
+        tn__replica_report_delays(replica);
+        tn__replica_flush(replica);
+        for (uint32_t i = 0; i < NODES; i++) {
+            tn__world_pause(world, i);
+        }
+        run_for(800 * TN_MILLISECOND);
+        for (uint32_t i = 0; i < NODES; i++) {
+            tn__world_resume(world, i, true);
+        }
+        for (uint32_t i = 0; i < 30; i++) {
+            run_for(100 * TN_MILLISECOND);
+            assert_int_equal(tn__replica_slow_members(replica, (1U << NODES) - 1), 0);
+            assert_int_equal(tn__replica_slow_links(replica, member), 0);
+        }
+        end(NULL);
+    }
 }
 
 /* All members pause: first the followers, so that they answer the leader's pings late. */
@@ -543,7 +574,8 @@ int main(void)
         cmocka_unit_test_teardown(a_leader_whose_renewals_come_too_late_does_not_win_again, end),
         cmocka_unit_test(a_former_leader_is_slow_until_its_backlog_is_gone),
         cmocka_unit_test_teardown(a_former_leader_that_is_only_distant_is_not_slow, end),
-        cmocka_unit_test_teardown(old_heartbeats_do_not_prevent_an_election_in_a_free_group, end),
+        cmocka_unit_test(old_heartbeats_do_not_prevent_an_election_in_a_free_group),
+        cmocka_unit_test(a_pause_of_all_members_makes_no_member_or_link_slow),
         cmocka_unit_test_teardown(a_leader_regains_its_lease_after_a_short_pause, end),
         cmocka_unit_test_teardown(short_pauses_of_all_members_fail_no_proposal, end),
         cmocka_unit_test_teardown(catch_up_asks_no_member_twice_for_a_long_value, end),

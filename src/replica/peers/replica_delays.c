@@ -79,6 +79,21 @@ static void send_delay_report(struct tn__replica *replica)
     }
 }
 
+void tn__replica_paused(struct tn__replica *replica, tn_time since, tn_time now)
+{
+    struct tn__health *health = &replica->health;
+    since = tn__larger(since, replica->now);
+    if (now <= since || now - since <= TN_LATE_TIMER_NS) {
+        return;
+    }
+    health->disk.since += now - since;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        health->links[i].clock.since += now - since;
+        health->links[i].heard_at += now - since;
+    }
+    health->resumed_at = replica->now = now;
+}
+
 void tn__replica_become_suspect(struct tn__replica *replica)
 {
     if (!has_delay_reports(replica) || tn__replica_is_alone(replica)) {
@@ -235,6 +250,32 @@ bool tn__replica_disk_holds_up(const struct tn__replica *replica, tn_time lease_
 {
     return tn__health_disk_is_overdue(&replica->health, replica->now, lease_ns) &&
            (!has_delay_reports(replica) || tn__replica_is_slow_itself(replica));
+}
+
+/* By the control pings, which wait behind no long value. One is sent in each L, or each second. */
+static bool answers_late(const struct tn__replica *replica, uint32_t member, tn_time late_ns)
+{
+    const struct tn__link_health *link = &replica->health.links[member];
+    tn_time due = link->heard_at + tn__larger(TN_SECOND, tn__replica_shortest_lease(replica));
+    late_ns += link->distance_ns;
+    return member != tn__replica_self(replica) &&
+           (replica->round_trips.to[member].samples_ns[0] >= late_ns ||
+            replica->now >= due + late_ns);
+}
+
+bool tn__replica_is_late_for_majority(const struct tn__replica *replica, uint32_t member,
+                                      tn_member_set voters, tn_time late_ns)
+{
+    if (!has_delay_reports(replica) || !answers_late(replica, member, late_ns)) {
+        return false;
+    }
+    tn_member_set agree = 0;
+    for (tn_member_set left = voters; left != 0; left &= left - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(left);
+        bool confirms = (tn__replica_slow_links(replica, i) >> member & 1U) != 0;
+        agree |= confirms && !answers_late(replica, i, late_ns) ? tn__member_bit(i) : 0;
+    }
+    return agree != 0 && tn__quorum_reached(agree, voters);
 }
 
 tn_member_set tn__replica_poor_leaders(const struct tn__replica *replica)

@@ -53,6 +53,11 @@ bool tn__replica_disk_holds_up(const struct tn__replica *replica, tn_time lease_
 /* The members that should not lead if another one can: they are slow, or suspect. */
 tn_member_set tn__replica_poor_leaders(const struct tn__replica *replica);
 
+/* Do even short messages of `member` arrive late by `late_ns`, and is the fault at its end? A
+ * majority of `voters` must report a slow link to it, and answer this member in time. */
+bool tn__replica_is_late_for_majority(const struct tn__replica *replica, uint32_t member,
+                                      tn_member_set voters, tn_time late_ns);
+
 /* The voters of the cluster. Without a roster these are all members. */
 tn_member_set tn__replica_all_voters(const struct tn__replica *replica);
 
@@ -71,6 +76,10 @@ static inline void tn__replica_time_disk(struct tn__replica *replica, bool has_r
         replica->health.disk.is_waiting = false;
     }
 }
+
+/* The process has not run from `since`, or from its last event if that is later, until `now`. That
+ * time is no wait for its disk or for a link. Call this before the next event. */
+void tn__replica_paused(struct tn__replica *replica, tn_time since, tn_time now);
 
 /* This member has lost the lead, and its links may be the cause. */
 void tn__replica_become_suspect(struct tn__replica *replica);

@@ -125,9 +125,13 @@ static bool take_bulk_ping(struct tn__replica *replica, uint32_t member, struct 
     }
     tn_time sent_at = tn__get_u64(note.at + 8);
     const struct tn__bulk_ping *ping = &replica->links.pings.to[member];
-    if (sent_at > ping->confirmed && sent_at <= ping->last_at) {
-        tn__health_take_pong(&replica->health.links[member], sent_at, replica->now,
-                             tn__replica_shortest_lease(replica));
+    struct tn__link_health *link = &replica->health.links[member];
+    /* The time in a ping includes the pauses since then. A running clock has left them out. */
+    bool spans_pause = sent_at < replica->health.resumed_at;
+    if (sent_at > ping->confirmed && sent_at <= ping->last_at &&
+        (!spans_pause || link->clock.is_waiting)) {
+        tn__health_take_pong(link, spans_pause ? tn__larger(sent_at, link->clock.since) : sent_at,
+                             replica->now, tn__replica_shortest_lease(replica));
     }
     tn__bulk_pings_take_pong(&replica->links.pings, member, sent_at);
     tn__replica_report_tests(replica);

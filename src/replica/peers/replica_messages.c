@@ -3,9 +3,26 @@
 
 #include <string.h>
 
+#include "replica/candidacy.h"
+#include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 #include "wire/log_codec.h"
+
+/* S4: the leader of a free group has no lease to lose. Heartbeats that trickle out of its saturated
+ * uplink would hold off the election, and its report that it gives way waits behind them. */
+static bool is_stale_heartbeat(const struct tn__replica_group *group,
+                               const struct tn_log_message *message)
+{
+    if (message->kind != TN_LOG_HEARTBEAT || group->table >= 0) {
+        return false;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    return tn__replica_is_late_for_majority(group->replica, message->from, status.voters,
+                                            tn__log_election_ns(group->log) / 2) &&
+           tn__replica_why_not_lead(group, false) == TN_UNFIT_NONE && tn__log_is_able(group->log);
+}
 
 /* The payloads of the message that was read go into one block, which the group's list holds, and
  * their handles into the entries. False: no memory; the message is lost, as on any network. */
@@ -96,7 +113,7 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             tn__replica_transfer_message(group, &message, NULL, 0);
         }
         if (group == NULL || !tn__replica_counts(group, member, message.kind) ||
-            !tn__replica_admits(group, &message) ||
+            !tn__replica_admits(group, &message) || is_stale_heartbeat(group, &message) ||
             !take_payloads(replica, group, message.entries_count)) {
             counters->log_messages_stray += 1;
             continue;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "locks/lease_forward_note.h"
+#include "replica/peers/replica_delays.h"
 #include "sim/world/world_internal.h"
 #include "sim/world/world_service.h"
 
@@ -632,6 +633,7 @@ void tn__world_resume(struct tn__world *world, uint32_t index, bool frames_first
         return;
     }
     process->is_paused = false;
+    tn__replica_paused(process->replica, 0, tn__sim_now(process));
     TN__TELL(process, .kind = TN_SIGHT_RESUMED);
     for (uint32_t i = 0; i < world->frames_count; i++) {
         struct tn__world_frame *frame = world->frames[i];
