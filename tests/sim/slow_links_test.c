@@ -426,6 +426,24 @@ static void a_pause_of_all_members_makes_no_member_or_link_slow(void **state)
     }
 }
 
+/* On a coarse clock, a ping can have the same time as one that is answered already. */
+static void two_pings_with_the_same_time_make_no_link_late(void **state)
+{
+    (void)state;
+    (void)begin(0);
+    struct tn__replica *replica = world->processes[0].replica;
+    uint8_t pong[TN_BULK_PING_BYTES];
+    tn__put_u64(pong, TN_BULK_PONG_KIND);
+    tn__put_u64(pong + 8, replica->now);
+    for (uint32_t i = 0; i < 2; i++) {
+        tn__replica_report_delays(replica);
+        tn__replica_flush(replica);
+        assert_true(tn__replica_take_link_note(replica, 1, (struct tn__span){pong, sizeof(pong)}));
+    }
+    tn_time delay_ns = tn__health_link_delay(&replica->health.links[1], replica->now + TN_SECOND);
+    assert_in_range(delay_ns, 0, 10 * TN_MILLISECOND);
+}
+
 /* All members pause: first the followers, so that they answer the leader's pings late. */
 static void a_leader_regains_its_lease_after_a_short_pause(void **state)
 {
@@ -576,6 +594,7 @@ int main(void)
         cmocka_unit_test_teardown(a_former_leader_that_is_only_distant_is_not_slow, end),
         cmocka_unit_test(old_heartbeats_do_not_prevent_an_election_in_a_free_group),
         cmocka_unit_test(a_pause_of_all_members_makes_no_member_or_link_slow),
+        cmocka_unit_test_teardown(two_pings_with_the_same_time_make_no_link_late, end),
         cmocka_unit_test_teardown(a_leader_regains_its_lease_after_a_short_pause, end),
         cmocka_unit_test_teardown(short_pauses_of_all_members_fail_no_proposal, end),
         cmocka_unit_test_teardown(catch_up_asks_no_member_twice_for_a_long_value, end),

@@ -109,8 +109,11 @@ void tn__replica_send_bulk_pings(struct tn__replica *replica)
     pings->members = has_receipts(replica) ? replica->frames.connected[TN_CHANNEL_BULK] : 0;
     for (; pings->due != 0; pings->due &= pings->due - 1) {
         uint32_t member = (uint32_t)__builtin_ctz(pings->due);
-        tn__wait_clock_start(&replica->health.links[member].clock, pings->to[member].last_at);
-        send_bulk_ping(replica, member, TN_BULK_PING_KIND, pings->to[member].last_at);
+        const struct tn__bulk_ping *ping = &pings->to[member];
+        if (ping->last_at > ping->confirmed) { /* else its pong looks like a copy of the last one */
+            tn__wait_clock_start(&replica->health.links[member].clock, ping->last_at);
+        }
+        send_bulk_ping(replica, member, TN_BULK_PING_KIND, ping->last_at);
     }
 }
 
