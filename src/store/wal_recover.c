@@ -8,7 +8,7 @@
  *
  * Up to the rename nothing that was there is touched, so a crash at any step leaves the log as it
  * was; after it the new segment's header says where it begins, and the rest of the old one is not
- * looked at again. The clean-up frees space only. With damage nothing is cut and no file is
+ * looked at again. With damage nothing is cut and no file is
  * replaced, and the sequence numbers jump ahead, by at least one (sequence_beyond()). So the next
  * start finds the gap even if files are gone, and no number of a lost batch is used again. */
 #include <string.h>
@@ -318,15 +318,30 @@ static int remove_leftovers(struct tn__wal *wal)
     return error;
 }
 
+/* Repaired damage at the end of a segment may have records that were saved from it. */
+static bool ends_in_damage(const struct tn__wal_scan *scan,
+                           const struct tn__wal_scan_segment *segment)
+{
+    for (uint64_t i = 0; i < scan->gaps_count; i++) {
+        const struct tn__wal_gap *gap = &scan->gaps[i];
+        if (!gap->torn && gap->segment == segment->number && gap->offset >= segment->end) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Give back what lies behind the last batch of each old segment: it is in the new one, or torn; and
- * segments of which nothing is left. */
+ * segments of which nothing is left. The cut is synced, because the file can outlast the new
+ * segment as a spare one. A later start would then accept the records of a torn batch. */
 static int cut_ends(struct tn__wal *wal, const struct tn__wal_scan *scan)
 {
     const struct tn__files *files = &wal->options.files;
     int error = TN_OK;
     for (uint64_t i = 0; i < scan->segments_count && error == TN_OK; i++) {
         const struct tn__wal_scan_segment *segment = &scan->segments[i];
-        bool old = segment->number >= wal->segment_first && segment->number < wal->current.number;
+        bool old = segment->number >= wal->segment_first && segment->number < wal->current.number &&
+                   !ends_in_damage(scan, segment);
         char name[TN_WAL_NAME_BYTES];
         tn__wal_name(name, segment->number, false);
         if (old && segment->begins > scan->mark) {
@@ -343,6 +358,7 @@ static int cut_ends(struct tn__wal *wal, const struct tn__wal_scan *scan)
         if (error == TN_OK) {
             tn_mark("wal: a start cuts the end of a segment");
             error = files->operations->truncate(files->context, file, segment->end);
+            error = error == TN_OK ? files->operations->sync(files->context, file) : error;
             files->operations->close(files->context, file);
         }
     }
@@ -352,11 +368,7 @@ static int cut_ends(struct tn__wal *wal, const struct tn__wal_scan *scan)
 static int clean_up(struct tn__wal *wal, const struct tn__wal_scan *scan)
 {
     int error = remove_leftovers(wal);
-    bool whole = true;
-    for (uint64_t i = 0; i < scan->gaps_count; i++) {
-        whole = whole && scan->gaps[i].torn;
-    }
-    if (error == TN_OK && whole) { /* what is damaged is left as it is, to be looked at */
+    if (error == TN_OK && !scan->damaged) { /* what is damaged is left as it is, to be looked at */
         error = cut_ends(wal, scan);
     }
     tn__wal_remove_old(wal, UINT64_MAX);

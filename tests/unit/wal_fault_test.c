@@ -82,6 +82,25 @@ static void D2_a_batch_torn_anywhere_is_cut_and_nothing_else(void **state)
     rig_free(&rig);
 }
 
+/* The old file can outlast the new segment, whose header alone shows where the old one ends. */
+static void W3_a_power_loss_does_not_bring_back_the_end_that_a_start_has_cut(void **state)
+{
+    (void)state;
+    struct rig rig;
+    rig_make_log(&rig, 10, true);
+    static uint8_t bytes[RIG_FILE_BYTES_MAX];
+    char name[TN_WAL_NAME_BYTES];
+    tn__wal_name(name, rig_last_segment(&rig), false);
+    uint64_t whole_size = rig_take_file(&rig, name, bytes);
+    rig_must_recover(&rig);
+    uint64_t cut_size = rig_take_file(&rig, name, bytes);
+    assert_true(cut_size < whole_size);
+    rig_close(&rig);
+    tn__sim_disk_restart(rig.disk, TN_SIM_DISK_LOSE_ALL);
+    assert_int_equal(rig_take_file(&rig, name, bytes), cut_size);
+    rig_free(&rig);
+}
+
 /* Every batch of the log, put in the place of every other one of its length, and of any in the
  * other segments. */
 static void D4_a_batch_at_another_place_is_none(void **state)
@@ -393,6 +412,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(D1_unsynced_writes_lost_or_reordered_lose_nothing_durable),
         cmocka_unit_test(D2_a_batch_torn_anywhere_is_cut_and_nothing_else),
+        cmocka_unit_test(W3_a_power_loss_does_not_bring_back_the_end_that_a_start_has_cut),
         cmocka_unit_test(D4_a_batch_at_another_place_is_none),
         cmocka_unit_test(D4_a_segment_under_another_name_is_damage),
         cmocka_unit_test(D6_a_sector_that_cannot_be_read_is_tried_again_and_then_is_damage),
