@@ -38,8 +38,9 @@
     X(SPLIT_VOTES, "S4", "a second split vote blocks the lease for one more lease time")           \
     X(FAULTY_WINNER, "S4", "a faulty member has won the election, and must give way in turn")      \
     X(FAULTY_SERVES, "S4", "a faulty successor may stay while it commits")                         \
+    X(SLOW_AGAIN, "S4", "a member gives way for slow links only once in its period")               \
     X(FAULTY_RESIGNS, "S4.once", "a member with a lasting fault also gives way for that fault")    \
-    X(PREFERRED_LEADER, "S4.steady", "a better priority takes the lead, also after each flap")     \
+    X(PREFERRED_LEADER, "S4", "a better priority takes the lead, also after each flap")            \
     /* Changes of the members */                                                                   \
     X(UNNOTICED_FAULT, "Z1, Z5", "the member has failed too recently for the node to know it")     \
     X(UNSTEADY, "Z4, Z6", "the faults have not been steady for ten lease times")                   \
@@ -70,7 +71,6 @@
     X(LOST_RESULTS, "inv.P6", "a system state that has lost results has another digest")           \
     X(LOST_LOG, "Z1", "a log that has no quorum cannot lose it")                                   \
     X(AFTERMATH, "S4", "reports of a fault can move the lead for four more lease times")           \
-    X(SLOW_AGAIN, "S4", "to a former leader, its slow uplink looks as if all were still slow")     \
     X(NO_FORWARDING, "lock.any", "the lease time is too short, or only a witness could relay")     \
     X(TIMES_DIFFER, "lock.roll", "a member takes over no lock that outlasts its own lease time")   \
     X(LONG_COMMAND, "silent", "calls wait behind a command that is executed in steps")             \

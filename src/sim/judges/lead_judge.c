@@ -235,16 +235,21 @@ static void try_all_stuck(const struct trial *trial, uint32_t leader)
     }
 }
 
-/* Only a leader with the best priority must stay (H3). */
+/* H3: may `process` take the lead from `leader` by its priority? */
+static bool is_preferred(const struct trial *trial, uint32_t process, uint32_t leader)
+{
+    const struct tn__world_process *all = trial->world->processes;
+    return all[process].groups[trial->group].priority < all[leader].groups[trial->group].priority &&
+           tn__world_log_status(trial->world, leader, trial->group).mode != TN_LOG_MODE_FREE;
+}
+
 static bool has_best_priority(const struct trial *trial, uint32_t leader)
 {
-    const struct tn__world_process *processes = trial->world->processes;
     bool has = true;
     for (uint32_t i = 0; i < trial->world->nodes_count; i++) {
-        has = has && processes[i].groups[trial->group].priority >=
-                         processes[leader].groups[trial->group].priority;
+        has = has && !is_preferred(trial, i, leader);
     }
-    return has || tn__world_log_status(trial->world, leader, trial->group).mode == TN_LOG_MODE_FREE;
+    return has;
 }
 
 static void try_stuck(const struct trial *trial)
@@ -416,24 +421,30 @@ static tn_member_set try_all_slow(const struct trial *trial, uint32_t leader, st
     struct tn__world *world = trial->world;
     tn_time suspect_until[TN_WORLD_NODES_MAX] = {0};
     tn_member_set former = 0;
+    uint32_t long_bytes = writer->more_bytes;
+    tn_time led_at = tn__world_local(world, leader);
     for (tn_time until = world->now + ALL_SLOW_LEASES * writer->unit_ns; world->now < until;) {
         write_and_poll(trial, writer);
         uint32_t next = find_winner(trial);
-        if (next == TN_WORLD_NONE || next == leader) {
+        if (next == TN_WORLD_NONE) {
             continue;
         }
-        tn_time local = tn__world_local(world, leader);
-        if (local < suspect_until[leader] &&
-            !TN_ALLOWS(world, FAULTY_RESIGNS, tn__world_stays_faulty(world, leader))) {
-            tn__world_object(world, leader, "S4.once",
-                             "all are slow, and it gives up group %u twice", trial->group);
-            break;
+        if (next != leader &&
+            !TN_ALLOWS(world, PREFERRED_LEADER,
+                       is_preferred(trial, next, leader) && suspect_until[next] == 0)) {
+            if (tn__world_local(world, leader) < suspect_until[leader] &&
+                !TN_ALLOWS(world, FAULTY_RESIGNS, tn__world_stays_faulty(world, leader))) {
+                tn__world_object(world, leader, "S4.once",
+                                 "all are slow, and it gives up group %u twice", trial->group);
+                break;
+            }
+            suspect_until[leader] =
+                led_at + SUSPICION_LEASES_MIN * world->processes[leader].lease_ns;
+            writer->more_bytes = long_bytes; /* each successor gets the same load */
         }
-        tn_time lease_ns = is_free(trial, leader) ? world->options.log.election_ns
-                                                  : world->processes[leader].lease_ns;
-        suspect_until[leader] = local + SUSPICION_LEASES_MIN * lease_ns;
-        former |= tn__member_bit(leader);
+        former |= next != leader ? tn__member_bit(leader) : 0;
         leader = next;
+        led_at = tn__world_local(world, leader);
     }
     return former;
 }
@@ -595,6 +606,24 @@ static void impose(const struct trial *trial, enum tn__fault fault, uint32_t pro
     }
 }
 
+/* Keep the slow uplink of a suspect leader full, for as long as its period may last. */
+static void outlast_suspicion(const struct trial *trial, uint32_t leader, struct writer *writer)
+{
+    struct tn__world *world = trial->world;
+    uint32_t long_bytes = writer->more_bytes;
+    tn_time due = world->now + time_to_give_way(trial, writer);
+    tn_time until = world->now + SUSPICION_LEASES_MAX * writer->unit_ns;
+    tn_time long_at = world->now;
+    while (find_proposer(trial) == leader &&
+           (world->now <= due || TN_ALLOWS(world, SLOW_AGAIN, world->now < until))) {
+        if (world->now >= long_at) {
+            writer->more_bytes = long_bytes;
+            long_at += TRANSFER_LEASES * writer->unit_ns;
+        }
+        write_and_poll(trial, writer);
+    }
+}
+
 /* After all members were slow, each one may be suspect. A leader that commits nothing must go. */
 static void try_among_suspects(const struct trial *trial, tn_member_set former, tn_time unit_ns)
 {
@@ -605,11 +634,10 @@ static void try_among_suspects(const struct trial *trial, tn_member_set former, 
         struct writer writer =
             make_writer(trial, (uint32_t)__builtin_ctz(full & ~tn__member_bit(leader)));
         enum tn__fault fault = pick_sickness(trial, leader);
-        if (TN_ALLOWS(trial->world, SLOW_AGAIN,
-                      fault == TN_FAULT_SLOW_UPLINK && (former >> leader & 1U) != 0)) {
-            fault = TN_FAULT_LOSES_LONG;
-        }
         impose(trial, fault, leader, &writer);
+        if (fault == TN_FAULT_SLOW_UPLINK && (former >> leader & 1U) != 0) {
+            outlast_suspicion(trial, leader, &writer);
+        }
         try_sick_leader(trial, fault, leader, &writer);
         tn__faults_lift(trial->faults, fault, leader);
     }
