@@ -153,14 +153,14 @@ fetch_checkers() {
 fetch_kubernetes() {
     from_conda_forge kubernetes kubernetes-server kubernetes-client
     mkdir -p "$to/bin"
-    ln -s -f "$to"/kubernetes/bin/kube* "$to/bin/"
+    ln -s -f -r "$to"/kubernetes/bin/kube* "$to/bin/"
 }
 
 fetch_hosts() {
     from_conda_forge hosts coredns kubernetes-helm docker-compose
     mkdir -p "$to/bin"
     for program in coredns helm docker-compose; do
-        ln -s -f "$to/hosts/bin/$program" "$to/bin/"
+        ln -s -f -r "$to/hosts/bin/$program" "$to/bin/"
     done
 }
 
