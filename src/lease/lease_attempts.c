@@ -201,6 +201,11 @@ static void wait_for_answers(struct tn__lease_turn *turn, uint32_t table,
     tn__lease_table_place(place, contender, TN__CONTENDER_NOWHERE, 0);
     contender->resends = (uint8_t)(resends < TN__RESEND_LEVELS ? resends : TN__RESEND_LEVELS - 1);
     tn_time wake = turn->now + (tn__lease_resend_ns(turn->lease, table) << contender->resends);
+    if (tn__lease_is_adopting(&contender->proposer)) { /* H11: the client has little time left */
+        wake =
+            tn__smaller(wake, turn->now + tn__larger(place->options.proposer_ns / 16,
+                                                     2 * tn__lease_voter_trip(turn->lease, table)));
+    }
     tn_time votes_from = restart_waits_end(turn, table, contender);
     wake = turn->now < votes_from ? tn__smaller(wake, votes_from) : wake;
     tn__lease_table_place(place, contender, TN__CONTENDER_WORKING,

@@ -114,6 +114,20 @@ static void H12_a_member_adopts_the_lock_of_a_crashed_one(void **state)
     world_free(world);
 }
 
+static void H11_an_adoption_repeats_lost_messages_without_backing_off(void **state)
+{
+    (void)state;
+    struct lease_world *world = locked(true);
+    world_crash(world, OWNER);
+    world->cut = 1U << THIRD;
+    adopt(world, ADOPTER, TAG);
+    world_run(world, world->now + D_P / 16);
+    world->cut = 0;
+    world_run(world, world->now + D_P / 16);
+    assert_true(world_owns(world, ADOPTER, NAME));
+    world_free(world);
+}
+
 static void H12_neither_another_lock_nor_a_free_name_is_adopted(void **state)
 {
     (void)state;
@@ -353,6 +367,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(H12_a_member_adopts_the_lock_of_a_crashed_one),
+        cmocka_unit_test(H11_an_adoption_repeats_lost_messages_without_backing_off),
         cmocka_unit_test(H12_neither_another_lock_nor_a_free_name_is_adopted),
         cmocka_unit_test(H12_of_two_adopters_one_keeps_the_lock),
         cmocka_unit_test(H12_an_answer_after_the_deadline_starts_no_second_round),
