@@ -461,16 +461,16 @@ static void report_written(struct tn__world_process *process, const struct tn__w
         process->data.vouched = process->data.latest;
         process->data.latest = latest;
     }
-    struct tn__replica_write writes[TN_WORLD_GROUPS_MAX];
+    struct tn__replica_write writes[TN_WORLD_GROUPS_MAX] = {0};
     uint32_t count = 0;
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
         if (highest[g].write != 0) {
             writes[count++] = highest[g];
         }
     }
-    if (count > 0) {
-        TN__GIVE(process, tn__replica_written, writes, count);
-    }
+    /* A batch of moved records steps no log, but it ends a wait for the disk. */
+    tn__replica_written(process->replica, writes, count, tn__sim_now(process),
+                        count > 0 ? tn__sim_random(process) : process->replica->random);
 }
 
 static int carry_out(struct tn__world_process *process, enum tn__log_job *owed)
