@@ -29,6 +29,18 @@ def owners():
                 made == {"lock": 12345, "words.0": 12345, "words.1": 12345}, f"{err}{made}")
 
 
+def listing():
+    folder = SCRATCH / "backups"
+    folder.mkdir()
+    names = ["pod-2-20251231T235959Z.backup", "pod-0-20260101T000000Z.backup",
+             "pod-1-20260101T000000Z.backup", "a-20260101T010000Z.backup"]
+    for name in (*names, "a-20260102T000000Z.backup.part", "lost+found"):
+        (folder / name).touch()
+    status, out, err = run([TENURE, "backup", "--list", str(folder)])
+    suite.check("finished_backups_of_all_members_are_listed_by_time", status == 0 and
+                out.splitlines() == [str(folder / name) for name in names], out + err)
+
+
 def reasons():
     """A wrong path is refused with a reason about files, and not about locks or members."""
     file, missing = SCRATCH / "file", SCRATCH / "missing" / "x"
@@ -36,6 +48,10 @@ def reasons():
     cases = [
         ([TENURE, "backup", missing], 1, "there is no such directory"),
         ([TENURE, "backup", SCRATCH], 1, "it is a directory"),
+        ([TENURE, "backup", "--list", missing], 1, "there is no such directory"),
+        ([TENURE, "backup", "--list", file], 1, "not a directory"),
+        ([TENURE, "backup", "--list", SCRATCH], 1, "has no scheduled backup"),
+        ([TENURE, "backup", "--list", "--verify", SCRATCH], 2, "only shows names"),
         ([TENURE, "log", "verify", missing], 1, "there is no such directory"),
         ([TENURE, "log", "verify", file], 1, "not a directory"),
         ([TENURED, "--data-dir", SCRATCH / "data", "--backup-to", missing], 1,
@@ -53,6 +69,7 @@ def reasons():
 def main():
     owners()
     reasons()
+    listing()
 
 
 cluster.play(main, suite, SCRATCH)

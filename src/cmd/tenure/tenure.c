@@ -76,7 +76,8 @@ static bool needs_serving_member(const struct tn__tool *tool, size_t command)
     switch (command) {
     case TN_TOOL_BACKUP:
         return !tn__flag_given(&tool->options, "data-dir") &&
-               !tn__flag_switch(&tool->options, "verify");
+               !tn__flag_switch(&tool->options, "verify") &&
+               !tn__flag_switch(&tool->options, "list");
     case TN_TOOL_LEASE:
         return strcmp(tool->options.arguments[0], "list") == 0;
     case TN_TOOL_UNLOCK:

@@ -456,8 +456,10 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_CERT)),
     TN_FLAG(DURATION, "valid-for", "the certificate ends after this time [never]",
             .least = TN_SECOND, .most = 36500 * (86400 * TN_SECOND), .commands = ON(TN_TOOL_CERT)),
-    TN_FLAG(SWITCH, "list", "show the certificates, or those of NAME",
-            .commands = ON(TN_TOOL_CERT)),
+    TN_FLAG(SWITCH, "list",
+            "cert: show the certificates, or those of NAME.\nbackup: FILE is a directory of "
+            "scheduled backups.\nShow them, the newest last",
+            .commands = ON(TN_TOOL_CERT) | ON(TN_TOOL_BACKUP)),
     TN_FLAG(
         TEXT, "revoke",
         "end this certificate. without-id: all those of\nNAME that are from before feature level 5",

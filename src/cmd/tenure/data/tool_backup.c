@@ -5,8 +5,13 @@
  * A server sends it by etcd's call Snapshot. With --data-dir it is made of the files of a member
  * that does not run, which is the way out when its log is damaged. tool_backup_output.h has the
  * places that it can go to. With --verify the file is read as by a restore, and nothing is written.
+ * --list shows the scheduled backups in a directory, because the container image has no ls.
  */
 #define _GNU_SOURCE
+#include <dirent.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +28,7 @@
 #include "cmd/tenure/data/tool_salvage.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "os/clock.h"
+#include "os/file_posix.h"
 #include "os/journal.h"
 
 #define SNAPSHOT_PATH "/v3/maintenance/snapshot"
@@ -236,6 +242,47 @@ static int read_directory(struct tn__tool *tool, struct tn__output *output, cons
     return status;
 }
 
+/* ---- Listing --------------------------------------------------------------------------------- */
+
+/* backup/backup_schedule.h has the format of the names. */
+static int is_scheduled(const struct dirent *entry)
+{
+    return fnmatch("*-????????T??????Z.backup", entry->d_name, 0) == 0;
+}
+
+static int compare_times(const struct dirent **a, const struct dirent **b)
+{
+    int order = strcmp(strrchr((*a)->d_name, '-'), strrchr((*b)->d_name, '-'));
+    return order != 0 ? order : strcmp((*a)->d_name, (*b)->d_name);
+}
+
+static int list_scheduled(const struct tn__tool *tool, const char *directory)
+{
+    struct dirent **entries = NULL;
+    int count = scandir(directory, &entries, is_scheduled, compare_times);
+    if (count < 0) {
+        return tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s can't be listed: %s", directory,
+                             tn__backup_file_error(tn__file_posix_error(errno)));
+    }
+    for (int i = 0; i < count; i++) {
+        char path[PATH_MAX + sizeof(entries[i]->d_name)];
+        snprintf(path, sizeof(path), "%s/%s", directory, entries[i]->d_name);
+        if (tool->json) {
+            tn__tool_print(json_pack("{s:s}", "file", path));
+        } else {
+            tn__cmd_print(stdout, "%s\n", path);
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return count > 0
+               ? TN_CMD_DONE
+               : tn__tool_fail(
+                     tool, TN_CMD_FAILED, "failed",
+                     "%s has no scheduled backup. Name the directory of a member's --backup-to",
+                     directory);
+}
+
 /* ---- The command ----------------------------------------------------------------------------- */
 
 static void print_saved(const struct tn__tool *tool, const char *path, const char *name,
@@ -321,6 +368,14 @@ int tn__tool_backup(struct tn__tool *tool)
 {
     const char *path = tool->options.arguments[0];
     const char *directory = tn__flag_text(&tool->options, "data-dir");
+    if (tn__flag_switch(&tool->options, "list")) {
+        return directory == NULL && !is_for_group(tool) &&
+                       !tn__flag_switch(&tool->options, "verify")
+                   ? list_scheduled(tool, path)
+                   : tn__tool_fail(
+                         tool, TN_CMD_USAGE, "usage",
+                         "--list only shows names: leave out --data-dir, --group and --verify");
+    }
     if (tn__flag_switch(&tool->options, "verify")) {
         return directory == NULL ? verify(tool, path)
                                  : tn__tool_fail(tool, TN_CMD_USAGE, "usage",
