@@ -324,6 +324,9 @@ struct tn_node_options {
     const char *second_key_file;
     /* More DNS names and IP addresses for the derived certificate, with commas. [NULL: none] */
     const char *certificate_names;
+    /* Not 0: with REQUIRE, a client may connect without a certificate, and log in with a password.
+     * A witness has no users, so it still demands a certificate. [0] */
+    uint64_t client_certificate_optional;
     /* How often this member has the states compared: those of the store, and of each group with
      * digest() (tn_group_compare() in group.h). It also does so when it has joined, and within an
      * hour after its start. TN_TIME_NEVER: only on request. [24 hours] */

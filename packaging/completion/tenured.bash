@@ -6,7 +6,7 @@ _tenured() {
         --listen-peer --advertise-peer --advertise-client --lease --table --names-max --drift-ppm --want --peer-ca --backup-to
         --backup-every --backup-keep --client-connections-max --require-login
         --etcd-version --witness --witness-log-bytes --leader-priority --audit-log
-        --derived-tls --second-key-file --cert-names
+        --derived-tls --second-key-file --cert-names --client-cert-optional
         --peer-cert --peer-key --peer-crl --cluster-key-file --client-ca --client-cert --client-key
         --client-crl --permissions --insecure --config-file --log-format --log-level --help
         --help-all --version

@@ -57,6 +57,7 @@ static void take_derived(const struct tn__flags *flags, struct tn_node_options *
                                                           : TN_DERIVED_TLS_REQUIRE;
     options->second_key_file = tn__flag_text(flags, "second-key-file");
     options->certificate_names = tn__flag_text(flags, "cert-names");
+    options->client_certificate_optional = tn__flag_switch(flags, "client-cert-optional");
 }
 
 /* What the addresses of an option say about TLS: http://, https://, or nothing. */

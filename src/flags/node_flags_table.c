@@ -132,6 +132,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "cert-names",
             "more DNS names and IP addresses for the derived\ncertificate, with commas",
             .argument = "LIST"),
+    TN_FLAG(SWITCH, "client-cert-optional",
+            "with --derived-tls require: a client may log in\nwith a password instead of a "
+            "certificate"),
     TN_FLAG(TEXT, "audit-log",
             "append a JSON line for each change or download\n"
             "that a client requests here. For the journal:\n"

@@ -24,6 +24,7 @@ struct tn__tls;
 struct tn__tls_derived {
     enum tn_derived_tls stage; /* OFF: there is none, and the other fields are not read */
     bool serves_clients;       /* trust the clients' CAs, not the members' */
+    bool certificate_optional; /* the other side need not show a certificate */
     const struct tn__derived_keys *keys;
     const char *name; /* these three as for tn__derived_issue_member() */
     const char *hosts;

@@ -24,7 +24,8 @@ static bool show_derived(struct tn__tls *tls)
 {
     const struct tn__identity *own = &tls->context->derived;
     tls->shows_derived = true;
-    SSL_set_verify(tls->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    int required = tls->context->certificate_optional ? 0 : SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+    SSL_set_verify(tls->ssl, SSL_VERIFY_PEER | required, NULL);
     SSL_certs_clear(tls->ssl);
     return SSL_use_cert_and_key(tls->ssl, own->certificate, own->key, NULL, 1) == 1;
 }
@@ -62,6 +63,7 @@ bool tn__tls_derived_load(struct tn__tls_context *context, const struct tn__tls_
 {
     context->stage = options->stage;
     context->serves_clients = options->serves_clients;
+    context->certificate_optional = options->certificate_optional;
     context->derived_cas = tn__derived_cas(
         options->keys, options->serves_clients ? TN_DERIVED_CLIENTS : TN_DERIVED_MEMBERS);
     bool is_loaded = context->derived_cas != NULL &&

@@ -27,6 +27,7 @@ struct tn__tls_context {
     bool key_is_open;           /* every user of this machine has access to the key's file */
     bool serves_clients;        /* the other side is a client, not a member */
     bool has_files;             /* `ssl` has a certificate from a file */
+    bool certificate_optional;  /* as in tn__tls_derived */
     enum tn_derived_tls stage;
     struct tn__identity derived;  /* this member's; empty at the stage OFF */
     STACK_OF(X509) * derived_cas; /* those that sign the other side's certificates */

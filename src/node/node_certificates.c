@@ -51,6 +51,9 @@ static void ports_of(struct tn_node *node, struct port ports[2])
     ports[1] = (struct port){"clients", &node->config.client_tls, &node->client_tls,
                              &node->client_stamps, derived};
     ports[1].derived.serves_clients = true;
+    /* A witness has no users, so it can't check a password. */
+    ports[1].derived.certificate_optional =
+        node->config.client_certificate_optional && !node->config.is_witness;
 }
 
 static bool derives(const struct port *port)

@@ -67,6 +67,7 @@ struct tn__node_config {
     enum tn_derived_tls derived_tls;
     char second_key_file[1024];   /* "": none */
     char certificate_names[2048]; /* comma-separated */
+    bool client_certificate_optional;
     struct tn__node_tls_files peer_tls;
     struct tn__node_tls_files client_tls;
     char permissions_file[1024]; /* "": every client may do everything */

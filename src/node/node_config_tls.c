@@ -110,6 +110,10 @@ static bool lacks_ecdsa(const struct tn__node_tls_files *files)
 static const char *find_derived_fault(const struct tn__node_config *config,
                                       const struct tn_node_options *options)
 {
+    if (options->client_certificate_optional != 0 &&
+        options->derived_tls != TN_DERIVED_TLS_REQUIRE) {
+        return "--client-cert-optional needs the stage require. Set it, or leave that option out";
+    }
     if (options->derived_tls == TN_DERIVED_TLS_OFF) {
         return has_text(options->second_key_file) || has_text(options->certificate_names)
                    ? "it is off, so --second-key-file and --cert-names would have no effect. Set "
@@ -158,6 +162,7 @@ static int take_derived(struct tn__node_config *config, const struct tn_node_opt
         return TN_ERROR_INVALID;
     }
     config->derived_tls = (enum tn_derived_tls)options->derived_tls;
+    config->client_certificate_optional = options->client_certificate_optional != 0;
     for (const char *at = config->certificate_names; *at != '\0'; at += strspn(at, ",")) {
         char name[sizeof(config->certificate_names)];
         at += snprintf(name, sizeof(name), "%.*s", (int)strcspn(at, ","), at);

@@ -160,6 +160,35 @@ def a_new_cluster():
     stop_all()
 
 
+def passwords_instead_of_certificates():
+    def tool(*words, typed=""):
+        return run([TENURE, words[0], f"--endpoints=https://127.0.0.1:{member.port}", *words[1:]],
+                   PATIENCE, typed, cwd=SCRATCH)[0]
+
+    def is_closed():
+        return all(request(member.port, anonymous, path, body)[0] == 401 for path, body in (
+            ("/v3/kv/put", {"key": "YQ=="}), ("/v3/auth/user/add", {"name": "x", "password": "x"}),
+            ("/v1/members", None)))
+
+    member = Member("optional", *REQUIRE, "--client-cert-optional")
+    anonymous, ca = context(None, OURS.ca), f"--ca={OURS.ca}"
+    assert connects(member.port, ROOT, 1), member.log()
+    suite.check("no_certificate_gives_no_rights_before_the_first_user", is_closed())
+    assert tool("user", "add", "ann", "--password-file=-", KEY, typed="secret\n") == 0
+    assert tool("cert", "ann", "--write=/ann/", "--secret=ann", KEY) == 0
+    suite.check("nor_after_it", is_closed())
+    passes = [tool("put", key, "1", ca, f"--user={user}") == 0 for key, user in (
+        ("/ann/a", "ann:secret"), ("/b", "ann:secret"), ("/ann/a", "ann:wrong"), ("/b", "root:"))]
+    suite.check("a_password_gives_its_users_rights", passes == [True, False, False, False], passes)
+    suite.check("a_foreign_certificate_is_still_refused",
+                request(member.port, context(OTHER.root, OURS.ca), "/livez")[0] == 0)
+    witness = Member("optional-witness", *member.flags, member.join, "--witness")
+    assert wait_for(lambda: request(witness.port, ROOT, "/livez")[0] == 200), witness.log()
+    suite.check("a_witness_still_demands_a_certificate",
+                request(witness.port, anonymous, "/livez")[0] == 0)
+    stop_all()
+
+
 def a_client_is_no_server():
     files = [f"--client-cert={CLIENT[0]}", f"--client-key={CLIENT[1]}"]
     server = Member("server", *files)
@@ -207,6 +236,8 @@ def wrong_options():
             ("missing_second_key", [*REQUIRE, "--second-key-file=missing"], "No such file"),
             ("second_key_alone", [KEY, f"--second-key-file={OTHER.file}"], "it is off"),
             ("names_alone", ["--cert-names=a"], "it is off"),
+            ("passwords_in_a_move", [KEY, "--derived-tls=prefer", "--client-cert-optional"],
+             "needs the stage require"),
             ("name_with_port", [*REQUIRE, "--cert-names=a,b:1"], '"b:1" is no DNS name'),
             ("peer_files", [*REQUIRE, *PEER_FILES], "no other certificates"),
             ("client_files", [*REQUIRE, *SERVER_FILES], "no other certificates"),
@@ -225,6 +256,7 @@ def main():
     wrong_options()
     a_client_is_no_server()
     a_new_cluster()
+    passwords_instead_of_certificates()
     a_stage_opens_nothing("allow")
     a_stage_opens_nothing("prefer")
 

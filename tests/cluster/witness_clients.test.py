@@ -104,7 +104,8 @@ OTHER_OPTIONS = {
     *PEER_OPTIONS, *"name peers data-dir lease witness listen-peer".split(),  # given already
     *"join table advertise-peer".split(),  # other forms of those
     *"help help-all version".split(),  # no settings
-    *"derived-tls second-key-file cert-names".split(),  # see derived_tls.test.py
+    # See derived_tls.test.py.
+    *"derived-tls second-key-file cert-names client-cert-optional".split(),
     *"follower bootstrap diskless leader-priority".split()}  # refused: see witness.test.py
 
 
