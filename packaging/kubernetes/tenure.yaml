@@ -99,11 +99,13 @@ spec:
             - {name: clients, containerPort: 2379}
             - {name: members, containerPort: 2380}
             - {name: monitors, containerPort: 2381}
-          startupProbe: # not /readyz: a restart does not bring a majority back
-            httpGet: {path: /livez, port: monitors}
+          # A learner refuses writes, but passes /readyz while it waits for a third member. A pod
+          # is not ready before this probe has passed. It has an hour to copy the store and vote.
+          startupProbe:
+            httpGet: {path: /readyz/non_learner, port: monitors}
             periodSeconds: 2
             timeoutSeconds: 5
-            failureThreshold: 300
+            failureThreshold: 1800
           livenessProbe:
             httpGet: {path: /livez, port: monitors}
             periodSeconds: 10

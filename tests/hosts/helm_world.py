@@ -1,7 +1,11 @@
 """What the tests of the Helm chart share."""
-from kubernetes_world import World, expect, page, play
+import re
+import time
+
+from kubernetes_world import World, eventually, expect, page, play, replaced
 
 INSTALL = page("guides/helm.md")
+SCHEDULED = page("guides/pods_backup.md#scheduled-backups")
 UPGRADE = "helm upgrade tenure packaging/helm/tenure --reuse-values"
 
 
@@ -11,6 +15,17 @@ def start_clients(world):
              "kubectl apply --server-side -f -")
     folder = world.save_secret("clients")
     world.start_clients(folder / "cluster-ca.pem", folder / "client.pem", folder / "client.key")
+
+
+def await_backups(world):
+    """Returns when each member has begun and finished a backup after this call."""
+    begin = time.strftime("%Y%m%dT%H%M%SZ.backup", time.gmtime())
+
+    def has_one(pod):
+        listing = world.sh(replaced(SCHEDULED.block("--list /backups\n"), "tenure-0", pod))
+        return any(when > begin for when in re.findall(f"/backups/{pod}-(.*)", listing))
+
+    eventually("each member makes a backup", lambda: all(has_one(f"tenure-{n}") for n in range(3)))
 
 
 @INSTALL.tests("Install")

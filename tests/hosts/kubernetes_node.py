@@ -11,6 +11,7 @@ namespace `default` enforces the Pod Security Standard "restricted".
 import json
 import os
 import pathlib
+import re
 import secrets
 import shutil
 import subprocess
@@ -141,6 +142,22 @@ class Node:
         run(*images, "import", image.archive())
         run(*images, "tag", image.NAME, *tags)
 
+    def add_image(self, tag, build):
+        """An image of another build's programs, with the shared libraries that they need."""
+        layout, root = FOLDER / "other", FOLDER / "other-root"
+        files = {"/tenured": build / "bin/tenured", "/usr/local/bin/tenure": build / "bin/tenure"}
+        files.update({path: path for path in re.findall(r"(/\S+) \(", run("ldd", *files.values()))})
+        for target, source in files.items():
+            os.makedirs(os.path.dirname(f"{root}{target}"), exist_ok=True)
+            shutil.copy(source, f"{root}{target}")
+        run("umoci", "init", "--layout", layout)
+        run("umoci", "new", "--image", f"{layout}:1")
+        run("umoci", "insert", "--image", f"{layout}:1", root, "/")
+        run("umoci", "config", "--image", f"{layout}:1", "--config.entrypoint=/tenured",
+            "--config.env=PATH=/usr/local/bin")
+        run("skopeo", "copy", f"oci:{layout}:1", f"docker-archive:{layout}.tar:{tag}")
+        run("ctr", "--namespace=k8s.io", "images", "import", f"{layout}.tar")
+
     def start_controllers(self):
         alone = (f"--kubeconfig={CONFIG}", "--leader-elect=false", "--secure-port=0")
         self.start("kube-controller-manager", *alone, "--pvclaimbinder-sync-period=2s",
@@ -176,7 +193,7 @@ class Node:
         """They are `local`, because the kubelet does not apply fsGroup to a hostPath."""
         here = {"key": "kubernetes.io/hostname", "operator": "In", "values": ["node"]}
         volumes = []
-        for number in range(VOLUMES_COUNT):
+        for number in range(VOLUMES_COUNT + 1):
             path = box.DISK / f"volume-{number}"
             (path / "lost+found").mkdir(parents=True, mode=0o700)
             volumes.append({
@@ -185,6 +202,8 @@ class Node:
                          "local": {"path": str(path)},
                          "nodeAffinity": {"required": {
                              "nodeSelectorTerms": [{"matchExpressions": [here]}]}}}})
+        volumes[-1]["spec"].update(storageClassName="shared", accessModes=["ReadWriteMany"],
+                                   capacity={"storage": "32Gi"})
         run("kubectl", "create", "-f", "-",
             typed=json.dumps({"apiVersion": "v1", "kind": "List", "items": volumes}))
 

@@ -1,6 +1,16 @@
-# The image of tenure in your registry, such as registry.example/tenure/tenured:0.6.0. Required.
-image: ""
+# The image of tenure in your registry. Required. In place of these fields, `image` may be the whole
+# name, such as registry.example/tenure/tenured:0.6.0.
+image:
+  repository: ""  # such as registry.example/tenure/tenured
+  tag: ""  # empty: the chart's version
+  pullPolicy: ""
 imagePullSecrets: []  # such as [{name: my-registry}]
+
+# Of a parent chart's global values, these apply:
+#   imageRegistry                       replaces the registry in image.repository
+#   imagePullSecrets                    are added to imagePullSecrets
+#   storageClass, defaultStorageClass   the class of new volumes whose className is empty
+global: {}
 
 # The number of members: 3, 5 or 7, or 1 for a trial. Remove members before you lower it.
 replicas: 3
@@ -14,18 +24,77 @@ storage:
   size: 8Gi
   className: ""  # empty: the default class
 
+# How long the store keeps former values, such as 24h. Empty: for ever, so the store fills up.
+autoCompactionRetention: ""
+
+# Scheduled backups, which each member writes to /backups.
+backup:
+  enabled: false
+  every: 1h
+  keep: 24  # of each member
+  size: 32Gi
+  className: ""  # The members share the volume, so its class must support ReadWriteMany.
+  existingClaim: ""  # your own claim, in place of size and className
+  perMember: false  # true: each member has a ReadWriteOnce volume. An upgrade can't change this.
+
 # The quota of the store follows the memory limit.
 resources:
   requests: {cpu: 100m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# More options of tenured, such as [--auto-compaction-retention=1h].
+# More options of tenured, such as [--log-format=json].
 extraArgs: []
 
+# The Service for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+  loadBalancerSourceRanges: []
+# More DNS names and IP addresses for the members' certificates, such as a load balancer's.
+certNames: []
+# true: a client may log in with a password instead of a certificate. It still needs TLS.
+clientCertOptional: false
+
+# Only members may reach the peer port, and the pods may connect only to members and to DNS.
+# The lists are like `from` in a NetworkPolicy. An empty one admits the pods of this namespace.
+networkPolicy:
+  enabled: false
+  clients: []
+  monitors: []
+
+# For all objects and pods, except the claims that the StatefulSet creates.
+commonLabels: {}
+commonAnnotations: {}
+
+# For the pods of the members and of the hooks. The labels app.kubernetes.io/name and
+# app.kubernetes.io/instance can't be changed.
+podLabels: {}
+podAnnotations: {}
+# The defaults pass the Pod Security Standard "restricted", with 65532 as runAsUser, runAsGroup and
+# fsGroup. A field here replaces its default, and "" removes it.
+podSecurityContext: {}
+securityContext: {}
+serviceAccount:
+  name: ""  # an existing one. Its token is not mounted.
+priorityClassName: ""
+extraEnv: []  # such as [{name: TENURED_LOG_LEVEL, value: debug}]. Not during maintenance.
+volumes: []
+volumeMounts: []
 nodeSelector: {}
 tolerations: []
+
 # Members prefer nodes that differ in this label.
 topologyKey: kubernetes.io/hostname
+# A podAntiAffinity here replaces that preference. The hooks get only the nodeAffinity.
+affinity: {}
+# For the members, which an entry without a labelSelector selects.
+topologySpreadConstraints: []
+
+# What differs for the pods of the hooks, which check the members at an install or upgrade.
+hooks:
+  podLabels: {}
+  podAnnotations: {}
+  resources: {}  # default: the members', but with 64Mi of memory and a request for 10m of CPU
 
 # For the Prometheus Operator.
 serviceMonitor:

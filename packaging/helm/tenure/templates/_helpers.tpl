@@ -1,3 +1,10 @@
+{{/*
+Names and labels. _pods.tpl has what the pods share.
+
+`helm upgrade --reuse-values` takes the defaults of the former chart. So any value that 0.5.0 lacks
+may be missing, and the templates repeat its default.
+*/}}
+
 {{/* The name of the StatefulSet. The names of all other objects begin with it. */}}
 {{- define "tenure.name" -}}
 {{- $name := ternary .Release.Name (print .Release.Name "-tenure") (contains "tenure" .Release.Name) }}
@@ -12,13 +19,35 @@ app.kubernetes.io/name: tenure
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* The namespace and labels of each object. */}}
+{{/* The pods of the hooks. The Services and the PodDisruptionBudget must not select them. */}}
+{{- define "tenure.hookSelector" -}}
+app.kubernetes.io/name: tenure-check
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Merges a list of maps, of which a later one wins. `--set a=1` gives a number, so each value becomes a string. */}}
+{{- define "tenure.strings" -}}
+{{- $all := dict }}
+{{- range . }}
+{{- range $key, $value := . }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $_ := set $all $key (kindIs "string" $value | ternary $value (toJson $value)) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toJson $all }}
+{{- end }}
+
+{{/* The namespace, labels and annotations of each object. Arguments: root, and its own labels and annotations. */}}
 {{- define "tenure.metadata" -}}
-namespace: {{ .Release.Namespace | quote }}
-labels:
-  {{- include "tenure.selector" . | nindent 2 }}
-  app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-  app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- $release := dict "app.kubernetes.io/version" .root.Chart.AppVersion "app.kubernetes.io/managed-by" .root.Release.Service }}
+{{- $selector := include "tenure.selector" .root | fromYaml -}}
+namespace: {{ .root.Release.Namespace | quote }}
+labels: {{ include "tenure.strings" (list .root.Values.commonLabels $release $selector .labels) }}
+{{- with include "tenure.strings" (list .root.Values.commonAnnotations .annotations) | fromJson }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- end }}
 
 {{/* The names of the members, with commas. */}}
@@ -34,64 +63,37 @@ labels:
 {{ .Values.keySecret | default (print (include "tenure.name" .) "-key") }}
 {{- end }}
 
-{{/* What all pods share. It passes the Pod Security Standard "restricted". */}}
-{{- define "tenure.pod" -}}
-automountServiceAccountToken: false
-enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
-{{- with .Values.imagePullSecrets }}
-imagePullSecrets: {{ toJson . }}
-{{- end }}
-{{- with .Values.nodeSelector }}
-nodeSelector: {{ toJson . }}
-{{- end }}
-{{- with .Values.tolerations }}
-tolerations: {{ toJson . }}
-{{- end }}
-volumes:
-  - name: key
-    secret: {secretName: {{ include "tenure.keySecret" . | quote }}, defaultMode: 288} # 0440
+{{- define "tenure.backupClaim" -}}
+{{ .Values.backup.existingClaim | default (print (include "tenure.name" .) "-backups") }}
 {{- end }}
 
-{{- define "tenure.container" -}}
-image: {{ required "Name the image of tenure: --set image=registry.example/tenure/tenured:VERSION" .Values.image | quote }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+{{/*
+The class of a volume; empty: the default one. Arguments: root, className, and existing, which is the
+present claim or its template. The class of that can't change, so a global value does not apply.
+*/}}
+{{- define "tenure.storageClass" -}}
+{{- $global := .root.Values.global | default dict }}
+{{- if .className }}{{ .className }}
+{{- else if .existing }}{{ .existing.spec.storageClassName | default "" }}
+{{- else }}{{ $global.storageClass | default $global.defaultStorageClass | default "" }}
+{{- end }}
 {{- end }}
 
-{{/* The spec of a Job that runs `tenure` as root of the store. Arguments: root, args, envFrom. */}}
-{{- define "tenure.job" -}}
-backoffLimit: 0
-ttlSecondsAfterFinished: 86400 # a failed one keeps its log so long
-template:
-  metadata:
-    labels: # not those of a member, which the Services and the PodDisruptionBudget select
-      app.kubernetes.io/name: tenure-check
-      app.kubernetes.io/part-of: {{ .root.Release.Name | quote }}
-  spec:
-    restartPolicy: Never
-    {{- include "tenure.pod" .root | nindent 4 }}
-    containers:
-      - name: tenure
-        {{- include "tenure.container" .root | nindent 8 }}
-        command: [tenure]
-        args: {{ toJson .args }}
-        env:
-          - {name: TENURE_CLUSTER_KEY_FILE, value: /etc/tenure/cluster.key}
-        {{- with .envFrom }}
-        envFrom: {{ toJson . }}
-        {{- end }}
-        resources:
-          requests: {cpu: 10m, memory: 64Mi}
-          limits: {memory: 64Mi}
-        volumeMounts:
-          - {name: key, mountPath: /etc/tenure, readOnly: true}
+{{/* The spec of a claim. Arguments: accessMode, size, and those of tenure.storageClass. */}}
+{{- define "tenure.claim" -}}
+accessModes: [{{ .accessMode }}]
+{{- with include "tenure.storageClass" . }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: {storage: {{ .size | quote }}}
+{{- end }}
+
+{{/* Not empty if the release exists, but its members have never been up, and none is ready. */}}
+{{- define "tenure.installHasFailed" -}}
+{{- $name := include "tenure.name" . }}
+{{- $exists := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-running") }}
+{{- $founded := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-founded") }}
+{{- $ready := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" "readyReplicas" 0 }}
+{{- if and $exists (not $founded) (not $ready) }}true{{ end }}
 {{- end }}

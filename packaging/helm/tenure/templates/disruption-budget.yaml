@@ -2,7 +2,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "tenure.name" . }}
-  {{- include "tenure.metadata" . | nindent 2 }}
+  {{- include "tenure.metadata" (dict "root" .) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:

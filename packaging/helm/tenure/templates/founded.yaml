@@ -19,10 +19,9 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-await-members
-  {{- include "tenure.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- include "tenure.metadata" (dict "root" . "annotations" (dict
+        "helm.sh/hook" "post-install,post-upgrade"
+        "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) | nindent 2 }}
 spec:
   {{- include "tenure.job" (dict "root" . "args" (list "members" "check" "--within=10m" $endpoints)) | nindent 2 }}
 {{- end }}
@@ -31,10 +30,9 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-founded
-  {{- include "tenure.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade
-    helm.sh/hook-weight: "1"
+  {{- include "tenure.metadata" (dict "root" . "annotations" (dict
+        "helm.sh/hook" "post-install,post-upgrade"
+        "helm.sh/hook-weight" "1")) | nindent 2 }}
 data:
   state: existing
 {{- end }}
@@ -43,7 +41,6 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-founded
-  {{- include "tenure.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- include "tenure.metadata" (dict "root" . "annotations" (dict
+        "helm.sh/hook" "post-delete"
+        "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) | nindent 2 }}

@@ -13,9 +13,8 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
-  {{- include "tenure.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/resource-policy: keep
+  {{- include "tenure.metadata" (dict "root" . "annotations" (dict
+        "helm.sh/resource-policy" "keep")) | nindent 2 }}
 data:
   {{- if $found }}
   cluster.key: {{ dig "data" "cluster.key" "" $found | required (printf "The Secret %s has no entry cluster.key. Add it, or delete the Secret" $name) }}

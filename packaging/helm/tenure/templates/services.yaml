@@ -3,7 +3,7 @@ apiVersion: v1
 kind: Service # gives each pod a name: POD.{{ $name }}.NAMESPACE.svc
 metadata:
   name: {{ $name }}
-  {{- include "tenure.metadata" . | nindent 2 }}
+  {{- include "tenure.metadata" (dict "root" .) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # members must find each other to become ready
@@ -18,8 +18,12 @@ apiVersion: v1
 kind: Service # one address for clients, which leads to the members that are ready
 metadata:
   name: {{ $name }}-clients
-  {{- include "tenure.metadata" . | nindent 2 }}
+  {{- include "tenure.metadata" (dict "root" . "annotations" (.Values.service).annotations) | nindent 2 }}
 spec:
+  type: {{ (.Values.service).type | default "ClusterIP" }}
+  {{- with (.Values.service).loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   selector:
     {{- include "tenure.selector" . | nindent 4 }}
   ports:

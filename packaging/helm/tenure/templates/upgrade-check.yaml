@@ -1,6 +1,6 @@
 {{- /*
 An upgrade does not begin while a member is down: Kubernetes would restart the next one all the same.
-A rollback runs no such hook.
+A rollback runs no such hook, nor does the upgrade that corrects a failed install.
 
 The Job runs before the release changes, so it sees the ConfigMap NAME-running of the present
 release. That is missing after maintenance, and at the first sync of Argo CD, which runs this hook
@@ -12,20 +12,19 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-running
-  {{- include "tenure.metadata" . | nindent 2 }}
+  {{- include "tenure.metadata" (dict "root" .) | nindent 2 }}
 data:
   OPTION: --endpoints=https://{{ include "tenure.clientHost" . }}:2379
-{{- if not .Values.skipUpgradeCheck }}
+{{- if not (or .Values.skipUpgradeCheck (include "tenure.installHasFailed" .)) }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-upgrade-check
-  {{- include "tenure.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/hook: pre-upgrade
-    helm.sh/hook-weight: "-1"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- include "tenure.metadata" (dict "root" . "annotations" (dict
+        "helm.sh/hook" "pre-upgrade"
+        "helm.sh/hook-weight" "-1"
+        "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) | nindent 2 }}
 data:
   OPTION: --version
 ---
@@ -36,11 +35,10 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-upgrade-check
-  {{- include "tenure.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/hook: pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+  {{- include "tenure.metadata" (dict "root" . "annotations" (dict
+        "helm.sh/hook" "pre-upgrade"
+        "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
+        "helm.sh/hook-output-log-policy" "hook-failed")) | nindent 2 }}
 spec:
   {{- include "tenure.job" (dict "root" . "args" $args "envFrom" (list $default $running)) | nindent 2 }}
 {{- end }}
