@@ -245,10 +245,16 @@ static void ask_password(struct tn__etcd_call *call, struct tn__span text, const
 
 /* ---- Logins ---------------------------------------------------------------------------------- */
 
+/* The user as it was when the password was sent. An import may change the hash and keep `since`. */
+struct checked_login {
+    uint64_t since;
+    char hash[TN_KV_HASH_BYTES_MAX + 1];
+};
+
 static void give_token(struct tn__etcd_call *call, bool succeeded, const char *hash)
 {
     (void)hash;
-    const uint64_t *since = call->detail; /* of the user, when the password was sent */
+    const struct checked_login *checked = call->detail;
     const struct tn__etcd_authenticate_request *request = call->request;
     struct tn__etcd_header header;
     struct tn__kv_login login;
@@ -260,7 +266,8 @@ static void give_token(struct tn__etcd_call *call, bool succeeded, const char *h
     struct tn__etcd_token token = {.since = login.since};
     /* Without a hash to compare with, one was made: that takes as long, so that no client can find
      * out by the time which users there are. */
-    bool is_right = is_on && succeeded && login.hash[0] != '\0' && login.since == *since;
+    bool is_right = is_on && succeeded && login.hash[0] != '\0' && login.since == checked->since &&
+                    tn__span_compare(tn__span_of(login.hash), tn__span_of(checked->hash)) == 0;
     if (is_right && !tn__etcd_may_sign(call->service, &login)) {
         tn__etcd_await_secret(call);
         return;
@@ -296,14 +303,15 @@ void tn__etcd_authenticate(struct tn__etcd_call *call)
     tn__etcd_lock(call->service);
     bool is_on = tn__kv_login(call->service->kv, request->name, &login);
     tn__etcd_unlock(call->service);
-    uint64_t *since = tn__arena_take(&call->arena, sizeof(*since));
+    struct checked_login *checked = tn__arena_take(&call->arena, sizeof(*checked));
     if (!is_on) {
         tn__etcd_fail(call, TN_ETCD_ERROR_AUTH_NOT_ENABLED);
-    } else if (since == NULL) {
+    } else if (checked == NULL) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
     } else {
-        *since = login.since;
-        call->detail = since;
+        checked->since = login.since;
+        memcpy(checked->hash, login.hash, strlen(login.hash) + 1);
+        call->detail = checked;
         ask_password(call, request->password, login.hash, &login_family);
     }
 }

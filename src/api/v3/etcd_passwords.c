@@ -7,6 +7,7 @@
 
 #include <openssl/crypto.h>
 
+#include "api/v3/etcd_password_cache.h"
 #include "base/assert.h"
 #include "os/entropy.h"
 
@@ -33,7 +34,7 @@ static const char *make_settings(char settings[SETTINGS_BYTES], uint32_t cost)
 }
 
 /* A hash begins with its settings, so the same function makes and compares. */
-static void work(const struct tn__passwords *passwords, struct tn__password_job *job)
+static void run_bcrypt(const struct tn__passwords *passwords, struct tn__password_job *job)
 {
     struct crypt_data data = {0};
     char settings[SETTINGS_BYTES];
@@ -51,12 +52,26 @@ static void work(const struct tn__passwords *passwords, struct tn__password_job 
         job->succeeded = length == strlen(job->hash) && CRYPTO_memcmp(hash, job->hash, length) == 0;
     }
     OPENSSL_cleanse(&data, sizeof(data));
+}
+
+static void work(const struct tn__passwords *passwords, struct tn__password_cache *cache,
+                 struct tn__password_job *job)
+{
+    bool compares = job->hash[0] != '\0';
+    job->succeeded = tn__password_cache_has(cache, job->hash, job->password);
+    if (!job->succeeded) {
+        run_bcrypt(passwords, job);
+        if (compares && job->succeeded) {
+            tn__password_cache_add(cache, job->hash, job->password);
+        }
+    }
     OPENSSL_cleanse(job->password, sizeof(job->password));
 }
 
 static void *serve(void *argument)
 {
     struct tn__passwords *passwords = argument;
+    struct tn__password_cache *cache = tn__password_cache_new();
     struct tn__worker *worker = &passwords->worker;
     pthread_mutex_lock(&worker->mutex);
     while (!worker->stop) {
@@ -68,7 +83,7 @@ static void *serve(void *argument)
         passwords->first = job->next;
         passwords->turn = job->turn;
         pthread_mutex_unlock(&worker->mutex);
-        work(passwords, job);
+        work(passwords, cache, job);
         bool is_left = tn__node_errand(passwords->node, &job->errand);
         pthread_mutex_lock(&worker->mutex);
         if (!is_left) { /* the loop has ended: tn__passwords_stop() finishes it */
@@ -78,6 +93,7 @@ static void *serve(void *argument)
         worker->stop = worker->stop || !is_left;
     }
     pthread_mutex_unlock(&worker->mutex);
+    tn__password_cache_free(cache);
     return NULL;
 }
 

@@ -3,6 +3,7 @@
  * Each one takes about 50 ms of a processor, on purpose: that makes guessing slow. So a thread of
  * its own does it, one after the other, and never the loop. The thread has the usual priority,
  * because with a lower one it gets almost no time on a busy machine.
+ * It checks a right password only once (etcd_password_cache.h).
  *
  *     loop --- tn__passwords_ask() ---> queue ---> thread --- errand ---> done(), on the loop
  *
