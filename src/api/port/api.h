@@ -539,6 +539,11 @@ void tn__api_check_user(struct tn__api_call *request, const char *path, enum tn_
  * is the name that it is about to be granted, or none. A lost right to that lock counts, too. */
 bool tn__api_has_lost_access(const struct tn__connection *connection, struct tn__span lease);
 
+/* Does this member's store lack the record of the connection's certificate? Then the connection
+ * ends, because a client reads a new certificate only when it connects. Requests under way still
+ * get their answers: these explain a revocation, and a member that lags may yet get the record. */
+bool tn__api_lacks_record(const struct tn__connection *connection);
+
 /* End such a request. A wait for a lock gets an error, and any other connection is closed. */
 void tn__api_end_access(struct tn__connection *connection);
 
@@ -736,7 +741,7 @@ void tn__grpc_go_on(struct tn__connection *connection);
 void tn__grpc_send(struct tn__connection *connection);
 /* Once a second. */
 void tn__grpc_sweep(struct tn__connection *connection, tn_time now);
-/* The node is about to stop: the client begins no further calls here. */
+/* Send GOAWAY: the client begins no further calls here, and the connection ends with its last. */
 void tn__grpc_leave(struct tn__connection *connection);
 /* The node stops: answer all calls so. */
 void tn__grpc_stop(struct tn__connection *connection);

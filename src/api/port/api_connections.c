@@ -337,6 +337,9 @@ struct tn__connection *tn__api_open_inner(const struct tn__connection *carrier,
 
 /* ---- Limits ------------------------------------------------------------------------------ */
 
+/* A client with a revoked certificate has this long to begin a request, and so learn the reason. */
+#define REVOKED_IDLE_NS_MAX (2 * TN_SECOND)
+
 /* Does the client take what it is sent? A slow one does, as long as it takes anything. */
 static bool takes_output(struct tn__connection *connection, tn_time now)
 {
@@ -366,7 +369,8 @@ static void look_at_reading(struct tn__connection *connection, tn_time now)
     } else if (passed >= TN_TLS_GREETING_NS_MAX && !tn__stream_is_open(connection->stream)) {
         tn__stream_cut(connection->stream, TN_ERROR_TIMEOUT,
                        "the TLS handshake was not over within 10 s");
-    } else if (passed >= idle_max) {
+    } else if (passed >= idle_max || (passed >= REVOKED_IDLE_NS_MAX && !connection->request.begun &&
+                                      tn__api_lacks_record(connection))) {
         tn__api_close(connection);
     }
 }
@@ -422,6 +426,9 @@ static void look_at_limits(struct tn__connection *connection, tn_time now)
         }
         return;
     case TN_API_GRPC: /* such connections stay, however long they are idle */
+        if (tn__api_lacks_record(connection)) {
+            tn__grpc_leave(connection);
+        }
         tn__grpc_sweep(connection, now);
         return;
     case TN_API_CLOSED:

@@ -18,6 +18,7 @@
 #include "api/port/api_audit.h"
 #include "api/v3/etcd_form.h"
 #include "api/v3/etcd_host.h"
+#include "kv/kv_certificates.h"
 #include "node/node_conditions.h"
 #include "node/node_obstacles.h"
 
@@ -245,6 +246,20 @@ bool tn__api_has_lost_access(const struct tn__connection *connection, struct tn_
     return verdict == TN_ACCESS_AUTH_OFF
                ? client.is_derived
                : verdict != TN_ACCESS_GRANTED && verdict != TN_ACCESS_CHECK_USER;
+}
+
+bool tn__api_lacks_record(const struct tn__connection *connection)
+{
+    struct tn__etcd_store *store = connection->api->store;
+    const struct tn__api_client client = tn__api_client_of(connection, NULL);
+    const struct tn__kv_credential certificate = tn__api_credential(connection->api, &client);
+    if (certificate.user.count == 0 || !store->service.is_open) {
+        return false;
+    }
+    tn__etcd_lock(&store->service);
+    bool is_accepted = tn__kv_accepts(store->kv, &certificate);
+    tn__etcd_unlock(&store->service);
+    return !is_accepted;
 }
 
 void tn__api_end_access(struct tn__connection *connection)

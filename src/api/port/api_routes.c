@@ -610,7 +610,8 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
         return;
     }
     connection->state = TN_API_READING;
-    request->keep_alive = request->keep_alive && !connection->spare;
+    request->keep_alive =
+        request->keep_alive && !connection->spare && !tn__api_lacks_record(connection);
     if (!tn__http_target_cut(request->target, request->target_length, &call.target)) {
         BAD(&call, "the request target must be a path, like /v1/status");
         return;

@@ -128,6 +128,31 @@ bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint
     return is_kept(&api->hints.lags[place], member, now);
 }
 
+bool tn__hints_ask_applied(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slot)
+{
+    const struct tn__node_config *config = tn__node_config_of(api->node);
+    int32_t place = tn__roster_find(&config->roster, member);
+    struct tn_group_status store;
+    if (place < 0 || !get_store_status(api, &store)) {
+        return false;
+    }
+    if ((uint32_t)place == config->self) {
+        *slot = store.executed;
+        return true;
+    }
+    send_hint(api, member, &(struct tn__hint){.kind = TN_HINT_QUERY_LAG, .number = UINT64_MAX});
+    *slot = UINT64_MAX - api->hints.applied[place].number;
+    return is_kept(&api->hints.applied[place], member, now);
+}
+
+bool tn__hints_committed(struct tn__api *api, uint64_t *slot)
+{
+    struct tn_group_status store;
+    bool is_open = get_store_status(api, &store);
+    *slot = is_open ? store.log.committed : 0;
+    return is_open;
+}
+
 /* ---- Long names ------------------------------------------------------------------------------ */
 
 void tn__hints_send_name(struct tn__api *api, tn_node_id to, const char *lease, size_t length)
@@ -246,6 +271,8 @@ bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, 
         answer_holder(api, &hint);
     } else if (hint.kind == TN_HINT_HOLDER) {
         *find_holder_entry(api, &hint, &is_same) = hint;
+    } else if (place >= 0 && hint.number > INT64_MAX) {
+        api->hints.applied[place] = hint;
     } else if (place >= 0) {
         api->hints.lags[place] = hint;
     }

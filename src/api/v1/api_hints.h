@@ -29,6 +29,10 @@
  * a member whose store is open sends QUERY_LAG. If the receiver's is not, it opens it and does not
  * reply.
  *
+ * A LAG does not show which query it answers, so it can't prove that a given slot is executed. For
+ * that, a member sends QUERY_LAG for the slot UINT64_MAX. The reply is UINT64_MAX minus the last
+ * executed slot, in each release. It is above INT64_MAX, which no real lag is.
+ *
  * From feature level TN_FEATURE_LONG_NAMES on there is a fifth kind. LONG_NAME has the 8 bytes of
  * its kind, and then the whole long name of a lock (api_long_names.h). A member sends it to all
  * others when a client asks for the lock, and to the sender of each QUERY_HOLDER for the lock.
@@ -71,7 +75,8 @@ struct tn__hint {
 };
 
 struct tn__api_hints {
-    struct tn__hint lags[TN_MEMBERS_MAX]; /* each member's last reported lag, by member index */
+    struct tn__hint lags[TN_MEMBERS_MAX];    /* each member's last reported lag, by member index */
+    struct tn__hint applied[TN_MEMBERS_MAX]; /* the same for its lag behind slot UINT64_MAX */
     struct tn__hint holders[TN_HINT_HOLDERS_MAX];
 };
 
@@ -88,6 +93,12 @@ bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, 
  * store's log that it has not applied. This does not wait, and `slots` gets the cached reply to an
  * earlier query. False: none is cached. */
 bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slots);
+
+/* The same for the last slot of the store's log that the member has applied. */
+bool tn__hints_ask_applied(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slot);
+
+/* The last slot of the store's log that is committed here. False: the store is not open. */
+bool tn__hints_committed(struct tn__api *api, uint64_t *slot);
 
 /* If the store is open here, make `member` open it, too. Otherwise only the store's leader would,
  * and a member without a link to it would take the store for unused (api_durable.c). */

@@ -103,21 +103,29 @@ void tn__api_members(struct tn__api_call *call)
         if (asks != 0 && tn__hints_ask_lag(call->api, members.list[i].id, call->now, &lag)) {
             json_object_set_new(member, "lag", json_integer((json_int_t)(lag & INT64_MAX)));
         }
+        uint64_t applied;
+        if (asks != 0 &&
+            tn__hints_ask_applied(call->api, members.list[i].id, call->now, &applied)) {
+            json_object_set_new(member, "applied", json_integer((json_int_t)applied));
+        }
         json_array_append_new(list, member);
     }
+    uint64_t committed = 0;
+    bool has_committed = asks != 0 && tn__hints_committed(call->api, &committed);
     bool has_copies =
         tn__replica_fewest_copies(tn__node_replica_of(call->api->node)).group != TN_NO_GROUP;
     char id[2 * sizeof(members.cluster_id) + 1];
     struct tn__text text;
     tn__text_init(&text, id, sizeof(id));
     tn__text_add_hex(&text, members.cluster_id, sizeof(members.cluster_id));
-    tn__api_answer(call->connection, 200,
-                   json_pack("{s:s, s:I, s:i, s:o, s:o, s:o*, s:o*}", "cluster_id", id, "version",
-                             (json_int_t)members.version, "level",
-                             (int)tn_node_feature_level(call->api->node), "members", list,
-                             "announced", list_announced(call->api), "closed_group",
-                             members.closed_group < 0 ? NULL : json_integer(members.closed_group),
-                             "copies", has_copies ? json_integer(members.copies) : NULL));
+    tn__api_answer(
+        call->connection, 200,
+        json_pack("{s:s, s:I, s:i, s:o, s:o, s:o*, s:o*, s:o*}", "cluster_id", id, "version",
+                  (json_int_t)members.version, "level", (int)tn_node_feature_level(call->api->node),
+                  "members", list, "announced", list_announced(call->api), "closed_group",
+                  members.closed_group < 0 ? NULL : json_integer(members.closed_group), "copies",
+                  has_copies ? json_integer(members.copies) : NULL, "committed",
+                  has_committed ? json_integer((json_int_t)committed) : NULL));
 }
 
 static void fail(struct tn__connection *connection, enum tn__api_error kind, int error,

@@ -10,6 +10,7 @@
 #include "etcd/items.h"
 #include "etcd/protobuf.h"
 #include "http/grpc.h"
+#include "kv/kv_certificates.h"
 #include "os/clock.h"
 #include "service/etcd_internal.h"
 
@@ -407,9 +408,26 @@ static bool fits_message(struct tn__etcd_call *call, size_t bytes)
     return bytes <= UINT32_MAX;
 }
 
+/* Does the message cancel a running watcher whose certificate is revoked? That would be final for
+ * etcd's clients. After UNAVAILABLE they resume the watch on a new connection, which may have a new
+ * certificate. The service holds the store's lock when it checks a watcher's rights. */
+static bool cancels_revoked_watcher(const struct tn__etcd_call *call,
+                                    const struct tn__etcd_type *type, const void *message)
+{
+    const struct tn__etcd_watch_response *response =
+        type == &tn__etcd_watch_response_type ? message : NULL;
+    return response != NULL && response->canceled && !response->created && call->service->is_held &&
+           !tn__kv_accepts(call->service->kv, &call->client.certificate);
+}
+
 static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type *type,
                           const void *message, bool is_last)
 {
+    if (cancels_revoked_watcher(call, type, message)) {
+        tn__grpc_leave(tn__etcd_connection(call));
+        tn__etcd_refuse(call, CODE_UNAVAILABLE, "the certificate of this connection is revoked");
+        return;
+    }
     size_t from = call->out.length;
     size_t length = tn__protobuf_size(type, message);
     if (fits_message(call, length) && make_room(call, &call->out, TN__GRPC_PREFIX_BYTES + length)) {
@@ -513,6 +531,9 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
     if (may_succeed_elsewhere(call)) {
         code = CODE_UNAVAILABLE;
         message = "there is no connection available";
+    }
+    if (call->denial == TN_ACCESS_REVOKED) { /* the client's next attempt gets a new connection */
+        tn__grpc_leave(own->grpc->connection);
     }
     size_t size = 3 * strlen(message) + 1;
     char *text = tn__arena_take(&call->arena, size);

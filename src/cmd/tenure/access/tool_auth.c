@@ -8,6 +8,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "cmd/tenure/access/tool_applied.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/calls/tool_waiting.h"
@@ -397,6 +398,15 @@ static int set_password(struct tn__tool *tool, const char *path, const char *use
                : TN_CMD_USAGE;
 }
 
+static int delete_user(struct tn__tool *tool, const char *user)
+{
+    int status = change(tool, "/v3/auth/user/delete", json_pack("{s:s}", "name", user));
+    if (status == TN_CMD_DONE) {
+        json_decref(tn__tool_await_applied(tool, "the user"));
+    }
+    return status;
+}
+
 int tn__tool_user(struct tn__tool *tool)
 {
     const char *action = tool->options.arguments[0];
@@ -410,8 +420,7 @@ int tn__tool_user(struct tn__tool *tool)
         return strcmp(action, "add") == 0 ? set_password(tool, "/v3/auth/user/add", user)
                : strcmp(action, "password") == 0
                    ? set_password(tool, "/v3/auth/user/changepw", user)
-               : strcmp(action, "delete") == 0
-                   ? change(tool, "/v3/auth/user/delete", json_pack("{s:s}", "name", user))
+               : strcmp(action, "delete") == 0 ? delete_user(tool, user)
                : strcmp(action, "roles") == 0
                    ? show_names(tool, "/v3/auth/user/get", json_pack("{s:s}", "name", user),
                                 "roles")

@@ -10,11 +10,13 @@
 
 #include "base/feature_level.h"
 #include "base/plain.h"
+#include "cmd/tenure/access/tool_applied.h"
 #include "cmd/tenure/access/tool_rights.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "kv/kv_certificates.h"
 #include "os/clock.h"
 #include "os/entropy.h"
+#include "os/journal.h"
 
 /* Stands for all certificates of a user that have no id. */
 #define WITHOUT_ID "without-id"
@@ -176,16 +178,34 @@ static bool has_expired(const json_t *record)
     return end != 0 && end <= tn__clock_calendar();
 }
 
-static void print_json(const json_t *record)
+/* `behind` has the members that lack a revocation, or is NULL. */
+static void print_json(const json_t *record, json_t *behind)
 {
     const struct tn__record_id id = id_of(record);
     const struct date issued = date_of(record, "issued_at");
     const struct date expires = date_of(record, "expires_at");
-    tn__tool_print(json_pack("{s:s, s:s, s:s*, s:s*, s:b, s:s*}", "id", id.text, "user",
-                             tn__tool_text(record, "user", ""), "issued",
-                             or_else(issued.text, NULL), "expires", or_else(expires.text, NULL),
-                             "expired", has_expired(record), "label",
-                             tn__tool_text(record, "label", NULL)));
+    tn__tool_print(json_pack("{s:s, s:O*, s:s*, s:s*, s:b, s:O*, s:O*}", "id", id.text, "user",
+                             json_object_get(record, "user"), "issued", or_else(issued.text, NULL),
+                             "expires", or_else(expires.text, NULL), "expired", has_expired(record),
+                             "label", json_object_get(record, "label"), "not_applied_by", behind));
+}
+
+struct shown {
+    char text[sizeof("<U+0000>") * TN_KV_USER_BYTES_MAX];
+};
+
+/* A user's name or a label, on one line. The API accepts any text for both. */
+static struct shown shown_field(const json_t *record, const char *field)
+{
+    struct shown shown = {"-"};
+    const json_t *value = json_object_get(record, field);
+    FILE *out = value != NULL ? fmemopen(shown.text, sizeof(shown.text) - 1, "w") : NULL;
+    if (out != NULL) {
+        tn__cmd_write_visible(out, (const uint8_t *)json_string_value(value),
+                              json_string_length(value));
+        (void)fclose(out);
+    }
+    return shown;
 }
 
 #define ROW "%-16s  %-*s  %-20s  %-20s  %s\n"
@@ -199,9 +219,9 @@ static void print_row(FILE *out, const json_t *record, int user_width)
         const struct date end = expires;
         (void)snprintf(expires.text, sizeof(expires.text), "expired %.10s", end.text);
     }
-    tn__cmd_print(out, ROW, id.text, user_width, tn__tool_text(record, "user", ""),
+    tn__cmd_print(out, ROW, id.text, user_width, shown_field(record, "user").text,
                   or_else(issued.text, "-"), or_else(expires.text, "never"),
-                  tn__tool_text(record, "label", "-"));
+                  shown_field(record, "label").text);
 }
 
 typedef bool record_filter(const json_t *record, const char *word);
@@ -220,7 +240,7 @@ static void print_table(FILE *out, const json_t *records, record_filter *matches
     int user_width = (int)strlen("USER");
     for (size_t i = 0; i < json_array_size(records); i++) {
         const json_t *record = json_array_get(records, i);
-        int width = (int)strlen(tn__tool_text(record, "user", ""));
+        int width = (int)strlen(shown_field(record, "user").text);
         user_width = matches(record, word) && width > user_width ? width : user_width;
     }
     tn__cmd_print(out, ROW, "ID", user_width, "USER", "ISSUED", "EXPIRES", "LABEL");
@@ -254,7 +274,7 @@ int tn__records_list(struct tn__tool *tool, const char *user)
     }
     for (size_t i = 0; tool->json && i < json_array_size(records); i++) {
         if (is_of_user(json_array_get(records, i), user)) {
-            print_json(json_array_get(records, i));
+            print_json(json_array_get(records, i), NULL);
         }
     }
     json_decref(response);
@@ -301,25 +321,34 @@ static int refuse_id(struct tn__tool *tool, const json_t *records, const char *u
 static int revoke_record(struct tn__tool *tool, const json_t *record)
 {
     struct tn__tool_answer answer = {0};
-    const char *user = tn__tool_text(record, "user", "");
-    const char *label = tn__tool_text(record, "label", NULL);
+    const struct shown user = shown_field(record, "user");
     const struct tn__record_id id = id_of(record);
-    int status = tn__tool_change(
-        tool, "/v3/auth/certificate/revoke",
-        json_pack("{s:s, s:s}", "user", user, "id", tn__tool_text(record, "id", "0")), &answer);
+    int status = tn__tool_change(tool, "/v3/auth/certificate/revoke",
+                                 json_pack("{s:O*, s:s}", "user", json_object_get(record, "user"),
+                                           "id", tn__tool_text(record, "id", "0")),
+                                 &answer);
     json_decref(answer.json);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    if (tool->json) {
-        print_json(record);
-    } else if (strcmp(id.text, WITHOUT_ID) == 0) {
-        tn__cmd_print(stdout, "The certificates of %s that have no id are revoked\n", user);
-    } else if (label != NULL) {
-        tn__cmd_print(stdout, "The certificate %s of %s (%s) is revoked\n", id.text, user, label);
-    } else {
-        tn__cmd_print(stdout, "The certificate %s of %s is revoked\n", id.text, user);
+    json_t *behind = tn__tool_await_applied(tool, "the certificate");
+    if (behind == NULL) {
+        tn__cmd_print(stderr,
+                      "%stenure: warning: the endpoint does not report which members have applied "
+                      "the revocation. Check with tenure status that all are ready\n",
+                      tn__journal_stderr(TN_LEVEL_WARNING));
     }
+    if (tool->json) {
+        print_json(record, behind);
+    } else if (strcmp(id.text, WITHOUT_ID) == 0) {
+        tn__cmd_print(stdout, "The certificates of %s that have no id are revoked\n", user.text);
+    } else if (json_object_get(record, "label") != NULL) {
+        tn__cmd_print(stdout, "The certificate %s of %s (%s) is revoked\n", id.text, user.text,
+                      shown_field(record, "label").text);
+    } else {
+        tn__cmd_print(stdout, "The certificate %s of %s is revoked\n", id.text, user.text);
+    }
+    json_decref(behind);
     return TN_CMD_DONE;
 }
 
