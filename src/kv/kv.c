@@ -301,7 +301,8 @@ static void run_committed(struct tn__kv *kv, const struct tn_execution *executio
         (void)tn__kv_end_change(store);
         sweep_for(store, bytes_before);
     }
-    if (to != NULL && committed->code == TN_KV_LEASE_REVOKE) {
+    if (to != NULL &&
+        (committed->code == TN_KV_LEASE_REVOKE || committed->code == TN_KV_LEASE_REVOKE_USER)) {
         to->revoked_count = store->journal.end - executed.place;
         to->is_counted = true;
     }

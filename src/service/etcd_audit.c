@@ -140,14 +140,18 @@ static uint64_t deletions_bound(const struct tn__etcd_request_op *op)
     return bound;
 }
 
+static bool revokes_leases(const struct tn__etcd_call *call)
+{
+    return call->command == TN_KV_LEASE_REVOKE || call->command == TN_KV_LEASE_REVOKE_USER;
+}
+
 /* May the host want a record of the call's command? */
 static bool is_command_wanted(const struct tn__etcd_call *call)
 {
     const struct tn__service_options *options = &call->service->options;
     const struct tn__etcd_request_op op = operation_of(call->command, call->request);
-    return options->host->audit != NULL &&
-           (options->audits_all || call->command == TN_KV_LEASE_REVOKE ||
-            deletions_bound(&op) >= TN_AUDIT_MANY_DELETED);
+    return options->host->audit != NULL && (options->audits_all || revokes_leases(call) ||
+                                            deletions_bound(&op) >= TN_AUDIT_MANY_DELETED);
 }
 
 /* ---- What a request names -------------------------------------------------------------------- */
@@ -310,7 +314,7 @@ static enum tn__etcd_error audit_result(struct tn__audit_record *record,
                        &(struct tn__etcd_response_op){.response_delete_range = response,
                                                       .response_txn = response});
     }
-    if (error == TN_ETCD_ERROR_NONE && call->command == TN_KV_LEASE_REVOKE) {
+    if (error == TN_ETCD_ERROR_NONE && revokes_leases(call)) {
         record->count = result->is_counted ? (int64_t)result->revoked_count : -1;
         record->deleted_count = result->revoked_count;
     } else if (call->command == TN_KV_IMPORT) {

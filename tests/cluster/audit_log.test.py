@@ -414,10 +414,15 @@ def without_the_option():
     store.must("lease/revoke", ID=255)
     store.must("lease/grant", ID=256, TTL=100)
     store.must("lease/revoke", ID=256)
+    for lease in (257, 258):
+        store.must("lease/grant", ID=lease, TTL=100)
+        store.fill(f"d{lease}", 502, lease=lease)
+    store.must("lease/revoke-user", name="root")
     store.stop()
     found = re.findall(r'(\w+) has deleted (\d+) keys .*client 127.0.0.1, user "root"', store.log())
     suite.check("large_deletions_are_logged", found == [
-        ("DeleteRange", "1000"), ("Txn", "1001"), ("LeaseRevoke", "1002")], store.log())
+        ("DeleteRange", "1000"), ("Txn", "1001"), ("LeaseRevoke", "1002"),
+        ("LeaseRevokeUser", "1004")], store.log())
 
 
 def put_and_leave(client, key):
