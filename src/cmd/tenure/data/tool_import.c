@@ -14,6 +14,7 @@
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/data/tool_backup_output.h"
 #include "cmd/tenure/calls/tool_grpc.h"
+#include "cmd/tenure/data/tool_migrate_extras.h"
 #include "cmd/tenure/data/tool_restore.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "kv/kv_import.h"
@@ -46,14 +47,14 @@ struct plan {
 
 /* ---- Inspecting both sides ------------------------------------------------------------------- */
 
-/* Send a request that the server may refuse. `*json` gets the response, or NULL for a refusal. */
-static int try(struct tn__tool *tool, const char *path, json_t **json)
+int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
+                   struct tn__tool_answer *final)
 {
     struct tn__tool_answer answer;
     struct tn__http *node = &tool->nodes[tool->current];
-    int result = tn__tool_call_node(node, "POST", path, json_object(),
-                                    tn__clock_now() + tool->timeout, &answer);
-    *json = NULL;
+    int result =
+        tn__tool_call_node(node, "POST", path, body, tn__clock_now() + tool->timeout, &answer);
+    *final = (struct tn__tool_answer){0};
     if (result == TN_ERROR_MALFORMED) {
         /* A response that is not JSON counts as a refusal, not as an error, because etcd responds
          * with plain text to a path that it does not support. */
@@ -68,9 +69,18 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
          * run may be able to copy the whole snapshot. */
         return tn__tool_store_refused(tool, path, answer.json);
     }
+    *final = answer;
+    return TN_CMD_DONE;
+}
+
+/* The same for an empty request. `*json` gets the response, or NULL for a refusal. */
+static int try(struct tn__tool *tool, const char *path, json_t **json)
+{
+    struct tn__tool_answer answer;
+    int status = tn__import_try(tool, path, json_object(), &answer);
     *json = answer.status == 200 ? json_incref(answer.json) : NULL;
     json_decref(answer.json);
-    return TN_CMD_DONE;
+    return status;
 }
 
 /* Find out whether a cluster has authentication on and has users, and whether this client is root.
@@ -344,6 +354,7 @@ static int send_all(const struct plan *plan)
     if (status == TN_CMD_DONE && !plan->keeps_users) {
         status = log_in_as_at_source(import->from, import->to);
     }
+    status = status == TN_CMD_DONE ? tn__migrate_extras(import->from, import->to) : status;
     status = status == TN_CMD_DONE ? send_file(plan, upload, false) : status;
     status = status == TN_CMD_DONE ? count_changes(import) : status;
     if (status == TN_CMD_DONE) {

@@ -8,6 +8,7 @@
  *   load      load a snapshot of the source into a temporary store in this process, to validate it
  *   users     send the users, roles and the marker key first, so that the target requires a login
  *             during the upload if the source does
+ *   quotas    set the source's quotas at the target (tool_migrate_extras.h)
  *   parts     upload the temporary store as a file, in parts. When the last part arrives, the
  *             target atomically replaces its state with the file's content
  *
@@ -33,6 +34,12 @@ struct tn__import {
     uint64_t keys;
     uint64_t leases;
 };
+
+/* Send a request that the server may refuse for good, and take `body` over. `*final` gets the
+ * response or that refusal. It is zeroed if the answer is no JSON, and after a transient error,
+ * which fails the command. Returns the exit status. */
+int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
+                   struct tn__tool_answer *final);
 
 /* Log in at the migration's target cluster. Without --to-user, use the source's credentials if the
  * target needs any, because an earlier run may have copied that user. Returns the exit status. */

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "cmd/tenure/data/tool_import.h"
+#include "cmd/tenure/data/tool_migrate_extras.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/keys/tool_walk.h"
 #include "kv/kv_import.h"
@@ -364,6 +365,21 @@ static int copy(struct migration *migration)
     return status == TN_CMD_DONE ? copy_leases(migration) : status;
 }
 
+/* The quotas follow the keys, because a full one would refuse them. */
+static int finish(struct migration *migration)
+{
+    struct tn__tool_answer answer;
+    int status = tn__migrate_extras(migration->from.tool, migration->to.tool);
+    if (status == TN_CMD_DONE) {
+        status = tn__tool_ask(migration->to.tool, "/v3/kv/deleterange",
+                              tn__tool_range(MARKER, strlen(MARKER), false), &answer);
+    }
+    if (status == TN_CMD_DONE) {
+        json_decref(answer.json);
+    }
+    return status;
+}
+
 /* Print what was done, and what differs. Returns the command's status. */
 static int report(struct migration *migration, bool may_change, int64_t changes)
 {
@@ -473,12 +489,7 @@ static int run(struct migration *migration)
     status = status == TN_CMD_DONE ? look_at(&migration->from, again, &end) : status;
     wipe(migration);
     if (status == TN_CMD_DONE && may_change && migration->differences == 0 && end == revision) {
-        struct tn__tool_answer answer;
-        status = tn__tool_ask(migration->to.tool, "/v3/kv/deleterange",
-                              tn__tool_range(MARKER, strlen(MARKER), false), &answer);
-        if (status == TN_CMD_DONE) {
-            json_decref(answer.json);
-        }
+        status = finish(migration);
     }
     return status == TN_CMD_DONE ? report(migration, may_change, end - revision) : status;
 }
