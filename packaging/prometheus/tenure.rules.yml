@@ -152,6 +152,23 @@ groups:
           summary: "the key-value store has {{ $value | humanizePercentage }} of its quota"
           description: "Compact the history (--auto-compaction-retention), or raise --quota-backend-bytes."
 
+      # A quota refuses the write that would exceed it, so a full one is usually below its limit.
+      - alert: TenureQuotaFull
+        expr: tenure_quota_used_bytes / tenure_quota_limit_bytes > 0.9
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the keys below {{ $labels.prefix }} take {{ $value | humanizePercentage }} of their quota"
+          description: "Writes that do not fit fail. Delete keys there and run tenure compact, or raise the limit with tenure quota set. No rollback goes back past a compaction."
+
+      - alert: TenureLeaseQuotaFull
+        expr: tenure_user_leases / tenure_user_leases_limit > 0.9
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "user {{ $labels.user }} has {{ $value | humanizePercentage }} of the leases that it may have"
+          description: "At the limit it gets no lease and no durable lock. Repair the client, or raise the limit with tenure quota set --leases-of."
+
       - alert: TenureFilesShort
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) tenure_up_seconds
         for: 10m

@@ -114,10 +114,27 @@ static uint64_t bytes_of_put(const struct tn__kv_store *store,
            (last != NULL ? last->value_count : put->value.count);
 }
 
+/* `tenure unlock --force` ends a durable lock by raising the version of its key to 2. No quota
+ * refuses that. Such a put stores no new content, and each key can get only one. */
+static bool is_forced_unlock(const struct tn__kv_store *store,
+                             const struct tn__etcd_put_request *put)
+{
+    const struct tn__kv_version *last =
+        put->ignore_value && put->ignore_lease ? tn__kv_find(store, put->key) : NULL;
+    if (last == NULL) {
+        return false;
+    }
+    const struct tn__etcd_pair pair = tn__kv_pair(last);
+    return pair.version == 1 && pair.lease != 0;
+}
+
 /* Does it fit, together with the puts that the present check has passed? */
 static bool admit_put(struct tn__kv_admission *admission, const struct tn__etcd_put_request *put)
 {
     struct tn__kv_store *store = admission->kv->store;
+    if (is_forced_unlock(store, put)) {
+        return true;
+    }
     uint64_t bytes = bytes_of_put(store, put);
     for (uint32_t at = innermost_quota(store, put->key); at != 0;) {
         struct tn__kv_prefix_count *count = &store->prefix_counts.at[at - 1];

@@ -69,6 +69,17 @@ def followers_are_no_majority(scratch):
                 cluster.wait_for(lambda: is_raised("TenureNoMajority", client)))
 
 
+def set_quotas(access):
+    """Their metrics have no series otherwise. The first one waits for the feature level."""
+    def succeeds(words):
+        return cluster.run([cluster.TENURE, *words.split(), *access])[0] == 0
+    assert cluster.wait_for(lambda: succeeds("quota set q 1MB"))
+    for words in ("user add root:word", "user grant root root", "quota set --leases-of root 9",
+                  "auth enable", "lease grant 1h --user root:word",
+                  "auth disable --user root:word"):
+        assert succeeds(words), words
+
+
 def main():
     scratch = pathlib.Path(tempfile.mkdtemp(prefix="monitoring-"))
     if not cluster.certify(scratch):
@@ -92,6 +103,7 @@ def main():
     suite.check("the_store_is_used", cluster.wait_for(lambda: cluster.run(put)[0] == 0),
                 (scratch / "log").read_text())
     cluster.run([cluster.TENURE, "bench", "put", "--count", "10", "--value-size", "1000", *access])
+    set_quotas(access)
     status, text = get(monitor, "/metrics")
     suite.check("monitors_need_no_certificate", status == 200, text)
     suite.check("health_is_served_there", get(monitor, "/health")[0] == 200)

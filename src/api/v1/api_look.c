@@ -15,6 +15,8 @@
 #include "base/base64.h"
 #include "base/plain.h"
 #include "base/text.h"
+#include "kv/kv_lease_users.h"
+#include "kv/kv_prefix_quotas.h"
 #include "replica/replica_view.h"
 
 /* ---- The node ---------------------------------------------------------------------------- */
@@ -158,6 +160,46 @@ static tn_time restart_wait_of(const struct tn_node_status *status)
     return end > status->now ? end - status->now : 0;
 }
 
+/* A quota refuses the write that would exceed it, so a full one is usually below its limit. The
+ * alerts in tenure.rules.yml have the same threshold. */
+#define FULL_QUOTA_PART 0.9
+#define FULL_QUOTAS_MAX 16U /* of each kind */
+
+static void add_if_full(json_t *list, const char *kind, struct tn__span name, uint64_t used,
+                        uint64_t limit)
+{
+    if (limit != 0 && (double)used / (double)limit > FULL_QUOTA_PART) {
+        char shown[3 * UINT8_MAX + 1];
+        (void)tn__plain_escape((const char *)name.at, name.count, shown, sizeof(shown));
+        json_array_append_new(list, json_pack("{s:s, s:I, s:I}", kind, shown, "used",
+                                              (json_int_t)used, "limit", (json_int_t)limit));
+    }
+}
+
+static json_t *full_quotas_of(struct tn__etcd_store *store)
+{
+    json_t *list = json_array();
+    struct tn__etcd_sizes_response found = {0};
+    struct tn__arena arena;
+    tn__arena_init(&arena, store->service.options.memory, SIZE_MAX);
+    tn__etcd_lock(&store->service);
+    tn__kv_list_prefix_usage(store->kv, NULL, (struct tn__span){0}, FULL_QUOTAS_MAX, &arena,
+                             &found);
+    for (size_t i = 0; i < found.quotas.count; i++) {
+        const struct tn__etcd_prefix_usage *usage = &found.quotas.at[i];
+        add_if_full(list, "prefix", usage->prefix, usage->bytes, usage->limit);
+    }
+    tn__kv_list_lease_usage(store->kv, NULL, tn__kv_quota_bytes(&store->quota.rule),
+                            FULL_QUOTAS_MAX, &arena, &found);
+    for (size_t i = 0; i < found.leases.count; i++) {
+        const struct tn__etcd_lease_usage *usage = &found.leases.at[i];
+        add_if_full(list, "user", usage->user, usage->leases, usage->limit);
+    }
+    tn__etcd_unlock(&store->service);
+    tn__arena_clear(&arena);
+    return list;
+}
+
 static json_t *size_of(struct tn__etcd_store *store)
 {
     struct tn__kv_status status;
@@ -165,11 +207,12 @@ static json_t *size_of(struct tn__etcd_store *store)
     tn__kv_status(store->kv, &status);
     tn__etcd_unlock(&store->service);
     uint64_t quota = tn__kv_quota_bytes(&store->quota.rule);
-    return json_pack("{s:I, s:I, s:o, s:I, s:I, s:I}", "bytes", (json_int_t)status.bytes,
+    return json_pack("{s:I, s:I, s:o, s:I, s:I, s:I, s:o}", "bytes", (json_int_t)status.bytes,
                      "bytes_in_use", (json_int_t)status.bytes_alive, "quota_bytes",
                      quota >= INT64_MAX ? json_null() : json_integer((json_int_t)quota), "keys",
                      (json_int_t)status.keys_count, "revision", (json_int_t)status.revision,
-                     "watchers", (json_int_t)store->service.watch_count.watchers);
+                     "watchers", (json_int_t)store->service.watch_count.watchers, "full_quotas",
+                     full_quotas_of(store));
 }
 
 /* Why this member keeps the feature level from rising, as far as this node knows. NULL: it does

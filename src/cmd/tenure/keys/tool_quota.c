@@ -35,12 +35,14 @@ static void print_set(const char *prefix, const char *user, uint64_t limit, cons
 {
     char most[TN_REPORT_BYTES_TEXT];
     char now[TN_REPORT_BYTES_TEXT];
+    char name[sizeof("<U+0000>") * UINT8_MAX];
     long long used = tn__tool_integer(answer, "used");
+    tn__cmd_visible(name, sizeof(name), user != NULL ? user : prefix);
     if (user != NULL) {
-        tn__cmd_print(stdout, "user %s may have %llu leases, and has %lld\n", user,
+        tn__cmd_print(stdout, "user %s may have %llu leases, and has %lld\n", name,
                       (unsigned long long)limit, used);
     } else {
-        tn__cmd_print(stdout, "the keys below %s may take %s, and take %s\n", prefix,
+        tn__cmd_print(stdout, "the keys below %s may take %s, and take %s\n", name,
                       tn__tool_report_bytes((long long)limit, most),
                       tn__tool_report_bytes(used, now));
     }

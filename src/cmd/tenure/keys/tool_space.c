@@ -53,6 +53,24 @@ static bool is_explained(const json_t *node, const char *alarm)
     return json_object_get(tn__tool_condition(node, condition), "remedy") != NULL;
 }
 
+static void show_full_quotas(const json_t *quotas)
+{
+    for (size_t i = 0; i < json_array_size(quotas); i++) {
+        const json_t *quota = json_array_get(quotas, i);
+        const char *prefix = tn__tool_text(quota, "prefix", NULL);
+        if (prefix != NULL) {
+            tn__cmd_print(stdout,
+                          "  quota  the keys below %s take %s of %s: see tenure quota list\n",
+                          prefix, size_of(quota, "used").text, size_of(quota, "limit").text);
+        } else {
+            tn__cmd_print(stdout, "  quota  user %s has %lld of %lld leases: see tenure du\n",
+                          tn__tool_text(quota, "user", "?"),
+                          (long long)tn__tool_number(quota, "used", 0),
+                          (long long)tn__tool_number(quota, "limit", 0));
+        }
+    }
+}
+
 void tn__tool_show_store(const json_t *node)
 {
     const json_t *store = json_object_get(node, "store");
@@ -66,6 +84,7 @@ void tn__tool_show_store(const json_t *node)
                       size_of(store, "bytes_in_use").text,
                       (long long)tn__tool_number(store, "keys", 0),
                       (long long)tn__tool_number(store, "revision", 0));
+        show_full_quotas(json_object_get(store, "full_quotas"));
     }
     json_array_foreach(json_object_get(node, "alarms"), i, alarm)
     {
