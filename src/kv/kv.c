@@ -216,9 +216,6 @@ static enum tn__etcd_error run_request(const struct tn__kv_row *row, const struc
                                     : TN_ETCD_ERROR_NONE;
     error = error == TN_ETCD_ERROR_NONE ? check_alarms(kv->store, row, run->request) : error;
     error = error == TN_ETCD_ERROR_NONE ? row->run(run) : error;
-    if (error == TN_ETCD_ERROR_NONE && row->alters_auth) {
-        error = tn__kv_auth_write_anew(&kv->store->auth);
-    }
     struct tn__etcd_header **header = run->response;
     if (*header == NULL) {
         *header = tn__kv_new_header(run->arena, kv->store->revision);

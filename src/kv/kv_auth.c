@@ -6,15 +6,11 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/feature_level.h"
-#include "etcd/protobuf.h"
 #include "kv/kv_auth_lists.h"
 #include "kv/kv_certificates.h"
-#include "kv/kv_client_quotas.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_range.h"
-#include "kv/kv_rows.h"
 #include "kv/kv_secret.h"
 
 const struct tn__span tn__kv_root = {(const uint8_t *)"root", 4};
@@ -49,182 +45,6 @@ bool tn__kv_has_role(const struct tn__kv_user *user, struct tn__span role)
     return found;
 }
 
-/* ---- The message ----------------------------------------------------------------------------- */
-
-static const struct tn__etcd_field grant_rows[] = {
-    FIELD(tn__kv_grant, 1, key, .kind = TN_ETCD_BYTES),
-    FIELD(tn__kv_grant, 2, range_end, .kind = TN_ETCD_BYTES),
-    FIELD(tn__kv_grant, 3, type, .kind = TN_ETCD_UINT32),
-};
-static const struct tn__etcd_type grant_type = COMMAND_TYPE(tn__kv_grant, grant_rows);
-
-static const struct tn__etcd_field role_rows[] = {
-    FIELD(tn__kv_role, 1, name, .kind = TN_ETCD_TEXT),
-    FIELD(tn__kv_role, 2, grants, LIST_OF(&grant_type)),
-};
-static const struct tn__etcd_type role_type = COMMAND_TYPE(tn__kv_role, role_rows);
-
-static const struct tn__etcd_field user_rows[] = {
-    FIELD(tn__kv_user, 1, name, .kind = TN_ETCD_TEXT),
-    FIELD(tn__kv_user, 2, hash, .kind = TN_ETCD_TEXT),
-    FIELD(tn__kv_user, 3, since, .kind = TN_ETCD_UINT64),
-    FIELD(tn__kv_user, 4, roles, .kind = TN_ETCD_TEXT, .repeated = true),
-};
-static const struct tn__etcd_type user_type = COMMAND_TYPE(tn__kv_user, user_rows);
-
-static const struct tn__etcd_field limit_rows[] = {
-    FIELD(tn__kv_limit, 1, name, .kind = TN_ETCD_BYTES),
-    FIELD(tn__kv_limit, 2, limit, .kind = TN_ETCD_UINT64),
-};
-static const struct tn__etcd_type limit_type = COMMAND_TYPE(tn__kv_limit, limit_rows);
-
-static const struct tn__etcd_field auth_state_rows[] = {
-    FIELD(tn__kv_auth_state, 1, enabled, .kind = TN_ETCD_BOOL),
-    FIELD(tn__kv_auth_state, 2, changes, .kind = TN_ETCD_UINT64),
-    FIELD(tn__kv_auth_state, 3, secret, .kind = TN_ETCD_BYTES),
-    FIELD(tn__kv_auth_state, 4, users, LIST_OF(&user_type)),
-    FIELD(tn__kv_auth_state, 5, roles, LIST_OF(&role_type)),
-    FIELD(tn__kv_auth_state, 6, secret_tag, .kind = TN_ETCD_UINT64),
-    FIELD(tn__kv_auth_state, 10, holders, LIST_OF(&tn__kv_holder_type)),
-    FIELD(tn__kv_auth_state, 20, prefix_limits, LIST_OF(&limit_type)),
-    FIELD(tn__kv_auth_state, 21, lease_limits, LIST_OF(&limit_type)),
-};
-const struct tn__etcd_type tn__kv_auth_state_type =
-    COMMAND_TYPE(tn__kv_auth_state, auth_state_rows);
-
-void tn__kv_auth_init(struct tn__kv_auth *auth, const struct tn__memory *memory)
-{
-    *auth = (struct tn__kv_auth){0};
-    tn__arena_init(&auth->arena, memory, SIZE_MAX);
-}
-
-static void free_bytes(const struct tn__kv_auth *auth)
-{
-    const struct tn__memory *memory = auth->arena.memory;
-    if (auth->bytes.at != NULL) {
-        (void)memory->allocate(memory->context, (void *)(uintptr_t)auth->bytes.at, 0);
-    }
-}
-
-void tn__kv_auth_clear(struct tn__kv_auth *auth)
-{
-    free_bytes(auth);
-    tn__arena_clear(&auth->arena);
-}
-
-/* A single key ends right before the next possible one, which is the same with a zero byte. */
-static void find_end(struct tn__kv_auth *auth, struct tn__kv_grant *grant)
-{
-    bool open = grant->range_end.count == 1 && grant->range_end.at[0] == 0;
-    grant->end = open ? (struct tn__span){0} : grant->range_end;
-    if (grant->range_end.count == 0) {
-        uint8_t *next = tn__kv_take(&auth->arena, grant->key.count + 1);
-        if (grant->key.count > 0) {
-            memcpy(next, grant->key.at, grant->key.count);
-        }
-        grant->end = (struct tn__span){next, grant->key.count + 1};
-    }
-}
-
-/* Errors: as tn__kv_auth_load(). */
-static int read_state(struct tn__kv_auth *auth)
-{
-    struct tn__protobuf_unknown unknown;
-    tn__arena_clear(&auth->arena);
-    auth->state = (struct tn__kv_auth_state){0};
-    auth->hash = tn__crc32c(0, auth->bytes.at, auth->bytes.count);
-    if (!tn__protobuf_read_noting(&tn__kv_auth_state_type, auth->bytes.at, auth->bytes.count,
-                                  &auth->arena, &auth->state, &unknown)) {
-        return TN_ERROR_DAMAGED;
-    }
-    for (size_t i = 0; i < auth->state.roles.count; i++) {
-        struct tn__kv_role *role = &auth->state.roles.at[i];
-        for (size_t j = 0; j < role->grants.count; j++) {
-            find_end(auth, &role->grants.at[j]);
-        }
-    }
-    return unknown.field ? TN_ERROR_VERSION : TN_OK;
-}
-
-static uint8_t *allocate_bytes(const struct tn__kv_auth *auth, size_t count)
-{
-    const struct tn__memory *memory = auth->arena.memory;
-    return memory->allocate(memory->context, NULL, count);
-}
-
-int tn__kv_auth_load(struct tn__kv_auth *auth, struct tn__span bytes)
-{
-    uint8_t *copy = allocate_bytes(auth, bytes.count);
-    memcpy(copy, bytes.at, bytes.count);
-    free_bytes(auth);
-    auth->bytes = (struct tn__span){copy, bytes.count};
-    return read_state(auth);
-}
-
-enum tn__etcd_error tn__kv_auth_write_anew(struct tn__kv_auth *auth)
-{
-    size_t count = tn__protobuf_size(&tn__kv_auth_state_type, &auth->state);
-    /* Measured like this, a new secret always fits. */
-    const uint8_t any[TN_KV_SECRET_BYTES] = {0};
-    const struct tn__kv_auth_state measured = tn__kv_without_secret(&auth->state, any);
-    bool fits = tn__protobuf_size(&tn__kv_auth_state_type, &measured) <= TN_KV_AUTH_BYTES_MAX;
-    if (fits && count > 0) {
-        uint8_t *bytes = allocate_bytes(auth, count);
-        (void)tn__protobuf_write(&tn__kv_auth_state_type, &auth->state, bytes);
-        free_bytes(auth);
-        auth->bytes = (struct tn__span){bytes, count};
-    }
-    int error = read_state(auth);
-    tn_assert(error == TN_OK);
-    return fits ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_TOO_LARGE;
-}
-
-static struct tn__etcd_type extras_type(void)
-{
-    struct tn__etcd_type type = tn__kv_auth_state_type;
-    while (type.fields[0].number < TN_KV_AUTH_EXTRAS_FIRST) {
-        type.fields += 1;
-        type.fields_count -= 1;
-    }
-    return type;
-}
-
-struct tn__span tn__kv_auth_extras(const struct tn__kv_auth_state *state, struct tn__arena *arena)
-{
-    const struct tn__etcd_type type = extras_type();
-    size_t count = tn__protobuf_size(&type, state);
-    uint8_t *bytes = tn__kv_take(arena, count + 1);
-    (void)tn__protobuf_write_before(&type, state, bytes + count);
-    return (struct tn__span){bytes, count};
-}
-
-static bool are_sound_limits(struct tn__kv_limits limits)
-{
-    _Static_assert(TN_KV_QUOTA_PREFIX_BYTES_MAX == TN_KV_USER_BYTES_MAX,
-                   "one bound for both kinds");
-    bool are_sound = limits.count <= TN_KV_QUOTAS_MAX;
-    for (size_t i = 0; i < limits.count && are_sound; i++) {
-        const struct tn__kv_limit *one = &limits.at[i];
-        are_sound = one->limit > 0 && one->name.count <= TN_KV_USER_BYTES_MAX &&
-                    (i == 0 || tn__span_compare(one[-1].name, one->name) < 0);
-    }
-    return are_sound;
-}
-
-int tn__kv_auth_add_extras(struct tn__kv_auth *auth, struct tn__span extras)
-{
-    const struct tn__etcd_type type = extras_type();
-    struct tn__protobuf_unknown unknown;
-    if (!tn__protobuf_read_noting(&type, extras.at, extras.count, &auth->arena, &auth->state,
-                                  &unknown) ||
-        !tn__kv_holders_are_sorted(&auth->state) || !are_sound_limits(auth->state.prefix_limits) ||
-        !are_sound_limits(auth->state.lease_limits)) {
-        return TN_ERROR_DAMAGED;
-    }
-    tn__kv_drop_holders(auth);
-    return unknown.field ? TN_ERROR_VERSION : TN_OK;
-}
-
 /* ---- Users ----------------------------------------------------------------------------------- */
 
 /* All of these alter `auth->state`, or return an error and leave it. */
@@ -255,7 +75,7 @@ enum tn__etcd_error tn__kv_add_user(const struct tn__kv_run *run)
     if (run->kv->store->command.level >= TN_FEATURE_CERTIFICATES) {
         tn__kv_demand_ids(auth, request->name);
     }
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_USERS | TN_KV_LIST_HOLDERS, request->name);
 }
 
 enum tn__etcd_error tn__kv_delete_user(const struct tn__kv_run *run)
@@ -272,9 +92,12 @@ enum tn__etcd_error tn__kv_delete_user(const struct tn__kv_run *run)
         return TN_ETCD_ERROR_USER_NOT_FOUND;
     }
     TAKE_OUT(state->users, place);
-    tn__kv_drop_holders(auth);
+    place = PLACE_OF(state->holders, request->name, &found);
+    if (found) {
+        TAKE_OUT(state->holders, place);
+    }
     state->changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_USERS | TN_KV_LIST_HOLDERS, request->name);
 }
 
 /* NULL: there is none of this name. */
@@ -299,7 +122,7 @@ enum tn__etcd_error tn__kv_change_password(const struct tn__kv_run *run)
     auth->state.changes += 1;
     user->hash = request->hashed_password;
     user->since = auth->state.changes;
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_USERS, request->name);
 }
 
 enum tn__etcd_error tn__kv_grant_role(const struct tn__kv_run *run)
@@ -319,7 +142,7 @@ enum tn__etcd_error tn__kv_grant_role(const struct tn__kv_run *run)
         *INSERT(auth, user->roles, place) = request->role;
         auth->state.changes += 1;
     }
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_USERS, request->user);
 }
 
 enum tn__etcd_error tn__kv_revoke_role(const struct tn__kv_run *run)
@@ -340,7 +163,7 @@ enum tn__etcd_error tn__kv_revoke_role(const struct tn__kv_run *run)
     }
     TAKE_OUT(user->roles, place);
     auth->state.changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_USERS, request->name);
 }
 
 /* ---- Roles ----------------------------------------------------------------------------------- */
@@ -360,7 +183,7 @@ enum tn__etcd_error tn__kv_add_role(const struct tn__kv_run *run)
     struct tn__kv_role *role = INSERT(auth, auth->state.roles, place);
     role->name = request->name;
     auth->state.changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_ROLES, request->name);
 }
 
 enum tn__etcd_error tn__kv_delete_role(const struct tn__kv_run *run)
@@ -377,15 +200,18 @@ enum tn__etcd_error tn__kv_delete_role(const struct tn__kv_run *run)
         return TN_ETCD_ERROR_ROLE_NOT_FOUND;
     }
     TAKE_OUT(state->roles, place);
+    bool had_users = false;
     for (size_t i = 0; i < state->users.count; i++) {
         struct tn__kv_user *user = &state->users.at[i];
         place = PLACE_OF(user->roles, request->role, &found);
         if (found) {
             TAKE_OUT(user->roles, place);
+            had_users = true;
         }
     }
     state->changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    return had_users ? tn__kv_auth_write_anew(auth)
+                     : tn__kv_auth_write_entries(auth, TN_KV_LIST_ROLES, request->role);
 }
 
 /* The place of the grant for exactly these keys, or where it belongs. */
@@ -432,7 +258,7 @@ enum tn__etcd_error tn__kv_grant_permission(const struct tn__kv_run *run)
     *grant = (struct tn__kv_grant){
         .key = permission->key, .range_end = permission->range_end, .type = permission->type};
     auth->state.changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_ROLES, request->name);
 }
 
 enum tn__etcd_error tn__kv_revoke_permission(const struct tn__kv_run *run)
@@ -450,7 +276,7 @@ enum tn__etcd_error tn__kv_revoke_permission(const struct tn__kv_run *run)
     }
     TAKE_OUT(role->grants, place);
     auth->state.changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_entries(auth, TN_KV_LIST_ROLES, request->role);
 }
 
 /* ---- On and off ------------------------------------------------------------------------------ */
@@ -474,7 +300,7 @@ enum tn__etcd_error tn__kv_enable_auth(const struct tn__kv_run *run)
     }
     auth->state.enabled = true;
     auth->state.secret = request->secret;
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_anew(auth);
 }
 
 enum tn__etcd_error tn__kv_disable_auth(const struct tn__kv_run *run)
@@ -486,7 +312,7 @@ enum tn__etcd_error tn__kv_disable_auth(const struct tn__kv_run *run)
         auth->state.secret_tag = 0;
         auth->state.changes += 1;
     }
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_anew(auth);
 }
 
 /* ---- Reading --------------------------------------------------------------------------------- */

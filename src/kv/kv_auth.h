@@ -1,7 +1,7 @@
 /* Users, their roles, and what the roles allow: a part of the store's state.
  *
- * Each command reads it, and it seldom changes. So it is one message. A change alters the message
- * in memory, writes it anew, and reads that back. A checkpoint has the same bytes.
+ * Each command reads it, and it seldom changes. So it is one message. A change alters the state
+ * in memory, and then the message (kv_auth_message.c). A checkpoint has the same bytes.
  *
  * Invariants, between two commands:
  *  inv.K5  Users and roles are in the order of their names, and each name is there once. The same
@@ -68,10 +68,14 @@ struct tn__kv_auth_state {
 };
 
 struct tn__kv_auth {
-    struct tn__kv_auth_state state; /* its spans point into `bytes`, all else is in `arena` */
+    struct tn__kv_auth_state state; /* it points into `arena` */
     struct tn__span bytes;          /* of memory that is its own */
     struct tn__arena arena;
-    uint32_t hash; /* of the bytes; 0: there never was a change */
+    /* Where each record begins in `bytes`, and where the last one ends. Empty after loading. */
+    TN__ETCD_LIST(uint32_t) offsets;
+    size_t fresh_arena_bytes; /* the arena's size after the message was written anew */
+    uint32_t hash;            /* valid if `has_hash`: use tn__kv_auth_hash() */
+    bool has_hash;
 };
 
 void tn__kv_auth_init(struct tn__kv_auth *auth, const struct tn__memory *memory);
@@ -84,6 +88,26 @@ int tn__kv_auth_load(struct tn__kv_auth *auth, struct tn__span bytes);
 /* The state was altered: write it anew. TOO_LARGE: it has become too long, and the former one
  * stays. */
 enum tn__etcd_error tn__kv_auth_write_anew(struct tn__kv_auth *auth);
+
+/* The lists of the state. Each bit is the list's field number in the message. */
+#define TN_KV_LIST_USERS (1U << 4)
+#define TN_KV_LIST_ROLES (1U << 5)
+#define TN_KV_LIST_HOLDERS (1U << 10)
+#define TN_KV_LIST_PREFIX_LIMITS (1U << 20)
+#define TN_KV_LIST_LEASE_LIMITS (1U << 21)
+
+/* As tn__kv_auth_write_anew(), if only `changes` and the entries with this name in these lists were
+ * added, altered or removed. */
+enum tn__etcd_error tn__kv_auth_write_entries(struct tn__kv_auth *auth, uint32_t lists,
+                                              struct tn__span name);
+
+/* The same for only the certificate at a place in a user's list. `added` NULL: it was removed. */
+struct tn__kv_certificate;
+enum tn__etcd_error tn__kv_auth_write_certificate(struct tn__kv_auth *auth, struct tn__span user,
+                                                  size_t place, struct tn__kv_certificate *added);
+
+/* The hash of the bytes [with the lock]; 0: there never was a change. */
+uint32_t tn__kv_auth_hash(struct tn__kv_auth *auth);
 
 /* The fields of the state from this number on are its *extras*: what etcd's users and roles have no
  * place for. A snapshot has them as a message of their own. */

@@ -29,18 +29,27 @@ static inline size_t tn__kv_place_of_name(const void *items, size_t count, size_
     return low;
 }
 
-/* A copy of the list with a zeroed item at a place. */
-static inline void *tn__kv_insert_item(struct tn__kv_auth *auth, const void *items, size_t count,
+/* A list of `count` items has memory for at least so many: the next power of two. */
+static inline size_t tn__kv_list_capacity(size_t count)
+{
+    return count <= 1 ? count : (size_t)1 << (64 - __builtin_clzll(count - 1));
+}
+
+/* The list, or a copy of it, with a zeroed item at a place. */
+static inline void *tn__kv_insert_item(struct tn__kv_auth *auth, void *items, size_t count,
                                        size_t item_bytes, size_t place)
 {
-    uint8_t *copy = tn__kv_take(&auth->arena, (count + 1) * item_bytes);
-    if (count > 0) {
-        const uint8_t *first = items;
-        memcpy(copy, first, place * item_bytes);
-        memcpy(copy + (place + 1) * item_bytes, first + place * item_bytes,
-               (count - place) * item_bytes);
+    uint8_t *first = items;
+    if (count == tn__kv_list_capacity(count)) {
+        first = tn__kv_take(&auth->arena, tn__kv_list_capacity(count + 1) * item_bytes);
+        if (count > 0) {
+            memcpy(first, items, count * item_bytes);
+        }
     }
-    return copy;
+    uint8_t *item = first + place * item_bytes;
+    memmove(item + item_bytes, item, (count - place) * item_bytes);
+    memset(item, 0, item_bytes);
+    return first;
 }
 
 /* Close the gap of an item that is taken out; `count` is what is left. */

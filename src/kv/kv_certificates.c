@@ -186,17 +186,21 @@ enum tn__etcd_error tn__kv_check_certificate(const struct tn__kv_host *host, con
                                                   : TN_ETCD_ERROR_NONE;
 }
 
-/* A user that gets short-lived certificates again and again would fill the state. */
-static void drop_expired_records(struct tn__kv_holder *holder, uint64_t now)
+/* A user that gets short-lived certificates again and again would fill the state. Returns true
+ * if a record was dropped. */
+static bool drop_expired_records(struct tn__kv_holder *holder, uint64_t now)
 {
     size_t kept = 0;
     for (size_t i = 0; i < holder->certificates.count; i++) {
-        const struct tn__kv_certificate record = holder->certificates.at[i];
-        if (record.expires_at == 0 || record.expires_at > now) {
-            holder->certificates.at[kept++] = record;
+        const struct tn__kv_certificate *record = &holder->certificates.at[i];
+        if (kept < i) {
+            holder->certificates.at[kept] = *record;
         }
+        kept += record->expires_at == 0 || record->expires_at > now;
     }
+    bool has_dropped = kept < holder->certificates.count;
     holder->certificates.count = kept;
+    return has_dropped;
 }
 
 enum tn__etcd_error tn__kv_issue_certificate(const struct tn__kv_run *run)
@@ -215,13 +219,14 @@ enum tn__etcd_error tn__kv_issue_certificate(const struct tn__kv_run *run)
     }
     bool found;
     struct tn__kv_holder *holder = ensure_holder(auth, request->user);
-    drop_expired_records(holder, request->issued_at);
+    bool has_dropped = drop_expired_records(holder, request->issued_at);
     size_t place = place_of_record(holder, request->id, &found);
     struct tn__kv_certificate *record = INSERT(auth, holder->certificates, place);
     *record = *request;
     record->user = (struct tn__span){0};
     auth->state.changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    return has_dropped ? tn__kv_auth_write_entries(auth, TN_KV_LIST_HOLDERS, request->user)
+                       : tn__kv_auth_write_certificate(auth, request->user, place, record);
 }
 
 enum tn__etcd_error tn__kv_revoke_certificate(const struct tn__kv_run *run)
@@ -232,14 +237,14 @@ enum tn__etcd_error tn__kv_revoke_certificate(const struct tn__kv_run *run)
     if (!tn__kv_auth_accepts(&auth->state, &credential)) {
         return TN_ETCD_ERROR_CERTIFICATE_NOT_FOUND;
     }
+    auth->state.changes += 1;
     if (request->id == 0) {
         tn__kv_demand_ids(auth, request->user);
-    } else {
-        bool found;
-        struct tn__kv_holder *holder = ensure_holder(auth, request->user);
-        size_t place = place_of_record(holder, request->id, &found);
-        TAKE_OUT(holder->certificates, place);
+        return tn__kv_auth_write_entries(auth, TN_KV_LIST_HOLDERS, request->user);
     }
-    auth->state.changes += 1;
-    return TN_ETCD_ERROR_NONE;
+    bool found;
+    struct tn__kv_holder *holder = ensure_holder(auth, request->user);
+    size_t place = place_of_record(holder, request->id, &found);
+    TAKE_OUT(holder->certificates, place);
+    return tn__kv_auth_write_certificate(auth, request->user, place, NULL);
 }

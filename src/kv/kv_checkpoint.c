@@ -144,7 +144,7 @@ static void append_head(struct tn__kv_copy *copy)
         [HEAD_HASH_BEFORE] = tn__kv_journal_hash(&store->journal, copy->changes_next),
         [HEAD_HASH] = tn__kv_journal_hash(&store->journal, copy->changes_end),
         [HEAD_AUTH_BYTES] = store->auth.bytes.count,
-        [HEAD_AUTH_HASH] = store->auth.hash,
+        [HEAD_AUTH_HASH] = tn__kv_auth_hash(&copy->store->auth),
     };
     append_words(copy, head, HEAD_WORDS);
     if (store->auth.bytes.count > 0) {
@@ -354,7 +354,7 @@ static int load_auth(struct loader *loader, uint64_t count, uint64_t hash)
         return error;
     }
     error = tn__kv_auth_load(auth, (struct tn__span){loader->bytes.bytes, (size_t)count});
-    return auth->hash == hash ? error : TN_ERROR_DAMAGED;
+    return tn__kv_auth_hash(auth) == hash ? error : TN_ERROR_DAMAGED;
 }
 
 static int load_leases(struct loader *loader, uint64_t format, uint64_t count)

@@ -34,11 +34,14 @@ static struct tn__span name_of_quota(const struct tn__etcd_quota_request *reques
 }
 
 /* If the message has become too long, the former limits stay. So the counts follow only then. */
-static enum tn__etcd_error save_quotas(struct tn__kv_store *store)
+static enum tn__etcd_error save_quota(struct tn__kv_store *store,
+                                      const struct tn__etcd_quota_request *request, size_t place)
 {
+    uint32_t list = request->user.count > 0 ? TN_KV_LIST_LEASE_LIMITS : TN_KV_LIST_PREFIX_LIMITS;
     store->auth.state.changes += 1;
-    enum tn__etcd_error error = tn__kv_auth_write_anew(&store->auth);
-    tn__kv_recount_prefixes(store);
+    enum tn__etcd_error error =
+        tn__kv_auth_write_entries(&store->auth, list, name_of_quota(request));
+    tn__kv_update_prefix(store, place);
     return error == TN_ETCD_ERROR_NONE ? error : TN_ETCD_ERROR_TOO_MANY_QUOTAS;
 }
 
@@ -57,7 +60,7 @@ enum tn__etcd_error tn__kv_set_quota(const struct tn__kv_run *run)
     }
     *(found ? &limits->at[place] : INSERT(auth, *limits, place)) =
         (struct tn__kv_limit){name_of_quota(request), request->limit};
-    return save_quotas(run->kv->store);
+    return save_quota(run->kv->store, request, place);
 }
 
 enum tn__etcd_error tn__kv_remove_quota(const struct tn__kv_run *run)
@@ -70,7 +73,7 @@ enum tn__etcd_error tn__kv_remove_quota(const struct tn__kv_run *run)
         return TN_ETCD_ERROR_QUOTA_NOT_FOUND;
     }
     TAKE_OUT(*limits, place);
-    return save_quotas(run->kv->store);
+    return save_quota(run->kv->store, request, place);
 }
 
 uint64_t tn__kv_quota_used(const struct tn__kv *kv, const struct tn__etcd_quota_request *request)

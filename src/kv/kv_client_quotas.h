@@ -7,7 +7,7 @@
 #include "etcd/operator_messages.h"
 #include "kv/kv_table.h"
 
-#define TN_KV_QUOTAS_MAX 10000U /* of each kind: each change counts all prefixes anew */
+#define TN_KV_QUOTAS_MAX 10000U /* of each kind */
 #define TN_KV_QUOTA_PREFIX_BYTES_MAX 255U
 
 /* What is wrong with a request, as a message for its client; NULL: nothing. */

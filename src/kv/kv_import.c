@@ -42,7 +42,7 @@ static void add_at_present(struct tn__kv_store *store, struct tn__span key, int6
         .mod_revision = store->revision,
         .create_revision = version > 0 ? store->revision : 0,
         .version = version,
-        .auth = store->auth.hash,
+        .auth = tn__kv_auth_hash(&store->auth),
     };
     tn__kv_journal_append(&store->journal,
                           tn__kv_add_version(store, tn__kv_need_key(store, key), change, value));

@@ -291,7 +291,7 @@ enum tn__etcd_error tn__kv_may_see_lease(const struct tn__kv *kv,
 
 uint32_t tn__kv_rights(const struct tn__kv *kv)
 {
-    return kv->store->auth.hash;
+    return tn__kv_auth_hash(&kv->store->auth);
 }
 
 enum tn__etcd_error tn__kv_may_administer(const struct tn__kv *kv,

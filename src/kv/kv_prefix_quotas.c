@@ -45,7 +45,7 @@ static uint64_t total_before(const struct tn__kv_store *store, const struct tn__
     return tn__kv_tree_sum(&store->keys, key != NULL ? &place : NULL).weight.bytes[TN_KV_TOTAL];
 }
 
-void tn__kv_recount_prefixes(struct tn__kv_store *store)
+static void resize_prefix_counts(struct tn__kv_store *store)
 {
     const struct tn__memory *memory = store->memory;
     size_t count = store->auth.state.prefix_limits.count;
@@ -55,17 +55,67 @@ void tn__kv_recount_prefixes(struct tn__kv_store *store)
         store->prefix_counts.at = count > 0 ? entries : NULL;
     }
     store->prefix_counts.count = count;
+}
+
+/* The entries before this place are valid. */
+static void count_prefix(struct tn__kv_store *store, uint32_t place)
+{
     struct tn__arena arena;
-    tn__arena_init(&arena, memory, SIZE_MAX);
-    for (uint32_t i = 0; i < count; i++) {
-        struct tn__span prefix = store->auth.state.prefix_limits.at[i].name;
-        struct tn__span end = tn__kv_prefix_end(prefix, &arena);
-        store->prefix_counts.at[i] =
-            (struct tn__kv_prefix_count){.bytes = total_before(store, end.count > 0 ? &end : NULL) -
-                                                  total_before(store, &prefix),
-                                         .outer = innermost_from(store, i, prefix)};
-    }
+    tn__arena_init(&arena, store->memory, SIZE_MAX);
+    struct tn__span prefix = store->auth.state.prefix_limits.at[place].name;
+    struct tn__span end = tn__kv_prefix_end(prefix, &arena);
+    store->prefix_counts.at[place] = (struct tn__kv_prefix_count){
+        .bytes = total_before(store, end.count > 0 ? &end : NULL) - total_before(store, &prefix),
+        .outer = innermost_from(store, place, prefix)};
     tn__arena_clear(&arena);
+}
+
+void tn__kv_recount_prefixes(struct tn__kv_store *store)
+{
+    resize_prefix_counts(store);
+    for (uint32_t i = 0; i < store->prefix_counts.count; i++) {
+        count_prefix(store, i);
+    }
+}
+
+static void add_prefix_count(struct tn__kv_store *store, uint32_t place)
+{
+    resize_prefix_counts(store);
+    const struct tn__kv_limit *limits = store->auth.state.prefix_limits.at;
+    struct tn__kv_prefix_count *counts = store->prefix_counts.at;
+    size_t count = store->prefix_counts.count;
+    for (size_t i = count - 1; i > place; i--) {
+        counts[i] = counts[i - 1];
+        counts[i].outer += counts[i].outer > place;
+    }
+    count_prefix(store, place);
+    /* The prefixes within the new one follow it directly. */
+    for (size_t i = place + 1; i < count && has_quota_prefix(limits[i].name, limits[place].name);
+         i++) {
+        counts[i].outer = counts[i].outer > place ? counts[i].outer : place + 1;
+    }
+}
+
+static void remove_prefix_count(struct tn__kv_store *store, uint32_t place)
+{
+    struct tn__kv_prefix_count *counts = store->prefix_counts.at;
+    uint32_t outer_of_removed = counts[place].outer;
+    for (size_t i = place; i + 1 < store->prefix_counts.count; i++) {
+        counts[i] = counts[i + 1];
+        uint32_t outer = counts[i].outer;
+        counts[i].outer = outer == place + 1 ? outer_of_removed : outer - (outer > place);
+    }
+    resize_prefix_counts(store);
+}
+
+void tn__kv_update_prefix(struct tn__kv_store *store, size_t place)
+{
+    size_t count = store->auth.state.prefix_limits.count;
+    if (count > store->prefix_counts.count) {
+        add_prefix_count(store, (uint32_t)place);
+    } else if (count < store->prefix_counts.count) {
+        remove_prefix_count(store, (uint32_t)place);
+    }
 }
 
 void tn__kv_count_in_prefixes(struct tn__kv_store *store, struct tn__span key, uint64_t change)

@@ -27,8 +27,11 @@ struct tn__kv_prefix_count {
                        there is none */
 };
 
-/* Make the entries anew: the limits have changed, or the state was loaded. */
+/* Make the entries anew: the state was loaded. */
 void tn__kv_recount_prefixes(struct tn__kv_store *store);
+
+/* If the limits have gained or lost one, add or remove its entry at this place. */
+void tn__kv_update_prefix(struct tn__kv_store *store, size_t place);
 
 /* The weight TN_KV_TOTAL of a key has changed by so much, which wraps around if it has fallen. The
  * store has entries. */

@@ -27,7 +27,7 @@ enum tn__etcd_error tn__kv_run_new_secret(const struct tn__kv_run *run)
         state->secret = request->secret;
         state->secret_tag = request->tag;
     }
-    return TN_ETCD_ERROR_NONE;
+    return tn__kv_auth_write_anew(&run->kv->store->auth);
 }
 
 void tn__kv_forget_secret(struct tn__kv *kv)

@@ -62,10 +62,8 @@ void tn__kv_snapshot_set_secret(struct tn__kv *kv, const uint8_t secret[TN_KV_SE
 {
     struct tn__kv_auth *auth = &kv->store->auth;
     if (auth->state.enabled) {
-        /* state.secret points into auth->bytes, so this changes the encoded auth state. */
-        memcpy((uint8_t *)auth->state.secret.at, secret, TN_KV_SECRET_BYTES);
-        /* Reload, to update the hash of auth->bytes. */
-        int error = tn__kv_auth_load(auth, auth->bytes);
-        tn_assert(error == TN_OK);
+        auth->state.secret = (struct tn__span){secret, TN_KV_SECRET_BYTES};
+        enum tn__etcd_error error = tn__kv_auth_write_anew(auth);
+        tn_assert(error == TN_ETCD_ERROR_NONE); /* the former secret was as long */
     }
 }

@@ -378,7 +378,7 @@ void tn__kv_put_key(struct tn__kv_store *store, struct tn__span bytes, struct tn
         .create_revision = last != NULL ? last->create_revision : store->revision + 1,
         .version = last != NULL ? last->version + 1 : 1,
         .lease = lease,
-        .auth = store->auth.hash,
+        .auth = tn__kv_auth_hash(&store->auth),
     };
     tn__kv_journal_append(&store->journal, tn__kv_add_version(store, key, change, value));
 }
@@ -386,7 +386,8 @@ void tn__kv_put_key(struct tn__kv_store *store, struct tn__span bytes, struct tn
 void tn__kv_delete_key(struct tn__kv_store *store, struct tn__kv_key *key)
 {
     begin_change(store);
-    struct tn__kv_change change = {.mod_revision = store->revision + 1, .auth = store->auth.hash};
+    struct tn__kv_change change = {.mod_revision = store->revision + 1,
+                                   .auth = tn__kv_auth_hash(&store->auth)};
     tn__kv_journal_append(&store->journal,
                           tn__kv_add_version(store, key, change, (struct tn__span){0}));
 }

@@ -53,8 +53,6 @@ struct tn__kv_row {
     const struct tn__etcd_type *response; /* its first field is the header */
     /* It checks everything first: on an error nothing has changed. */
     enum tn__etcd_error (*run)(const struct tn__kv_run *run);
-    /* `run` alters the state of kv_auth.h in place. The store then writes that message anew. */
-    bool alters_auth;
 
     uint32_t level;    /* the service refuses the command below this feature level */
     const char *title; /* with a level: the subject of that refusal, such as "an import" */

@@ -2,7 +2,12 @@
 #include "kv_stage.h"
 
 #include "base/feature_level.h"
+#include "base/crc32c.h"
+#include "base/random.h"
+#include "etcd/operator_messages.h"
+#include "etcd/protobuf.h"
 #include "kv/kv_certificates.h"
+#include "kv/kv_internal.h"
 
 static enum tn__etcd_error change(struct stage *stage, enum tn__kv_command command,
                                   const void *request)
@@ -117,12 +122,75 @@ static void test_certificates_leave_room_for_users_and_revocations(void **state)
     stage_close(&stage);
 }
 
+static enum tn__etcd_error change_at_random(struct stage *stage, uint64_t *random, uint64_t now)
+{
+    const struct tn__span name = text(&"abaabbab"[tn__random_below(random, 8)]);
+    const struct tn__span other = text(&"abaabbab"[tn__random_below(random, 8)]);
+    uint64_t id = tn__random_below(random, 20);
+    struct tn__etcd_permission permission = {.key = other};
+    static const uint8_t longest[TN_KV_LABEL_BYTES_MAX];
+    const struct tn__span label = id == 7 ? (struct tn__span){longest, sizeof(longest)} : other;
+    const struct tn__kv_certificate certificate = {name, id, label, now, id < 3 ? now + 50 : 0};
+    struct tn__etcd_quota_request quota = {.limit = now};
+    *(id % 2 == 0 ? &quota.prefix : &quota.user) = name;
+    const struct {
+        enum tn__kv_command command;
+        const void *request;
+    } rows[] = {
+        {TN_KV_CERTIFICATE_ISSUE, &certificate},
+        {TN_KV_CERTIFICATE_REVOKE, &certificate},
+        {TN_KV_QUOTA_SET, &quota},
+        {TN_KV_QUOTA_REMOVE, &quota},
+        {TN_KV_USER_ADD, &(struct tn__etcd_user_add_request){.name = name}},
+        {TN_KV_ROLE_ADD, &(struct tn__etcd_role_add_request){name}},
+        {TN_KV_USER_CHANGE_PASSWORD,
+         &(struct tn__etcd_user_change_password_request){.name = name, .hashed_password = other}},
+        {TN_KV_USER_GRANT_ROLE, &(struct tn__etcd_user_grant_role_request){name, other}},
+        {TN_KV_USER_REVOKE_ROLE, &(struct tn__etcd_user_revoke_role_request){name, other}},
+        {TN_KV_ROLE_GRANT_PERMISSION,
+         &(struct tn__etcd_role_grant_permission_request){name, &permission}},
+        {TN_KV_ROLE_REVOKE_PERMISSION,
+         &(struct tn__etcd_role_revoke_permission_request){.role = name, .key = other}},
+        {TN_KV_USER_DELETE, &(struct tn__etcd_user_request){name}},
+        {TN_KV_ROLE_DELETE, &(struct tn__etcd_role_request){name}},
+    };
+    /* Deletions are rare, so that the lists grow. */
+    size_t row = tn__random_below(random, sizeof(rows) / sizeof(rows[0]) - (id == 0 ? 0 : 2));
+    struct tn__etcd_quota_response response;
+    stage->level = TN_FEATURE_CERTIFICATES - (rows[row].command == TN_KV_USER_ADD && id < 10);
+    return stage_run(stage, rows[row].command, rows[row].request, &response);
+}
+
+static void test_single_changes_give_the_bytes_of_the_whole_message(void **state)
+{
+    (void)state;
+    static uint8_t whole[1 << 16];
+    struct stage stage;
+    uint64_t random = 1;
+    uint32_t done = 0;
+    stage_open(&stage);
+    add_user(&stage, "ann");
+    struct tn__kv_auth *auth = &stage.kv->store->auth;
+    for (uint64_t now = 1; now <= 20000; now++) {
+        done += change_at_random(&stage, &random, now) == NONE;
+        tn__arena_clear(&stage.arena);
+        const uint8_t *end = tn__protobuf_write(&tn__kv_auth_state_type, &auth->state, whole);
+        assert_int_equal(auth->bytes.count, end - whole);
+        assert_int_equal(memcmp(auth->bytes.at, whole, auth->bytes.count), 0);
+        assert_int_equal(tn__kv_rights(stage.kv), tn__crc32c(0, whole, auth->bytes.count));
+        assert_true(auth->arena.bytes < 100000);
+    }
+    assert_true(done > 10000);
+    stage_close(&stage);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_certificate_counts_only_while_its_user_has_its_record),
         cmocka_unit_test(test_one_without_an_id_counts_only_for_a_user_from_below_the_level),
         cmocka_unit_test(test_certificates_leave_room_for_users_and_revocations),
+        cmocka_unit_test(test_single_changes_give_the_bytes_of_the_whole_message),
     };
     return cmocka_run_group_tests(tests, NULL, no_block_is_lost);
 }
