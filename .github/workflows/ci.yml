@@ -62,7 +62,8 @@ jobs:
     timeout-minutes: 360
     container:
       image: debian:12
-      options: --privileged --init
+      # The root is an overlay, which can't hold the upper layers of tests/hosts/box.py.
+      options: --privileged --init --volume /tmp
     steps:
       - name: Install git and make
         run: |
@@ -73,6 +74,23 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - name: Install micromamba, which fetches Kubernetes and Docker Compose
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+      # A cgroup that has processes passes no controllers on. box.py knows the name of this leaf.
+      - name: Give the container's cgroup controllers to the tests
+        run: |
+          cd /sys/fs/cgroup
+          mkdir processes
+          processes=$(cat cgroup.procs)
+          for pid in $processes; do
+            echo "$pid" >processes/cgroup.procs || test ! -e "/proc/$pid"
+          done
+          sed 's/[^ ][^ ]*/+&/g' cgroup.controllers >cgroup.subtree_control
       - run: make long ONLY=${{ matrix.step }}
       - name: Show the end of the step's output
         if: always()

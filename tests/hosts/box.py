@@ -11,6 +11,7 @@ What is written to /etc, /var, /usr, /opt, /root, /run and /dev/shm stays in the
 shared, /tmp and the source tree among them. Boxes share no name, so several can run at once.
 
 A box needs root. It guards against accidents, and is no barrier against a hostile program.
+Its layers are in TMPDIR, which must not be on an overlay. In a container, make /tmp a volume.
 
 With cgroup v2, a cgroup that has processes passes no controllers on. A test that needs controllers
 is skipped there, unless its cgroup is delegated: `systemd-run --scope -p Delegate=yes make hosts`.
