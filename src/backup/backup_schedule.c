@@ -11,6 +11,9 @@
 #include <unistd.h>
 
 #include "backup/backup.h"
+#include "backup/backup_disk.h"
+#include "base/numbers.h"
+#include "kv/kv_auth.h"
 #include "node/group/node_group_compare.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
@@ -22,12 +25,17 @@
 /* After a failure. */
 #define TRY_AGAIN_NS (60 * TN_SECOND)
 
+/* The disk is measured so often between backups, and after so many bytes of one. */
+#define MEASURE_NS (5 * TN_SECOND)
+#define MEASURE_BYTES (8U << 20)
+
 /* ---- Names ----------------------------------------------------------------------------------- */
 
 struct listed {
     char name[NAME_BYTES];
     time_t made_at;
-    bool is_ahead; /* made_at is later than the present time */
+    uint64_t bytes; /* that its deletion frees */
+    bool is_ahead;  /* made_at is later than the present time */
 };
 
 struct listing {
@@ -74,6 +82,9 @@ static bool add_name(void *visitor, const char *name)
     struct listed *backup = &listing->backups[listing->count++];
     *backup = (struct listed){.made_at = made_at, .is_ahead = made_at > listing->now};
     snprintf(backup->name, NAME_BYTES, "%s", name);
+    char path[sizeof(listing->config->backup_dir) + NAME_BYTES];
+    snprintf(path, sizeof(path), "%s/%s", listing->config->backup_dir, backup->name);
+    backup->bytes = tn__backup_disk_freed_by(path);
     return true;
 }
 
@@ -127,15 +138,20 @@ static int list(const struct tn__node_config *config, struct listing *listing)
     return error;
 }
 
+static int remove_listed(const struct tn__node_config *config, const struct listed *backup)
+{
+    char path[sizeof(config->backup_dir) + NAME_BYTES];
+    snprintf(path, sizeof(path), "%s/%s", config->backup_dir, backup->name);
+    return remove(path) == 0 || errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
+}
+
 static void remove_old(struct tn_node *node)
 {
     const struct tn__node_config *config = tn__node_config_of(node);
     struct listing listing;
-    char path[sizeof(config->backup_dir) + NAME_BYTES];
     int error = list(config, &listing);
     for (size_t i = 0; error == TN_OK && i + config->backups_kept < listing.count; i++) {
-        snprintf(path, sizeof(path), "%s/%s", config->backup_dir, listing.backups[i].name);
-        error = remove(path) == 0 || errno == ENOENT ? TN_OK : tn__file_posix_error(errno);
+        error = remove_listed(config, &listing.backups[i]);
     }
     if (error != TN_OK) {
         tn__node_log(node, TN_LEVEL_WARNING, "old backups in %s can't be removed: %s",
@@ -174,6 +190,57 @@ static tn_time wait_of(struct tn__backup_schedule *schedule)
     return wait;
 }
 
+/* ---- Space ----------------------------------------------------------------------------------- */
+
+static uint64_t store_bytes(const struct tn__backup_schedule *schedule)
+{
+    struct tn__kv_status status;
+    schedule->host->lock(schedule->host->context);
+    tn__kv_status(schedule->kv, &status);
+    schedule->host->unlock(schedule->host->context);
+    return status.bytes_followed;
+}
+
+/* Delete old backups, if the member or `new_bytes` of a backup need their space. Returns the bytes
+ * that are still missing. */
+static uint64_t make_space(const struct tn__backup_schedule *schedule, uint64_t new_bytes)
+{
+    const struct tn__node_config *config = tn__node_config_of(schedule->node);
+    struct listing listing;
+    /* An incomplete list may lack the newest backup. */
+    size_t count = list(config, &listing) == TN_OK ? listing.count : 0;
+    struct tn__backup_space space = tn__backup_disk_measure(config, store_bytes(schedule));
+    space.new_bytes = new_bytes;
+    for (size_t i = 0; i + 1 < count; i++) {
+        space.old_bytes += listing.backups[i].bytes;
+    }
+    struct tn__backup_plan plan = tn__backup_space_plan(&space);
+    for (size_t i = 0; i + 1 < count && plan.delete_bytes > 0; i++) {
+        const struct listed *old = &listing.backups[i];
+        if (old->bytes > 0 && remove_listed(config, old) == TN_OK) {
+            plan.delete_bytes -= tn__smaller(plan.delete_bytes, old->bytes);
+            tn__node_log(schedule->node, TN_LEVEL_WARNING,
+                         "the backup %s is deleted early, because %s is short of space. Give it "
+                         "more, or lower --backup-keep",
+                         old->name, config->backup_dir);
+        }
+    }
+    free(listing.backups);
+    return plan.missing_bytes + plan.delete_bytes;
+}
+
+static void report_left_out(const struct tn__backup_schedule *schedule)
+{
+    tn__node_event(schedule->node, TN_NODE_EVENT_BACKUP, TN_LEVEL_WARNING,
+                   "a scheduled backup is left out for lack of space");
+    tn__node_log(schedule->node, TN_LEVEL_WARNING,
+                 "the key-value store can't be saved in %s: the member needs that space for its "
+                 "data. Free %llu MiB, or name another disk in --backup-to. This node tries it "
+                 "again in a minute",
+                 tn__node_config_of(schedule->node)->backup_dir,
+                 (unsigned long long)(schedule->missing_bytes >> 20) + 1);
+}
+
 /* ---- Writing --------------------------------------------------------------------------------- */
 
 static bool is_stopping(struct tn__worker *worker)
@@ -195,7 +262,17 @@ static int write_pieces(struct tn__backup_schedule *schedule, struct tn__backup 
     struct tn__span piece;
     int error = TN_OK;
     bool more = true;
+    uint64_t expected = store_bytes(schedule) + TN_KV_AUTH_BYTES_MAX;
+    uint64_t measure_at = 0;
     while (more && error == TN_OK) {
+        if (file->bytes >= measure_at) { /* the store may grow, and other programs may write */
+            measure_at = file->bytes + MEASURE_BYTES;
+            schedule->missing_bytes =
+                make_space(schedule, expected - tn__smaller(expected, file->bytes));
+        }
+        if (schedule->missing_bytes > 0) {
+            return TN_ERROR_DISK_FULL;
+        }
         tn_time begun = tn__clock_awake();
         more = tn__backup_next(backup, &piece);
         error = is_stopping(&schedule->worker) || is_outvoted(schedule)
@@ -253,6 +330,7 @@ static tn_time tend(struct tn__backup_schedule *schedule)
     }
     /* The write reports a directory that can't be used. */
     (void)visit(&(struct listing){.config = config}, remove_unfinished);
+    schedule->missing_bytes = 0;
     int error = write_backup(schedule);
     tn__node_note_backup(schedule->node, error != TN_OK && error != TN_ERROR_CANCELLED);
     if (error == TN_OK) {
@@ -261,7 +339,9 @@ static tn_time tend(struct tn__backup_schedule *schedule)
         remove_old(schedule->node);
         return wait_of(schedule);
     }
-    if (error != TN_ERROR_CANCELLED) {
+    if (schedule->missing_bytes > 0) {
+        report_left_out(schedule);
+    } else if (error != TN_ERROR_CANCELLED) {
         tn__node_event(schedule->node, TN_NODE_EVENT_BACKUP, TN_LEVEL_ERROR,
                        "a scheduled backup has failed: %s", tn__backup_file_error(error));
         tn__node_log(schedule->node, TN_LEVEL_ERROR,
@@ -276,13 +356,19 @@ static void *run(void *argument)
 {
     struct tn__backup_schedule *schedule = argument;
     struct tn__worker *worker = &schedule->worker;
+    tn_time due_at = 0;
     pthread_mutex_lock(&worker->mutex);
     while (!worker->stop) {
         pthread_mutex_unlock(&worker->mutex);
-        tn_time wait = tend(schedule);
+        if (tn__clock_awake() >= due_at) {
+            tn_time wait = tend(schedule);
+            due_at = tn__clock_awake() + wait;
+        } else if (!is_outvoted(schedule)) { /* its newest backup may be wrong */
+            (void)make_space(schedule, 0);
+        }
         pthread_mutex_lock(&worker->mutex);
         if (!worker->stop) {
-            tn__worker_sleep(worker, tn__clock_awake() + wait);
+            tn__worker_sleep(worker, tn__smaller(due_at, tn__clock_awake() + MEASURE_NS));
         }
     }
     pthread_mutex_unlock(&worker->mutex);
@@ -311,10 +397,11 @@ int tn__backup_schedule_check(const char *path, char *why, size_t why_size)
 }
 
 void tn__backup_schedule_start(struct tn__backup_schedule *schedule, struct tn_node *node,
-                               struct tn__kv *kv)
+                               struct tn__kv *kv, const struct tn__kv_host *host)
 {
     schedule->node = node;
     schedule->kv = kv;
+    schedule->host = host;
     if (tn__node_config_of(node)->backup_dir[0] != '\0' &&
         tn__worker_start(&schedule->worker, run, schedule) != TN_OK) {
         tn__node_note_backup(node, true);

@@ -6,6 +6,9 @@
  * next one is due a fixed time after the newest file, also after a restart. A file whose time
  * has not come yet was named by another clock. It counts as the oldest, and delays nothing.
  *
+ * Backups leave the member the space that it needs (replica/durable/backup_space.h). The thread
+ * measures the disk before and during each backup, and every few seconds between them.
+ *
  * A thread of its own writes them, and rests as long as it has written. So the disk has at least
  * half of its time for the log. */
 #ifndef TN_BACKUP_BACKUP_SCHEDULE_H
@@ -22,8 +25,10 @@ struct tn__backup_schedule {
 
     struct tn_node *node;
     struct tn__kv *kv;
+    const struct tn__kv_host *host; /* has the lock of `kv` */
     struct tn__worker worker;
-    bool is_ahead_told; /* the worker's: it has warned of a file whose time has not come yet */
+    bool is_ahead_told;     /* the worker's: it has warned of a file whose time has not come yet */
+    uint64_t missing_bytes; /* the worker's: what the present backup lacks; 0: it fits */
 };
 
 /* Can files be made in this directory? It is made if only its own name is missing. After an error
@@ -32,7 +37,7 @@ int tn__backup_schedule_check(const char *path, char *why, size_t why_size);
 
 /* Begin, if the node's options have a directory for backups. The store has its data. */
 void tn__backup_schedule_start(struct tn__backup_schedule *schedule, struct tn_node *node,
-                               struct tn__kv *kv);
+                               struct tn__kv *kv, const struct tn__kv_host *host);
 
 /* A file that is being written is removed. Also if nothing was started. */
 void tn__backup_schedule_stop(struct tn__backup_schedule *schedule);

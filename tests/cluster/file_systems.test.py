@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A member on real file systems that run out of space: btrfs, and one without free inodes."""
+"""A member on real file systems that run out of space: btrfs, few inodes, and many backups."""
 import base64
 import contextlib
 import http.client
@@ -131,7 +131,38 @@ def test_inodes():
                     status())
 
 
+def test_backups():
+    """An empty store needs 192 MiB. So 3 of the 5 old backups fit, and then none."""
+    with server_on("-t", "tmpfs", "-o", "size=220m", "none") as (server, disk):
+        if server is None:
+            return suite.skip("backups", "no tmpfs can be mounted")
+        old = [disk / f"n1-2020010{day}T000000Z.backup" for day in range(1, 6)]
+        for one in old:
+            one.write_bytes(bytes(8 << 20))
+
+        def restart():
+            cluster.stop_all()
+            server.start(0, "--backup-to", str(disk))
+
+        def backups():
+            return sorted(disk.glob("*.backup"))
+
+        restart()
+        wait_for(lambda: backups()[-1] != old[-1])
+        suite.check("the_oldest_backups_make_space", backups()[:-1] == old[2:], backups())
+        backups()[-1].unlink()
+        (disk / "other").write_bytes(bytes(16 << 20))
+        suite.check("also_between_two_backups", wait_for(lambda: backups() == old[4:]), backups())
+        (disk / "more").write_bytes(bytes(6 << 20))
+        restart()
+        suite.check("a_backup_that_is_left_out_is_a_warning",
+                    wait_for(lambda: "backup" in tenure(server, "status")[1]
+                             and "needs that space" in server.log(0)), server.log(0))
+        suite.check("the_newest_backup_stays", backups() == old[4:], backups())
+
+
 def main():
+    test_backups()
     test_full_btrfs()
     test_full_btrfs_with_a_snapshot()
     test_inodes()

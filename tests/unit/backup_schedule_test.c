@@ -81,7 +81,7 @@ static void test_one_is_made_when_it_is_due_and_the_oldest_goes(void **state)
     make_file(folder, "a-20200102T000000Z.backup");
     make_file(folder, "ab-20200101T000000Z.backup"); /* another member's */
     struct tn__backup_schedule schedule = {0};
-    tn__backup_schedule_start(&schedule, node, kv);
+    tn__backup_schedule_start(&schedule, node, kv, &host);
     const struct timespec pause = {.tv_nsec = 1000000};
     for (uint32_t i = 0; count_files(folder, "a-2020", newest) != 1; i++) {
         assert_true(i < 30000);
@@ -98,7 +98,7 @@ static void test_one_is_made_when_it_is_due_and_the_oldest_goes(void **state)
         remove(
             (snprintf(command, sizeof(command), "%s/a-20200102T000000Z.backup", folder), command)),
         0);
-    tn__backup_schedule_start(&schedule, node, kv);
+    tn__backup_schedule_start(&schedule, node, kv, &host);
     tn__backup_schedule_stop(&schedule);
     assert_int_equal(count_files(folder, "a-", newest), 1);
     snprintf(command, sizeof(command), "rm -r %s", folder);

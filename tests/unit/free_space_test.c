@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/conditions.h"
+#include "replica/durable/backup_space.h"
 #include "replica/durable/free_space.h"
 
 #define MIB (1ULL << 20)
@@ -62,6 +63,38 @@ static void X3_a_witness_has_time_to_free_what_it_has_dropped(void **state)
     }
 }
 
+static void backups_leave_the_space_that_the_data_needs(void **state)
+{
+    (void)state;
+    /* In MiB. A store of 36 needs 300 in all. `data` 0: the backups have a disk of their own. */
+    static const struct {
+        uint64_t data, free, old, new, deleted, missing;
+    } rows[] = {
+        {100, 236, 72, 36, 0, 0},  /* it just fits */
+        {100, 235, 72, 36, 1, 0},  /* it replaces an old one */
+        {100, 235, 0, 36, 0, 1},   /* the newest one stays */
+        {100, 200, 30, 36, 0, 6},  /* nothing is deleted in vain */
+        {100, 190, 72, 0, 10, 0},  /* the store has grown */
+        {100, 100, 72, 0, 72, 28}, /* not enough, but it helps */
+        {100, 100, 2, 0, 0, 98},   /* it would not help */
+        {900, 103, 0, 36, 0, 1},   /* a checkpoint and a segment must always fit */
+        {0, 30, 72, 36, 6, 0},     /* no reserve */
+        {0, 30, 0, 36, 0, 0},      /* it is tried */
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const struct tn__backup_space space = {.free_bytes = rows[i].free * MIB,
+                                               .old_bytes = rows[i].old * MIB,
+                                               .new_bytes = rows[i].new *MIB,
+                                               .has_data = rows[i].data > 0,
+                                               .state_bytes = 36 * MIB,
+                                               .data_bytes = rows[i].data *MIB,
+                                               .segment_bytes = 32 * MIB};
+        const struct tn__backup_plan plan = tn__backup_space_plan(&space);
+        assert_int_equal(plan.delete_bytes, rows[i].deleted * MIB);
+        assert_int_equal(plan.missing_bytes, rows[i].missing * MIB);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -69,6 +102,7 @@ int main(void)
         cmocka_unit_test(a_disk_is_full_for_a_checkpoint_that_has_not_fitted),
         cmocka_unit_test(X5_a_witness_needs_twice_what_it_may_still_have_to_keep),
         cmocka_unit_test(X3_a_witness_has_time_to_free_what_it_has_dropped),
+        cmocka_unit_test(backups_leave_the_space_that_the_data_needs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

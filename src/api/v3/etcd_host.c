@@ -188,7 +188,7 @@ static bool end_opening(void *context)
     store->backups.on_written = tn__api_audit_backup;
     store->backups.context = store->api;
     store->backups.group = store->group;
-    tn__backup_schedule_start(&store->backups, store->node, store->kv);
+    tn__backup_schedule_start(&store->backups, store->node, store->kv, &store->host);
     return true;
 }
 
