@@ -182,6 +182,10 @@
  * other (locks/lease_forward_check.c). */
 #define TN_FEATURE_KIND_CHECKS 6U
 
+/* From this feature level on, a member may have several client URLs in the member list, with commas
+ * between them. Its greeting has only the first one. */
+#define TN_FEATURE_URL_LISTS 6U
+
 /* Each member gives a machine with covered() only values that its log has stored. */
 #define TN_FEATURE_LOG_FIRST 6U
 

@@ -177,14 +177,67 @@ static void add_address(const char *option, char list[TN_ADDRESS_BYTES_MAX + 1],
     }
 }
 
-/* etcd takes several addresses where a node has only one. */
-static void keep_first(const char *option, char *text)
+static bool can_advertise(const struct tn_node_options *options, const char *url)
 {
-    char *comma = strchr(text, ',');
-    if (comma != NULL) {
-        *comma = '\0';
-        tn__message(TN_LEVEL_WARNING, "--%s: only the first address is used: %s, not %s", option,
-                    text, comma + 1);
+    for (const char *c = url; *c != '\0'; c++) {
+        if (*c <= ' ' || *c > '~') {
+            return false;
+        }
+    }
+    enum tn__scheme scheme = tn__address_scheme(url);
+    return scheme != TN_SCHEME_NONE &&
+           (scheme != TN_SCHEME_HTTP || options->derived_tls != TN_DERIVED_TLS_REQUIRE);
+}
+
+static bool is_local_url(const char *url)
+{
+    struct tn__address address;
+    enum tn__scheme scheme;
+    return tn__address_is_unix(url) ||
+           (tn__address_next(&url, &address, &scheme) &&
+            (tn__address_is_loopback(&address) || tn__address_is_wildcard(address.host)));
+}
+
+/* Append the advertised URLs that are local, or the others. Former releases ignored all but the
+ * first one, so a wrong one is only a warning. */
+static void add_client_urls(char list[TN_CLIENT_URL_BYTES_MAX + 1],
+                            const struct tn_node_options *options, bool wants_local)
+{
+    const char *rest = options->client_url;
+    for (rest += strspn(rest, ", "); *rest != '\0'; rest += strspn(rest, ", ")) {
+        char url[512];
+        size_t length = strcspn(rest, ", ");
+        size_t used = strlen(list);
+        snprintf(url, sizeof(url), "%.*s", (int)length, rest);
+        rest += length;
+        if (is_local_url(url) != wants_local) {
+            continue;
+        }
+        if (!can_advertise(options, url)) {
+            tn__message(TN_LEVEL_WARNING,
+                        "--advertise-client: %s is left out: write %s://HOST:PORT", url,
+                        options->derived_tls == TN_DERIVED_TLS_REQUIRE ? "https" : "http");
+        } else if (used + (used > 0) + length > TN_CLIENT_URL_BYTES_MAX) {
+            tn__message(TN_LEVEL_WARNING,
+                        "--advertise-client: %s is left out, because a member's client URLs may "
+                        "have %d bytes together",
+                        url, TN_CLIENT_URL_BYTES_MAX);
+        } else {
+            list[used] = ',';
+            memcpy(list + used + (used > 0), url, length + 1);
+        }
+    }
+}
+
+/* Members send clients to the first URL. So those that other machines can't reach come last. If no
+ * URL is usable, tn_node_open() refuses the given text. */
+static void order_client_urls(struct tn__node_flags *read, struct tn_node_options *options)
+{
+    char list[sizeof(read->client_url)] = "";
+    add_client_urls(list, options, false);
+    add_client_urls(list, options, true);
+    if (list[0] != '\0') {
+        options->client_url = memcpy(read->client_url, list, sizeof(list));
     }
 }
 
@@ -201,9 +254,7 @@ static bool take_addresses(struct tn__node_flags *read, struct tn_node_options *
         add_address("advertise-peer", read->advertise_peer, item);
     }
     if (options->client_url != NULL && strchr(options->client_url, ',') != NULL) {
-        snprintf(read->client_url, sizeof(read->client_url), "%s", options->client_url);
-        keep_first("advertise-client", read->client_url);
-        options->client_url = read->client_url;
+        order_client_urls(read, options);
     }
     for (uint32_t i = 0; tn__flag_item(flags, "peers", i, item, sizeof(item)); i++) {
         note_scheme(&members, strchr(item, '=') + 1);

@@ -22,7 +22,7 @@ struct tn__node_flags {
     char listen_peer[2048];
     char advertise_peer[TN_ADDRESS_BYTES_MAX + 1];
     char data_dir[4096];
-    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* the first of several */
+    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* several, with commas */
 };
 
 extern const struct tn__flags_program tn__daemon_program;

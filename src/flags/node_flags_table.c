@@ -67,7 +67,7 @@ static const struct tn__flag option_table[] = {
             "where other members reach this one [its addresses\nin --peers, or --listen-peer]",
             .argument = "HOST:PORT,...", .repeats = true),
     TN_FLAG(TEXT, "advertise-client",
-            "URL of this member for clients; other members\nsend clients to it [made from "
+            "URLs of this member for clients, with commas\n[made from "
             "--listen-client]",
             .argument = "URL"),
     TN_FLAG(DURATION, "lease",

@@ -410,6 +410,9 @@ static int open_client_port(struct tn_node *node, char *why, size_t why_size)
     port->tls =
         !tn__tls_context_is_optional(node->client_tls) && tn__address_scheme(at) != TN_SCHEME_HTTP;
     (void)tn__client_port_url(port, NULL, NULL, config->client_url);
+    if (config->client_urls[0] == '\0') {
+        memcpy(config->client_urls, config->client_url, sizeof(config->client_urls));
+    }
     return 0;
 }
 

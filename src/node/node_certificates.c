@@ -128,7 +128,7 @@ static int have_own_certificate(const struct tn__node_config *config, const stru
         return 0;
     }
     char addresses[4096];
-    snprintf(addresses, sizeof(addresses), "%s,%s,%s", config->listen_client, config->client_url,
+    snprintf(addresses, sizeof(addresses), "%s,%s,%s", config->listen_client, config->client_urls,
              config->members[config->self].addresses);
     make_folders(config->data_dir, names.key_file);
     return tn__tls_sign_own(&own, addresses, port->files->self_signed_years, why, why_size);

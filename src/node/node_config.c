@@ -619,7 +619,9 @@ static int take_addresses(struct context *context)
             tn__address_scheme(options->client_url) == TN_SCHEME_HTTP) {
             return refuse(context, CLIENT_URL ": with --derived-tls require, write https://");
         }
-        snprintf(config->client_url, sizeof(config->client_url), "%s", options->client_url);
+        snprintf(config->client_urls, sizeof(config->client_urls), "%s", options->client_url);
+        snprintf(config->client_url, sizeof(config->client_url), "%.*s",
+                 (int)strcspn(options->client_url, ","), options->client_url);
     } /* else it is made once the port is bound: node.c */
     return 0;
 }

@@ -62,6 +62,8 @@ struct tn__node_config {
     /* The URL that this node advertises to clients. If the options give none, it is "" until the
      * client port is bound, and is then derived from that port. */
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1];
+    /* `client_url`, and then any other advertised URLs, comma-separated. */
+    char client_urls[TN_CLIENT_URL_BYTES_MAX + 1];
     char cluster_key_file[1024]; /* "": none */
     char reporter[1024];         /* program that reports crashes; "": none */
     enum tn_derived_tls derived_tls;

@@ -49,7 +49,7 @@ void tn__node_derived_list_hosts(struct tn__node_derived *derived,
 {
     struct tn__text hosts;
     tn__text_init(&hosts, derived->hosts, sizeof(derived->hosts));
-    tn__text_add(&hosts, "%s,%s,%s,%s,%s,%s,%s", config->certificate_names, config->client_url,
+    tn__text_add(&hosts, "%s,%s,%s,%s,%s,%s,%s", config->certificate_names, config->client_urls,
                  config->members[config->self].addresses, config->peer_address,
                  config->listen_client, config->listen_metrics, config->listen_peer);
     char name[HOST_NAME_MAX + 1];

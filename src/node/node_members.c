@@ -267,7 +267,7 @@ void tn__node_cancel_change(struct tn_node *node, struct tn__member_change *chan
 
 void tn__node_members_publish(struct tn_node *node)
 {
-    tn__replica_publish(node->replica, node->config.client_url, tn__node_enter(node),
+    tn__replica_publish(node->replica, node->config.client_urls, tn__node_enter(node),
                         tn__random_next(&node->random));
     tn__node_leave(node);
 }

@@ -73,6 +73,24 @@ static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses, bo
     }
 }
 
+/* `list` is comma-separated. */
+static void fill_client_urls(struct tn__etcd_call *call, const char *list,
+                             struct tn__etcd_member *member)
+{
+    size_t count = 1;
+    for (const char *at = list; *at != '\0'; at++) {
+        count += *at == ',' ? 1 : 0;
+    }
+    const struct tn__span copy = tn__etcd_join(call, "", list);
+    struct tn__span *urls = tn__arena_take(&call->arena, count * sizeof(*urls));
+    member->client_urls.at = urls;
+    for (size_t at = 0; urls != NULL && copy.at != NULL && at < copy.count;) {
+        size_t length = strcspn(list + at, ",");
+        urls[member->client_urls.count++] = (struct tn__span){copy.at + at, length};
+        at += length + 1;
+    }
+}
+
 struct members {
     struct tn__etcd_header header;
     struct tn__etcd_member list[2 * TN_MEMBERS_MAX];
@@ -105,12 +123,7 @@ static void list_member(struct tn__etcd_call *call, uint32_t place, bool lists_l
     member->name = tn__etcd_join(call, "", roster->names[place]);
     member->is_learner = tn__roster_part(roster, place) != TN_PART_VOTER;
     fill_peer_urls(call, contact.addresses, contact.has_tls, member);
-    struct tn__span *client_url = tn__arena_take(&call->arena, sizeof(*client_url));
-    if (client_url != NULL && contact.client_url[0] != '\0') {
-        *client_url = tn__etcd_join(call, "", contact.client_url);
-        member->client_urls.at = client_url;
-        member->client_urls.count = 1;
-    }
+    fill_client_urls(call, contact.client_url, member);
 }
 
 /* List a member that MemberAdd has added, but that has not started yet. `seat` is the record that

@@ -70,7 +70,7 @@ struct tn__etcd_ask {
 struct tn__service_contact {
     /* Comma-separated "HOST:PORT" list; valid until the current tn__service_*() call returns. */
     const char *addresses;
-    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* empty if it is not known */
+    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* comma-separated; empty if not known */
     bool has_tls;                                 /* its `addresses` use TLS */
     bool is_connected;
     /* True if this contact describes the local member, which has learned of its own removal. */

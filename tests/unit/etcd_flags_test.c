@@ -216,8 +216,11 @@ static void of_several_urls_all_are_listened_on(void **state)
                           "--listen-peer-urls http://127.0.0.1:11,http://127.0.0.2:11"),
                      TN_FLAGS_GO_ON);
     assert_string_equal(options.listen_client, "127.0.0.1:21,127.0.0.2:21");
-    assert_string_equal(options.client_url, "http://127.0.0.1:21");
+    assert_string_equal(options.client_url, "http://127.0.0.1:21,http://127.0.0.2:21");
     assert_string_equal(options.listen_peer, "127.0.0.1:11,127.0.0.2:11");
+    assert_int_equal(take("--advertise-client unix://s,http://[::1]:1,http://b:1,,c:1,https://a:1"),
+                     TN_FLAGS_GO_ON);
+    assert_string_equal(options.client_url, "http://b:1,https://a:1,unix://s,http://[::1]:1");
 }
 
 static void beside_https_an_address_with_http_has_no_tls(void **state)

@@ -16,16 +16,17 @@
 
 /* ---- Web pages --------------------------------------------------------------------------- */
 
-/* Is the host in the URL this one? */
-static bool url_is_at(const char *url, const char *host)
+/* Has one of the comma-separated URLs this host? */
+static bool url_is_at(const char *urls, const char *host)
 {
     char name[TN_CLIENT_URL_BYTES_MAX + 1];
-    const char *site = strstr(url, "://");
-    if (site == NULL) {
-        return false;
+    for (const char *site = strstr(urls, "://"); site != NULL; site = strstr(site + 3, "://")) {
+        snprintf(name, sizeof(name), "%.*s", (int)strcspn(site + 3, ":/,"), site + 3);
+        if (tn__http_host_is(host, name)) {
+            return true;
+        }
     }
-    snprintf(name, sizeof(name), "%.*s", (int)strcspn(site + 3, ":/"), site + 3);
-    return tn__http_host_is(host, name);
+    return false;
 }
 
 /* Names with a domain that this node is called by, which no other site can have. */
@@ -34,7 +35,7 @@ static bool is_own_name(const struct tn__api *api, const char *host)
     const struct tn__node_config *config = tn__node_config_of(api->node);
     char name[256] = "";
     (void)gethostname(name, sizeof(name) - 1);
-    if (tn__http_host_is(host, name) || url_is_at(config->client_url, host)) {
+    if (tn__http_host_is(host, name) || url_is_at(config->client_urls, host)) {
         return true;
     }
     for (uint32_t i = 0; i < config->members_count; i++) {

@@ -303,7 +303,7 @@ static void contact_of(void *context, uint32_t place, struct tn__service_contact
     const struct tn__node_config *config = tn__node_config_of(node);
     const struct tn__peers *peers = tn__node_peers_of(node);
     struct tn_node_member_status status = {0};
-    const char *url = config->client_url;
+    const char *url = config->client_urls;
     bool is_self = place == config->self;
     *contact = (struct tn__service_contact){
         .addresses = config->members[place].addresses,
@@ -314,7 +314,11 @@ static void contact_of(void *context, uint32_t place, struct tn__service_contact
     if (!is_self) {
         tn__peers_status(peers, place, &status);
         bool is_known = status.client_url[0] != '\0' || contact->is_connected;
-        url = is_known ? status.client_url : config->roster.client_urls[place];
+        /* A handshake has only the first of several URLs. */
+        const char *stored = config->roster.client_urls[place];
+        size_t length = strlen(status.client_url);
+        bool has_more = strncmp(stored, status.client_url, length) == 0 && stored[length] == ',';
+        url = is_known && !has_more ? status.client_url : stored;
     }
     snprintf(contact->client_url, sizeof(contact->client_url), "%s",
              tn__roster_is_witness(&config->roster, place) ? "" : url);

@@ -69,9 +69,16 @@ static bool update_own_entry(const struct tn__replica *replica, struct tn__roste
         tn__members_move(roster, self, own, next);
         return true;
     }
-    return members->client_url != NULL && !tn__replica_is_alone(replica) &&
-           tn__replica_level(replica) >= TN_FEATURE_MEMBER_ORDERS &&
-           tn__members_publish(roster, self, members->client_url, next);
+    if (members->client_url == NULL || tn__replica_is_alone(replica) ||
+        tn__replica_level(replica) < TN_FEATURE_MEMBER_ORDERS) {
+        return false;
+    }
+    char urls[TN_CLIENT_URL_BYTES_MAX + 1] = "";
+    bool has_lists = tn__replica_level(replica) >= TN_FEATURE_URL_LISTS;
+    size_t length = strcspn(members->client_url, has_lists ? "" : ",");
+    tn_assert(length < sizeof(urls));
+    memcpy(urls, members->client_url, length);
+    return tn__members_publish(roster, self, urls, next);
 }
 
 /* ---- Steps ----------------------------------------------------------------------------------- */
