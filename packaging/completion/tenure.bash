@@ -45,7 +45,7 @@ _tenure() {
     bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;
     backup) options+=" --data-dir --verify --list --yes --group" ;;
     cert) options+=" --read --write --role --out --secret --browser --label --valid-for --list --revoke" ;;
-    setup) options="--name --listen-peer --join --first --witness --derived-tls --json --help --version" ;;
+    setup) options="--name --listen-peer --join --first --witness --auto-compaction-retention --derived-tls --json --help --version" ;;
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
     restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --skip-hash-check --json --help --version" ;;
     migrate)

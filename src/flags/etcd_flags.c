@@ -140,6 +140,14 @@ static bool parse_retention(const char *text, tn_time *duration, char *why)
     return *duration <= RETENTION_HOURS_MAX * HOUR_NS;
 }
 
+bool tn__etcd_flags_parse_retention(const char *mode, const char *text,
+                                    struct tn_node_options *options, char *why)
+{
+    return strcmp(mode, "revision") == 0
+               ? tn__flag_parse_number(text, 0, INT64_MAX, &options->store_history_revisions, why)
+               : parse_retention(text, &options->store_history_ns, why);
+}
+
 /* A negative number means that there is no quota, and 0 the default. */
 static bool take_quota(struct tn__flags *flags, struct tn_node_options *options)
 {
@@ -198,7 +206,7 @@ static bool take_store(struct tn__node_flags *read, struct tn_node_options *opti
 {
     struct tn__flags *flags = &read->flags;
     const char *retention = tn__flag_text(flags, "auto-compaction-retention");
-    bool by_number = strcmp(tn__flag_text(flags, "auto-compaction-mode"), "revision") == 0;
+    const char *mode = tn__flag_text(flags, "auto-compaction-mode");
     char why[TN_FLAG_WHY_BYTES];
     options->backup_dir = tn__flag_text(flags, "backup-to");
     options->backup_every_ns = tn__flag_duration(flags, "backup-every");
@@ -210,9 +218,7 @@ static bool take_store(struct tn__node_flags *read, struct tn_node_options *opti
     options->store_notify_ns = take_notify_interval(flags);
     options->compare_every_ns = take_compare_period(flags);
     options->store_password_cost = (uint32_t)tn__flag_number(flags, "bcrypt-cost");
-    bool valid = by_number ? tn__flag_parse_number(retention, 0, INT64_MAX,
-                                                   &options->store_history_revisions, why)
-                           : parse_retention(retention, &options->store_history_ns, why);
+    bool valid = tn__etcd_flags_parse_retention(mode, retention, options, why);
     return valid || tn__flags_refuse(flags, "--auto-compaction-retention: %s", why);
 }
 

@@ -9,4 +9,9 @@
  * `read->flags.complaint`. */
 bool tn__etcd_flags_take(struct tn__node_flags *read, struct tn_node_options *options);
 
+/* Set `options` from the values of --auto-compaction-mode and --auto-compaction-retention. False:
+ * `why`, of TN_FLAG_WHY_BYTES, has the reason. */
+bool tn__etcd_flags_parse_retention(const char *mode, const char *text,
+                                    struct tn_node_options *options, char *why);
+
 #endif

@@ -2,8 +2,12 @@
 #include "kv/kv_history.h"
 
 #include "base/assert.h"
+#include "base/bytes.h"
+#include "base/crc32c.h"
+#include "base/numbers.h"
 
 #define REVISIONS_LOOK_NS (300 * TN_SECOND)
+#define HISTORY_CHECKED_BYTES (TN_KV_HISTORY_RECORD_BYTES - 4)
 
 int64_t tn__kv_history_look(struct tn__kv_history *history, tn_time now, int64_t revision)
 {
@@ -24,4 +28,32 @@ int64_t tn__kv_history_look(struct tn__kv_history *history, tn_time now, int64_t
     *seen = revision;
     history->looks += 1;
     return oldest;
+}
+
+void tn__kv_history_save(const struct tn__kv_history *history, tn_time now,
+                         uint8_t record[TN_KV_HISTORY_RECORD_BYTES])
+{
+    tn__put_u64(record, history->keep_ns);
+    tn__put_u64(record + 8, history->next > now ? history->next - now : 0);
+    for (size_t i = 0; i < TN_KV_HISTORY_LOOKS; i++) {
+        int64_t seen = history->seen[(history->looks + i) % TN_KV_HISTORY_LOOKS];
+        tn__put_u64(record + 16 + 8 * i, (uint64_t)seen);
+    }
+    tn__put_u32(record + HISTORY_CHECKED_BYTES, tn__crc32c(0, record, HISTORY_CHECKED_BYTES));
+}
+
+void tn__kv_history_resume(struct tn__kv_history *history, tn_time now, int64_t revision,
+                           const uint8_t record[TN_KV_HISTORY_RECORD_BYTES])
+{
+    tn_assert(history->looks == 0);
+    uint32_t checksum = tn__crc32c(0, record, HISTORY_CHECKED_BYTES);
+    if (tn__get_u32(record + HISTORY_CHECKED_BYTES) != checksum ||
+        tn__get_u64(record) != history->keep_ns) {
+        return;
+    }
+    history->next = now + tn__smaller(tn__get_u64(record + 8), history->keep_ns);
+    for (size_t i = 0; i < TN_KV_HISTORY_LOOKS; i++) {
+        uint64_t seen = tn__get_u64(record + 16 + 8 * i);
+        history->seen[i] = seen <= (uint64_t)revision ? (int64_t)seen : 0;
+    }
 }

@@ -12,9 +12,12 @@ SETUP = page("guides/three_machines.md#install-and-start")
 
 
 class SecureWorld(ManualWorld):
+    def setup_command(self):
+        return SETUP.block("tenure setup --name a")
+
     def set_up(self, host, option=""):
         """Runs the manual's command with the host's name, and `option` in place of --first."""
-        command = replaced(SETUP.block("tenure setup --name a"), "--first", option)
+        command = replaced(self.setup_command(), "--first", option)
         return self.sh(host, replaced(command, "a --listen-peer a.example",
                                       f"{host.short} --listen-peer {host.name}"))
 

@@ -47,12 +47,41 @@ static void test_a_number_of_revisions_is_kept(void **state)
     assert_int_equal(tn__kv_history_look(&history, 601 * TN_SECOND, 500), 400);
 }
 
+static void test_restarts_change_no_compaction(void **state)
+{
+    (void)state;
+    const struct tn__kv_history fresh = {.keep_ns = 100 * TN_SECOND};
+    struct tn__kv_history steady = fresh;
+    struct tn__kv_history restarted = fresh;
+    uint8_t record[TN_KV_HISTORY_RECORD_BYTES];
+    tn_time uptime = 0;
+    for (int64_t second = 1; second < 500; second++, uptime += TN_SECOND) {
+        if (second % 7 == 0) {
+            tn__kv_history_save(&restarted, uptime, record);
+            restarted = fresh;
+            uptime = 0;
+            tn__kv_history_resume(&restarted, uptime, second, record);
+        }
+        assert_int_equal(tn__kv_history_look(&restarted, uptime, second),
+                         tn__kv_history_look(&steady, (tn_time)second * TN_SECOND, second));
+    }
+    struct tn__kv_history ignoring[] = {{.keep_ns = 200 * TN_SECOND}, fresh, fresh};
+    tn__kv_history_resume(&ignoring[0], 0, 500, record);
+    tn__kv_history_resume(&ignoring[1], 0, 1, record); /* a new store */
+    record[16] ^= 1;
+    tn__kv_history_resume(&ignoring[2], 0, 500, record);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(tn__kv_history_look(&ignoring[i], 50 * TN_SECOND, 500), 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_without_a_bound_nothing_is_compacted),
         cmocka_unit_test(test_the_history_of_the_wanted_time_is_kept),
         cmocka_unit_test(test_a_number_of_revisions_is_kept),
+        cmocka_unit_test(test_restarts_change_no_compaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -169,6 +169,7 @@ static bool try_to_open(void *context)
     if (open_group(store) != 0) {
         return false;
     }
+    tn__etcd_retention_start(&store->retention, store->node, store->directory);
     (void)tn__node_errand(store->node, &store->opened); /* fails if the node stopped */
     return true;
 }
@@ -306,6 +307,7 @@ void tn__etcd_store_free(struct tn__etcd_store *store)
     if (store == NULL) {
         return;
     }
+    tn__etcd_retention_stop(&store->retention);
     tn__backup_schedule_stop(&store->backups);
     tn__passwords_stop(&store->passwords);
     tn__service_end(&store->service);

@@ -25,6 +25,7 @@
 #include "api/v3/etcd_encoded.h"
 #include "api/v3/etcd_passwords.h"
 #include "api/v3/etcd_quota.h"
+#include "api/v3/etcd_retention.h"
 #include "api/v3/etcd_token.h"
 #include "node/node_front.h"
 #include "node/group/node_shrink.h"
@@ -54,6 +55,7 @@ struct tn__etcd_store {
     int directory; /* for that thread, which may still run when the loop has closed the node's */
     struct tn__backup_schedule backups; /* started by the opener thread */
     struct tn__etcd_quota quota;
+    struct tn__etcd_retention retention;
     struct tn__shrink shrink;
     /* The store's compacted revision when its status was last read. A change shows that the store
      * is about to shrink, so memory can be returned to the OS. */

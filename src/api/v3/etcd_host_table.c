@@ -104,6 +104,8 @@ static bool measure(void *context, const struct tn__kv_status *status)
                        status->corrupt ? TN_LEVEL_ERROR : TN_LEVEL_INFO, "the alarm CORRUPT %s",
                        status->corrupt ? "is raised" : "has ended");
     }
+    tn__etcd_retention_update(&store->retention, &store->service.keeper.history, store->service.now,
+                              status->revision);
     tn__shrink_look(&store->shrink, store->group, status->bytes_followed);
     return tn__etcd_quota_look(&store->quota, &store->service, status);
 }

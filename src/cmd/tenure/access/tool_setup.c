@@ -21,6 +21,7 @@
 #include "cmd/tenure/access/tool_files.h"
 #include "cmd/tenure/data/tool_restore.h"
 #include "cmd/tenure/access/tool_settings.h"
+#include "flags/etcd_flags.h"
 #include "os/file_posix.h"
 #include "start/directory.h"
 
@@ -53,6 +54,13 @@ static bool exists(const char *path)
 static bool is_set(const struct tn__unit_settings *settings, const char *name)
 {
     return tn__unit_settings_get(settings, name).text[0] != '\0';
+}
+
+/* The variable that counts for one of etcd's options: `own` hides `of_etcd`. */
+static const char *variable_of(const struct tn__unit_settings *settings, const char *own,
+                               const char *of_etcd)
+{
+    return is_set(settings, own) ? own : of_etcd;
 }
 
 static bool has_member_list(const struct tn__unit_settings *settings)
@@ -152,6 +160,9 @@ static bool make_plan(struct setup *setup)
            apply_option(setup, "listen-peer", "TENURED_LISTEN_PEER") &&
            apply_option(setup, "join", "TENURED_JOIN") &&
            apply_option(setup, "witness", "TENURED_WITNESS") &&
+           apply_option(setup, "auto-compaction-retention",
+                        variable_of(before, "TENURED_AUTO_COMPACTION_RETENTION",
+                                    "ETCD_AUTO_COMPACTION_RETENTION")) &&
            apply_option(setup, "derived-tls", "TENURED_DERIVED_TLS") &&
            (!setup->drops_other_tls || tn__unit_settings_drop_other_tls(&setup->after)) &&
            (setup->has_member || apply_defaults(&setup->after));
@@ -198,6 +209,23 @@ static const char *check_member(const struct setup *setup, char *why, size_t why
         return "the stage require allows no certificate files: first remove " TLS_DROP_IN;
     }
     return NULL;
+}
+
+/* Why the member would refuse the given retention, in `why`; NULL if it would not. */
+static const char *check_retention(const struct setup *setup, char *why, size_t why_size)
+{
+    const char *text = tn__flag_text(&setup->tool->options, "auto-compaction-retention");
+    const char *variable =
+        variable_of(&setup->after, "TENURED_AUTO_COMPACTION_MODE", "ETCD_AUTO_COMPACTION_MODE");
+    const struct tn__unit_setting mode = tn__unit_settings_get(&setup->after, variable);
+    struct tn_node_options options = {0};
+    char reason[TN_FLAG_WHY_BYTES];
+    if (text == NULL || tn__etcd_flags_parse_retention(mode.text, text, &options, reason)) {
+        return NULL;
+    }
+    (void)snprintf(why, why_size, "--auto-compaction-retention, in the mode %.16s: %.180s",
+                   mode.text[0] != '\0' ? mode.text : "periodic", reason);
+    return why;
 }
 
 /* Why the key files do not fit the stage; NULL if they do. The result may point to `why`. */
@@ -395,6 +423,7 @@ int tn__tool_setup(struct tn__tool *tool)
     char why[TN_HTTP_WHY_BYTES];
     const char *refusal = make_plan(&setup) ? check_member(&setup, why, sizeof(why))
                                             : "the settings may have 64 KiB, and a value 4 KiB";
+    refusal = refusal != NULL ? refusal : check_retention(&setup, why, sizeof(why));
     refusal = refusal != NULL ? refusal : check_keys(&setup, why, sizeof(why));
     if (refusal != NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s. Nothing was changed", refusal);
