@@ -49,7 +49,7 @@ PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert"
 
 VALUE_HEADERS = set("""assert.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h
     stdio.h string.h""".split())
-SYSTEM_HEADERS = VALUE_HEADERS | set("""inttypes.h
+SYSTEM_HEADERS = VALUE_HEADERS | set("""inttypes.h fnmatch.h
     arpa/inet.h ctype.h dirent.h errno.h fcntl.h getopt.h grp.h ifaddrs.h locale.h malloc.h math.h
     net/if.h netdb.h netinet/in.h netinet/tcp.h poll.h pthread.h pwd.h sched.h semaphore.h
     signal.h spawn.h stdatomic.h stdlib.h strings.h sys/epoll.h sys/eventfd.h sys/file.h

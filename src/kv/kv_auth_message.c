@@ -81,11 +81,19 @@ void tn__kv_auth_init(struct tn__kv_auth *auth, const struct tn__memory *memory)
     tn__arena_init(&auth->arena, memory, SIZE_MAX);
 }
 
+/* Spans and lists have constant pointers, but the state owns what they point to. */
+static uint8_t *owned_auth_memory(const void *at)
+{
+    uint8_t *owned;
+    memcpy((void *)&owned, (const void *)&at, sizeof(owned));
+    return owned;
+}
+
 static void free_bytes(const struct tn__kv_auth *auth)
 {
     const struct tn__memory *memory = auth->arena.memory;
     if (auth->bytes.at != NULL) {
-        (void)memory->allocate(memory->context, (void *)(uintptr_t)auth->bytes.at, 0);
+        (void)memory->allocate(memory->context, owned_auth_memory(auth->bytes.at), 0);
     }
 }
 
@@ -123,7 +131,7 @@ static void complete_auth_entry(struct tn__kv_auth *auth, const struct tn__etcd_
         }
         const struct tn__etcd_items list = tn__etcd_items(type, field, entry);
         size_t size = tn__etcd_item_bytes(field);
-        uint8_t *items = (uint8_t *)(uintptr_t)list.at;
+        uint8_t *items = owned_auth_memory(list.at);
         if (list.count < tn__kv_list_capacity(list.count)) {
             items = tn__kv_take(&auth->arena, tn__kv_list_capacity(list.count) * size);
             memcpy(items, list.at, list.count * size);
@@ -311,7 +319,7 @@ static void splice_auth_bytes(struct tn__kv_auth *auth, size_t index, size_t beg
                               struct tn__span with)
 {
     const struct tn__memory *memory = auth->arena.memory;
-    uint8_t *bytes = (uint8_t *)(uintptr_t)auth->bytes.at;
+    uint8_t *bytes = owned_auth_memory(auth->bytes.at);
     size_t count = auth->bytes.count - (end - begin) + with.count;
     if (count > auth->bytes.count) {
         bytes = memory->allocate(memory->context, bytes, count);
@@ -392,7 +400,7 @@ enum tn__etcd_error tn__kv_auth_write_entries(struct tn__kv_auth *auth, uint32_t
             const struct tn__etcd_items list = tn__etcd_items(type, field, &auth->state);
             size_t size = field->type->bytes;
             size_t place = tn__kv_place_of_name(list.at, list.count, size, name, &found);
-            void *entry = found ? (uint8_t *)(uintptr_t)list.at + place * size : NULL;
+            void *entry = found ? owned_auth_memory(list.at) + place * size : NULL;
             records[i] = encode_auth_entry(auth, field->number, field->type, entry);
             added_bytes += records[i].count;
         }

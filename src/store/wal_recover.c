@@ -8,9 +8,9 @@
  *
  * Up to the rename nothing that was there is touched, so a crash at any step leaves the log as it
  * was; after it the new segment's header says where it begins, and the rest of the old one is not
- * looked at again. With damage nothing is cut and no file is
- * replaced, and the sequence numbers jump ahead, by at least one (sequence_beyond()). So the next
- * start finds the gap even if files are gone, and no number of a lost batch is used again. */
+ * looked at again. With damage nothing is cut and no file is replaced, and the sequence numbers
+ * jump ahead, by at least one (sequence_beyond()). So the next start finds the gap even if files
+ * are gone, and no number of a lost batch is used again. */
 #include <string.h>
 
 #include "base/assert.h"

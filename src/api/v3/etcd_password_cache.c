@@ -1,4 +1,5 @@
-/* See etcd_password_cache.h. The cache is set-associative: an entry's first bytes select its set. */
+/* See etcd_password_cache.h. The cache is set-associative: an entry's first bytes select its
+ * set. */
 #include "api/v3/etcd_password_cache.h"
 
 #include <stdlib.h>

@@ -6,6 +6,10 @@
 #ifndef TN_API_ETCD_RETENTION_H
 #define TN_API_ETCD_RETENTION_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+
 #include "kv/kv_history.h"
 #include "node/node_front.h"
 

@@ -14,7 +14,8 @@
  * member of an older release they have no tag, because that member takes the slot as the id.
  *
  * A single node that has accepted a loss (W3) uses lost slots again, too, but keeps its cluster id.
- * So it takes its tag from the random id of each start. Members that join it do not know of the loss.
+ * So it takes its tag from the random id of each start. Members that join it do not know of the
+ * loss.
  *
  * The tag is in the log, so that a replay in a later cluster gives the same ids. */
 #ifndef TN_REPLICA_ONCE_ID_H
