@@ -81,7 +81,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} is full, so it stores no writes"
-          description: "Free space there. Stop no other member until then. The member goes on by itself."
+          description: "Free space there. Stop no other member while this lasts. The member goes on by itself."
 
       - alert: TenureDiskLow
         expr: tenure_health_condition{name="disk_low"} > 0 or tenure_health_condition{name="disk_small"} > 0

@@ -88,7 +88,7 @@
     /* DISK_LOW, and serves, until its WAL has used up the reserved space. */                      \
     REPORTED(DISK_FULL, 2, .name = "disk_full",                                                    \
         .message = "the disk of the data directory is full{}",                                     \
-        .remedy = "{free space there}. Stop no other member until then",                           \
+        .remedy = "{free space there}. Stop no other member while this lasts",                     \
         .of_member = "has a full disk",                                                            \
         .checks = TN_CHECK_STORE, .fails = TN_FAILS_MEMBER,                                        \
         .effects = TN_EFFECT_ABSENT | TN_EFFECT_FAULTY_DISK,                                       \
@@ -103,7 +103,7 @@
     /* S4: see replica/give_way.h. */                                                              \
     REPORTED(ISOLATED, 13, .name = "isolated",                                                     \
         .message = "this member can't exchange long packets with a majority",                      \
-        .remedy = "check the MTU and the firewalls. Stop no other member until then",              \
+        .remedy = "check the MTU and the firewalls. Stop no other member while this lasts",        \
         .of_member = "can't exchange long packets with a majority",                                \
         .level = TN_LEVEL_WARNING,                                                                 \
         .ended = "long packets pass between this member and a majority again",                     \
@@ -120,7 +120,7 @@
         .alert = "TenureLogStalled")                                                               \
     REPORTED(DISK_LOW, 10, .name = "disk_low",                                                     \
         .message = "the disk of the data directory is {nearly full}{}",                            \
-        .remedy = "{free space there}. Stop no other member until then",                           \
+        .remedy = "{free space there}. Stop no other member while this lasts",                     \
         .of_member = "has a nearly full disk",                                                     \
         .level = TN_LEVEL_WARNING, .ended = "the disk of the data directory has free space again", \
         .effects = TN_EFFECT_ABSENT,                                                               \
@@ -213,10 +213,10 @@
         .alert = "TenureOneCopy")                                                                  \
     /* See replica/peers/health.h. MAY STOP and the planner ask that rule for each group. */       \
     REPORTED(SLOW, 15, .name = "slow",                                                             \
-        .message = "this member is much slower than the others, or was slow or cut off a "         \
-                   "moment ago",                                                                   \
-        .remedy = "check its disk and its links. Stop no other member until then",                 \
-        .of_member = "is slow, or was slow or cut off a moment ago",                               \
+        .message = "this member answers slowly, or was slow, paused or cut off a moment ago",      \
+        .remedy = "check its disk, links and processor time. "                                     \
+                  "Stop no other member while this lasts",                                         \
+        .of_member = "is slow, or was slow, paused or cut off a moment ago",                       \
         .alert = "TenureUnhealthy")                                                                \
     /* The member still has a majority. */                                                         \
     REPORTED(BAD_LINK, 14, .name = "bad_link",                                                     \

@@ -116,6 +116,18 @@ static void report_own_end(struct tn_node *node, uint32_t group, const struct tn
     }
 }
 
+/* Explain why a preferred member does not take the lead back (replica/peers/health.h). */
+static void report_suspicion(struct tn_node *node)
+{
+    tn_time until = node->replica->health.suspect_until;
+    if (node->now < until) {
+        tn__node_log(node, TN_LEVEL_INFO,
+                     "this member does not take the lead back by its --leader-priority for %llu s, "
+                     "because it has lately lost the lead by a pause or by its links",
+                     (unsigned long long)((until - node->now + TN_SECOND - 1) / TN_SECOND));
+    }
+}
+
 static void report_leader(struct tn_node *node, uint32_t group, tn_node_id leader)
 {
     tn_node_id former = node->events.leaders[group];
@@ -143,6 +155,9 @@ static void report_leader(struct tn_node *node, uint32_t group, tn_node_id leade
      * that holds the key-value store. */
     if (group == TN_STORE_GROUP) {
         tn__node_log(node, TN_LEVEL_INFO, "%s", text);
+        if (former == node->config.ids[node->config.self] && leader != former) {
+            report_suspicion(node);
+        }
     }
 }
 

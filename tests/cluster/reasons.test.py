@@ -117,7 +117,7 @@ def all_disks_are_slow():
 def check_is_remembered(fault):
     """The members remember it only for seconds, so both checks read one output."""
     table = check_says(f"no_other_may_stop_after_{fault}", lambda: said("a", "members", "--wide"),
-                       "a, b may not stop: the disk or the network of c has lately been slow")
+                       "a, b may not stop: c has lately been slow")
     suite.check(f"and_the_column_says_so_after_{fault}", may_stop_in(table) == "c", table)
 
 

@@ -89,7 +89,7 @@ static void figures_replace_the_words_in_braces(void **state)
     tn__conditions_note(&conditions, TN_CONDITION_STUCK, TN_FIGURES("group 3"));
     assert_string_equal(conditions.reasons[TN_CONDITION_DISK_LOW],
                         "the disk of the data directory is nearly full, with 3 MiB left: free {1} "
-                        "%s. Stop no other member until then");
+                        "%s. Stop no other member while this lasts");
     assert_string_equal(conditions.reasons[TN_CONDITION_ONE_COPY],
                         "a group has one copy, at one member");
     assert_null(conditions.remedies[TN_CONDITION_ONE_COPY]);

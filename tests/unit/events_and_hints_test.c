@@ -172,6 +172,26 @@ static void a_leader_logs_why_its_tenure_ends(void **state)
     expect_end(TN_NOTICE_RELEASED, TN_REASON_NONE, "it is stopping");
 }
 
+static void a_former_leader_logs_how_long_it_is_suspect(void **state)
+{
+    (void)state;
+    static struct tn__replica replica;
+    name_members();
+    node->replica = &replica;
+    tn__health_begin_suspicion(&replica.health, 0, TN_SECOND);
+    node->now = TN_SECOND / 2;
+    notify(STORE, (struct tn_notice){.kind = TN_NOTICE_OPENED, .node = 3});
+    learn(STORE, 1);
+    assert_non_null(strstr(last_line, "by its --leader-priority for 30 s"));
+    learn(STORE, 2);
+    assert_non_null(strstr(last_line, "member n2 leads"));
+
+    node->now = 30 * TN_SECOND;
+    notify(STORE, (struct tn_notice){.kind = TN_NOTICE_OPENED, .node = 3});
+    learn(STORE, 1);
+    assert_non_null(strstr(last_line, "member n1 leads"));
+}
+
 /* Member 2 reports the holder "me" of the name "a", with the token 9. */
 static void write_holder(uint8_t note[NOTE_BYTES])
 {
@@ -230,6 +250,7 @@ int main(void)
         TEST(only_another_leader_is_an_event),
         TEST(a_follower_logs_the_first_reason_that_it_has_seen),
         TEST(a_leader_logs_why_its_tenure_ends),
+        TEST(a_former_leader_logs_how_long_it_is_suspect),
         TEST(a_hint_counts_for_its_tenure_and_for_a_while),
         TEST(a_note_that_is_not_valid_is_refused),
     };

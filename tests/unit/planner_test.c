@@ -907,8 +907,8 @@ static void Z6_may_stop_says_why_it_is_no(void **state)
         {"a b c(absent)", NULL, "a", "c is not connected"},
         {"a b c(disk)", NULL, "a", "the disk of c is full, hangs or has lost data"},
         {"a b c(restarting)", NULL, "a", "c started a moment ago, and does not vote yet"},
-        {"a b c(slow)", NULL, "a", "the disk or the network of c has lately been slow"},
-        {"a b(slow) c(slow)", NULL, "c", "the disk or the network of b has lately been slow"},
+        {"a b c(slow)", NULL, "a", "c has lately been slow (disk, network or pause)"},
+        {"a b(slow) c(slow)", NULL, "c", "b has lately been slow (disk, network or pause)"},
         {"a b c(low_space)", NULL, "a", "c has a nearly full disk"},
         {"a b c(unmoved)", NULL, "a", "leases from before the last change may still run"},
         {"a b(cut) c(cut)", NULL, "a",
@@ -954,9 +954,10 @@ static void tell_advice(struct tn__seen *seen, const char *order, struct tn__tex
 static void Z6_no_remedy_starts_or_removes_a_member_that_another_one_reaches(void **state)
 {
     (void)state;
-    static const char link[] = "the cluster needs the link between c and a, which is down, slow or "
-                               "loses long packets. Check the firewalls and the MTU at both ends, "
-                               "and that neither member hangs";
+    static const char link[] =
+        "the cluster needs the link between c and a, which is down, slow or "
+        "loses long packets. Check bandwidth, firewalls and MTU at both ends, "
+        "and that neither member hangs";
     static const char may_run[] = "c is not connected. It may still run, as another member reports "
                                   "reaching it. If that lasts, check the firewalls and the MTU";
     static const struct row rows[] = {

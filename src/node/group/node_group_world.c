@@ -99,12 +99,12 @@ static void world_lags(void *context, uint32_t key, tn_node_id ahead)
     bool lasts = now - group->lag_since >= TN_LASTING_S * TN_SECOND;
     group->lag_report_at = now + (lasts ? LAG_REPORT_NS : TN_LASTING_S * TN_SECOND);
     tn__node_member_name(group->node, ahead, name);
-    tn__node_log(group->node, lasts ? TN_LEVEL_WARNING : TN_LEVEL_INFO,
-                 "%s: this member has applied the log up to index %llu of %llu, and member %s is "
-                 "ahead. This member cannot be the leader until it has caught up",
-                 tn__group_name(group->id).text,
-                 (unsigned long long)tn__executor_executed(group->executor),
-                 (unsigned long long)tn__executor_committed(group->executor), name);
+    tn__node_log(
+        group->node, lasts ? TN_LEVEL_WARNING : TN_LEVEL_INFO,
+        "%s: this member has applied the log up to index %llu, but member %s has applied more. "
+        "This member (commit index %llu) cannot be the leader until it has caught up",
+        tn__group_name(group->id).text, (unsigned long long)tn__executor_executed(group->executor),
+        name, (unsigned long long)tn__executor_committed(group->executor));
 }
 
 #define REASON_AND_ADVICE(name, reason, advice) [TN_UNFIT_##name] = reason ". " advice,
@@ -116,7 +116,9 @@ static void world_gives_way(void *context, uint32_t key, enum tn__unfit cause, t
     uint32_t id = key & TN_GROUP_ID_MAX;
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
     if (cause == 0) {
-        tn__node_log(node, TN_LEVEL_INFO, "%s: this member keeps up, and can be the leader again",
+        tn__node_log(node, TN_LEVEL_INFO,
+                     "%s: this member keeps up as a follower, and can be the leader again if "
+                     "needed. That does not show that its fault is repaired",
                      tn__group_name(id).text);
         return;
     }

@@ -14,7 +14,7 @@ struct wording {
     const char *remedy;
 };
 
-#define IS_SLOW "the disk or the network of @ has lately been slow"
+#define IS_SLOW "@ has lately been slow (disk, network or pause)"
 #define FREE_SPACE TN_REFUSAL_WORDS_DISK
 #define IF_LOST "see tenure status. If a majority is lost for good, see tenure recover"
 #define NEEDS_LINK "& needs the link between @ and %, which is down, slow or loses long packets"
@@ -97,10 +97,11 @@ static struct wording in_group(enum tn__obstacle_kind kind)
                                 "Check the MTUs, or remove it: tenure groups remove # @"};
     case TN_OBSTACLE_SLOW:
         return (struct wording){IS_SLOW,
-                                "Repair that and wait, or remove it: tenure groups remove # @"};
+                                "If that lasts, repair or remove it: tenure groups remove # @"};
     case TN_OBSTACLE_LINK:
-        return (struct wording){NEEDS_LINK, "Check the firewalls and the MTU at both ends, or take "
-                                            "the change back: tenure groups cancel #"};
+        return (struct wording){NEEDS_LINK,
+                                "Check bandwidth, firewalls and MTU at both ends, or take "
+                                "the change back: tenure groups cancel #"};
     case TN_OBSTACLE_NO_QUORUM:
         return (struct wording){
             "& has no quorum without @",
@@ -153,11 +154,11 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
             "Check MTU and firewalls at both ends, or remove it: tenure members remove @"};
     case TN_OBSTACLE_SLOW:
         return (struct wording){
-            IS_SLOW, "Repair that and wait ten lease times, or remove it: tenure members remove @"};
+            IS_SLOW, "Wait. If it stays slow, repair or remove it: tenure members remove @"};
     case TN_OBSTACLE_LINK:
         return (struct wording){
             NEEDS_LINK,
-            "Check the firewalls and the MTU at both ends, and that neither member hangs"};
+            "Check bandwidth, firewalls and MTU at both ends, and that neither member hangs"};
     case TN_OBSTACLE_CLOSED:
         return (struct wording){"& is not open at @",
                                 "See its log. It may still be reading its files, or may have been "

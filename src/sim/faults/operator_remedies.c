@@ -210,7 +210,7 @@ static void keep_a_voter_in_cluster(const struct notice *notice)
     }
 }
 
-/* Apply the remedy "Check the firewalls and the MTU at both ends". Network partitions need no
+/* Apply the remedy "Check bandwidth, firewalls and MTU". Network partitions need no
  * repair, because they end with fault injection. */
 static void repair_link(const struct notice *notice)
 {
