@@ -79,6 +79,8 @@ static void send_delay_report(struct tn__replica *replica)
     }
 }
 
+/* `heard_at` stays. A pause that costs the connections is then a flap at both ends, so that the
+ * status names this member instead of its links. */
 void tn__replica_paused(struct tn__replica *replica, tn_time since, tn_time now)
 {
     struct tn__health *health = &replica->health;
@@ -89,7 +91,6 @@ void tn__replica_paused(struct tn__replica *replica, tn_time since, tn_time now)
     health->disk.since += now - since;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         health->links[i].clock.since += now - since;
-        health->links[i].heard_at += now - since;
     }
     health->resumed_at = replica->now = now;
 }
