@@ -89,6 +89,12 @@ bool tn__log_is_fetching_loss(const struct tn_log *log)
     return log->damaged == 1;
 }
 
+void tn__log_give_up_repair(struct tn_log *log)
+{
+    tn_assert(tn__log_is_fetching_loss(log));
+    log->damaged = 2;
+}
+
 bool tn__log_is_own_ballot(const struct tn_log *log, struct tn_log_ballot ballot)
 {
     return ballot.node == log->options.nodes[tn__log_self(log)];

@@ -25,6 +25,9 @@ bool tn__log_has_lost_promise(const struct tn_log *log);
 /* W3: is the log damaged in a way that the other members can repair? */
 bool tn__log_is_fetching_loss(const struct tn_log *log);
 
+/* V4: such a log will not be repaired. This member never votes in the group again. */
+void tn__log_give_up_repair(struct tn_log *log);
+
 /* Was this ballot made by this member? */
 bool tn__log_is_own_ballot(const struct tn_log *log, struct tn_log_ballot ballot);
 

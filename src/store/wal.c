@@ -359,6 +359,16 @@ int tn__wal_doubt(struct tn__wal *wal, uint32_t group)
     return error;
 }
 
+int tn__wal_doubt_always(struct tn__wal *wal, uint32_t group)
+{
+    int error = tn__wal_doubt(wal, group);
+    if (error == TN_OK) {
+        tn__wal_states_find(&wal->states, group)->doubtful = true;
+        wal->owes_states = true;
+    }
+    return error;
+}
+
 /* A batch that restates every group. */
 static int put_states(struct tn__wal *wal)
 {

@@ -48,4 +48,8 @@ int tn__wal_states_reserve(struct tn__wal_states *states, const struct tn__wal_r
  * highest key that it finds, and must not vote there without its promise. */
 void tn__wal_states_drop(struct tn__wal_states *states, uint32_t group);
 
+/* As tn__wal_doubt(), but also if the log has the group's promise. */
+struct tn__wal;
+int tn__wal_doubt_always(struct tn__wal *wal, uint32_t group);
+
 #endif

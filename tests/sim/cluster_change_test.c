@@ -749,6 +749,37 @@ static void W3_a_learner_of_a_group_stays_damaged_until_it_has_fetched_its_log(v
     story_end(&story);
 }
 
+static void W3_the_repair_of_a_wal_does_not_cover_a_group_that_the_member_has_left(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin_unjudged(&story, 4, 0);
+    struct tn__world *world = story.world;
+    set_level(&story, TN_FEATURE_LEVEL);
+    snprintf(world->options.founders[0], sizeof(world->options.founders[0]), "a,b,c,d");
+    story_start(&story, 4);
+    story_pass(&story, 10 * TN_SECOND);
+    char segment[TN_WAL_NAME_BYTES];
+    tn__wal_name(segment, world->processes[3].data.vouched.segment, false);
+    tn__world_crash(world, 3, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_int_equal(tn__world_start(world, 3), TN_OK); /* restates the promises */
+    tn__world_crash(world, 3, TN_SIM_DISK_PROCESS_ONLY, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    struct tn__members_order order = {.kind = TN_ORDER_CHANGE_GROUP, .removed = "d"};
+    assert_int_equal(tn__world_obey(world, 0, &order), TN_ERROR_BUSY);
+    story_pass(&story, 10 * TN_SECOND);
+
+    assert_true(tn__sim_disk_flip(world->processes[3].data.disk, segment, 0));
+    assert_int_equal(tn__world_start(world, 3), TN_OK);
+    assert_true(tn__world_close_group(world, 3, 0)); /* so its data is not deleted */
+    story_pass(&story, 10 * TN_SECOND);
+    assert_false(world->processes[3].writer.damaged);
+    tn__world_crash(world, 3, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_int_equal(tn__world_start(world, 3), TN_OK);
+    assert_int_equal(tn__world_log_status(world, 3, 0).state, TN_LOG_STATE_DAMAGED);
+    story_end(&story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -776,6 +807,7 @@ int main(void)
         cmocka_unit_test(G2_voters_change_when_each_group_has_the_present_ones),
         cmocka_unit_test(J10_a_member_that_was_removed_while_it_was_down_is_told),
         cmocka_unit_test(W3_a_learner_of_a_group_stays_damaged_until_it_has_fetched_its_log),
+        cmocka_unit_test(W3_the_repair_of_a_wal_does_not_cover_a_group_that_the_member_has_left),
         cmocka_unit_test(what_would_end_the_cluster_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

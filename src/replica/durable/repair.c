@@ -108,6 +108,43 @@ static bool is_fetching_any_loss(const struct tn__replica *replica)
     return false;
 }
 
+/* Would a start after the mark find this damaged group whole? Not if its data is deleted (G10). */
+static bool would_seem_whole(const struct tn__replica_group *group,
+                             const struct tn__recovery_group *found)
+{
+    if (group == NULL) {
+        return found->recovered.damaged == 1;
+    }
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    return tn__log_is_fetching_loss(group->log) && group->part != TN_GROUP_DELETED &&
+           status.committed >= found->recovered.committed;
+}
+
+/* A member can't fetch a group that it has left, so the mark does not wait for that. But the member
+ * may be added again, and must then not answer a Prepare without the votes that it has lost. */
+static int give_up_former_group(const struct tn__replica *replica, struct tn__recovery_group *found,
+                                struct tn__wal *wal)
+{
+    const struct tn__replica_members *members = &replica->members;
+    const struct tn__replica_group *group = tn__replica_here(replica, found->key);
+    const struct tn__placement placement =
+        tn__placements_find(members->placements, &members->roster, found->key);
+    if (tn__replica_is_alone(replica) || placement.members == 0 ||
+        !tn__placement_excludes(&placement, tn__replica_self(replica)) ||
+        !would_seem_whole(group, found)) {
+        return TN_OK;
+    }
+    int error = tn__wal_doubt_always(wal, found->key);
+    if (error == TN_OK) {
+        found->recovered.damaged = 2;
+        if (group != NULL) {
+            tn__log_give_up_repair(group->log);
+        }
+    }
+    return error;
+}
+
 int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *recovery,
                     struct tn__wal *wal, struct tn__log_writer *writer)
 {
@@ -121,6 +158,10 @@ int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *reco
         recovery->report->damaged ? replica->members.placements : NULL;
     for (uint32_t i = tn__group_table_count(table); i > 0 && error == TN_OK; i--) {
         error = keep_named_group(recovery, wal, table->entries[i - 1].key);
+    }
+    for (struct tn__recovery_group *found = recovery->first;
+         table != NULL && found != NULL && error == TN_OK; found = found->next) {
+        error = give_up_former_group(replica, found, wal);
     }
     if (error == TN_OK) {
         tn_mark("repair: all groups have what they had lost");
