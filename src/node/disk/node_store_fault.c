@@ -167,10 +167,12 @@ void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdi
     tn_time now = node->replica->now;
     /* Detect a process pause here, because the event loop's own check runs only later. */
     tn__pause_note(&node->pause, node->turn_began_at, now);
-    if (store->hangs || now >= tn__pause_explains_until(&node->pause, now - waits_ns)) {
+    /* The replica's clock leaves pauses out, so the job may have begun earlier. */
+    tn_time since = tn__smaller(now - waits_ns, store->begun_at);
+    if (store->hangs || now >= tn__pause_explains_until(&node->pause, since)) {
         report_hang(store, key, verdict, waits_ns);
     } else if (store->doubted_since == 0 || verdict == TN_STALL_LEADS_ON) {
-        store->doubted_since = now - waits_ns;
+        store->doubted_since = since;
         store->doubted_leader = verdict == TN_STALL_LEADS_ON ? key : TN_NO_GROUP;
     }
 }
