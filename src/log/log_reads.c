@@ -109,6 +109,10 @@ void tn__log_on_resolve(struct tn__log_turn *turn, const struct tn_log_message *
     }
     log->resolve_upto = tn__larger(log->resolve_upto, message->slot);
     if (!tn__log_leads(log)) {
+        /* X5: only a leader sends a witness a position, also for slots that are committed. */
+        if ((log->witnesses & tn__log_bit(message->from)) != 0) {
+            log->resolve_upto = tn__larger(log->resolve_upto, tn__log_committed(log) + 1);
+        }
         return; /* it soon does */
     }
     log->peers[message->from].wanted = tn__larger(log->peers[message->from].wanted, message->slot);

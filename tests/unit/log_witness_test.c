@@ -390,6 +390,29 @@ static void W3_a_damaged_learner_beside_one_full_member_is_repaired(void **state
     cluster_free(cluster);
 }
 
+static void W3_an_idle_free_group_gets_a_leader_for_a_witness_that_lacks_a_slot(void **state)
+{
+    (void)state;
+    const struct tn_log_options options = {
+        .window_slots = RING / 2, .retain_slots = RING, .mode = TN_LOG_MODE_FREE};
+    struct log_cluster *cluster = cluster_new_with_witnesses(3, &options, BIT(W));
+    propose(cluster, A, 3);
+    pass(cluster, 5 * TN_SECOND);
+    kill_member(cluster, A);
+    log_cluster_start(cluster, A);
+    pass(cluster, 30 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, A).state, TN_LOG_STATE_FOLLOWER);
+    const struct tn_log_message resolve = {.kind = TN_LOG_RESOLVE, .from = W, .slot = 1};
+    cluster_step(cluster, A,
+                 &(struct tn_log_event){.kind = TN_LOG_EVENT_MESSAGE,
+                                        .from = W,
+                                        .restart_word = cluster->nodes[W].options.restart_word,
+                                        .message = &resolve});
+    pass(cluster, TN_SECOND);
+    assert_int_not_equal(log_cluster_status(cluster, A).state, TN_LOG_STATE_FOLLOWER);
+    cluster_free(cluster);
+}
+
 static void X6_the_members_learn_at_once_that_a_copy_counts_again(void **state)
 {
     (void)state;
@@ -532,6 +555,7 @@ int main(void)
         cmocka_unit_test(X10_its_chain_of_checksums_stops_no_member),
         cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
         cmocka_unit_test(W3_a_damaged_learner_beside_one_full_member_is_repaired),
+        cmocka_unit_test(W3_an_idle_free_group_gets_a_leader_for_a_witness_that_lacks_a_slot),
         cmocka_unit_test(X6_the_members_learn_at_once_that_a_copy_counts_again),
         cmocka_unit_test(X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lags),
         cmocka_unit_test(X6_a_member_that_cannot_fetch_a_slot_is_no_copy_however_little_it_lags),
