@@ -476,6 +476,9 @@ int tn__wal_scan_run(struct tn__wal_scan *scan)
         struct tn__wal_scan_segment *segment = &scan->segments[i - 2];
         bool lower =
             later->batch_first > 0 && (later->limit == 0 || later->batch_first < later->limit);
+        if (segment->made_bytes == 0 && segment->begins == 0) { /* nothing shows its block size */
+            segment->block_bytes = (uint32_t)tn__smaller(segment->block_bytes, later->block_bytes);
+        }
         segment->later = later->later > later->vouched ? later->later : later->vouched;
         segment->limit = lower ? later->batch_first : later->limit;
     }

@@ -414,6 +414,18 @@ static void G4_the_scan_reads_a_segment_whose_header_is_damaged(void **state)
     }
 }
 
+static void G4_the_scan_takes_the_size_of_blocks_from_another_segment(void **state)
+{
+    (void)state;
+    begin(1);
+    accept_log("1111", 3);
+    stop(TN_SIM_DISK_LOSE_ALL);
+    assert_int_equal(start(), TN_OK);
+    assert_true(tn__sim_disk_flip(disk, "00000001.wal", 200));
+    assert_true(tn__sim_disk_flip(disk, "00000001.wal", 8ULL * block_bytes + 200));
+    expect_scan(4, 0);
+}
+
 static void G4_a_checkpoint_under_a_later_key_is_found(void **state)
 {
     (void)state;
@@ -464,6 +476,7 @@ int main(void)
         cmocka_unit_test(G4_a_log_counts_only_with_its_checkpoint),
         cmocka_unit_test(G4_a_deleted_group_has_no_entries),
         cmocka_unit_test(G4_the_scan_reads_a_segment_whose_header_is_damaged),
+        cmocka_unit_test(G4_the_scan_takes_the_size_of_blocks_from_another_segment),
         cmocka_unit_test(G4_a_checkpoint_under_a_later_key_is_found),
         cmocka_unit_test(G4_a_damaged_survivor_with_its_own_promise_cuts_the_lost_leaders_entries),
     };
