@@ -408,6 +408,18 @@ static void G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer(void *
     assert_string_equal(read_at(0), "abX");
 }
 
+/* The machine has the first request of a client whose registration the log lacks. */
+static void N4_an_id_that_has_ended_at_level_1_cannot_be_chosen_later(void **state)
+{
+    (void)state;
+    uint64_t committed = recover_with_unconfirmed_values();
+    members[0].durable = (struct database){committed + 2, "abX"};
+    start(0);
+    AWAIT(tn_node_feature_level(cluster.nodes[0].node) == TN_FEATURE_LEVEL);
+    const struct tn_propose_options again = {.machine = 1, .client = committed + 1, .sequence = 1};
+    assert_int_equal(propose('X', again, NULL), TN_ERROR_EVICTED);
+}
+
 static void G4_the_log_stays_for_a_machine_that_is_not_registered(void **state)
 {
     (void)state;
@@ -899,6 +911,7 @@ int main(void)
         cmocka_unit_test_teardown(G4_each_recovery_begins_one_epoch, end),
         cmocka_unit_test_teardown(G4_files_that_are_not_durable_lose_nothing, end),
         cmocka_unit_test_teardown(G4_a_failed_checkpoint_is_made_at_the_next_opening, end),
+        cmocka_unit_test_teardown(N4_an_id_that_has_ended_at_level_1_cannot_be_chosen_later, end),
         cmocka_unit_test_teardown(G4_once_only_ids_end_only_if_a_machine_is_ahead, end),
         cmocka_unit_test_teardown(G4_unconfirmed_values_do_not_follow_a_state_that_may_be_newer,
                                   end),

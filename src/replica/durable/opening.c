@@ -487,6 +487,24 @@ static int execute_kept_prefix(struct tn__opening *opening, struct tn__executor 
     return error;
 }
 
+/* N4: a checkpoint of level 1 shows only by a registered client that ids can't be chosen. Without
+ * one, an ended id would later pass as a chosen one. So it gets a client from the skipped slots.
+ * False: there is no memory. */
+static bool end_once_only_ids(struct tn__system_state *state, uint64_t covered)
+{
+    bool are_chosen = state->once.chosen_count > 0 && state->once.reserved_upto != UINT64_MAX;
+    tn__once_end_ids(&state->once, covered);
+    if (state->level >= TN_FEATURE_CHOSEN_IDS || are_chosen) {
+        return true;
+    }
+    if (!tn__once_reserve(&state->once)) {
+        return false;
+    }
+    uint64_t unused = tn__larger(state->slot, covered) + TN_RESTORE_SKIPPED_SLOTS;
+    tn__once_register(&state->once, unused, unused);
+    return true;
+}
+
 static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor *executor)
 {
     struct tn__survival *survival = &opening->survival;
@@ -501,7 +519,9 @@ static int checkpoint_survivor(struct tn__opening *opening, struct tn__executor 
     }
     if (survival->has_ended_ids) {
         tn_mark("survivor: a machine may be ahead of the log");
-        tn__once_end_ids(&state->once, executor->covered_most);
+        if (!end_once_only_ids(state, executor->covered_most)) {
+            return TN_ERROR_NO_MEMORY;
+        }
     }
     tn_mark("survivor: its checkpoint is due");
     int error = tn__survivor_begin_epoch(executor, opening->roster);
