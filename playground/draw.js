@@ -312,7 +312,7 @@ function drawCard(cluster, node, value) {
     const promise = (node.log ?? node.lease)?.promise;
     return html("li", {id: `node-${node.id}`, class: `card ${style}`},
         html("div", {class: "row"}, html("h3", {}, `Node ${node.id}`),
-            html("span", {class: "standing"}, word),
+            html("span", {class: "node-status"}, word),
             html("span", {class: "row"}, ...nodeCommands(cluster, node, value))),
         node.lease ? leaseFacts(cluster, node.lease) : "",
         node.log ? logFacts(cluster, node.log) : "",

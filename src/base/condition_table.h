@@ -4,10 +4,10 @@
  *
  *   LOCAL(ID, columns)          Only the member that has the condition shows it.
  *   REPORTED(ID, bit, columns)  The member also reports it to the others, as that bit of its health
- *                               report (replica/peers/health.h). Such a condition is a *trouble*.
+ *                               report (replica/peers/health.h).
  *
- * A released name or bit never changes. A new trouble takes the next free bit. A former release
- * ignores the bits that it does not know: 0.3.0 those from 9 on, and 0.4.0 those from 15 on.
+ * A released name or bit never changes. A new REPORTED row takes the next free bit. A former
+ * release ignores the bits that it does not know: 0.3.0 those from 9 on, 0.4.0 those from 15 on.
  *
  * To add a condition, add its row here and in docs/reference/troubleshooting.md, and detect it:
  *

@@ -99,33 +99,33 @@ bool tn__condition_fails(enum tn__condition condition, uint32_t probes, uint32_t
     return (row->checks & excluded) == 0 && ((row->checks | row->fails) & probes & ~excluded) != 0;
 }
 
-const struct tn__condition_row *tn__troubles_worst(uint32_t troubles)
+const struct tn__condition_row *tn__troubles_worst(uint32_t conditions)
 {
-    tn_assert(troubles < TN_TROUBLES_END);
-    for (uint32_t i = 0; i < TN_CONDITIONS_END && troubles != 0; i++) {
-        if ((condition_rows[i].trouble & troubles) != 0) {
+    tn_assert(conditions < TN_TROUBLES_END);
+    for (uint32_t i = 0; i < TN_CONDITIONS_END && conditions != 0; i++) {
+        if ((condition_rows[i].trouble & conditions) != 0) {
             return &condition_rows[i];
         }
     }
     return NULL;
 }
 
-uint32_t tn__troubles_effects(uint32_t troubles)
+uint32_t tn__troubles_effects(uint32_t conditions)
 {
     uint32_t effects = 0;
-    for (uint32_t i = 0; i < TN_CONDITIONS_END && troubles != 0; i++) {
-        effects |= (condition_rows[i].trouble & troubles) != 0 ? condition_rows[i].effects : 0;
+    for (uint32_t i = 0; i < TN_CONDITIONS_END && conditions != 0; i++) {
+        effects |= (condition_rows[i].trouble & conditions) != 0 ? condition_rows[i].effects : 0;
     }
     return effects;
 }
 
-uint32_t tn__troubles_with(uint32_t effects)
+uint32_t tn__conditions_with_effect(uint32_t effects)
 {
-    uint32_t troubles = 0;
+    uint32_t conditions = 0;
     for (uint32_t i = 0; i < TN_CONDITIONS_END; i++) {
-        troubles |= (condition_rows[i].effects & effects) != 0 ? condition_rows[i].trouble : 0;
+        conditions |= (condition_rows[i].effects & effects) != 0 ? condition_rows[i].trouble : 0;
     }
-    return troubles;
+    return conditions;
 }
 
 /* ---- The conditions that hold ---------------------------------------------------------------- */

@@ -4,9 +4,9 @@
  *
  *   1. A probe passes unless the row of a condition that holds lists it.
  *   2. /livez fails only for a condition that a restart resolves.
- *   3. A probe fails only if this member can't serve. The troubles of other members, failing
+ *   3. A probe fails only if this member can't serve. The conditions of other members, failing
  *      backups and expiring certificates are warnings.
- *   4. Only a trouble has effects on MAY STOP and the planner, since all members must know of it.
+ *   4. Only a reported condition affects MAY STOP and the planner: all members must know of it.
  */
 #ifndef TN_BASE_CONDITIONS_H
 #define TN_BASE_CONDITIONS_H
@@ -18,15 +18,15 @@
 enum tn__condition { TN_CONDITION_TABLE(TN_CONDITION_ENUM, TN_CONDITION_ENUM) TN_CONDITIONS_END };
 #undef TN_CONDITION_ENUM
 
-/* TN_TROUBLE_x is the bit of the reported condition TN_CONDITION_x in a set of troubles. */
-#define TN_TROUBLE_BIT(id, bit, ...) TN_TROUBLE_##id = 1 << (bit),
-#define TN_TROUBLE_OR(id, bit, ...) | 1 << (bit)
-#define TN_NO_TROUBLE(...)
-enum { TN_CONDITION_TABLE(TN_TROUBLE_BIT, TN_NO_TROUBLE) };
-enum { TN_TROUBLES_END = (0 TN_CONDITION_TABLE(TN_TROUBLE_OR, TN_NO_TROUBLE)) + 1 };
-#undef TN_TROUBLE_BIT
-#undef TN_TROUBLE_OR
-#undef TN_NO_TROUBLE
+/* TN_TROUBLE_x is the bit of the reported condition TN_CONDITION_x in a set of conditions. */
+#define TN_REPORTED_BIT(id, bit, ...) TN_TROUBLE_##id = 1 << (bit),
+#define TN_REPORTED_OR(id, bit, ...) | 1 << (bit)
+#define TN_NOT_REPORTED(...)
+enum { TN_CONDITION_TABLE(TN_REPORTED_BIT, TN_NOT_REPORTED) };
+enum { TN_TROUBLES_END = (0 TN_CONDITION_TABLE(TN_REPORTED_OR, TN_NOT_REPORTED)) + 1 };
+#undef TN_REPORTED_BIT
+#undef TN_REPORTED_OR
+#undef TN_NOT_REPORTED
 
 /*
  * Health probes (endpoints) and the named checks of /readyz, as bits of a set. The checks come
@@ -66,7 +66,7 @@ enum tn__probe {
     TN_FAILS_ITSELF = TN_FAILS_MEMBER | TN_PROBE_OWN_HEALTH,
 };
 
-/* What follows from a member's trouble (replica/members/replica_seen.h), as bits of a set. */
+/* What follows from a reported condition (replica/members/replica_seen.h), as bits of a set. */
 enum tn__condition_effect {
     TN_EFFECT_ABSENT = 1 << 0,  /* MAY STOP does not count the member toward a quorum */
     TN_EFFECT_NO_COPY = 1 << 1, /* the member does not count as a copy of the newest writes */
@@ -87,7 +87,7 @@ struct tn__condition_row {
     const char *name;        /* in the API and the metrics */
     const char *message;     /* what is wrong with this member; NULL: only the others show it */
     const char *remedy;      /* NULL: there is none, or a figure has it */
-    const char *of_member;   /* of a trouble: the words after the name of another member */
+    const char *of_member;   /* if it is reported: the words after the name of another member */
     const char *etcd_reason; /* the probes give this text of etcd; NULL: message and remedy */
     const char *ended;       /* the log line at its end; NULL: none */
     const char *alert;       /* its rule in packaging/prometheus/tenure.rules.yml; NULL: none */
@@ -128,16 +128,16 @@ enum tn__verdict tn__condition_verdict(enum tn__condition condition);
  * asked to ignore. */
 bool tn__condition_fails(enum tn__condition condition, uint32_t probes, uint32_t excluded);
 
-/* ---- Sets of troubles ------------------------------------------------------------------------ */
+/* ---- Sets of reported conditions ------------------------------------------------------------- */
 
-/* The row of the most serious trouble in a set; NULL: the set is empty. */
-const struct tn__condition_row *tn__troubles_worst(uint32_t troubles);
+/* The row of the most serious condition in a set; NULL: the set is empty. */
+const struct tn__condition_row *tn__troubles_worst(uint32_t conditions);
 
-/* The effects of all troubles in a set. */
-uint32_t tn__troubles_effects(uint32_t troubles);
+/* The effects of all conditions in a set. */
+uint32_t tn__troubles_effects(uint32_t conditions);
 
-/* The troubles that have one of `effects`. */
-uint32_t tn__troubles_with(uint32_t effects);
+/* The reported conditions that have one of `effects`. */
+uint32_t tn__conditions_with_effect(uint32_t effects);
 
 /* ---- The conditions that hold ---------------------------------------------------------------- */
 

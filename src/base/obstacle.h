@@ -57,7 +57,7 @@ enum tn__obstacle_distance {
     X(REPLACED, "replaced", REFUSAL, FAR)     /* a new member has taken the member's name */       \
     X(LEAVES_CLUSTER, "leaves_cluster", REFUSAL, FAR) /* the member leaves the whole cluster */    \
     X(NOTHING_PENDING, "nothing_pending", REFUSAL, FAR)                                            \
-    X(UNHEALTHY, "unhealthy", REFUSAL, FAR) /* it still votes, but has the problem `trouble` */    \
+    X(UNHEALTHY, "unhealthy", REFUSAL, FAR) /* it still votes, but reports `condition` */          \
     X(TOO_FEW_VOTERS, "too_few_voters", REFUSAL, FAR) /* there is no quorum without the member */
 
 enum tn__obstacle_kind {
@@ -78,8 +78,7 @@ struct tn__obstacle {
     enum tn__obstacle_kind cause;
     tn_member_set also_missing; /* NO_QUORUM: the places of further voters to name */
     tn_node_id other;           /* LINK: the member at the other end. Else 0 */
-    uint32_t
-        trouble; /* the member's health problem (conditions.h), if that is the reason. Else 0 */
+    uint32_t condition;         /* the member's TN_TROUBLE_x, if that is the reason. Else 0 */
 };
 
 /* TN_OBSTACLE_NONE counts as a delay, with a step that is far off. */

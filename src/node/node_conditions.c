@@ -47,7 +47,7 @@ static void note_cause(struct tn__health_status *conditions, enum tn__condition 
     }
 }
 
-/* ---- This member's troubles ------------------------------------------------------------------ */
+/* ---- This member's reported conditions ------------------------------------------------------- */
 
 static void note_stuck(const struct tn__replica *replica, struct tn__health_status *conditions)
 {
@@ -104,10 +104,10 @@ static void note_space(const struct tn_node *node, uint32_t own,
                        struct tn__health_status *conditions)
 {
     const struct tn__free_space *space = &node->replica->health.space;
-    bool is_full = space->trouble == TN_TROUBLE_DISK_FULL;
+    bool is_full = space->condition == TN_TROUBLE_DISK_FULL;
     bool fails = tn__replica_waits_for_space(node->replica) ||
                  ((own & TN_TROUBLE_DISK_FULL) != 0 && node->config.is_witness);
-    if (is_full || space->trouble == TN_TROUBLE_DISK_LOW) {
+    if (is_full || space->condition == TN_TROUBLE_DISK_LOW) {
         const struct shortage shortage = find_shortage(node, own);
         tn__conditions_note(conditions, TN_CONDITION_DISK_LOW,
                             TN_FIGURES(is_full ? "full" : NULL, shortage.left, shortage.remedy));
@@ -118,15 +118,15 @@ static void note_space(const struct tn_node *node, uint32_t own,
     } else if (fails) {
         tn__conditions_note(conditions, TN_CONDITION_DISK_FULL, NULL);
     }
-    if (space->trouble == TN_TROUBLE_DISK_SMALL) {
+    if (space->condition == TN_TROUBLE_DISK_SMALL) {
         char missing[32];
         snprintf(missing, sizeof(missing), "%llu MiB more", missing_mib(space));
         tn__conditions_note(conditions, TN_CONDITION_DISK_SMALL, TN_FIGURES(missing));
     }
 }
 
-/* First note the troubles that have figures. Each other one gets the plain words of its row. */
-static void note_troubles(const struct tn_node *node, struct tn__health_status *conditions)
+/* First note the conditions that have figures. Each other one gets the plain words of its row. */
+static void note_reported(const struct tn_node *node, struct tn__health_status *conditions)
 {
     uint32_t own = tn__replica_troubles(node->replica, node->config.self);
     note_cause(conditions, TN_CONDITION_HALTED, tn__node_halt_fault(node));
@@ -185,7 +185,7 @@ const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t table
 void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_log *log)
 {
     struct tn__health_status conditions = {0};
-    note_troubles(node, &conditions);
+    note_reported(node, &conditions);
     (void)tn__node_note_short_lease(node, UINT32_MAX, &conditions);
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
         const struct tn__condition_row *row = tn__condition_row(condition);
@@ -239,8 +239,8 @@ static void note_members(const struct tn_node *node, struct tn__health_status *c
     const struct tn__node_config *config = &node->config;
     tn_member_set away = find_away(node);
     char bytes[512];
-    struct tn__text troubled;
-    tn__text_init(&troubled, bytes, sizeof(bytes));
+    struct tn__text reports;
+    tn__text_init(&reports, bytes, sizeof(bytes));
     for (uint32_t i = 0; i < config->members_count; i++) {
         if (i == config->self || config->ids[i] == 0) {
             continue;
@@ -248,13 +248,13 @@ static void note_members(const struct tn_node *node, struct tn__health_status *c
         const struct tn__condition_row *worst =
             tn__troubles_worst(tn__replica_troubles(node->replica, i));
         if (worst != NULL && (away >> i & 1U) == 0) {
-            tn__text_add(&troubled, "%s%s %s", troubled.length == 0 ? "" : "; ",
+            tn__text_add(&reports, "%s%s %s", reports.length == 0 ? "" : "; ",
                          config->members[i].name, worst->of_member);
         }
     }
     note_cause(conditions, TN_CONDITION_MEMBER_AWAY,
                away != 0 ? names_of(node, away, ", ").text : NULL);
-    note_cause(conditions, TN_CONDITION_MEMBER_TROUBLE, troubled.length > 0 ? bytes : NULL);
+    note_cause(conditions, TN_CONDITION_MEMBER_TROUBLE, reports.length > 0 ? bytes : NULL);
 }
 
 /* X5. Without witnesses each majority has the state, and a missing member is warning enough. */
@@ -297,7 +297,7 @@ void tn__node_conditions(const struct tn_node *node, tn_time now,
     if (lease.ceiling_failed != 0) {
         tn__conditions_note(conditions, TN_CONDITION_NODE_FILE, NULL);
     }
-    note_troubles(node, conditions);
+    note_reported(node, conditions);
     if (conditions->reasons[TN_CONDITION_DISK_FULL] != NULL) {
         conditions->reasons[TN_CONDITION_DISK_LOW] = NULL;
     }

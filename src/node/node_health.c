@@ -69,16 +69,16 @@ void tn__node_health_report(struct tn_node *node)
 {
     bool expires = tn__tls_context_expires_soon(node->peer_tls) ||
                    tn__tls_context_expires_soon(node->client_tls);
-    uint32_t troubles = (node->failure.reason != NULL ? TN_TROUBLE_DAMAGED : 0) |
-                        (tn__node_halt_fault(node) != NULL ? TN_TROUBLE_HALTED : 0) |
-                        (tn__node_disk_fault(node) != NULL ? TN_TROUBLE_DISK_FAULT : 0) |
-                        (atomic_load(&node->health.backup_fails) ? TN_TROUBLE_BACKUP : 0) |
-                        (expires ? TN_TROUBLE_CERTIFICATE : 0);
+    uint32_t conditions = (node->failure.reason != NULL ? TN_TROUBLE_DAMAGED : 0) |
+                          (tn__node_halt_fault(node) != NULL ? TN_TROUBLE_HALTED : 0) |
+                          (tn__node_disk_fault(node) != NULL ? TN_TROUBLE_DISK_FAULT : 0) |
+                          (atomic_load(&node->health.backup_fails) ? TN_TROUBLE_BACKUP : 0) |
+                          (expires ? TN_TROUBLE_CERTIFICATE : 0);
     tn_time now = tn__node_enter(node);
     uint64_t usable = tn__free_space_usable(atomic_load(&node->file_writer.free_bytes),
                                             atomic_load(&node->file_writer.free_inodes));
     tn__replica_free_space(node->replica, usable, node->config.log_segment_bytes, now);
-    tn__replica_report_health(node->replica, troubles, now, tn__random_next(&node->random));
+    tn__replica_report_health(node->replica, conditions, now, tn__random_next(&node->random));
     tn__node_check_unleased_write(node, now);
     tn__node_leave(node);
 }

@@ -193,12 +193,12 @@ static int open_peers(struct tn__startup_listener *startup, const struct tn__pee
 {
     const struct tn_node *node = startup->node;
     struct tn__cluster_key key = {.length = 0};
-    char trouble[TN_WHY_BYTES_MAX + 1];
+    char reason[TN_WHY_BYTES_MAX + 1];
     if (node->config.cluster_key_file[0] != '\0') {
         int error =
-            tn__cluster_key_read(&key, node->config.cluster_key_file, trouble, sizeof(trouble));
+            tn__cluster_key_read(&key, node->config.cluster_key_file, reason, sizeof(reason));
         if (error != 0) {
-            tn__text_add(why, "%s", trouble);
+            tn__text_add(why, "%s", reason);
             return error;
         }
     }
@@ -220,7 +220,7 @@ int tn__startup_wait(struct tn__startup_listener *startup, const struct tn__star
                      struct tn__text *why)
 {
     const struct tn__peers_events events = all_events(wait->events);
-    char trouble[TN_WHY_BYTES_MAX + 1] = "";
+    char reason[TN_WHY_BYTES_MAX + 1] = "";
     startup->wait = wait;
     int error = open_peers(startup, &events, why);
     if (error != 0) {
@@ -228,13 +228,13 @@ int tn__startup_wait(struct tn__startup_listener *startup, const struct tn__star
     }
     uv_timer_init(&startup->loop, &startup->timer);
     startup->timer.data = startup;
-    error = open_clients(startup, trouble, sizeof(trouble));
+    error = open_clients(startup, reason, sizeof(reason));
     if (error == 0 && wait->listens != NULL) {
         error =
-            tn__node_listen(startup->node, startup->peers, wait->listens, trouble, sizeof(trouble));
+            tn__node_listen(startup->node, startup->peers, wait->listens, reason, sizeof(reason));
     }
     if (error != 0) {
-        tn__text_add(why, "%s", trouble);
+        tn__text_add(why, "%s", reason);
     } else {
         uv_timer_start(&startup->timer, on_timeout_check, 0, LOOK_MS);
         tn__peers_start(startup->peers);

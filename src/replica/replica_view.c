@@ -57,17 +57,17 @@ static tn_time round_trip_of(const struct tn__replica *replica, tn_member_set vo
 }
 
 /* The applier thread first publishes new voters or a new feature level (cluster version), and then
- * advances its applied slot. So the voters and the level in `standing` are at least as new as the
- * applied slot, standing->executed. */
+ * advances its applied slot. So the voters and the level in `status` are at least as new as the
+ * applied slot, status->executed. */
 static void read_group_status(const struct tn__replica_group *group, tn_time now,
-                              struct tn__standing *standing)
+                              struct tn__standing *status)
 {
-    standing->version = tn__replica_version(group, now);
-    standing->resting = tn__log_resting(group->log);
-    tn__replica_known_tenure(group, now, standing);
-    const struct tn__executed_voters voters = tn__executor_standing(group->executor, standing);
-    standing->voters = name_voters(group->replica, &voters);
-    standing->round_trip_ns = round_trip_of(group->replica, voters.places, standing->leader);
+    status->version = tn__replica_version(group, now);
+    status->resting = tn__log_resting(group->log);
+    tn__replica_known_tenure(group, now, status);
+    const struct tn__executed_voters voters = tn__executor_standing(group->executor, status);
+    status->voters = name_voters(group->replica, &voters);
+    status->round_trip_ns = round_trip_of(group->replica, voters.places, status->leader);
 }
 
 static void read_log(const struct tn__replica_group *group, tn_time now,

@@ -72,20 +72,20 @@ static bool is_sure(const struct tn__service *service)
 {
     const struct tn__etcd_age_query *query = &service->renewals.survey;
     return query->has_finished &&
-           count_changes(&query->voters, &service->renewals.standing.voters) < 2;
+           count_changes(&query->voters, &service->renewals.status.voters) < 2;
 }
 
 bool tn__service_is_sure(const struct tn__service *service)
 {
-    const struct tn__standing standing = tn__etcd_view(service).standing;
-    return standing.level < TN_FEATURE_HELD_RENEWALS ||
-           (is_sure(service) && standing.loads == service->renewals.standing.loads);
+    const struct tn__standing status = tn__etcd_view(service).standing;
+    return status.level < TN_FEATURE_HELD_RENEWALS ||
+           (is_sure(service) && status.loads == service->renewals.status.loads);
 }
 
 uint64_t tn__etcd_version_with_ages(const struct tn__service *service)
 {
     bool asks = service->renewals.survey.state == TN_AGE_QUERY_ASKS_VOTERS;
-    return asks ? 0 : service->renewals.standing.version;
+    return asks ? 0 : service->renewals.status.version;
 }
 
 static bool are_same_voters(const struct tn__standing_voters *one,
@@ -126,7 +126,7 @@ static bool answer_age_query(struct tn__service *service, tn_node_id from,
     if (note->kind == TN_NOTE_ASK_LEADER && tn__etcd_version_with_ages(service) == 0) { /* Y8 */
         return true;
     }
-    if (service->renewals.standing.executed < note->slot) { /* Y5 */
+    if (service->renewals.status.executed < note->slot) { /* Y5 */
         return false;
     }
     struct tn__buffer ages = {0};
@@ -164,7 +164,7 @@ static void enter_age_query_state(struct tn__service *service, enum tn__age_quer
     tn__note_drop(&query->page, service->options.memory);
     query->state = state;
     query->again_at = query->begun_at = service->now;
-    query->slot = service->renewals.standing.committed; /* Y5 */
+    query->slot = service->renewals.status.committed; /* Y5 */
     query->last_lease = 0;
     query->gives_up = false;
 }
@@ -175,9 +175,9 @@ static void enter_age_query_state(struct tn__service *service, enum tn__age_quer
  */
 static bool can_end_outage(const struct tn__service *service)
 {
-    const struct tn__standing *standing = &service->renewals.standing;
-    return standing->tenure != 0 &&
-           (standing->version != 0 || tn__etcd_view(service).owner != standing->self);
+    const struct tn__standing *status = &service->renewals.status;
+    return status->tenure != 0 &&
+           (status->version != 0 || tn__etcd_view(service).owner != status->self);
 }
 
 static void finish_age_query(struct tn__service *service)
@@ -193,7 +193,7 @@ static void finish_age_query(struct tn__service *service)
     if (can_end_outage(service)) {
         query->outage_at = TN_TIME_NEVER;
     }
-    query->voters = service->renewals.standing.voters;
+    query->voters = service->renewals.status.voters;
     tn__etcd_member_has_ages(service);
 }
 
@@ -206,12 +206,12 @@ static void finish_age_query(struct tn__service *service)
  */
 static void begin_to_lead(struct tn__service *service)
 {
-    const struct tn__standing *standing = &service->renewals.standing;
-    if (standing->level == TN_FEATURE_HELD_RENEWALS && standing->version <= standing->level_slot) {
+    const struct tn__standing *status = &service->renewals.status;
+    if (status->level == TN_FEATURE_HELD_RENEWALS && status->version <= status->level_slot) {
         finish_age_query(service);
         return;
     }
-    tn__kv_begin_survey(service->kv, standing->version);
+    tn__kv_begin_survey(service->kv, status->version);
     enter_age_query_state(service, TN_AGE_QUERY_ASKS_VOTERS);
 }
 
@@ -224,28 +224,28 @@ static void begin_to_lead(struct tn__service *service)
 static bool note_outage(struct tn__service *service, const struct tn__standing *former)
 {
     struct tn__etcd_age_query *query = &service->renewals.survey;
-    const struct tn__standing *standing = &service->renewals.standing;
-    bool has_paused = standing->version == 0 && service->now > query->polled_at + POLL_GAP_NS;
-    bool has_lapsed = standing->tenure != former->tenure || has_paused;
+    const struct tn__standing *status = &service->renewals.status;
+    bool has_paused = status->version == 0 && service->now > query->polled_at + POLL_GAP_NS;
+    bool has_lapsed = status->tenure != former->tenure || has_paused;
     query->polled_at = service->now;
     if (has_lapsed && former->tenure != 0) {
         query->outage_at = tn__smaller(query->outage_at, former->led_at);
     }
-    return has_lapsed && standing->tenure != 0;
+    return has_lapsed && status->tenure != 0;
 }
 
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former)
 {
     struct tn__etcd_age_query *query = &service->renewals.survey;
-    const struct tn__standing *standing = &service->renewals.standing;
-    bool has_loaded = standing->loads != former->loads;
-    bool has_other_voters = !are_same_voters(&standing->voters, &former->voters);
+    const struct tn__standing *status = &service->renewals.status;
+    bool has_loaded = status->loads != former->loads;
+    bool has_other_voters = !are_same_voters(&status->voters, &former->voters);
     bool is_led_again = note_outage(service, former);
     if (has_loaded) { /* Y9 */
         query->has_finished = false;
     }
-    if (standing->version != 0) {
-        if (standing->version != former->version || has_loaded) {
+    if (status->version != 0) {
+        if (status->version != former->version || has_loaded) {
             begin_to_lead(service);
         } else if (has_other_voters && query->state == TN_AGE_QUERY_ASKS_VOTERS) {
             /*
@@ -264,9 +264,9 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
     }
     bool awaits_ages = query->outage_at != TN_TIME_NEVER && can_end_outage(service);
     bool is_current =
-        query->has_finished && !awaits_ages && are_same_voters(&query->voters, &standing->voters);
+        query->has_finished && !awaits_ages && are_same_voters(&query->voters, &status->voters);
     if (query->state == TN_AGE_QUERY_IDLE && !is_current && /* Y8 */
-        tn__etcd_holds_renewals(service) && !standing->is_loading) {
+        tn__etcd_holds_renewals(service) && !status->is_loading) {
         enter_age_query_state(service, TN_AGE_QUERY_CATCHES_UP);
     }
 }
@@ -291,7 +291,7 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
          * finished replaying, so it can ask the leader for the true renewal times (Y8).
          */
         if (query->state == TN_AGE_QUERY_CATCHES_UP) {
-            tn__kv_begin_survey(service->kv, service->renewals.standing.committed);
+            tn__kv_begin_survey(service->kv, service->renewals.status.committed);
             enter_age_query_state(service, TN_AGE_QUERY_ASKS_LEADER);
         }
         if (early.length > 0) {
@@ -345,7 +345,7 @@ static void end_page(struct tn__service *service)
 {
     struct tn__etcd_age_query *query = &service->renewals.survey;
     const struct tn__note page = tn__note_of(&query->page);
-    bool tells = (query->told & tn__etcd_voter_bit(service, service->renewals.standing.self)) != 0;
+    bool tells = (query->told & tn__etcd_voter_bit(service, service->renewals.status.self)) != 0;
     for (uint32_t i = 0; i < page.count; i++) {
         struct tn__note_item result = tn__note_item(&page, i);
         if (tells) {
@@ -371,7 +371,7 @@ static void end_page(struct tn__service *service)
 static bool end_page_if_answered(struct tn__service *service)
 {
     struct tn__etcd_age_query *query = &service->renewals.survey;
-    uint32_t voters_count = service->renewals.standing.voters.count;
+    uint32_t voters_count = service->renewals.status.voters.count;
     uint32_t unsure_count = (uint32_t)__builtin_popcount(query->unsure);
     tn_assert(query->state == TN_AGE_QUERY_ASKS_VOTERS && unsure_count <= voters_count);
     if (!tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(query->told))) {
@@ -406,7 +406,7 @@ static bool begin_page(struct tn__service *service)
                      (struct tn__note_item){lease, TN_TIME_NEVER});
         lease = tn__kv_lease_after(service->kv, lease);
     }
-    tn_member_set self = tn__etcd_voter_bit(service, service->renewals.standing.self);
+    tn_member_set self = tn__etcd_voter_bit(service, service->renewals.status.self);
     query->asked_at = query->told_at = service->now;
     query->told = leads && is_sure(service) ? self : 0; /* Y7 */
     query->unsure = self & ~query->told;
@@ -430,7 +430,7 @@ static void send_age_query(struct tn__service *service)
     query->again_at = tn__larger(query->again_at, service->now + tn__etcd_answer_ns(service, 0));
     if (query->state == TN_AGE_QUERY_ASKS_LEADER) {
         tn_node_id leader = tn__etcd_likely_leader(service);
-        tn__etcd_send_note(service, leader != service->renewals.standing.self ? leader : 0,
+        tn__etcd_send_note(service, leader != service->renewals.status.self ? leader : 0,
                            &query->page);
     } else if (!end_page_if_answered(service)) {
         tn__etcd_send_to_voters(service, query->told | query->unsure, &query->page);

@@ -87,7 +87,7 @@ static void check_quorum(struct tn__service *service)
     if (expiry->check.number == 0) {
         expiry->check = tn__etcd_new_question(service);
         expiry->check_at = service->now;
-        expiry->check_held = tn__etcd_voter_bit(service, service->renewals.standing.self);
+        expiry->check_held = tn__etcd_voter_bit(service, service->renewals.status.self);
     }
     if (!end_check_if_held(service)) {
         struct tn__buffer hold = {0};

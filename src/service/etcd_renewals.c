@@ -32,16 +32,16 @@ void tn__etcd_renewals_end(struct tn__service *service)
 
 bool tn__etcd_holds_renewals(const struct tn__service *service)
 {
-    return service->renewals.standing.level >= TN_FEATURE_HELD_RENEWALS;
+    return service->renewals.status.level >= TN_FEATURE_HELD_RENEWALS;
 }
 
 void tn__etcd_look_at_standing(struct tn__service *service)
 {
-    struct tn__standing *standing = &service->renewals.standing;
-    const struct tn__standing former = *standing;
+    struct tn__standing *status = &service->renewals.status;
+    const struct tn__standing former = *status;
     tn_assert(service->is_held);
     const struct tn__group_view view = tn__etcd_view(service);
-    *standing = view.standing;
+    *status = view.standing;
     if (view.owner != 0) {
         service->member.led_at = service->now;
     }
@@ -49,16 +49,16 @@ void tn__etcd_look_at_standing(struct tn__service *service)
      * The feature level (cluster-wide format version) never falls. It is reported as 0 while the
      * store's log is not open on this member, so keep the highest level seen.
      */
-    standing->level = (uint32_t)tn__larger(standing->level, former.level);
-    if (!tn__etcd_holds_renewals(service) || standing->is_loading) {
+    status->level = (uint32_t)tn__larger(status->level, former.level);
+    if (!tn__etcd_holds_renewals(service) || status->is_loading) {
         /*
          * Clear the leader term (`version`), so that the renewal code treats this member as a
          * follower.
          */
-        standing->version = 0;
+        status->version = 0;
     }
-    if (standing->version != former.version || /* Y2 */
-        memcmp(&standing->voters, &former.voters, sizeof(former.voters)) != 0) {
+    if (status->version != former.version || /* Y2 */
+        memcmp(&status->voters, &former.voters, sizeof(former.voters)) != 0) {
         tn__etcd_drop_rounds(service);
         tn__etcd_expiry_reset(service);
     }
@@ -69,7 +69,7 @@ tn_member_set tn__etcd_voter_bit(const struct tn__service *service, tn_node_id i
 {
     tn_assert(id != 0);
     for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
-        if (service->renewals.standing.voters.ids[place] == id) {
+        if (service->renewals.status.voters.ids[place] == id) {
             return 1U << place;
         }
     }
@@ -78,7 +78,7 @@ tn_member_set tn__etcd_voter_bit(const struct tn__service *service, tn_node_id i
 
 bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count)
 {
-    return count > service->renewals.standing.voters.count / 2U;
+    return count > service->renewals.status.voters.count / 2U;
 }
 
 /* ---- Sending --------------------------------------------------------------------------------- */
@@ -86,21 +86,21 @@ bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count)
 struct tn__note_id tn__etcd_new_question(struct tn__service *service)
 {
     struct tn__etcd_renewals *renewals = &service->renewals;
-    tn_assert(renewals->standing.run != 0);
-    return (struct tn__note_id){renewals->standing.run, ++renewals->questions_count};
+    tn_assert(renewals->status.run != 0);
+    return (struct tn__note_id){renewals->status.run, ++renewals->questions_count};
 }
 
 tn_node_id tn__etcd_likely_leader(const struct tn__service *service)
 {
     tn_node_id owner = tn__etcd_view(service).owner;
-    return owner != 0 ? owner : service->renewals.standing.leader;
+    return owner != 0 ? owner : service->renewals.status.leader;
 }
 
 void tn__etcd_send_note(struct tn__service *service, tn_node_id to, const struct tn__buffer *note)
 {
     const struct tn__span bytes = {note->bytes, note->length};
     tn_assert(service->events_count > 0 && tn__etcd_holds_renewals(service));
-    if (to == service->renewals.standing.self) {
+    if (to == service->renewals.status.self) {
         tn__note_copy(&service->renewals.own, service->options.memory, bytes);
     } else if (to != 0) {
         TN__HOST_WITH(service, send, to, bytes);
@@ -110,11 +110,11 @@ void tn__etcd_send_note(struct tn__service *service, tn_node_id to, const struct
 void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
                              const struct tn__buffer *note)
 {
-    const struct tn__standing *standing = &service->renewals.standing;
+    const struct tn__standing *status = &service->renewals.status;
     for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
         if ((but >> place & 1U) == 0) {
-            tn_assert(standing->voters.ids[place] != standing->self); /* `but` must include self */
-            tn__etcd_send_note(service, standing->voters.ids[place], note);
+            tn_assert(status->voters.ids[place] != status->self); /* `but` must include self */
+            tn__etcd_send_note(service, status->voters.ids[place], note);
         }
     }
 }
@@ -128,7 +128,7 @@ void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__n
                           struct tn__note_id id)
 {
     struct tn__buffer note = {0};
-    tn_assert(to != service->renewals.standing.self);
+    tn_assert(to != service->renewals.status.self);
     tn__note_begin(&note, service->options.memory, kind, id, 0);
     TN__HOST_WITH(service, send, to, (struct tn__span){note.bytes, note.length});
     tn__note_drop(&note, service->options.memory);
@@ -186,7 +186,7 @@ void tn__etcd_take_own_notes(struct tn__service *service)
         struct tn__buffer taken = renewals->own;
         const struct tn__note note = tn__note_of(&taken);
         renewals->own = (struct tn__buffer){0};
-        take_note(service, renewals->standing.self, &note);
+        take_note(service, renewals->status.self, &note);
         tn__note_drop(&taken, service->options.memory);
     }
 }
@@ -251,7 +251,7 @@ void tn__etcd_renewals_check(const struct tn__service *service)
 {
     const struct tn__etcd_renewals *renewals = &service->renewals;
     const struct tn__etcd_age_query *query = &renewals->survey;
-    bool leads = renewals->standing.version != 0;
+    bool leads = renewals->status.version != 0;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         const struct tn__etcd_round *round = &renewals->rounds[i];
         tn_assert(round->state == TN_ETCD_ROUND_FREE || leads); /* H1 */

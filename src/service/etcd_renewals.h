@@ -56,7 +56,7 @@ static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
  */
 static inline tn_time tn__etcd_answer_ns(const struct tn__service *service, tn_time least_ns)
 {
-    tn_time wait_ns = 3 * service->renewals.standing.round_trip_ns;
+    tn_time wait_ns = 3 * service->renewals.status.round_trip_ns;
     return tn__larger(least_ns, tn__smaller(wait_ns, service->options.election_ns / 2));
 }
 

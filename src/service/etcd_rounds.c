@@ -85,7 +85,7 @@ static uint64_t serve_renew_item(struct tn__service *service, struct tn__etcd_ro
     if (wish.value == TN_NOTE_WISH_LOOK) {
         return tn__etcd_version_with_ages(service) != 0 ? (uint64_t)seconds : TN_NOTE_LATER;
     }
-    if (tn__kv_is_marked(service->kv, wish.lease, service->renewals.standing.version)) {
+    if (tn__kv_is_marked(service->kv, wish.lease, service->renewals.status.version)) {
         return TN_NOTE_LATER;
     }
     tn__note_add(&round->hold, service->options.memory, wish);
@@ -98,7 +98,7 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
     tn_assert(round->state == TN_ETCD_ROUND_WAITS && service->is_held);
     round->state = TN_ETCD_ROUND_HOLDS;
     round->held_at = service->now;
-    round->held = tn__etcd_voter_bit(service, service->renewals.standing.self);
+    round->held = tn__etcd_voter_bit(service, service->renewals.status.self);
     tn__note_begin(&round->hold, service->options.memory, TN_NOTE_HOLD,
                    tn__etcd_new_question(service), 0);
     for (uint32_t i = 0; i < wishes.count; i++) {
@@ -106,7 +106,7 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
         tn__note_set_value(&round->answer, i, value);
     }
     if (!end_if_held(service, round)) {
-        round->spared = service->renewals.spared | service->renewals.standing.resting;
+        round->spared = service->renewals.spared | service->renewals.status.resting;
         tn__etcd_send_to_voters(service, round->held | round->spared, &round->hold);
     }
 }
@@ -119,7 +119,7 @@ static tn_time spread(struct tn__service *service, struct tn__etcd_round *round)
 {
     tn_time spreads_at = round->came_at + SPREAD_NS;
     if (round->spared != 0 && spreads_at <= service->now) {
-        tn_member_set late = round->spared & ~service->renewals.standing.resting;
+        tn_member_set late = round->spared & ~service->renewals.status.resting;
         tn__etcd_send_to_voters(service, round->held | ~late, &round->hold);
         round->spared = 0;
     }
@@ -135,7 +135,7 @@ void tn__etcd_begin_rounds(struct tn__service *service)
         if (round->state == TN_ETCD_ROUND_WAITS) {
             tn__etcd_expiry_round_waits(service, i, round->came_at);
         }
-        if (round->state == TN_ETCD_ROUND_WAITS && round->slot <= renewals->standing.executed) {
+        if (round->state == TN_ETCD_ROUND_WAITS && round->slot <= renewals->status.executed) {
             begin_holding(service, round);
         }
         bool waits = round->state == TN_ETCD_ROUND_WAITS;
@@ -159,12 +159,12 @@ static struct tn__etcd_round *round_of(struct tn__service *service, tn_node_id f
 
 void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
-    const struct tn__standing *standing = &service->renewals.standing;
+    const struct tn__standing *status = &service->renewals.status;
     struct tn__etcd_round *round = round_of(service, from);
-    if (service->member.is_busy && from != standing->self) { /* Y11 */
+    if (service->member.is_busy && from != status->self) { /* Y11 */
         tn__etcd_answer_note(service, from, TN_NOTE_BUSY, note->id);
     }
-    if (standing->version == 0 || round == NULL) { /* Y1 */
+    if (status->version == 0 || round == NULL) { /* Y1 */
         return;
     }
     if (round->from == from && tn__note_id_equal(tn__note_of(&round->answer).id, note->id)) {
@@ -178,13 +178,13 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
     round->state = TN_ETCD_ROUND_WAITS;
     round->from = from;
     round->came_at = service->now;
-    round->slot = standing->committed;
+    round->slot = status->committed;
     tn__note_begin(&round->answer, service->options.memory, TN_NOTE_RENEWED, note->id, 0);
     for (uint32_t i = 0; i < note->count; i++) {
         const struct tn__note_item wish = tn__note_item(note, i);
         tn__note_add(&round->answer, service->options.memory, wish);
-        if (round->slot > standing->executed && wish.value == TN_NOTE_WISH_RENEW) { /* Y10 */
-            tn__kv_touch_early(service->kv, wish.lease, standing->version);
+        if (round->slot > status->executed && wish.value == TN_NOTE_WISH_RENEW) { /* Y10 */
+            tn__kv_touch_early(service->kv, wish.lease, status->version);
         }
     }
     tn__etcd_begin_rounds(service);
@@ -196,7 +196,7 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
  */
 void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
-    if (service->renewals.standing.version != 0) {
+    if (service->renewals.status.version != 0) {
         return;
     }
     for (uint32_t i = 0; i < note->count; i++) {

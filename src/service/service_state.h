@@ -134,7 +134,7 @@ struct tn__etcd_age_query {
 
 /* State of the in-memory lease renewals (etcd_renewals.h). */
 struct tn__etcd_renewals {
-    struct tn__standing standing; /* cached term, applied and commit index, and voters */
+    struct tn__standing status; /* cached term, applied and commit index, and voters */
     uint64_t questions_count;
     struct tn__buffer own; /* a pending message from this member to itself */
     struct tn__etcd_line line;

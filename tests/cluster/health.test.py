@@ -25,7 +25,7 @@ def check(name, holds):
         [(one, three.conditions(one), three.may_stop(one)) for one in "abc"], three.logs()])
 
 
-def troubles(name):
+def reported(name):
     return three.listed("a").get(name, {}).get("troubles")
 
 
@@ -37,7 +37,7 @@ def fill_until_full(name):
     """Other data also takes the space of the files that the member is still deleting."""
     def is_full():
         three.fill(name)
-        return troubles(name) == ["disk_full"]
+        return reported(name) == ["disk_full"]
     wait_for(is_full)
 
 
@@ -61,15 +61,15 @@ def other_data_fills_the_witness():
         and "too small for a long outage" in three.log("c") and three.may_stop("a") == "abc"))
     three.fill("c", leave_mib=10)
     check("no_server_may_stop_beside_a_nearly_full_witness", lambda: (
-        troubles("c") == ["disk_low"] and three.may_stop("a") == three.may_stop("b") == "c"
+        reported("c") == ["disk_low"] and three.may_stop("a") == three.may_stop("b") == "c"
         and "nearly full" in three.conditions("c").get("disk_low", "") and readiness("c") == 200))
     three.fill("c")
     check("a_full_witness_is_not_ready", lambda: (
-        troubles("c") == ["disk_full"] and readiness("c") == 503 and three.may_stop("a") == "c"
+        reported("c") == ["disk_full"] and readiness("c") == 503 and three.may_stop("a") == "c"
         and "c has a full disk" in three.tool("a", "status")[1]))
     suite.check("no_write_of_its_log_has_failed", "no space left for" not in three.log("c"))
     three.free("c")
-    check("the_trouble_ends_when_space_returns", lambda: (
+    check("the_condition_ends_when_space_returns", lambda: (
         three.may_stop("a") == "abc" and readiness("c") == 200
         and "has free space again" in three.log("c")))
 
@@ -123,7 +123,7 @@ def other_data_fills_a_server():
     three.lead("a")
     fill_until_full("b")
     check("a_server_with_a_full_disk_is_ready_while_its_log_has_room", lambda: (
-        troubles("b") == ["disk_full"] and three.may_stop("a") == "b" and readiness("b") == 200
+        reported("b") == ["disk_full"] and three.may_stop("a") == "b" and readiness("b") == 200
         and "is full" in three.conditions("b").get("disk_low", "") and three.put("b")))
     write_until_full("b")
     wait_for(lambda: three.put("a"))

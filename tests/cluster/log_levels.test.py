@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Normal operation logs no warning and no error. A trouble that lasts becomes a warning."""
+"""Normal operation logs no warning and no error. A condition that lasts becomes a warning."""
 import os
 import pathlib
 import re

@@ -149,7 +149,7 @@ def two_of_three_fail():
         lambda text: may_stop_in(text).count("abc") == text.count("MAY STOP") > 0)
     suite.check("no_reason_is_given_while_all_may_stop", "may not stop" not in output, output)
     three.fill("c", leave_mib=10)
-    check_says("members_says_that_a_trouble_keeps_the_others_from_stopping",
+    check_says("members_says_that_a_condition_keeps_the_others_from_stopping",
                lambda: said("a", "members"), "a, b may not stop: c has a nearly full disk")
     three.free("c")
     three.kill("c")

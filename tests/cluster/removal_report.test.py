@@ -12,9 +12,9 @@ from fake_server import FakeServer  # noqa: E402
 suite = tap.Suite()
 
 
-def member(name, role="voter", connected=True, troubles=()):
+def member(name, role="voter", connected=True, conditions=()):
     return {"name": name, "node": ord(name), "role": role, "connected": connected,
-            "troubles": troubles}
+            "troubles": conditions}
 
 
 def remove(*others):
@@ -28,10 +28,11 @@ def remove(*others):
 
 
 for title, third, warns in [
-        ("a_sound_learner", member("d", "learner", troubles=["backup"]), False),
-        ("a_voter_with_a_full_disk", member("d", troubles=["disk_full"]), False),
-        ("a_learner_with_a_full_disk", member("d", "learner", troubles=["disk_full"]), True),
-        ("a_learner_that_is_behind", member("d", "learner", troubles=["disk_low", "behind"]), True),
+        ("a_sound_learner", member("d", "learner", conditions=["backup"]), False),
+        ("a_voter_with_a_full_disk", member("d", conditions=["disk_full"]), False),
+        ("a_learner_with_a_full_disk", member("d", "learner", conditions=["disk_full"]), True),
+        ("a_learner_that_is_behind", member("d", "learner", conditions=["disk_low", "behind"]),
+         True),
         ("an_absent_follower", member("d", "follower", connected=False), True)]:
     said = remove(member("b"), third)
     suite.check(f"copies_beside_{title}", ("a has the only copy" in said) == warns, said)

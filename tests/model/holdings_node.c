@@ -166,7 +166,7 @@ static const struct tn__member_report *report_of(const struct holdings *state,
                 read_log(state, &built.placements[key], member, state->groups[key].stored[member]);
             length = tn__group_report_add(bytes, length, key,
                                           tn__seen_report(roster, BIT(member), &log));
-            report->troubles |= log.state == TN_GROUP_DAMAGED ? TN_TROUBLE_DAMAGED : 0;
+            report->conditions |= log.state == TN_GROUP_DAMAGED ? TN_TROUBLE_DAMAGED : 0;
         }
     }
     report->groups.count = tn__group_report_add(

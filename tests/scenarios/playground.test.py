@@ -242,7 +242,7 @@ def own_lock(window):
     seen = []
     for selector in ("#pause-2", "#pause-2", "#life-2", "#life-2"):
         window.enter(selector)
-        seen.append(window.text("#node-2 .standing"))
+        seen.append(window.text("#node-2 .node-status"))
     suite.check("a_node_is_paused_killed_and_restarted",
                 seen == ["paused", "", "down", "restart wait"], seen)
     for selector in ("#back", "#back", "#lock-1"):

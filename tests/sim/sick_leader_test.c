@@ -137,7 +137,7 @@ static uint64_t count_elections(void)
     return count;
 }
 
-/* Only a group on all members makes that a trouble of the whole member. */
+/* Only a group on all members makes that a condition of the whole member. */
 static bool is_isolated(uint32_t process)
 {
     const struct tn__replica_group *group = tn__world_here(world, process, 0);
@@ -485,7 +485,7 @@ static void S4_no_member_lags_behind_an_isolated_leader(void **state)
     try_laggards_that_stand_back(true);
 }
 
-static uint32_t troubles_at(uint32_t process, uint32_t member)
+static uint32_t conditions_at(uint32_t process, uint32_t member)
 {
     return tn__replica_troubles(world->processes[process].replica, member);
 }
@@ -498,12 +498,12 @@ static void S4_the_bad_links_of_a_resting_witness_are_found(void **state)
         faults.is[2] = sickness;
         rest_for(24 * LEASE);
         for (uint32_t at = 0; at < 3; at++) {
-            assert_int_equal(troubles_at(at, 2), TN_TROUBLE_ISOLATED);
-            assert_int_equal(troubles_at(at, 0) | troubles_at(at, 1), 0);
+            assert_int_equal(conditions_at(at, 2), TN_TROUBLE_ISOLATED);
+            assert_int_equal(conditions_at(at, 0) | conditions_at(at, 1), 0);
         }
         heal(2);
         rest_for(3 * LEASE);
-        assert_int_equal(troubles_at(0, 2), 0);
+        assert_int_equal(conditions_at(0, 2), 0);
         assert_int_equal(count_elections(), elections);
         judged_end(state);
     }
@@ -519,14 +519,14 @@ static void Z5_the_member_that_bridges_a_bad_link_may_not_stop(void **state)
         rest_for(24 * LEASE);
         for (uint32_t at = 0; at < 3; at++) {
             assert_int_equal(tn__replica_may_stop(world->processes[at].replica), 3);
-            assert_int_equal(troubles_at(at, 0) & troubles_at(at, 1), TN_TROUBLE_BAD_LINK);
-            assert_int_equal(troubles_at(at, 2), 0);
+            assert_int_equal(conditions_at(at, 0) & conditions_at(at, 1), TN_TROUBLE_BAD_LINK);
+            assert_int_equal(conditions_at(at, 2), 0);
         }
         faults.is_bad[from][1 - from] = false;
         rest_for(3 * LEASE);
         for (uint32_t at = 0; at < 3; at++) {
             assert_int_equal(tn__replica_may_stop(world->processes[at].replica), 7);
-            assert_int_equal(troubles_at(at, 0) | troubles_at(at, 1), 0);
+            assert_int_equal(conditions_at(at, 0) | conditions_at(at, 1), 0);
         }
         judged_end(state);
     }
@@ -613,7 +613,8 @@ static void S4_bad_links_that_take_the_quorum_are_found(void **state)
     (void)put(0, SHORT_BYTES);
     rest_for(6 * LEASE);
     for (uint32_t i = 0; i < 4; i++) {
-        assert_int_equal(troubles_at(0, i) & TN_TROUBLE_ISOLATED, i < 2 ? 0 : TN_TROUBLE_ISOLATED);
+        assert_int_equal(conditions_at(0, i) & TN_TROUBLE_ISOLATED,
+                         i < 2 ? 0 : TN_TROUBLE_ISOLATED);
     }
     heal(2);
     heal(3);
@@ -621,7 +622,7 @@ static void S4_bad_links_that_take_the_quorum_are_found(void **state)
     faults.probes = 0;
     rest_for(3 * LEASE);
     assert_int_equal(faults.probes, 0);
-    assert_int_equal(troubles_at(0, 2) | troubles_at(0, 3), 0);
+    assert_int_equal(conditions_at(0, 2) | conditions_at(0, 3), 0);
     judged_end(state);
 }
 

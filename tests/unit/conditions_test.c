@@ -65,18 +65,18 @@ static void released_names_and_bits_stay(void **state)
 static void each_row_is_complete(void **state)
 {
     (void)state;
-    uint32_t troubles = 0;
+    uint32_t conditions = 0;
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
         const struct tn__condition_row *row = tn__condition_row(condition);
         assert_int_equal(named(row->name), condition);
-        assert_int_equal(troubles & row->trouble, 0);
-        troubles |= row->trouble;
+        assert_int_equal(conditions & row->trouble, 0);
+        conditions |= row->trouble;
         assert_int_equal(row->trouble != 0, row->of_member != NULL);
         assert_true(row->trouble != 0 || row->effects == 0);
         assert_true(row->message != NULL ||
                     (row->trouble != 0 && (row->checks | row->fails | row->level) == 0));
     }
-    assert_int_equal(troubles & (troubles + 1), 0); /* no bit is left out */
+    assert_int_equal(conditions & (conditions + 1), 0); /* no bit is left out */
 }
 
 static void figures_replace_the_words_in_braces(void **state)
@@ -126,13 +126,13 @@ static void the_verdict_is_that_of_the_worst_condition(void **state)
     assert_string_equal(tn__probe_fault(&conditions, TN_PROBE_HEALTH, 0), "ALARM NOSPACE");
 }
 
-static void a_set_of_troubles_has_a_worst_one_and_the_effects_of_all(void **state)
+static void a_set_of_conditions_has_a_worst_one_and_the_effects_of_all(void **state)
 {
     (void)state;
-    uint32_t troubles = TN_TROUBLE_RESTART_WAIT | TN_TROUBLE_ISOLATED | TN_TROUBLE_BACKUP;
+    uint32_t conditions = TN_TROUBLE_RESTART_WAIT | TN_TROUBLE_ISOLATED | TN_TROUBLE_BACKUP;
     assert_null(tn__troubles_worst(0));
-    assert_string_equal(tn__troubles_worst(troubles)->name, "isolated");
-    assert_int_equal(tn__troubles_effects(troubles),
+    assert_string_equal(tn__troubles_worst(conditions)->name, "isolated");
+    assert_int_equal(tn__troubles_effects(conditions),
                      TN_EFFECT_ABSENT | TN_EFFECT_RESTARTING | TN_EFFECT_ISOLATED);
 }
 
@@ -291,7 +291,7 @@ int main(void)
         cmocka_unit_test(figures_replace_the_words_in_braces),
         cmocka_unit_test(long_figures_hide_no_condition),
         cmocka_unit_test(the_verdict_is_that_of_the_worst_condition),
-        cmocka_unit_test(a_set_of_troubles_has_a_worst_one_and_the_effects_of_all),
+        cmocka_unit_test(a_set_of_conditions_has_a_worst_one_and_the_effects_of_all),
         cmocka_unit_test(troubleshooting_has_each_condition),
         cmocka_unit_test(each_condition_fails_the_probes_that_the_manual_names),
         cmocka_unit_test(each_alert_is_the_one_of_its_row),

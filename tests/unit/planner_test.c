@@ -172,7 +172,7 @@ static void read_reports(const char *text)
         if ((marked(text, "outdated") & member) != 0) {
             seen->reached[i] = tn__members_all(scene.roster.count - 1);
         }
-        seen->troubles[i] =
+        seen->conditions[i] =
             ((marked(text, "restarting") & member) != 0 ? TN_TROUBLE_RESTART_WAIT : 0) |
             ((marked(text, "low_space") & member) != 0 ? TN_TROUBLE_DISK_LOW : 0);
         scene.roster.disk_ids[i][8] = (marked(text, "announced") & member) != 0;
@@ -1169,7 +1169,7 @@ static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **st
     for (uint32_t i = 0; i < (TN_OBSTACLES_END - 1) * COUNT(keys); i++) {
         const struct tn__obstacle why = {
             1 + i / COUNT(keys), keys[i % COUNT(keys)], .member = 1, .other = 2,
-            .trouble = 1 + i / COUNT(keys) == TN_OBSTACLE_UNHEALTHY ? TN_TROUBLE_HALTED : 0};
+            .condition = 1 + i / COUNT(keys) == TN_OBSTACLE_UNHEALTHY ? TN_TROUBLE_HALTED : 0};
         tn__text_init(&text, bytes, sizeof(bytes));
         tn__text_add(&text, "group 65533: the change is not complete yet: ");
         tn__obstacle_add(&text, why, &scene.roster);

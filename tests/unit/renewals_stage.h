@@ -32,7 +32,7 @@ struct entry {
 struct member {
     struct stage stage; /* must be the first field */
     struct tn__service service;
-    struct tn__standing standing;
+    struct tn__standing status;
     tn_member_set voters;
     uint64_t record;  /* the last leader record that it has executed */
     uint64_t upto;    /* it executes no later slot */
@@ -123,7 +123,7 @@ static void host_cancel(void *context, struct tn__etcd_ask *ask)
 
 static bool host_is_current(void *context)
 {
-    return ((struct member *)context)->standing.executed == world.committed;
+    return ((struct member *)context)->status.executed == world.committed;
 }
 
 static void host_read(void *context, struct tn__etcd_ask *ask, tn_time timeout)
@@ -144,23 +144,23 @@ static void host_view(void *context, struct tn__group_view *view)
                                              .last_id = MEMBERS,
                                              .cluster_id = "cluster"};
     const struct member *member = context;
-    struct tn__standing *standing = &view->standing;
+    struct tn__standing *status = &view->standing;
     bool owns = place_of(member) == world.owner;
     *view = (struct tn__group_view){
-        .standing = member->standing,
+        .standing = member->status,
         .roster = &roster,
-        .committed = member->takes_steps ? world.committed : member->standing.executed,
+        .committed = member->takes_steps ? world.committed : member->status.executed,
         .term = member->record,
         .owner = world.owner == NOBODY ? 0 : (tn_node_id)(world.owner + 1),
         .steps = member->stage.steps,
     };
-    standing->committed = owns ? world.committed : standing->executed;
-    standing->version = owns && member->record == world.owner_record ? world.owner_record : 0;
-    standing->tenure = world.owner != NOBODY && !member->awaits_announcement ? world.tenures : 0;
-    standing->led_at = member->stage.now;
-    standing->voters.count = (uint16_t)__builtin_popcount(member->voters);
+    status->committed = owns ? world.committed : status->executed;
+    status->version = owns && member->record == world.owner_record ? world.owner_record : 0;
+    status->tenure = world.owner != NOBODY && !member->awaits_announcement ? world.tenures : 0;
+    status->led_at = member->stage.now;
+    status->voters.count = (uint16_t)__builtin_popcount(member->voters);
     for (uint32_t i = 0; i < MEMBERS; i++) {
-        standing->voters.ids[i] = (member->voters >> i & 1U) != 0 ? (tn_node_id)(i + 1) : 0;
+        status->voters.ids[i] = (member->voters >> i & 1U) != 0 ? (tn_node_id)(i + 1) : 0;
     }
 }
 
@@ -229,29 +229,29 @@ static bool has_lease(uint32_t at)
 static void execute_command(struct member *member, const struct entry *entry)
 {
     bool had_lease = has_lease(place_of(member));
-    member->stage.level = member->standing.level;
-    member->stage.slot = member->standing.executed - 1;
+    member->stage.level = member->status.level;
+    member->stage.slot = member->status.executed - 1;
     stage_execute(&member->stage, entry->command.bytes, entry->command.length);
     if (had_lease && !has_lease(place_of(member)) && place_of(member) == world.owner &&
-        member->standing.executed == world.committed) {
+        member->status.executed == world.committed) {
         assert_true(world.now >= world.promised_until); /* P1 */
     }
 }
 
 static void execute_next(struct member *member)
 {
-    struct tn__standing *standing = &member->standing;
-    struct entry *entry = &world.log[++standing->executed];
+    struct tn__standing *status = &member->status;
+    struct entry *entry = &world.log[++status->executed];
     bool is_void = entry->leader_version != 0 && entry->leader_version != member->record;
-    if (entry->level > standing->level) {
-        standing->level = entry->level;
-        standing->level_slot = standing->executed;
+    if (entry->level > status->level) {
+        status->level = entry->level;
+        status->level_slot = status->executed;
     }
     if (entry->voters != 0) {
-        standing->voters.changes += (uint16_t)__builtin_popcount(member->voters ^ entry->voters);
+        status->voters.changes += (uint16_t)__builtin_popcount(member->voters ^ entry->voters);
         member->voters = entry->voters;
     } else if (entry->leader != 0) {
-        member->record = standing->executed;
+        member->record = status->executed;
         tn__service_led(&member->service, member->stage.now);
     } else if (entry->command.length > 0 && !is_void) {
         execute_command(member, entry);
@@ -265,7 +265,7 @@ static void execute_next(struct member *member)
                    member->stage.result.length);
             ask->result.bytes.length = member->stage.result.length;
         }
-        tn__service_outcome(ask, is_void ? TN_ERROR_NOT_LEADER : TN_OK, standing->executed,
+        tn__service_outcome(ask, is_void ? TN_ERROR_NOT_LEADER : TN_OK, status->executed,
                             member->stage.now);
     }
 }
@@ -315,7 +315,7 @@ static bool deliver_one(uint32_t from, uint32_t to, bool on_open_links)
 static bool step_member(struct member *member)
 {
     tn__service_check(&member->service);
-    if (member->standing.executed < world.committed && member->standing.executed < member->upto) {
+    if (member->status.executed < world.committed && member->status.executed < member->upto) {
         execute_next(member);
     } else if (member->reads[0] != NULL && host_is_current(member)) {
         end_reads(member, TN_OK);
@@ -425,7 +425,7 @@ static void start_closed(uint32_t at, uint64_t upto)
 {
     struct member *member = &world.members[at];
     *member = (struct member){
-        .standing = {.run = member->standing.run + 1, .self = (tn_node_id)(at + 1), .level = 1},
+        .status = {.run = member->status.run + 1, .self = (tn_node_id)(at + 1), .level = 1},
         .upto = upto,
         .is_up = true};
     stage_open_with(&member->stage, DRIFT_PPM);

@@ -354,7 +354,7 @@ static void Y3_a_new_leader_queries_ages_before_it_ends_a_lease(void **state)
     (void)state;
     pass(TTL - 1);
     renew_without(C, A);
-    a->upto = b->upto = world.committed; /* they answer HOLD, but not yet the survey */
+    a->upto = b->upto = world.committed; /* they answer HOLD, but not yet the age query */
     lead(C);
     pass_ms(2900);
     a->upto = b->upto = UINT64_MAX;
@@ -598,7 +598,7 @@ static void Y9_a_checkpoint_makes_unsure(void **state)
     void *pinned = machine->pin(machine->data, 0);
     assert_int_equal(machine->save(machine->data, pinned, &checkpoint), TN_OK);
     machine->unpin(machine->data, pinned);
-    b->standing.loads += 1;
+    b->status.loads += 1;
     assert_int_equal(machine->load(machine->data, 0, &checkpoint), TN_OK);
     buffer_free(&checkpoint.bytes);
     assert_false(tn__service_is_sure(&b->service));

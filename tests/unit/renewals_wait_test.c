@@ -181,7 +181,7 @@ static void Y10_a_renewal_that_is_queued_at_its_member_keeps_the_lease(void **st
 static void set_round_trip(tn_time round_trip_ns)
 {
     for (uint32_t i = 0; i < MEMBERS; i++) {
-        world.members[i].standing.round_trip_ns = round_trip_ns;
+        world.members[i].status.round_trip_ns = round_trip_ns;
     }
     pass(1);
 }
@@ -311,7 +311,7 @@ static void Y13_a_member_that_was_paused_has_seen_no_leader(void **state)
 }
 
 /* B has the leader's lease, but its record is not committed, so it takes no renewal. Its store has
- * no lease at first, so its survey needs no reply. */
+ * no lease at first, so its age query needs no reply. */
 static void Y13_an_outage_lasts_until_the_owner_is_ready(void **state)
 {
     (void)state;

@@ -44,61 +44,61 @@ void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
  * watchdog may sleep only while the applier thread is idle. No wake-up is lost: the applier thread
  * clears its idle flag `asleep`, then reads `dozes`. The watchdog sets `dozes`, then reads
  * `asleep`, and sleeps only if it is set. So one of them sees the other's value. */
-void tn__relief_wake(struct tn__relief *relief)
+void tn__relief_wake(struct tn__relief *watchdog)
 {
-    if (atomic_load(&relief->dozes) && atomic_exchange(&relief->dozes, false)) {
-        (void)sem_post(&relief->look);
+    if (atomic_load(&watchdog->dozes) && atomic_exchange(&watchdog->dozes, false)) {
+        (void)sem_post(&watchdog->look);
     }
 }
 
-uint64_t tn__relief_begin_run(struct tn__relief *relief, bool is_slow)
+uint64_t tn__relief_begin_run(struct tn__relief *watchdog, bool is_slow)
 {
-    uint64_t ticket = ++relief->tickets;
+    uint64_t ticket = ++watchdog->tickets;
     uint64_t run = 2 * ticket + (is_slow ? 1 : 0);
-    bool hurries = is_slow && !relief->options.is_off;
-    atomic_store_explicit(&relief->begun, ticket, memory_order_relaxed);
-    atomic_store_explicit(&relief->run, run, memory_order_release);
-    if (hurries && relief->options.others_wait(relief->options.context)) {
-        (void)sem_post(&relief->look);
+    bool hurries = is_slow && !watchdog->options.is_off;
+    atomic_store_explicit(&watchdog->begun, ticket, memory_order_relaxed);
+    atomic_store_explicit(&watchdog->run, run, memory_order_release);
+    if (hurries && watchdog->options.others_wait(watchdog->options.context)) {
+        (void)sem_post(&watchdog->look);
     }
     return run;
 }
 
-bool tn__relief_end_run(struct tn__relief *relief, uint64_t run)
+bool tn__relief_end_run(struct tn__relief *watchdog, uint64_t run)
 {
-    return atomic_compare_exchange_strong(&relief->run, &run, 0);
+    return atomic_compare_exchange_strong(&watchdog->run, &run, 0);
 }
 
 /* ---- The other threads ----------------------------------------------------------------------- */
 
-static void sleep_while_idle(struct tn__relief *relief)
+static void sleep_while_idle(struct tn__relief *watchdog)
 {
-    atomic_store(&relief->dozes, true);
-    if (atomic_load(relief->options.asleep)) {
-        (void)sem_wait(&relief->look);
+    atomic_store(&watchdog->dozes, true);
+    if (atomic_load(watchdog->options.asleep)) {
+        (void)sem_wait(&watchdog->look);
     }
-    atomic_store(&relief->dozes, false);
+    atomic_store(&watchdog->dozes, false);
 }
 
 /* The watchdog's work: poll until the applier thread is slow to apply the entries of one consensus
  * group, while other groups have entries waiting. Returns true if the calling thread has then
  * replaced the applier thread, and false if the node stops. */
-static bool watch(struct tn__relief *relief)
+static bool watch(struct tn__relief *watchdog)
 {
     uint64_t seen = 0;
-    while (!atomic_load(&relief->stop)) {
-        uint64_t run = atomic_load(&relief->run);
-        uint64_t ticket = atomic_load_explicit(&relief->begun, memory_order_relaxed);
+    while (!atomic_load(&watchdog->stop)) {
+        uint64_t run = atomic_load(&watchdog->run);
+        uint64_t ticket = atomic_load_explicit(&watchdog->begun, memory_order_relaxed);
         bool is_slow = run != 0 && (run / 2 == seen || run % 2 == 1);
-        if (is_slow && relief->options.others_wait(relief->options.context) &&
-            tn__relief_end_run(relief, run)) {
+        if (is_slow && watchdog->options.others_wait(watchdog->options.context) &&
+            tn__relief_end_run(watchdog, run)) {
             return true;
         }
         if (run == 0 && ticket == seen) {
-            sleep_while_idle(relief);
+            sleep_while_idle(watchdog);
         }
         seen = ticket;
-        tn__relief_sleep(&relief->look, LOOK_NS);
+        tn__relief_sleep(&watchdog->look, LOOK_NS);
     }
     return false;
 }
@@ -108,74 +108,74 @@ static void *run_spare(void *argument);
 /* Request a watchdog: a thread that takes over the applying of log entries when a state machine is
  * slow. Wake an idle thread for this role, or start a new thread if none is idle. If no thread can
  * be started, the request stays pending until a busy thread becomes idle. */
-static int request_watchdog(struct tn__relief *relief)
+static int request_watchdog(struct tn__relief *watchdog)
 {
     int error = TN_OK;
-    if (atomic_fetch_sub(&relief->spares, 1) <= 0) {
-        error = tn__crew_start(&relief->crew, run_spare, relief);
-        atomic_fetch_add(&relief->spares, error == TN_OK ? 1 : 0);
+    if (atomic_fetch_sub(&watchdog->spares, 1) <= 0) {
+        error = tn__crew_start(&watchdog->pool, run_spare, watchdog);
+        atomic_fetch_add(&watchdog->spares, error == TN_OK ? 1 : 0);
     }
-    (void)sem_post(&relief->watchdog_wanted);
+    (void)sem_post(&watchdog->wanted);
     return error;
 }
 
-static void serve_as_watchdog(struct tn__relief *relief)
+static void serve_as_watchdog(struct tn__relief *watchdog)
 {
     for (;;) {
-        while (sem_wait(&relief->watchdog_wanted) != 0) { /* interrupted by a signal */
+        while (sem_wait(&watchdog->wanted) != 0) { /* interrupted by a signal */
         }
-        if (!watch(relief)) {
-            (void)sem_post(&relief->watchdog_wanted); /* shutdown: wake the next idle thread */
+        if (!watch(watchdog)) {
+            (void)sem_post(&watchdog->wanted); /* shutdown: wake the next idle thread */
             return;
         }
-        if (request_watchdog(relief) == TN_ERROR_NO_MEMORY) {
-            tn__node_log(relief->options.node, TN_LEVEL_WARNING,
+        if (request_watchdog(watchdog) == TN_ERROR_NO_MEMORY) {
+            tn__node_log(watchdog->options.node, TN_LEVEL_WARNING,
                          "no further thread can be started for state machines, so a slow one may "
                          "delay other groups. Raise the limit of threads or of memory");
         }
-        relief->options.lead(relief->options.context, true);
+        watchdog->options.lead(watchdog->options.context, true);
         tn__memory_leave_heap();
-        atomic_fetch_add(&relief->spares, 1);
+        atomic_fetch_add(&watchdog->spares, 1);
     }
 }
 
 static void *run_spare(void *argument)
 {
-    struct tn__relief *relief = argument;
+    struct tn__relief *watchdog = argument;
     tn__thread_hurry();
-    tn__node_serve(relief->options.node);
-    serve_as_watchdog(relief);
+    tn__node_serve(watchdog->options.node);
+    serve_as_watchdog(watchdog);
     return NULL;
 }
 
 static void *run_first_leader(void *argument)
 {
-    struct tn__relief *relief = argument;
+    struct tn__relief *watchdog = argument;
     tn__thread_hurry();
-    tn__node_serve(relief->options.node);
-    relief->options.lead(relief->options.context, false);
+    tn__node_serve(watchdog->options.node);
+    watchdog->options.lead(watchdog->options.context, false);
     tn__memory_leave_heap();
-    atomic_fetch_add(&relief->spares, 1);
-    serve_as_watchdog(relief);
+    atomic_fetch_add(&watchdog->spares, 1);
+    serve_as_watchdog(watchdog);
     return NULL;
 }
 
 /* ---- Start and stop -------------------------------------------------------------------------- */
 
-int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options *options)
+int tn__relief_start(struct tn__relief *watchdog, const struct tn__relief_options *options)
 {
-    *relief = (struct tn__relief){.options = *options};
-    tn__crew_init(&relief->crew);
-    (void)sem_init(&relief->look, 0, 0); /* semaphores hold no resources on Linux */
-    (void)sem_init(&relief->watchdog_wanted, 0, 0);
-    int error = tn__crew_start(&relief->crew, run_first_leader, relief);
-    return error == TN_OK && !options->is_off ? request_watchdog(relief) : error;
+    *watchdog = (struct tn__relief){.options = *options};
+    tn__crew_init(&watchdog->pool);
+    (void)sem_init(&watchdog->look, 0, 0); /* semaphores hold no resources on Linux */
+    (void)sem_init(&watchdog->wanted, 0, 0);
+    int error = tn__crew_start(&watchdog->pool, run_first_leader, watchdog);
+    return error == TN_OK && !options->is_off ? request_watchdog(watchdog) : error;
 }
 
-void tn__relief_stop(struct tn__relief *relief)
+void tn__relief_stop(struct tn__relief *watchdog)
 {
-    atomic_store(&relief->stop, true);
-    (void)sem_post(&relief->look);
-    (void)sem_post(&relief->watchdog_wanted);
-    tn__crew_join(&relief->crew);
+    atomic_store(&watchdog->stop, true);
+    (void)sem_post(&watchdog->look);
+    (void)sem_post(&watchdog->wanted);
+    tn__crew_join(&watchdog->pool);
 }

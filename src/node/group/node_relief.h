@@ -45,10 +45,10 @@ struct tn__relief_options {
     void *context;
     bool is_off; /* no watchdog thread: a slow applier thread is never replaced */
     /* The main loop of the applier thread, which applies the entries of several replicated logs. If
-     * one log blocks that thread, a second thread calls this function with `relieves` set, and
+     * one log blocks that thread, a second thread calls this function with `takes_over` set, and
      * takes over the other logs. The first thread's call then returns once it has applied the
      * pending entries of the blocking log. Otherwise the function returns at shutdown. */
-    void (*lead)(void *context, bool relieves);
+    void (*lead)(void *context, bool takes_over);
     /* Are other replicated logs waiting for the applier thread to apply their entries? */
     bool (*others_wait)(void *context);
     const _Atomic bool *asleep; /* true while the applier thread has no work */
@@ -56,7 +56,7 @@ struct tn__relief_options {
 
 struct tn__relief {
     struct tn__relief_options options;
-    struct tn__crew crew;
+    struct tn__crew pool;
     /* Counts the times that the applier thread has begun to apply a replicated log's entries. Only
      * the applier thread uses this counter. */
     uint64_t tickets;
@@ -69,32 +69,32 @@ struct tn__relief {
     /* True while the watchdog thread sleeps on the semaphore `look`, and just before it does. */
     _Atomic bool dozes;
     _Atomic bool stop;
-    /* The number of idle threads in `crew` that are still available. Each request for a watchdog
+    /* The number of idle threads in `pool` that are still available. Each request for a watchdog
      * thread reserves one. Negative: a request waits for a thread to become idle. */
     _Atomic int spares;
     sem_t look;
-    sem_t watchdog_wanted;
+    sem_t wanted;
 };
 
 /* Start the applier thread, and the watchdog that replaces it when it is slow. Errors:
  * TN_ERROR_NO_MEMORY. Call tn__relief_stop() also after an error. */
-int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options *options);
+int tn__relief_start(struct tn__relief *watchdog, const struct tn__relief_options *options);
 
 /* Stop the threads that apply log entries, and their watchdog thread, and wait until all have
  * ended. Precondition: the caller has signalled the main loop, options.lead(), to return. */
-void tn__relief_stop(struct tn__relief *relief);
+void tn__relief_stop(struct tn__relief *watchdog);
 
 /* Wake the watchdog thread, so that it resumes checking whether the applier thread is slow. The
  * applier thread first clears `asleep`, then calls this, and then applies entries. */
-void tn__relief_wake(struct tn__relief *relief);
+void tn__relief_wake(struct tn__relief *watchdog);
 
 /* The applier thread calls this before it applies the entries of one replicated log, so that the
  * watchdog thread can detect a slow state machine. Pass the result to tn__relief_end_run(). */
-uint64_t tn__relief_begin_run(struct tn__relief *relief, bool is_slow);
+uint64_t tn__relief_begin_run(struct tn__relief *watchdog, bool is_slow);
 
 /* The applier thread calls this after it has applied the entries of one replicated log. Returns
  * false if applying was so slow that the watchdog thread has taken over the caller's other logs. */
-bool tn__relief_end_run(struct tn__relief *relief, uint64_t run);
+bool tn__relief_end_run(struct tn__relief *watchdog, uint64_t run);
 
 /* Sleep until the semaphore is posted, or for at most `wait_ns`. */
 void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns);

@@ -13,36 +13,36 @@ struct tn__pool_thread {
     pthread_t thread;
 };
 
-void tn__crew_init(struct tn__crew *crew)
+void tn__crew_init(struct tn__crew *pool)
 {
-    *crew = (struct tn__crew){.mutex = PTHREAD_MUTEX_INITIALIZER};
+    *pool = (struct tn__crew){.mutex = PTHREAD_MUTEX_INITIALIZER};
 }
 
-int tn__crew_start(struct tn__crew *crew, void *(*run)(void *), void *argument)
+int tn__crew_start(struct tn__crew *pool, void *(*run)(void *), void *argument)
 {
     struct tn__pool_thread *made = malloc(sizeof(*made));
     if (made == NULL) {
         return TN_ERROR_NO_MEMORY;
     }
-    pthread_mutex_lock(&crew->mutex);
-    int error = crew->is_closed ? TN_ERROR_CLOSED : tn__thread_start(&made->thread, run, argument);
+    pthread_mutex_lock(&pool->mutex);
+    int error = pool->is_closed ? TN_ERROR_CLOSED : tn__thread_start(&made->thread, run, argument);
     if (error == TN_OK) {
-        made->next = crew->first;
-        crew->first = made;
+        made->next = pool->first;
+        pool->first = made;
     } else {
         free(made);
     }
-    pthread_mutex_unlock(&crew->mutex);
+    pthread_mutex_unlock(&pool->mutex);
     return error;
 }
 
-void tn__crew_join(struct tn__crew *crew)
+void tn__crew_join(struct tn__crew *pool)
 {
-    pthread_mutex_lock(&crew->mutex);
-    struct tn__pool_thread *one = crew->first;
-    crew->first = NULL;
-    crew->is_closed = true;
-    pthread_mutex_unlock(&crew->mutex);
+    pthread_mutex_lock(&pool->mutex);
+    struct tn__pool_thread *one = pool->first;
+    pool->first = NULL;
+    pool->is_closed = true;
+    pthread_mutex_unlock(&pool->mutex);
     while (one != NULL) {
         struct tn__pool_thread *next = one->next;
         pthread_join(one->thread, NULL);

@@ -33,8 +33,8 @@ void tn__free_space_update(struct tn__free_space *space, uint64_t free_bytes,
         space->small_at = now + FREEING_NS;
     }
     bool is_small = space->small_at != 0 && now >= space->small_at;
-    space->trouble = free_bytes < least                  ? TN_TROUBLE_DISK_FULL
-                     : free_bytes < needs->segment_bytes ? TN_TROUBLE_DISK_LOW
-                     : is_small                          ? TN_TROUBLE_DISK_SMALL
-                                                         : 0;
+    space->condition = free_bytes < least                  ? TN_TROUBLE_DISK_FULL
+                       : free_bytes < needs->segment_bytes ? TN_TROUBLE_DISK_LOW
+                       : is_small                          ? TN_TROUBLE_DISK_SMALL
+                                                           : 0;
 }

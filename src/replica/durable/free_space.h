@@ -27,11 +27,11 @@ struct tn__space_needs {
 
 /* Starts zeroed. */
 struct tn__free_space {
-    /* 0 if there is enough space, or one of the troubles
+    /* 0 if there is enough space, or one of the conditions
      *   DISK_FULL   also if the rest of a checkpoint, whose copy has failed, would not fit
      *   DISK_LOW    the next segment of the WAL would not fit
      *   DISK_SMALL  a witness would be low before its log reaches the bound (X5) */
-    uint32_t trouble;
+    uint32_t condition;
     uint64_t free_bytes;   /* as last measured */
     uint64_t wanted_bytes; /* so many would be enough */
     tn_time small_at;      /* the disk is small from then on; 0: there is enough space */

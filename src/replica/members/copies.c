@@ -11,10 +11,11 @@ static tn_member_set find_complete(const struct tn__seen *seen, const struct tn_
     uint32_t state = log->status.state;
     bool is_complete = state != TN_LOG_STATE_DAMAGED && state != TN_LOG_STATE_STOPPED &&
                        state != TN_LOG_STATE_BEHIND && !log->lacks_dropped;
-    uint32_t lacks = tn__troubles_with(TN_EFFECT_NO_COPY);
+    uint32_t lacks = tn__conditions_with_effect(TN_EFFECT_NO_COPY);
     tn_member_set complete = is_complete ? seen->own : 0;
     for (tn_member_set left = seen->view.connected & ~seen->own; left != 0; left &= left - 1) {
-        complete |= (seen->troubles[__builtin_ctz(left)] & lacks) == 0 ? tn__first_member(left) : 0;
+        complete |=
+            (seen->conditions[__builtin_ctz(left)] & lacks) == 0 ? tn__first_member(left) : 0;
     }
     const struct tn__roster *roster = seen->roster;
     if (log->placement.version != 0) {

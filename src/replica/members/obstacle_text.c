@@ -223,7 +223,7 @@ static struct wording of_cause(struct tn__obstacle obstacle)
 static struct wording wording_of(struct tn__obstacle obstacle)
 {
     tn_assert(obstacle.kind != TN_OBSTACLE_NONE && obstacle.kind < TN_OBSTACLES_END);
-    tn_assert(obstacle.kind != TN_OBSTACLE_UNHEALTHY || obstacle.trouble != 0);
+    tn_assert(obstacle.kind != TN_OBSTACLE_UNHEALTHY || obstacle.condition != 0);
     if (obstacle.kind == TN_OBSTACLE_NOT_CONNECTED && obstacle.cause == TN_OBSTACLE_LINK) {
         return (struct wording){"@ is not connected",
                                 "It may still run, as another member reports reaching it. If that "
@@ -241,7 +241,7 @@ static struct wording wording_of(struct tn__obstacle obstacle)
     if (wording.reason == NULL || !is_of_program(obstacle.group)) {
         wording = in_cluster(obstacle.kind);
     }
-    wording.reason = obstacle.trouble != 0 ? "@ !" : wording.reason;
+    wording.reason = obstacle.condition != 0 ? "@ !" : wording.reason;
     return wording;
 }
 
@@ -291,7 +291,7 @@ static void fill_in(struct tn__text *text, const char *pattern, const char *arti
         } else if (*pattern == '+') {
             add_further(text, obstacle.also_missing, roster);
         } else if (*pattern == '!') {
-            tn__text_add(text, "%s", tn__troubles_worst(obstacle.trouble)->of_member);
+            tn__text_add(text, "%s", tn__troubles_worst(obstacle.condition)->of_member);
         } else if (*pattern == '#') {
             tn__text_add(text, "%u", (unsigned)id);
         } else if (*pattern != '&') {

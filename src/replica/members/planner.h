@@ -108,7 +108,7 @@ struct tn__seen {
     tn_member_set unconfirmed; /* their disks are not known to have stored this roster */
     tn_member_set fragile;     /* W3: a restart would find damage that needs a repair */
     tn_member_set restarting;  /* in their restart wait */
-    tn_member_set unfit;       /* they have reported a serious trouble (conditions.h) */
+    tn_member_set unfit;       /* they have reported a serious condition (conditions.h) */
     tn_member_set gone;        /* absent so long that others complete their removal */
     /* They were admitted, or their connection began or ended, some seconds ago. So they may be
      * starting. After its own start, this node counts all members. */
@@ -121,7 +121,7 @@ struct tn__seen {
      * test is overdue; and those whose test for this roster is still running. */
     tn_member_set poor_links[TN_MEMBERS_MAX];
     tn_member_set untested_links[TN_MEMBERS_MAX];
-    uint32_t troubles[TN_MEMBERS_MAX];             /* by member index (conditions.h) */
+    uint32_t conditions[TN_MEMBERS_MAX];           /* by member index (conditions.h) */
     struct tn__span group_reports[TN_MEMBERS_MAX]; /* the same (group_report.h); empty: none */
 
     tn_member_set moved;  /* J5: the voters that vote on leases in the newest version */

@@ -20,19 +20,20 @@ static void need(struct tn__obstacle why[TN_MEMBERS_MAX], tn_member_set members,
     }
 }
 
-/* A member without such a trouble is unfit because its first report is still due. */
+/* A member without such a condition is unfit because its first report is still due. */
 static struct tn__obstacle explain_unfit(const struct tn__seen *seen, tn_member_set unfit)
 {
-    uint32_t troubles = seen->troubles[__builtin_ctz(unfit)] & tn__troubles_with(TN_EFFECT_ABSENT);
+    uint32_t conditions =
+        seen->conditions[__builtin_ctz(unfit)] & tn__conditions_with_effect(TN_EFFECT_ABSENT);
     const struct tn__condition_row *row =
-        tn__troubles_worst(troubles != 0 ? troubles : TN_TROUBLE_UNKNOWN);
+        tn__troubles_worst(conditions != 0 ? conditions : TN_TROUBLE_UNKNOWN);
     enum tn__obstacle_kind kind =
         (row->effects & TN_EFFECT_RESTARTING) != 0    ? TN_OBSTACLE_RESTART_WAIT
         : (row->effects & TN_EFFECT_UNCONFIRMED) != 0 ? TN_OBSTACLE_UNCONFIRMED
         : row->trouble == TN_TROUBLE_BEHIND           ? TN_OBSTACLE_CATCHING_UP
                                                       : TN_OBSTACLE_UNHEALTHY;
     struct tn__obstacle why = tn__obstacle_of(seen, kind, TN_NO_GROUP, unfit);
-    why.trouble = row->trouble;
+    why.condition = row->trouble;
     return why;
 }
 

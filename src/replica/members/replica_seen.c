@@ -225,7 +225,7 @@ static struct tn__member_report read_own_report(const struct tn__replica *replic
     size_t length = tn__group_report_begin(head, tn__replica_confirmed(replica),
                                            tn__replica_disk_flags(replica));
     return (struct tn__member_report){
-        .troubles = sees_all ? tn__replica_troubles(replica, tn__replica_self(replica)) : 0,
+        .conditions = sees_all ? tn__replica_troubles(replica, tn__replica_self(replica)) : 0,
         .reached = tn__replica_view(replica).connected & ~tn__replica_bad_links(replica),
         .groups = {head, length}};
 }
@@ -234,7 +234,7 @@ static struct tn__member_report read_report(const struct tn__replica *replica, u
 {
     const struct tn__health *health = &replica->health;
     tn_member_set member = tn__member_bit(place);
-    struct tn__member_report report = {.troubles = tn__replica_troubles(replica, place),
+    struct tn__member_report report = {.conditions = tn__replica_troubles(replica, place),
                                        .is_below_level = (health->below_level & member) != 0};
     if ((health->have_reported & member) != 0) {
         report.reached = tn__replica_reached_by(replica, place);

@@ -23,7 +23,7 @@ static void see_disk(struct tn__seen *seen, tn_member_set member,
         seen->unconfirmed |= member;
         seen->unfit |= member;
     } else {
-        uint32_t effects = tn__troubles_effects(report->troubles);
+        uint32_t effects = tn__troubles_effects(report->conditions);
         seen->common.faulty |= (effects & TN_EFFECT_FAULTY_DISK) != 0 ? member : 0;
         seen->common.damaged |= (effects & TN_EFFECT_DAMAGED) != 0 ? member : 0;
         seen->unconfirmed |= (effects & TN_EFFECT_UNCONFIRMED) != 0 ? member : 0;
@@ -34,8 +34,8 @@ void tn__seen_add_member(struct tn__seen *seen, uint32_t place,
                          const struct tn__member_report *report)
 {
     tn_member_set member = tn__member_bit(place);
-    uint32_t effects = report->troubles != 0 ? tn__troubles_effects(report->troubles) : 0;
-    seen->troubles[place] = report->troubles;
+    uint32_t effects = report->conditions != 0 ? tn__troubles_effects(report->conditions) : 0;
+    seen->conditions[place] = report->conditions;
     seen->reached[place] = report->reached;
     seen->poor_links[place] = report->slow_links & ~member;
     seen->untested_links[place] = report->untested_links & ~member;

@@ -13,7 +13,7 @@
 
 /* What a connected member has last reported. This node fills one in for itself, too. */
 struct tn__member_report {
-    uint32_t troubles;        /* conditions.h */
+    uint32_t conditions;      /* conditions.h */
     tn_member_set reached;    /* by a sound link; 0: it has not reported that */
     struct tn__span groups;   /* group_report.h; empty: none. This node's own has only the head */
     tn_member_set slow_links; /* health.h */

@@ -85,7 +85,7 @@ static uint32_t find_own_conditions(const struct tn__replica *replica)
     }
     uint32_t slow = tn__replica_is_slow_itself(replica) ? TN_TROUBLE_SLOW : 0;
     return replica->health.of_world | find_conditions_of_logs(replica) |
-           replica->health.space.trouble |
+           replica->health.space.condition |
            (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
            (tn__replica_bad_links(replica) != 0 ? TN_TROUBLE_BAD_LINK : 0) |
            (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : slow) |
@@ -139,7 +139,7 @@ uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
     bool hangs = tn__health_disk_hangs(&replica->health, replica->now, lease_ns) ||
                  tn__replica_disk_holds_up(replica, lease_ns);
     bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0 ||
-                     replica->health.space.trouble == TN_TROUBLE_DISK_FULL || hangs;
+                     replica->health.space.condition == TN_TROUBLE_DISK_FULL || hangs;
     return (is_faulty ? TN_DISK_FAULTY : 0) |
            (tn__replica_is_fragile(replica) ? TN_DISK_FRAGILE : 0);
 }

@@ -44,10 +44,10 @@ static bool order_removal(struct tn__faults *faults, uint32_t process)
 static bool remove_wrong_member(struct tn__faults *faults, uint32_t process)
 {
     const struct tn__roster *roster = roster_at(faults, process);
-    tn_member_set troubled =
+    tn_member_set impaired =
         roster->voters & (tn__faults_lasting(faults) | faults->hurt | faults->op.stopped |
                           tn__operator_lost(faults, roster));
-    int32_t place = troubled != 0 ? tn__operator_pick(faults, roster->voters & ~troubled) : -1;
+    int32_t place = impaired != 0 ? tn__operator_pick(faults, roster->voters & ~impaired) : -1;
     return place >= 0 &&
            tn__operator_order(faults, process, TN_ORDER_REMOVE, roster->ids[place], false);
 }

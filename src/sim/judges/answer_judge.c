@@ -114,7 +114,7 @@ static bool may_await_repair(const struct tn__members_truth *truth, const struct
             tn__truth_group(truth, g).is_placed ? 0 : tn__truth_doubtful(truth, sight->process, g);
     }
     return !tn__truth_is_majority(~missing, voters) &&
-           (fragile & tn__truth_troubled(truth, sight->process, log, TN_TRUTH_DAMAGED)) != 0;
+           (fragile & tn__truth_impaired(truth, sight->process, log, TN_TRUTH_DAMAGED)) != 0;
 }
 
 static bool is_held_by_its_group(const struct tn__members_truth *truth,

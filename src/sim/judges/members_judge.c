@@ -50,11 +50,11 @@ static uint32_t voters_of(const struct tn__judged_group *group, uint64_t first, 
 /* May the promoted member or a coordinator have taken the group for lost? */
 static bool may_be_lost(const struct tn__members_judge *judge, uint32_t group)
 {
-    uint32_t troubles = TN_TRUTH_MISSING;
+    uint32_t problems = TN_TRUTH_MISSING;
     bool may = false;
     for (uint32_t i = 0; i < judge->world->nodes_count && !may; i++) {
         may = !tn__truth_survives(judge->truth, group,
-                                  tn__truth_troubled(judge->truth, i, group, troubles));
+                                  tn__truth_impaired(judge->truth, i, group, problems));
     }
     return may && !tn__world_decides_members(&judge->world->options, group);
 }

@@ -146,7 +146,7 @@ static uint32_t find_reached(const struct tn__world *world, uint32_t index)
     return reached;
 }
 
-static uint32_t find_troubles_of_log(const struct tn__world *world, uint32_t index, uint32_t group)
+static uint32_t find_problems_of_log(const struct tn__world *world, uint32_t index, uint32_t group)
 {
     if (world->processes[index].groups[group].key != world->keys[group]) {
         return TN_TRUTH_CLOSED;
@@ -180,12 +180,12 @@ uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t obser
     for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
         unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
     }
-    /* A trouble may have ended since the last sample, so each one must also hold now. */
+    /* A problem may have ended since the last sample, so each one must also hold now. */
     unsound &= ~find_reached(truth->world, observer);
     for (uint32_t i = 0; i < truth->world->nodes_count && gets_reports; i++) {
         const struct tn__truth_process *other = &truth->processes[i];
         bool is_damaged = has_lasted(truth, other->damaged_since[group], truth->notice_ns) &&
-                          find_troubles_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
+                          find_problems_of_log(truth->world, i, group) == TN_TRUTH_DAMAGED;
         bool hangs = has_lasted(truth, other->stalled_since, truth->notice_ns) &&
                      truth->world->processes[i].writer.durable == other->batch &&
                      !is_only_slow(&truth->world->processes[i]);
@@ -223,8 +223,8 @@ uint32_t tn__truth_missed(const struct tn__members_truth *truth, uint32_t observ
     return missed;
 }
 
-uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
-                            uint32_t group, uint32_t troubles)
+uint32_t tn__truth_impaired(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group, uint32_t problems)
 {
     const struct tn__truth_process *own = &truth->processes[observer];
     tn_time now = truth->world->now;
@@ -232,18 +232,18 @@ uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t obse
     uint32_t sound = 0;
     for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
         if (!tn__world_runs(truth->world, i) ||
-            (find_troubles_of_log(truth->world, i, group) & troubles) != 0) {
-            continue; /* the trouble may have begun since the last sample */
+            (find_problems_of_log(truth->world, i, group) & problems) != 0) {
+            continue; /* the problem may have begun since the last sample */
         }
         if (truth->world->conditions.of[i].uplink_rate != 0) {
             continue; /* its reports wait in that uplink, so they may be of any age */
         }
         tn_node_id id = truth->world->processes[i].id;
         tn_time apart_at = (reached & tn__truth_bit(id)) != 0 ? own->apart_at[id - 1] : now;
-        tn_time last = (troubles & TN_TRUTH_APART) != 0 ? apart_at : 0;
-        for (uint32_t k = 0; k < TN_TRUTH_TROUBLES; k++) {
+        tn_time last = (problems & TN_TRUTH_APART) != 0 ? apart_at : 0;
+        for (uint32_t k = 0; k < TN_TRUTH_PROBLEMS; k++) {
             last =
-                tn__larger(last, (troubles >> k & 1U) * truth->processes[i].troubled_at[group][k]);
+                tn__larger(last, (problems >> k & 1U) * truth->processes[i].impaired_at[group][k]);
         }
         sound |= now >= last + truth->notice_ns ? tn__truth_bit(id) : 0;
     }
@@ -266,10 +266,10 @@ uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t obse
     if (!is_informed(truth, observer)) {
         return UINT32_MAX;
     }
-    return tn__truth_troubled(truth, observer, group, UINT32_MAX) | tn__truth_may_seem_slow(truth);
+    return tn__truth_impaired(truth, observer, group, UINT32_MAX) | tn__truth_may_seem_slow(truth);
 }
 
-/* With a short lease time, a write may count as slow before a sample records it as a trouble. */
+/* With a short lease time, a write may count as slow before a sample records it as a problem. */
 static bool is_in_slow_write(const struct tn__members_truth *truth, uint32_t index)
 {
     const struct tn__world_process *process = &truth->world->processes[index];
@@ -286,9 +286,9 @@ uint32_t tn__truth_may_seem_slow(const struct tn__members_truth *truth)
     tn_time span = truth->notice_ns + memory_ns * PPM / (PPM - world->options.lease.drift_ppm);
     uint32_t quick = 0;
     for (uint32_t i = 0; i < world->nodes_count && has_lasted(truth, truth->healed_at, span); i++) {
-        const tn_time *troubled_at = truth->processes[i].troubled_at[0];
-        tn_time last = tn__larger(troubled_at[__builtin_ctz(TN_TRUTH_DISK)],
-                                  troubled_at[__builtin_ctz(TN_TRUTH_LINKS)]);
+        const tn_time *impaired_at = truth->processes[i].impaired_at[0];
+        tn_time last = tn__larger(impaired_at[__builtin_ctz(TN_TRUTH_DISK)],
+                                  impaired_at[__builtin_ctz(TN_TRUTH_LINKS)]);
         quick |=
             tn__world_runs(world, i) && world->now >= last + span && !is_in_slow_write(truth, i)
                 ? tn__truth_bit(world->processes[i].id)
@@ -334,12 +334,12 @@ static void record(tn_time *since, bool holds, tn_time now)
     *since = !holds ? 0 : *since != 0 ? *since : now;
 }
 
-static void record_troubles(struct tn__members_truth *truth, uint32_t index, uint32_t group,
-                            uint32_t troubles)
+static void record_problems(struct tn__members_truth *truth, uint32_t index, uint32_t group,
+                            uint32_t problems)
 {
-    for (uint32_t k = 0; k < TN_TRUTH_TROUBLES; k++) {
-        if ((troubles >> k & 1U) != 0) {
-            truth->processes[index].troubled_at[group][k] = truth->world->now;
+    for (uint32_t k = 0; k < TN_TRUTH_PROBLEMS; k++) {
+        if ((problems >> k & 1U) != 0) {
+            truth->processes[index].impaired_at[group][k] = truth->world->now;
         }
     }
 }
@@ -413,9 +413,9 @@ static void sample_process(struct tn__members_truth *truth, uint32_t index)
     uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) | (has_bad_links ? TN_TRUTH_LINKS : 0) |
                       (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
-        uint32_t troubles = find_troubles_of_log(world, index, g);
-        record(&own->damaged_since[g], troubles == TN_TRUTH_DAMAGED, world->now);
-        record_troubles(truth, index, g, common | troubles);
+        uint32_t problems = find_problems_of_log(world, index, g);
+        record(&own->damaged_since[g], problems == TN_TRUTH_DAMAGED, world->now);
+        record_problems(truth, index, g, common | problems);
     }
 }
 
@@ -450,7 +450,7 @@ static void see_move(struct tn__members_truth *truth, const struct tn__sight *si
         }
     }
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
-        record_troubles(truth, sight->process, g, UINT32_MAX);
+        record_problems(truth, sight->process, g, UINT32_MAX);
     }
 }
 
@@ -460,7 +460,7 @@ static void see_failed_write(struct tn__members_truth *truth, uint32_t index)
     const struct tn__world *world = truth->world;
     if (index < world->nodes_count && world->processes[index].writer.disk != TN_LOG_DISK_SOUND) {
         for (uint32_t g = 0; g < world->options.groups_count; g++) {
-            record_troubles(truth, index, g, TN_TRUTH_DISK);
+            record_problems(truth, index, g, TN_TRUTH_DISK);
         }
     }
 }
@@ -485,15 +485,15 @@ static void see_stored(struct tn__members_truth *truth, const struct tn__sight *
 }
 
 /* A step may rely on a slow member below the level of delays, or if a log has no majority of
- * untroubled voters. A group on some members can also lose that majority to a later fault. */
+ * unimpaired voters. A group on some members can also lose that majority to a later fault. */
 static void see_cluster_proposal(struct tn__members_truth *truth, uint32_t proposer)
 {
     const struct tn__world *world = truth->world;
     uint32_t needed = world->processes[proposer].level_used < TN_FEATURE_DELAYS ? UINT32_MAX : 0;
     for (uint32_t g = 0; g < world->options.groups_count; g++) {
         const struct tn__true_group group = tn__truth_group(truth, g);
-        uint32_t troubled = tn__truth_troubled(truth, proposer, g, UINT32_MAX);
-        needed |= group.is_placed || !tn__truth_survives(truth, g, troubled) ? group.members : 0;
+        uint32_t impaired = tn__truth_impaired(truth, proposer, g, UINT32_MAX);
+        needed |= group.is_placed || !tn__truth_survives(truth, g, impaired) ? group.members : 0;
     }
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         truth->processes[i].was_needed |= tn__world_stays_faulty(world, i) &&
@@ -538,11 +538,11 @@ static void see_for_truth(void *context, const struct tn__sight *sight)
         for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
             truth->processes[i].stored[sight->group] = 0;
             truth->processes[i].damaged_since[sight->group] = 0;
-            record_troubles(truth, i, sight->group, TN_TRUTH_CLOSED); /* it has the former one */
+            record_problems(truth, i, sight->group, TN_TRUTH_CLOSED); /* it has the former one */
         }
     } else if (sight->kind == TN_SIGHT_RECOVERED && sight->recovered->damaged != 0) {
         /* A disk that has lied makes its member unsound, but no earlier answer false. */
-        record_troubles(truth, sight->process, sight->group, TN_TRUTH_DAMAGED);
+        record_problems(truth, sight->process, sight->group, TN_TRUTH_DAMAGED);
     } else if (sight->kind == TN_SIGHT_RECOVERED) {
         truth->processes[sight->process].stored[sight->group] = sight->recovered->committed;
     } else if (sight->kind == TN_SIGHT_DURABLE) {

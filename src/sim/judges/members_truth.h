@@ -8,7 +8,7 @@
  *   unsound    The observer must know it. The member has had no connection to the observer for
  *              TN_TRUTH_APART_NS. Or the network is healed, and the member's disk or log has been
  *              out of order for `notice_ns`, which is time enough to detect and report that.
- *   doubtful   The observer may think so. The member has had any trouble within `notice_ns`, or
+ *   doubtful   The observer may think so. The member has had any problem within `notice_ns`, or
  *              the network is not healed yet. Or it may still be remembered as slow.
  *
  * Sets of members are bit masks by member id here, not by member index: bit 0 stands for member id
@@ -22,8 +22,8 @@
 #define TN_TRUTH_IDS_MAX 32U
 #define TN_TRUTH_APART_NS (2 * TN_SECOND)
 
-/* Troubles of a member in one log, as bits of a set. */
-enum tn__truth_trouble {
+/* Problems of a member in one log, as bits of a set. */
+enum tn__truth_problem {
     TN_TRUTH_APART = 1 << 0,      /* it is down, paused, or not connected to the observer */
     TN_TRUTH_DISK = 1 << 1,       /* a write is slow or has failed, or the disk is full */
     TN_TRUTH_DAMAGED = 1 << 2,    /* the log is damaged, or has stopped */
@@ -32,9 +32,9 @@ enum tn__truth_trouble {
     TN_TRUTH_RESTARTING = 1 << 5, /* its restart wait is not over */
     TN_TRUTH_LINKS = 1 << 6,      /* its links lose long frames, or jam one channel */
 };
-#define TN_TRUTH_TROUBLES 7U
+#define TN_TRUTH_PROBLEMS 7U
 
-/* With one of these troubles a member does not count for a quorum. */
+/* With one of these problems a member does not count for a quorum. */
 #define TN_TRUTH_MISSING (TN_TRUTH_APART | TN_TRUTH_DISK | TN_TRUTH_DAMAGED | TN_TRUTH_LINKS)
 
 /* A time that is named `since` is 0 while its condition does not hold. */
@@ -48,7 +48,7 @@ struct tn__truth_process {
     tn_time slow_until; /* the end of that, unless another write is slow */
     bool was_needed;    /* it was faulty at a step of a change that could not do without it */
     tn_time damaged_since[TN_WORLD_GROUPS_MAX];
-    tn_time troubled_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_TROUBLES]; /* when each was last seen */
+    tn_time impaired_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_PROBLEMS]; /* when each was last seen */
     tn_time runs_since;                   /* its start, or the end of its pause */
     uint64_t batch;                       /* the last batch that it has written */
     uint64_t stored[TN_WORLD_GROUPS_MAX]; /* the commit index on its disk */
@@ -133,9 +133,9 @@ uint32_t tn__truth_missed(const struct tn__members_truth *truth, uint32_t observ
 /* The members whose connections to the observer are so new that their reports may be missing. */
 uint32_t tn__truth_reconnected(const struct tn__members_truth *truth, uint32_t observer);
 
-/* The members that have had one of these troubles (enum tn__truth_trouble) within `notice_ns`. */
-uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
-                            uint32_t group, uint32_t troubles);
+/* The members that have had one of these problems (enum tn__truth_problem) within `notice_ns`. */
+uint32_t tn__truth_impaired(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group, uint32_t problems);
 
 /* The members that are down or paused now. */
 uint32_t tn__truth_stopped(const struct tn__members_truth *truth);
@@ -148,7 +148,7 @@ bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span);
 bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, uint32_t gone);
 
 /* May an observer think that the group can't commit without the members `gone`? A report of new
- * voters takes time, like that of a trouble, so the configurations of the last `notice_ns` count,
+ * voters takes time, like that of a problem, so the configurations of the last `notice_ns` count,
  * too. Each one needs a majority, and one of `leaders`. */
 bool tn__truth_may_seem_lost(const struct tn__members_truth *truth, uint32_t group, uint32_t gone,
                              uint32_t leaders);

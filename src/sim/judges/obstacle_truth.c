@@ -23,21 +23,21 @@ static uint32_t count_of(uint32_t members)
     return (uint32_t)__builtin_popcount(members);
 }
 
-/* The members that have had one of these troubles. A trouble in any log may hold the cluster up. */
-static uint32_t find_troubled(const struct claim *claim, uint32_t troubles)
+/* The members that have had one of these problems. A problem in any log may hold the cluster up. */
+static uint32_t find_impaired(const struct claim *claim, uint32_t problems)
 {
-    uint32_t troubled = 0;
+    uint32_t impaired = 0;
     for (uint32_t g = 0; g < claim->truth->world->options.groups_count; g++) {
         if (g == claim->log || claim->is_of_cluster) {
-            troubled |= tn__truth_troubled(claim->truth, claim->observer, g, troubles);
+            impaired |= tn__truth_impaired(claim->truth, claim->observer, g, problems);
         }
     }
-    return troubled;
+    return impaired;
 }
 
-static bool has_had(const struct claim *claim, uint32_t troubles)
+static bool has_had(const struct claim *claim, uint32_t problems)
 {
-    return (find_troubled(claim, troubles) & claim->member) != 0;
+    return (find_impaired(claim, problems) & claim->member) != 0;
 }
 
 /* A link has two ends, and the fault may be at either one. */
@@ -47,7 +47,7 @@ static bool has_had_a_bad_link(const struct claim *claim, struct tn__obstacle ob
     uint32_t ends = claim->member | tn__truth_bit(obstacle.other);
     uint32_t process = tn__truth_process_of(truth, obstacle.member);
     return process == TN_WORLD_NONE ||
-           (tn__truth_troubled(truth, process, claim->log, TN_TRUTH_APART | TN_TRUTH_LINKS) &
+           (tn__truth_impaired(truth, process, claim->log, TN_TRUTH_APART | TN_TRUTH_LINKS) &
             ends) != 0 ||
            TN_ALLOWS(truth->world, WAS_SLOW, (tn__truth_may_seem_slow(truth) & ends) != 0);
 }
@@ -71,12 +71,12 @@ static bool lacks_quorum(const struct claim *claim)
 {
     const struct tn__true_group *group = &claim->group;
     uint32_t missing =
-        tn__truth_troubled(claim->truth, claim->observer, claim->log, TN_TRUTH_MISSING);
+        tn__truth_impaired(claim->truth, claim->observer, claim->log, TN_TRUTH_MISSING);
     bool is_lost = tn__truth_may_seem_lost(claim->truth, claim->log, missing, claim->leaders) ||
                    !tn__truth_is_majority(~missing, group->voters) ||
                    (group->log_voters & ~missing & claim->leaders) == 0;
     uint32_t behind =
-        tn__truth_troubled(claim->truth, claim->observer, claim->log, TN_TRUTH_BEHIND);
+        tn__truth_impaired(claim->truth, claim->observer, claim->log, TN_TRUTH_BEHIND);
     bool lacks_state = (group->log_voters & claim->witnesses) != 0 &&
                        (group->log_voters & ~(claim->witnesses | missing | behind)) == 0;
     return (is_lost || lacks_state) && (claim->member & missing) != 0;
@@ -171,7 +171,7 @@ static bool is_true_of_health(const struct claim *claim, struct tn__obstacle obs
         return has_had(claim, TN_TRUTH_DISK | TN_TRUTH_DAMAGED);
     case TN_OBSTACLE_ISOLATED:
         return has_had(claim, TN_TRUTH_LINKS) ||
-               tn__truth_may_seem_lost(truth, claim->log, find_troubled(claim, TN_TRUTH_LINKS),
+               tn__truth_may_seem_lost(truth, claim->log, find_impaired(claim, TN_TRUTH_LINKS),
                                        UINT32_MAX) ||
                TN_ALLOWS(truth->world, ONLY_LINK, has_only_a_bad_link(claim));
     case TN_OBSTACLE_SLOW:

@@ -70,10 +70,10 @@ static bool find_other_restart_wait(struct search *search)
     json_t *answer = fetch(search, "/v1/members", NULL);
     const json_t *members = json_object_get(answer, "members");
     for (size_t i = 0; i < json_array_size(members) && search->text.length == 0; i++) {
-        const json_t *troubles = json_object_get(json_array_get(members, i), "troubles");
-        for (size_t k = 0; k < json_array_size(troubles); k++) {
-            const char *trouble = json_string_value(json_array_get(troubles, k));
-            if (trouble != NULL && strcmp(trouble, wanted) == 0) {
+        const json_t *conditions = json_object_get(json_array_get(members, i), "troubles");
+        for (size_t k = 0; k < json_array_size(conditions); k++) {
+            const char *condition = json_string_value(json_array_get(conditions, k));
+            if (condition != NULL && strcmp(condition, wanted) == 0) {
                 add_restart_wait(search, json_array_get(members, i));
             }
         }

@@ -199,13 +199,14 @@ static bool has_copy(const json_t *server)
 {
     static const char *const faults[] = {"behind", "damaged",  "disk_fault", "disk_full",
                                          "halted", "isolated", "stuck"};
-    const json_t *trouble;
+    const json_t *condition;
     size_t i;
     bool is_sound = tn__tool_flag(server, "connected");
-    json_array_foreach(json_object_get(server, "troubles"), i, trouble)
+    json_array_foreach(json_object_get(server, "troubles"), i, condition)
     {
-        for (size_t k = 0; k < sizeof(faults) / sizeof(faults[0]) && json_is_string(trouble); k++) {
-            is_sound = is_sound && strcmp(json_string_value(trouble), faults[k]) != 0;
+        for (size_t k = 0; k < sizeof(faults) / sizeof(faults[0]) && json_is_string(condition);
+             k++) {
+            is_sound = is_sound && strcmp(json_string_value(condition), faults[k]) != 0;
         }
     }
     return is_sound || strcmp(tn__tool_text(server, "role", ""), "voter") == 0;

@@ -28,11 +28,11 @@ static bool is_listed(const char *list, const char *name)
 /* Why the others can't count on this member. NULL: they can. */
 static const char *find_outage(const json_t *member)
 {
-    const json_t *trouble;
+    const json_t *condition;
     size_t i;
-    json_array_foreach(json_object_get(member, "troubles"), i, trouble)
+    json_array_foreach(json_object_get(member, "troubles"), i, condition)
     {
-        const char *word = json_string_value(trouble);
+        const char *word = json_string_value(condition);
         if (word != NULL && !is_listed("drops_writes,disk_small,backup,certificate", word)) {
             return word;
         }
