@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 
+#include "base/numbers.h"
 #include "os/file_probe.h"
 #include "replica/durable/free_space.h"
 #include "store/checkpoint.h"
@@ -51,11 +52,19 @@ struct tn__backup_space tn__backup_disk_measure(const struct tn__node_config *co
     }
     DIR *data = opendir(config->data_dir);
     space.has_data = data == NULL || share_space(dirfd(backups), dirfd(data));
+    /* The member makes and deletes files meanwhile. Space that counts neither as free nor as data
+     * would cost old backups, so the data is measured before and after the free space. */
+    struct tn__backup_space after = {0};
     if (data != NULL) {
         add_data_files(&space, data);
-        (void)closedir(data);
     }
     const struct tn__file_space left = tn__file_posix_free_space(dirfd(backups));
+    if (data != NULL) {
+        rewinddir(data);
+        add_data_files(&after, data);
+        (void)closedir(data);
+    }
+    space.data_bytes = tn__larger(space.data_bytes, after.data_bytes);
     space.free_bytes = tn__free_space_usable(left.bytes, left.inodes);
     (void)closedir(backups);
     return space;

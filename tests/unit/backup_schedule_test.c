@@ -8,12 +8,15 @@
 #include <cmocka.h>
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/backup_disk.h"
 #include "backup/backup_schedule.h"
 #include "node/node_internal.h"
 #include "support/temporary.h"
@@ -107,10 +110,43 @@ static void test_one_is_made_when_it_is_due_and_the_oldest_goes(void **state)
     free(node);
 }
 
+/* An empty file that the next call of fstatvfs() fills, as the thread of the WAL might. */
+static FILE *growing_segment;
+
+int fstatvfs(int descriptor, struct statvfs *status)
+{
+    (void)descriptor;
+    if (growing_segment != NULL) {
+        assert_int_equal(posix_fallocate(fileno(growing_segment), 0, 1 << 20), 0);
+        fclose(growing_segment);
+        growing_segment = NULL;
+    }
+    *status = (struct statvfs){0}; /* a disk without a limit */
+    return 0;
+}
+
+static void test_a_segment_that_is_made_during_a_measurement_counts_as_data(void **state)
+{
+    (void)state;
+    static struct tn__node_config config;
+    char folder[200];
+    char path[256];
+    assert_true(test_temporary_folder(folder, sizeof(folder), "backups"));
+    snprintf(config.backup_dir, sizeof(config.backup_dir), "%s", folder);
+    snprintf(config.data_dir, sizeof(config.data_dir), "%s", folder);
+    snprintf(path, sizeof(path), "%s/0000000000000002.new", folder);
+    growing_segment = fopen(path, "w");
+    assert_non_null(growing_segment);
+    assert_in_range(tn__backup_disk_measure(&config, 0).data_bytes, 1 << 20, 2 << 20);
+    assert_int_equal(remove(path), 0);
+    assert_int_equal(remove(folder), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_is_made_when_it_is_due_and_the_oldest_goes),
+        cmocka_unit_test(test_a_segment_that_is_made_during_a_measurement_counts_as_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
