@@ -140,21 +140,21 @@ def test_backups():
         for one in old:
             one.write_bytes(bytes(8 << 20))
 
-        def restart():
-            cluster.stop_all()
-            server.start(0, "--backup-to", str(disk))
-
         def backups():
             return sorted(disk.glob("*.backup"))
 
-        restart()
+        cluster.stop_all()
+        server.start(0, "--backup-to", str(disk))
         wait_for(lambda: backups()[-1] != old[-1])
         suite.check("the_oldest_backups_make_space", backups()[:-1] == old[2:], backups())
-        backups()[-1].unlink()
+        new = backups()[-1]
         (disk / "other").write_bytes(bytes(16 << 20))
-        suite.check("also_between_two_backups", wait_for(lambda: backups() == old[4:]), backups())
+        suite.check("also_between_two_backups", wait_for(lambda: backups() == [old[4], new]),
+                    backups())
+        cluster.stop_all()  # a running member may see that its backup is gone, and write it again
+        new.unlink()
         (disk / "more").write_bytes(bytes(6 << 20))
-        restart()
+        server.start(0, "--backup-to", str(disk))
         suite.check("a_backup_that_is_left_out_is_a_warning",
                     wait_for(lambda: "backup" in tenure(server, "status")[1]
                              and "needs that space" in server.log(0)), server.log(0))

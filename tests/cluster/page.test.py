@@ -123,6 +123,13 @@ def slow_write():
     suite.check("a_slow_write_is_an_event", slow and slow[0]["longest_ms"] >= 100, slow)
 
 
+def write_takes_a_second():
+    """By the member's clock: a put that this process sends late meets only a part of the pause."""
+    write_slowly(1.2)
+    return any(int(one["total_us"]) >= 10**6
+               for one in first.call("maintenance/activity").get("slow_requests", []))
+
+
 def unused_store():
     window.open(first.url)
     check("names_the_member", window.shows("h1", "n1 of tenure"))
@@ -296,7 +303,7 @@ def verdicts():
     seen = with_state("cluster.events = [{kind: 'slow_write', ago_ms: 0, longest_ms: 1200}]",
                       "judge()")
     suite.check("so_does_a_slow_write_of_this_member", "1.2 s" in seen[1], seen)
-    write_slowly(1.2)
+    cluster.wait_for(write_takes_a_second)
     window.go("#overview")
     check("does_not_call_slow_requests_well", window.shows("#verdict", r"a request took [\d.]+ s"))
 
@@ -341,6 +348,17 @@ def add_users():
             first.call("auth/user/grant", user=user, role=role)
 
 
+def end_of_healthy_members():
+    """In pixels from the top of the page. The test's pauses and a busy machine make members slow,
+    and each reason takes lines. So one script draws the members without any, and measures."""
+    return window.value("""(() => {
+        tell(["warn", "Working, but a request took 1.2 s in the last 5 minutes."]);
+        $("members").querySelector("table").replaceWith(table(MEMBER_COLUMNS, cluster.members.map(
+            one => memberRow({...one, connected: true, troubles: [], may_stop: true, lag: 0}))));
+        return $("members").getBoundingClientRect().bottom + scrollY;
+    })()""")
+
+
 def layouts(addresses):
     for width, scheme in ((1280, "dark"), (360, "light"), (1280, "light"), (360, "dark")):
         window.pretend(width, scheme)
@@ -360,7 +378,7 @@ def layouts(addresses):
         suite.check(f"each_view_fits_{width}_pixels_in_{scheme}", not faults, faults)
     window.go("#overview")
     check("begins_with_verdict_and_members_on_a_phone",
-          window.value("$('members').getBoundingClientRect().bottom < 500"))
+          window.shows("#members", "n3") and end_of_healthy_members() < 500)
     check("shows_may_stop_on_a_phone", window.shows("#members", r"May\s+stop.*n1.*\s(yes|no)\s"))
     window.pretend(1280, "light")
 
