@@ -205,7 +205,7 @@ void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header
 
 bool tn__etcd_is_led(const struct tn__service *service)
 {
-    return tn__etcd_view(service).owner != 0;
+    return TN__HOST(service, owner) != 0;
 }
 
 bool tn__service_may_stop(const struct tn__service *service)

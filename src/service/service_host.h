@@ -219,6 +219,8 @@ struct tn__service_host {
      * `has_left` and `is_stopping`. It reads no clock, lease or log. Other fields may be zero.
      */
     void (*brief_view)(void *context, struct tn__group_view *view);
+    /* Only the `owner` of view(), which each write needs. */
+    tn_node_id (*owner)(void *context);
 };
 
 struct tn__service_options {

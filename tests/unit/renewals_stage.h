@@ -136,6 +136,12 @@ static void host_read(void *context, struct tn__etcd_ask *ask, tn_time timeout)
     *place = ask;
 }
 
+static tn_node_id host_owner(void *context)
+{
+    (void)context;
+    return world.owner == NOBODY ? 0 : (tn_node_id)(world.owner + 1);
+}
+
 static void host_view(void *context, struct tn__group_view *view)
 {
     static const struct tn__roster roster = {.count = MEMBERS,
@@ -151,7 +157,7 @@ static void host_view(void *context, struct tn__group_view *view)
         .roster = &roster,
         .committed = member->takes_steps ? world.committed : member->status.executed,
         .term = member->record,
-        .owner = world.owner == NOBODY ? 0 : (tn_node_id)(world.owner + 1),
+        .owner = host_owner(context),
         .steps = member->stage.steps,
     };
     status->committed = owns ? world.committed : status->executed;
@@ -208,6 +214,7 @@ static const struct tn__service_host host = {
     .report_open = host_report_open,
     .view = host_view,
     .brief_view = host_view,
+    .owner = host_owner,
     .hold = stage_lock,
     .release = stage_unlock,
     .try_hold = host_try_hold,

@@ -109,6 +109,12 @@ static void host_cancel(void *context, struct tn__etcd_ask *ask)
 
 /* The store has feature level 1, where renewals go through the log. renewals_test.c covers the
  * later level. */
+static tn_node_id host_owner(void *context)
+{
+    (void)context;
+    return world.leader;
+}
+
 static void host_view(void *context, struct tn__group_view *view)
 {
     static const struct tn__roster roster = {.count = 3,
@@ -116,10 +122,9 @@ static void host_view(void *context, struct tn__group_view *view)
                                              .addresses = {"a:1", "b:1", "c:1"},
                                              .last_id = 3,
                                              .cluster_id = "cluster"};
-    (void)context;
     *view = world.view;
     view->roster = &roster;
-    view->owner = world.leader;
+    view->owner = host_owner(context);
     view->term = 7;
     view->steps = world.stage.steps;
     view->standing.run = 1;
@@ -187,6 +192,7 @@ static const struct tn__service_host host = {
     .report_open = host_report_open,
     .view = host_view,
     .brief_view = host_view,
+    .owner = host_owner,
     .awaits_first_leader = host_awaits_first_leader,
     .waits_for_space = host_no,
     .hold = host_hold,

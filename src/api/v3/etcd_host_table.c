@@ -58,6 +58,14 @@ static void fill_brief_view(void *context, struct tn__group_view *view)
     add_host_status(store, view);
 }
 
+static tn_node_id find_owner(void *context)
+{
+    const struct tn__etcd_store *store = context;
+    const struct tn_node *node = store->node;
+    return tn__replica_leader(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
+                              tn__clock_now());
+}
+
 static bool waits_for_space(void *context)
 {
     const struct tn__etcd_store *store = context;
@@ -564,6 +572,7 @@ const struct tn__service_host tn__etcd_host = {
     .report_open = report_open,
     .view = fill_view,
     .brief_view = fill_brief_view,
+    .owner = find_owner,
     .awaits_first_leader = awaits_first_leader,
     .waits_for_space = waits_for_space,
     .hold = tn__etcd_store_hold,

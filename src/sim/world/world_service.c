@@ -293,6 +293,12 @@ static void fill_view(void *context, struct tn__group_view *view)
     }
 }
 
+static tn_node_id find_owner(void *context)
+{
+    const struct tn__world_service *host = context;
+    return tn__replica_leader(host->process->replica, 0, now_of(context));
+}
+
 static bool waits_for_space(void *context)
 {
     const struct tn__world_service *host = context;
@@ -517,6 +523,7 @@ static const struct tn__service_host host_table = {
     .report_open = report_open,
     .view = fill_view,
     .brief_view = fill_brief_view,
+    .owner = find_owner,
     .awaits_first_leader = awaits_first_leader,
     .waits_for_space = waits_for_space,
     .hold = tn__sim_service_hold,
