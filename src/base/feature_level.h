@@ -197,8 +197,8 @@
  * (lease/lease_locks.h). A member can also ask the acceptors whether a name is free. */
 #define TN_FEATURE_ADOPTION 6U
 
-/* From this feature level on, a recovered or restored cluster gives once-only ids from a range of
- * its own (replica/apply/once_id.h). */
+/* From this feature level on, a cluster that may have lost slots gives once-only ids and leader
+ * versions that are no slots (replica/apply/cluster_tag.h). */
 #define TN_FEATURE_TAGGED_IDS 6U
 
 #endif

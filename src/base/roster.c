@@ -141,13 +141,13 @@ static bool has_second_part(const struct tn__roster *roster)
 
 static bool has_third_part(const struct tn__roster *roster)
 {
-    return roster->witnesses != 0 || roster->placed != 0;
+    return roster->witnesses != 0 || roster->placed != 0 || roster->has_accepted_loss != 0;
 }
 
 uint32_t tn__roster_level(const struct tn__roster *roster)
 {
     if (has_third_part(roster)) {
-        return TN_FEATURE_HOLDINGS;
+        return roster->has_accepted_loss != 0 ? TN_FEATURE_TAGGED_IDS : TN_FEATURE_HOLDINGS;
     }
     for (uint32_t i = 0; i < roster->count; i++) {
         if (strchr(roster->addresses[i], ',') != NULL) {
@@ -276,7 +276,8 @@ static bool third_part_valid(const struct tn__roster *roster)
 {
     return (roster->witnesses & (~tn__roster_members(roster) | roster->followers)) == 0 &&
            tn__has_full_majorities(roster->voters, roster->witnesses) &&
-           roster->placed <= roster->version;
+           roster->placed <= roster->version &&
+           roster->has_accepted_loss <= (roster->version != 0 ? 1U : 0U);
 }
 
 bool tn__roster_valid(const struct tn__roster *roster)
@@ -361,7 +362,9 @@ uint32_t tn__roster_write_second(uint8_t *bytes, const struct tn__roster *roster
 
 uint32_t tn__roster_write_third(uint8_t *bytes, const struct tn__roster *roster)
 {
-    tn__put_u32(bytes, roster->witnesses);
+    _Static_assert(TN_MEMBERS_MAX <= 16, "the witnesses fit 2 bytes");
+    tn__put_u16(bytes, (uint16_t)roster->witnesses);
+    tn__put_u16(bytes + 2, (uint16_t)roster->has_accepted_loss);
     tn__put_u32(bytes + 4, roster->placed);
     return TN_ROSTER_THIRD_BYTES;
 }
@@ -444,7 +447,8 @@ uint32_t tn__roster_read_third(const uint8_t *bytes, size_t count, struct tn__ro
     if (count < TN_ROSTER_THIRD_BYTES) {
         return 0;
     }
-    roster->witnesses = tn__get_u32(bytes);
+    roster->witnesses = tn__get_u16(bytes);
+    roster->has_accepted_loss = tn__get_u16(bytes + 2);
     roster->placed = tn__get_u32(bytes + 4);
     return third_part_valid(roster) ? TN_ROSTER_THIRD_BYTES : 0;
 }

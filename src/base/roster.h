@@ -48,6 +48,9 @@ struct tn__roster {
     /* The third part. All of it is zero below TN_FEATURE_HOLDINGS. */
     tn_member_set witnesses; /* they hold no state; a member's role never changes (X9) */
     uint32_t placed;         /* the last version that has changed the members of a group */
+    /* 1: a single member had accepted a loss (W3). From TN_FEATURE_TAGGED_IDS on. */
+    uint32_t has_accepted_loss;
+    uint32_t reserved;
 };
 
 /* Of all client URLs together, so that the longest roster fits a node file and a HELLO. */
@@ -153,8 +156,8 @@ void tn__roster_add(struct tn__text *text, const struct tn__roster *roster, size
  * The second part follows, unless all of it is zero: held, wanted, pinned, 4 bytes each; for each
  * place the client URL, behind a number of 2 bytes with its length.
  *
- * The third part follows, unless all of it is zero: witnesses 4, placed 4. Then the second part is
- * there in any case.
+ * The third part follows, unless all of it is zero: witnesses 2, accepted loss 2, placed 4. Then
+ * the second part is there in any case.
  *
  * Each roster has one encoding. */
 

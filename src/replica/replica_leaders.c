@@ -44,6 +44,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
+#include "replica/apply/cluster_tag.h"
 #include "replica/candidacy.h"
 #include "log/log_round_trips.h"
 #include "replica/peers/replica_delays.h"
@@ -456,20 +457,26 @@ static void propose_record(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
     const struct tn__frames_options *options = &replica->frames.options;
+    if (tn__replica_awaits_tags(replica)) {
+        group->record_at = replica->now + 10 * TN_MILLISECOND; /* that takes two disk writes */
+        return;
+    }
     const struct tn__log_envelope envelope = {
         .machine = TN_MACHINE_MASTER,
         .node = options->members[options->self],
         .level = (uint16_t)tn__replica_level(replica),
         .restart_word = options->restart_word,
         .number = ++group->proposals->numbers,
+        .cluster_tag = tn__replica_cluster_tag(replica),
     };
-    uint8_t bytes[TN_ENVELOPE_BYTES_MIN + 8];
+    uint8_t bytes[TN_ENVELOPE_BYTES_MAX + 8];
+    uint32_t lead = tn__log_envelope_bytes(&envelope);
     tn__log_envelope_write(&envelope, bytes);
-    tn__put_u64(bytes + TN_ENVELOPE_BYTES_MIN, group->token);
+    tn__put_u64(bytes + lead, group->token);
     struct tn_log_entry entry = {
-        .value = {.handle = tn__payload_give(options->memory, group->held, bytes, sizeof(bytes)),
-                  .bytes = sizeof(bytes),
-                  .digest = tn__crc32c(0, bytes, sizeof(bytes)),
+        .value = {.handle = tn__payload_give(options->memory, group->held, bytes, lead + 8),
+                  .bytes = lead + 8,
+                  .digest = tn__crc32c(0, bytes, lead + 8),
                   .kind = TN_LOG_VALUE_PAYLOAD}};
     const struct tn_log_event event = {.kind = TN_LOG_EVENT_PROPOSE_FIRST,
                                        .now = replica->now,

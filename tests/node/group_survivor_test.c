@@ -878,30 +878,68 @@ static void N4_a_client_of_an_earlier_start_does_not_depend_on_a_gap_before_it(v
     assert_string_equal(read_at(0), "cdef");
 }
 
-static uint64_t await_leader_token(void)
+static void N4_a_member_that_joins_after_an_accepted_loss_gives_no_lost_id(void **state)
 {
-    struct tn_lease_view view;
-    AWAIT(tn_node_who(cluster.nodes[0].node, cluster.table.name, "log/0", &view) == TN_OK &&
-          view.owned != 0);
-    return view.token;
+    (void)state;
+    struct tn_propose_options lost[4 * CLIENTS];
+    const struct tn_propose_options registers = {.register_client = 1,
+                                                 .timeout_ns = CLUSTER_PATIENCE_NS};
+    make(IN_MEMORY);
+    for (uint32_t i = 0; i < 4 * CLIENTS; i++) {
+        lost[i] = register_client();
+    }
+    lose_wal_and_accept();
+    add("c");
+    start(1);
+    assert_string_equal(read_at(1), "c");
+    cluster_stop(&cluster, 0);
+    start(0);
+    for (uint32_t member = 0; member < 2; member++) {
+        struct tn_proposal_result result;
+        assert_string_equal(read_at(member), "c");
+        assert_int_equal(
+            tn_group_propose_wait(members[member].group, NULL, 0, &registers, NULL, 0, &result),
+            TN_OK);
+        assert_true(result.slot > 1ULL << 52);
+    }
+    for (uint32_t i = 0; i < 4 * CLIENTS; i++) {
+        assert_int_equal(propose('n', lost[i], NULL), TN_ERROR_EVICTED);
+    }
 }
 
-static void S1_the_leaders_token_rises_although_the_log_goes_back(void **state)
+static uint64_t await_leader_version(void)
+{
+    uint64_t version = 0;
+    AWAIT(tn_group_is_leader(members[0].group, &version, NULL));
+    return version;
+}
+
+static uint64_t expect_version_above(uint64_t lost)
+{
+    uint64_t version = await_leader_version();
+    assert_true(version > lost);
+    const struct tn_propose_options bound = {.machine = 1, .leader_version = lost};
+    assert_int_equal(propose('n', bound, NULL), TN_ERROR_NOT_LEADER);
+    return version;
+}
+
+static void S1_the_leaders_version_rises_although_the_log_goes_back(void **state)
 {
     (void)state;
     make(IN_MEMORY);
-    uint64_t first = await_leader_token();
     cluster_stop(&cluster, 0);
     change_directory(0, "cp -a \"$d\" \"$d.copy\"");
     start(0);
-    lose_wal_and_accept();
-    uint64_t second = await_leader_token();
-    assert_true(second > first);
+    uint64_t version = await_leader_version();
+    for (uint32_t losses = 0; losses < 2; losses++) {
+        lose_wal_and_accept();
+        version = expect_version_above(version);
+    }
     lose_directory(0);
     change_directory(0, "mv \"$d.copy\" \"$d\"");
     recover_stopped();
     start(0);
-    assert_true(await_leader_token() > second);
+    (void)expect_version_above(version);
 }
 
 int main(void)
@@ -946,7 +984,9 @@ int main(void)
         cmocka_unit_test_teardown(N4_an_accepted_loss_gives_no_lost_id_again, end),
         cmocka_unit_test_teardown(
             N4_a_client_of_an_earlier_start_does_not_depend_on_a_gap_before_it, end),
-        cmocka_unit_test_teardown(S1_the_leaders_token_rises_although_the_log_goes_back, end),
+        cmocka_unit_test_teardown(N4_a_member_that_joins_after_an_accepted_loss_gives_no_lost_id,
+                                  end),
+        cmocka_unit_test_teardown(S1_the_leaders_version_rises_although_the_log_goes_back, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

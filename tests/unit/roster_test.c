@@ -120,6 +120,8 @@ static void check_second_part(struct tn__roster *longest)
     assert_int_equal(tn__roster_read(bytes, sizeof(bytes), &read), 0);
     longest->placed = 1;
     assert_int_equal(tn__roster_level(longest), 3);
+    longest->has_accepted_loss = 1;
+    assert_int_equal(tn__roster_level(longest), 6);
     assert_int_equal(tn__roster_write(bytes, longest), TN_ROSTER_BYTES_MAX);
     assert_memory_equal(bytes, first, first_length);
     assert_int_equal(tn__roster_read(bytes, sizeof(bytes), &read), sizeof(bytes));

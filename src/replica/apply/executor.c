@@ -323,15 +323,17 @@ struct tn__executed_voters tn__executor_standing(const struct tn__executor *exec
     return shown_voters(executor);
 }
 
-/* S1: the slot is the version of the new leader. */
+/* S1: a record gives the new leader its version. */
 static void change_leader(struct tn__executor *executor, const struct call *call)
 {
     const struct tn__executor_options *options = &executor->options;
     const struct tn__leader_record former = executor->state.leader;
+    uint64_t token = call->bytes_count == TOKEN_BYTES ? tn__get_u64(call->bytes) : 0;
+    uint32_t tag = call->envelope.cluster_tag;
     const struct tn__leader_record leader = {
         .node = call->envelope.node,
-        .version = call->slot,
-        .token = call->bytes_count == TOKEN_BYTES ? tn__get_u64(call->bytes) : 0,
+        .version = tn__leader_version(former.version, call->slot, tag, token),
+        .token = token,
     };
     if (leader.token <= former.token || leader.node == 0) {
         return; /* a copy, or the record of an earlier tenure */

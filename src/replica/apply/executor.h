@@ -111,7 +111,6 @@ struct tn__executor_options {
     bool is_witness;         /* it has no machines, and gets no entries */
     bool is_unverified;      /* a machine's own state may be a former cluster's (foreign_state.h) */
     bool halts_if_different; /* C5: it is the key-value store */
-    bool has_accepted_loss;  /* W3: at this opening or an earlier one (once_id.h) */
     uint64_t restart_word;
     /* The executor begins behind its slot, and takes its contents over if tn__executor_new()
      * succeeds. Above slot 0 it is that of a checkpoint: call tn__executor_load() next. */

@@ -7,13 +7,13 @@
  *                  TN_MACHINE_DIGESTS: the members compare their states (compare/digests.h)
  *        4      1  the feature level that its proposer used: the group has it from this slot on
  *        5      1  flags: 1 = the request has a once-only id; 2 = it is for one leader only;
- *                  4 = it was prepared (from level 4 on); 8 = it is a registration with a cluster
- *                  tag, and has neither flag 1 nor 4 (from level 6 on)
+ *                  4 = it was prepared (from level 4 on); 8 = it is a registration or a leader
+ *                  record with a cluster tag, and has neither flag 1 nor 4 (from level 6 on)
  *        6      2  node that proposed it
  *        8      8  restart word of the incarnation that proposed it
  *       16      8  number of the proposal in that incarnation and group: 1, 2, 3 ...
  *       24     16  flag 1: once-only id (N4): client, then sequence
- *       24      4  flag 8: the cluster tag (once_id.h)
+ *       24      4  flag 8: the cluster tag (cluster_tag.h)
  *        -      8  flag 4: the first slot that was not executed when it was prepared (N7)
  *        -      8  flag 2: version of the leader (S2)
  *        -      -  the value
@@ -46,7 +46,7 @@ struct tn__log_envelope {
     uint64_t prepared_for;   /* 0: on any state */
     bool is_former;          /* c710730 has proposed it; never written */
     uint8_t reserved[3];
-    uint32_t cluster_tag; /* of a registration; 0: none */
+    uint32_t cluster_tag; /* of a registration or a leader record; 0: none */
 };
 
 /* The cluster tag that is written: none below its feature level. */

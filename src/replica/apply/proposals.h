@@ -127,7 +127,7 @@ void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call
  * moment. Park the gathered calls that may have such an id, each for a limited time. */
 void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now);
 
-/* The feature level is about to allow tags (once_id.h). Park the gathered calls that have one. */
+/* The feature level is about to allow tags (cluster_tag.h). Park the gathered calls with one. */
 void tn__proposals_await_tags(struct tn__proposals *proposals, tn_time now);
 
 /* A preparation has ended, maybe after its call. `value` is read if `error` is TN_OK. */

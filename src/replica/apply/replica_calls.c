@@ -31,8 +31,7 @@
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/replica_give_way.h"
-#include "replica/apply/once_id.h"
-#include "lease/quorum.h"
+#include "replica/apply/cluster_tag.h"
 
 static void gather(struct tn__replica_group *group)
 {
@@ -474,9 +473,7 @@ void tn__replica_propose(struct tn__replica *replica, uint32_t group, struct tn_
         is_earliest = true;
     }
     if (call->envelope.machine == TN_MACHINE_SYSTEM) {
-        call->envelope.cluster_tag = here->executor->options.has_accepted_loss
-                                         ? tn__loss_tag(call->envelope.restart_word)
-                                         : tn__cluster_tag(&replica->members.roster);
+        call->envelope.cluster_tag = tn__replica_cluster_tag(replica);
     }
     tn__proposals_submit(here->proposals, call);
     if (is_earliest) { /* else the log machine and the executor need not be read yet */
@@ -546,18 +543,6 @@ void tn__replica_executed(struct tn__replica *replica, uint32_t group, tn_time n
     }
 }
 
-/* Do all members support a feature level that this member does not use yet? */
-static bool is_rising_to(const struct tn__replica *replica, uint32_t level)
-{
-    const struct tn__levels *levels = &replica->levels;
-    if (levels->used >= level) {
-        return false;
-    }
-    tn_member_set others = tn__roster_members(&replica->members.roster) &
-                           ~tn__member_bit(replica->frames.options.self);
-    return levels->decided >= level || tn__levels_next(levels, others) >= level;
-}
-
 uint32_t tn__replica_turn_end(struct tn__replica *replica, bool waits, tn_time now)
 {
     uint32_t assigned = 0;
@@ -578,7 +563,7 @@ uint32_t tn__replica_turn_end(struct tn__replica *replica, bool waits, tn_time n
             !tn__executor_has_clients(group->executor)) {
             tn__proposals_await_level(group->proposals, replica->now);
         }
-        if (is_rising_to(replica, TN_FEATURE_TAGGED_IDS)) {
+        if (tn__replica_awaits_tags(replica)) {
             tn__proposals_await_tags(group->proposals, replica->now);
         }
         assigned += tn__proposals_flush(group->proposals);

@@ -20,6 +20,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/numbers.h"
 #include "base/random.h"
 #include "log/log_configuration.h"
 #include "replica/apply/once_id.h"
@@ -54,6 +55,26 @@ void tn__system_state_advance(struct tn__system_state *state, const struct tn_lo
     if (state->configurations.count > 1) {
         tn__log_configuration_trim(&state->configurations, entry->slot + 1);
     }
+}
+
+/* ---- The leader's version -------------------------------------------------------------------- */
+
+#define TAGGED_VERSION_MIN (1ULL << 47)
+#define TAGGED_VERSION_MAX ((1ULL << 48) - 1) /* that of TN_COUNTER_MAX */
+#define TOKEN_NODE_BITS 16U
+
+/* The tokens of two members may have the same attempt. */
+uint64_t tn__leader_version(uint64_t former, uint64_t slot, uint32_t tag, uint64_t token)
+{
+    uint64_t version = tag != 0 ? TAGGED_VERSION_MIN + (token >> TOKEN_NODE_BITS) : slot;
+    return tn__smaller(tn__larger(version, former + 1), TAGGED_VERSION_MAX);
+}
+
+static bool has_sound_version(const struct tn__system_state *state)
+{
+    uint64_t version = state->leader.version;
+    bool is_tagged = version >= TAGGED_VERSION_MIN && version <= TAGGED_VERSION_MAX;
+    return version <= state->slot || (is_tagged && state->level >= TN_FEATURE_TAGGED_IDS);
 }
 
 /* ---- Saving ---------------------------------------------------------------------------------- */
@@ -344,7 +365,7 @@ int tn__system_state_load(struct tn__system_state *state, struct tn_checkpoint *
         loaded.checksum = words[1];
         loaded.leader = (struct tn__leader_record){
             .node = (tn_node_id)words[2], .version = words[3], .token = words[4]};
-        bool is_sound = words[3] <= words[0] && (words[2] == 0) == (words[3] == 0);
+        bool is_sound = has_sound_version(&loaded) && (words[2] == 0) == (words[3] == 0);
         error = is_sound ? load_configurations(&loaded, from) : TN_ERROR_DAMAGED;
     }
     if (error == TN_OK) {
@@ -392,7 +413,7 @@ void tn__system_state_check(const struct tn__system_state *state)
     tn_assert(configurations->list[0].first_slot <= state->slot + 1); /* 1 */
     tn_assert(configurations->count == 1 ||
               configurations->list[1].first_slot > state->slot + 1); /* 1 */
-    tn_assert(state->leader.version <= state->slot);                 /* 2 */
+    tn_assert(has_sound_version(state));                             /* 2 */
     tn_assert((state->leader.node == 0) == (state->leader.version == 0));
     tn__once_check(&state->once);
     uint32_t last = tn__index_list_last(&state->once.used);

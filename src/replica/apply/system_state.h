@@ -12,8 +12,8 @@
  * Invariants (tn__system_state_check):
  *   1. The configurations are those that may govern a slot after `slot`, and the one that governs
  *      slot + 1 is the first.
- *   2. The leader's version is at most `slot`. No client has an id or a request above `slot`; those
- *      of log_once.h. */
+ *   2. The leader's version is at most `slot`, unless it comes from a token. No client has a
+ *      request above `slot`; those of log_once.h. */
 #ifndef TN_REPLICA_SYSTEM_STATE_H
 #define TN_REPLICA_SYSTEM_STATE_H
 
@@ -30,9 +30,14 @@
 struct tn__leader_record {
     tn_node_id node; /* 0: there was no leader yet */
     uint16_t reserved[3];
-    uint64_t version; /* the slot of the record: equal at all members */
+    uint64_t version; /* tn__leader_version(): equal at all members */
     uint64_t token;   /* the fencing token of its tenure */
 };
+
+/* The version that a record gives after the version `former`. It is the record's slot, unless that
+ * has a cluster tag (cluster_tag.h). Then it is 2^47 plus the number of the attempt in the token,
+ * because tokens keep rising when slots are lost. */
+uint64_t tn__leader_version(uint64_t former, uint64_t slot, uint32_t tag, uint64_t token);
 
 struct tn__system_state {
     uint64_t slot;     /* the last executed slot; 0: none */

@@ -10,7 +10,7 @@ enum tn__group_mark {
     TN_GROUP_MARK_REPLAYED,  /* the survivor's machines get the slots up to this one from its log */
     TN_GROUP_MARK_FOREIGN,   /* foreign_state.h */
     TN_GROUP_MARK_ORIGIN,    /* likewise; it has another number in place of a slot */
-    TN_GROUP_MARK_LOSS,      /* the program has accepted a loss (apply/once_id.h) */
+    TN_GROUP_MARK_LOSS,      /* the program has accepted a loss (apply/cluster_tag.h) */
 };
 
 /* Make the mark durable. `slot` 0: the file is empty. */

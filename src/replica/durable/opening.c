@@ -365,25 +365,47 @@ static int unmark_survivor(const struct tn__opening *opening)
     return error == TN_OK ? tn__group_mark_remove(place, TN_GROUP_MARK_RECOVERED, key) : error;
 }
 
-/* N4: the lost slots may have had registrations. The mark is durable before the log stores the
- * loss, after which no start finds the damage. It is made anew, because the name of an earlier one
- * may never have reached the disk. */
-static int remember_loss(struct tn__opening *opening)
+static int recall_loss(const struct tn__opening *opening, uint32_t key)
+{
+    uint64_t unused;
+    int error =
+        tn__group_mark_read(&opening->executor.checkpoints.place, TN_GROUP_MARK_LOSS, key, &unused);
+    if (error == TN_OK) {
+        opening->recovery->has_accepted_loss = true;
+    }
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}
+
+/* The cluster log is open before a member is admitted, while other groups may be closed. */
+static int recall_all_losses(const struct tn__opening *opening)
+{
+    int error = TN_OK;
+    for (const struct tn__recovery_group *found = opening->recovery->first;
+         found != NULL && error == TN_OK; found = found->next) {
+        error = recall_loss(opening, found->key);
+    }
+    return error;
+}
+
+/* N4, S1: the lost slots may have been ids and versions. The mark is durable before the log stores
+ * the loss, after which no start finds the damage. It is made anew, because the name of an earlier
+ * one may never have reached the disk. */
+static int remember_loss(const struct tn__opening *opening)
 {
     const struct tn__checkpoint_place *place = &opening->executor.checkpoints.place;
     uint32_t key = opening->found->key;
-    if (opening->roster == NULL || opening->decides_members || !is_only_member(opening)) {
+    if (opening->roster == NULL || !is_only_member(opening)) {
         return TN_OK;
     }
-    if (opening->source.accepts_loss && opening->found->recovered.damaged != 0) {
-        opening->executor.has_accepted_loss = true;
-        int error = tn__group_mark_remove(place, TN_GROUP_MARK_LOSS, key);
-        return error == TN_OK ? tn__group_mark_write(place, TN_GROUP_MARK_LOSS, key, 0) : error;
+    if (opening->decides_members) {
+        return recall_all_losses(opening);
     }
-    uint64_t unused;
-    int error = tn__group_mark_read(place, TN_GROUP_MARK_LOSS, key, &unused);
-    opening->executor.has_accepted_loss = error == TN_OK;
-    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+    if (!opening->source.accepts_loss || opening->found->recovered.damaged == 0) {
+        return recall_loss(opening, key);
+    }
+    opening->recovery->has_accepted_loss = true;
+    int error = tn__group_mark_remove(place, TN_GROUP_MARK_LOSS, key);
+    return error == TN_OK ? tn__group_mark_write(place, TN_GROUP_MARK_LOSS, key, 0) : error;
 }
 
 /* In a cluster, other members may have the slots that a machine is ahead by. */

@@ -71,6 +71,8 @@ struct tn__recovery {
     struct tn__recovery_group *first;   /* the same groups as a list */
     uint32_t groups_count;
     const struct tn__wal_report *report;
+    /* W3: in some group, in this run or an earlier one. An opening sets it, on any thread. */
+    _Atomic bool has_accepted_loss;
 };
 
 /* What recovery needs of its world to open a group. */

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
+#include "replica/apply/cluster_tag.h"
 #include "replica/durable/repair.h"
 #include "replica/members/planner_orders.h"
 #include "replica/members/replica_deletions.h"
@@ -120,7 +121,8 @@ static bool is_opening_recovered_store(const struct tn__replica *replica)
            replica->world.calling(replica->world.context) == TN_CALLING_UNKNOWN;
 }
 
-/* W3: with a second member, a loss can't be accepted any more (repair.h). */
+/* W3: with a second member, a loss can't be accepted any more (repair.h). That member learns of an
+ * accepted one from the roster (cluster_tag.h). */
 static struct tn__order_verdict plan_newcomer(struct tn__replica *replica,
                                               const struct tn__seen *seen,
                                               const struct tn__newcomer *newcomer,
@@ -129,12 +131,22 @@ static struct tn__order_verdict plan_newcomer(struct tn__replica *replica,
     const struct tn__order_verdict verdict =
         tn__plan_admission(seen, newcomer, is_announced, proposal);
     const struct tn__obstacle damage = tn__repair_obstacle(replica);
-    if (!tn__order_proposes(verdict) || damage.kind == TN_OBSTACLE_NONE) {
+    if (!tn__order_proposes(verdict)) {
         return verdict;
     }
-    replica->changes.awaits_repair = true;
-    tn__replica_want_cluster_log(replica);
-    return (struct tn__order_verdict){.kind = TN_PLAN_WAIT, .why = damage};
+    if (damage.kind != TN_OBSTACLE_NONE) {
+        replica->changes.awaits_repair = true;
+        tn__replica_want_cluster_log(replica);
+        return (struct tn__order_verdict){.kind = TN_PLAN_WAIT, .why = damage};
+    }
+    if (tn__replica_awaits_tags(replica)) {
+        return (struct tn__order_verdict){
+            .kind = TN_PLAN_WAIT, .why = {.kind = TN_OBSTACLE_UNDER_WAY, .group = TN_NO_GROUP}};
+    }
+    if (seen->level >= TN_FEATURE_TAGGED_IDS && tn__replica_has_accepted_loss(replica)) {
+        proposal->roster.has_accepted_loss = 1;
+    }
+    return verdict;
 }
 
 int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer,

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "check/growing_array.h"
 #include "replica/apply/replica_values.h"
 #include "sim/judges/log_judge_internal.h"
@@ -452,6 +453,27 @@ static void see_ready(struct tn__log_judge *judge, const struct tn__sight *sight
     }
 }
 
+/* S1. A version is a slot in a cluster that an older release has begun, so it may be a lost one. */
+static void judge_leader_version(struct tn__log_judge *judge, const struct tn__sight *sight,
+                                 struct tn__judged_group *judged, uint64_t version)
+{
+    if (version == 0) {
+        return;
+    }
+    const struct tn__world_process *process = &judge->world->processes[sight->process];
+    const struct tn__roster *roster = &process->replica->members.roster;
+    bool is_new_survivor =
+        roster->version == roster->founded && process->level_known >= TN_FEATURE_TAGGED_IDS;
+    if (version != judged->leader_version) {
+        BROKEN("S1", "it leads as version %" PRIu64 ", and version %" PRIu64 " leads", version,
+               judged->leader_version);
+    } else if (version <= judged->lost_version && (is_new_survivor || version > judged->replayed)) {
+        BROKEN("S1", "it leads as version %" PRIu64 ", and a lost cluster had version %" PRIu64,
+               version, judged->lost_version);
+    }
+    judged->led_version = tn__larger(judged->led_version, version);
+}
+
 static void see_status(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group)
 {
     uint32_t key = judge->world->processes[sight->process].groups[group].key;
@@ -475,11 +497,8 @@ static void see_status(struct tn__log_judge *judge, const struct tn__sight *sigh
          status.mode != judged->mode)) {
         BROKEN("G7", "group %u has not the window and the mode of its record", group);
     }
-    uint64_t version = tn__world_leads(judge->world, sight->process, group);
-    if (version != 0 && version != judged->leader_version) {
-        BROKEN("S1", "it leads as version %" PRIu64 ", and version %" PRIu64 " leads", version,
-               judged->leader_version);
-    }
+    judge_leader_version(judge, sight, judged,
+                         tn__world_leads(judge->world, sight->process, group));
     if (status.ready != 0 && !tn_log_ballot_equal(status.ballot, node->ready)) {
         node->ready = status.ballot;
         see_ready(judge, sight, judged, &status);

@@ -146,6 +146,8 @@ struct tn__judged_group {
     struct tn__registers state;
     uint64_t leader_version; /* the highest leader record that any process has committed */
     uint64_t leader_token;
+    uint64_t led_version;    /* the highest with which a process has led, in any cluster */
+    uint64_t lost_version;   /* the same before the last recovery or restore */
     uint64_t changed_in;     /* N7: the last slot that has changed `state` */
     uint64_t first_prepared; /* N7: the slot of the first prepared value; 0: there is none */
     struct tn__judged_client *clients;

@@ -300,6 +300,8 @@ static void rewind_group(struct tn__log_judge *judge, const struct tn__sight *si
                                   .slots_count = lost.slots_count,
                                   .skips_count = lost.skips_count,
                                   .origin = origin,
+                                  .led_version = lost.led_version,
+                                  .lost_version = lost.led_version,
                                   .window_slots = judge->world->options.log.window_slots,
                                   .configurations_count = 1,
                                   .configurations = {tn__judged_first_voters(judge, lost.key)}};

@@ -280,6 +280,15 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
     }
 }
 
+static void replay_leader_record(struct tn__judged_group *group, uint32_t tag, uint64_t token)
+{
+    if (token > group->leader_token) {
+        group->leader_version =
+            tn__leader_version(group->leader_version, group->replayed, tag, token);
+        group->leader_token = token;
+    }
+}
+
 void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight *sight,
                             struct tn__judged_value kept)
 {
@@ -303,9 +312,7 @@ void tn__judge_replay_value(struct tn__log_judge *judge, const struct tn__sight 
         } else if (lead > 0 && envelope.machine == TN_MACHINE_DIGESTS) {
             tn_assert(envelope.level >= TN_FEATURE_DIGESTS); /* digest_judge.h has the rest */
         } else if (lead > 0 && envelope.machine == TN_MACHINE_MASTER) {
-            uint64_t token = tn__get_u64(bytes + lead);
-            group->leader_version = token > group->leader_token ? number : group->leader_version;
-            group->leader_token = token > group->leader_token ? token : group->leader_token;
+            replay_leader_record(group, envelope.cluster_tag, tn__get_u64(bytes + lead));
         } else if (lead > 0 &&
                    (judge->world->options.store != 0 || judge->world->program.open != NULL)) {
             /* A command of the store (service_judge.h), or of a program's machine. */
