@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -39,6 +40,7 @@ struct member {
     bool is_lazy;            /* an execution does not change `durable` */
     uint32_t retries;        /* that execute() still asks for */
     int save_error;
+    int load_error; /* of load_files(), after it has loaded them */
     struct tn_group *group;
 };
 
@@ -47,6 +49,7 @@ static struct member members[3];
 static enum kind kind;
 static bool has_plain_machine; /* one more machine, which needs the whole log */
 static uint32_t accept_loss;
+static atomic_bool has_failed_to_load;
 static char why[TN_WHY_BYTES_MAX + 1];
 
 static int execute(void *data, const struct tn_execution *execution)
@@ -110,7 +113,8 @@ static int load_files(void *data, uint32_t group, const char *directory)
     assert_int_equal(fread(&member->live, sizeof(member->live), 1, file), 1);
     assert_int_equal(fclose(file), 0);
     member->durable = member->live;
-    return TN_OK;
+    atomic_store(&has_failed_to_load, member->load_error != TN_OK);
+    return member->load_error;
 }
 
 static int try_open(uint32_t index)
@@ -500,6 +504,25 @@ static void G4_a_damaged_log_does_not_let_former_files_pass(void **state)
     start(1);
     cluster_await_log(&cluster, 1, "Move that state aside");
     assert_string_equal(members[1].durable.letters, "abYZ");
+}
+
+/* A machine's files may be newer than their checkpoint. */
+static void G4_a_new_member_that_crashes_while_it_loads_files_starts_again(void **state)
+{
+    (void)state;
+    make(HAS_FILES);
+    recover();
+    start(0);
+    members[1].load_error = TN_ERROR_IO;
+    start(1);
+    AWAIT(atomic_load(&has_failed_to_load));
+    cluster_stop(&cluster, 1);
+    assert_int_equal(propose(0, (struct tn_propose_options){0}, NULL), TN_OK);
+    members[1].durable.slot = executed();
+    members[1].load_error = TN_OK;
+    start(1);
+    add("c");
+    assert_string_equal(read_at(1), "abc");
 }
 
 static void G4_a_member_that_loses_its_first_checkpoint_keeps_its_own_state(void **state)
@@ -946,6 +969,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(G4_a_member_that_joins_first_gets_the_state_that_is_ahead, end),
+        cmocka_unit_test_teardown(G4_a_new_member_that_crashes_while_it_loads_files_starts_again,
+                                  end),
         cmocka_unit_test_teardown(G4_each_recovery_begins_one_epoch, end),
         cmocka_unit_test_teardown(G4_files_that_are_not_durable_lose_nothing, end),
         cmocka_unit_test_teardown(G4_a_failed_checkpoint_is_made_at_the_next_opening, end),

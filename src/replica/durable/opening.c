@@ -286,7 +286,11 @@ static bool has_stray_files(const struct tn__opening *opening, const struct tn__
     if (opening->from == NULL) { /* the state has a slot if a loss of the log was accepted */
         return executor->state.slot == 0 && !tn__recovery_has_begun(opening->found);
     }
-    return executor->state.slot >= TN_RESTORE_SKIPPED_SLOTS &&
+    /* A restore by an older release has left no mark. A member that has joined has copied its
+     * checkpoint instead, and may have crashed when it had loaded the files. */
+    const struct tn__roster *roster = opening->roster;
+    bool has_joined = roster != NULL && roster->since[opening->log.self] > roster->founded;
+    return !has_joined && executor->state.slot >= TN_RESTORE_SKIPPED_SLOTS &&
            tn__files_inbox_is_whole(&opening->executor.checkpoints.place,
                                     tn__checkpoint_head(opening->from), machine->id);
 }
