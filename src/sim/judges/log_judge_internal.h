@@ -51,7 +51,7 @@ struct tn__judged_skip {
     /* These are as in struct tn__judged_group, at slot `to`. */
     const struct tn__judged_client *clients;
     uint32_t clients_count;
-    bool has_registered;
+    uint64_t reserved_upto;
     uint32_t level;
     uint64_t recorded_in;
     uint32_t window_slots;
@@ -152,8 +152,8 @@ struct tn__judged_group {
     uint64_t first_prepared; /* N7: the slot of the first prepared value; 0: there is none */
     struct tn__judged_client *clients;
     uint32_t clients_count;
-    bool has_registered; /* a client has */
-    uint32_t level;      /* the highest feature level of an envelope */
+    uint64_t reserved_upto; /* N4: the highest id that a program can't choose */
+    uint32_t level;         /* the highest feature level of an envelope */
     struct tn__judged_configuration configurations[TN__JUDGED_CONFIGURATIONS_MAX];
     uint32_t configurations_count;
     uint32_t founded_by;  /* G5: by the members of this version; 0: not yet, or by the options */

@@ -140,7 +140,7 @@ static void replay_skip(struct tn__log_judge *judge, struct tn__judged_group *gr
     group->recorded_in = skip->recorded_in;
     group->window_slots = skip->window_slots;
     group->mode = skip->mode;
-    group->has_registered = skip->has_registered;
+    group->reserved_upto = skip->reserved_upto;
     group->clients_count = skip->clients_count; /* a skip adds no client */
     for (uint32_t i = 0; i < skip->clients_count; i++) {
         group->clients[i] = skip->clients[i];
@@ -163,7 +163,7 @@ static void follow_ended_ids(struct tn__judged_group *group, const struct tn__on
             client->sequence = UINT64_MAX;
         }
     }
-    group->has_registered = once->reserved_upto == UINT64_MAX;
+    group->reserved_upto = once->reserved_upto;
 }
 
 /* Take over what the survivor is free to choose. If its machine was ahead, its log may have lacked
@@ -195,7 +195,7 @@ static void add_skip(struct tn__log_judge *judge, struct tn__judged_group *group
                                      .to = slot,
                                      .clients = clients,
                                      .clients_count = group->clients_count,
-                                     .has_registered = group->has_registered,
+                                     .reserved_upto = group->reserved_upto,
                                      .level = group->level,
                                      .recorded_in = group->recorded_in,
                                      .window_slots = group->window_slots,

@@ -47,7 +47,7 @@ static void register_client(struct tn__judged_group *group, uint64_t id, uint64_
         *idlest = group->clients[--group->clients_count];
     }
     (void)add_client(group, (struct tn__judged_client){.client = id, .slot = number});
-    group->has_registered = true;
+    group->reserved_upto = UINT64_MAX;
 }
 
 /* N4: the oldest results go, and at level 1 their clients and all that were idle longer. */
@@ -103,6 +103,14 @@ static bool is_current(struct tn__judged_group *group, struct tn__judged_slot *s
     return is_current;
 }
 
+/* N4: not an id that a registration may have given, even in a lost slot. */
+static bool may_be_chosen(const struct tn__judged_group *group, uint64_t id)
+{
+    bool may_have_tag = group->level >= TN_FEATURE_TAGGED_IDS && tn__once_id_is_tagged(id);
+    return group->level >= TN_FEATURE_CHOSEN_IDS &&
+           (may_have_tag ? group->reserved_upto == 0 : id > group->reserved_upto);
+}
+
 /* N4: an id has its effect once. */
 static void apply_once(struct tn__log_judge *judge, const struct tn__sight *sight,
                        struct tn__judged_slot *slot, uint64_t number,
@@ -115,8 +123,8 @@ static void apply_once(struct tn__log_judge *judge, const struct tn__sight *sigh
     for (uint32_t i = 0; i < group->clients_count && known == NULL; i++) {
         known = group->clients[i].client == envelope->client ? &group->clients[i] : NULL;
     }
-    bool is_first = known == NULL && envelope->sequence == 1 && !group->has_registered &&
-                    group->level >= TN_FEATURE_CHOSEN_IDS;
+    bool is_first =
+        known == NULL && envelope->sequence == 1 && may_be_chosen(group, envelope->client);
     if (is_first && count_clients(group, CLIENT_CHOSEN, &idlest) == options->once_max) {
         slot->told = TN__LOG_ANSWER_FULL;
     } else if (known == NULL ? !is_first : envelope->sequence < known->sequence) {
