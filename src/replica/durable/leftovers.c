@@ -9,11 +9,12 @@ struct deleted_files {
     const struct tn__recovery *recovery;
     struct tn__files files;
     tn__file directory;
+    bool has_found_one;
 };
 
 static bool remove_if_deleted(void *context, const char *name)
 {
-    const struct deleted_files *leftovers = context;
+    struct deleted_files *leftovers = context;
     const struct tn__files files = leftovers->files;
     uint32_t key;
     const char *suffix;
@@ -21,8 +22,11 @@ static bool remove_if_deleted(void *context, const char *name)
         return true;
     }
     const struct tn__recovery_group *found = leftovers->recovery->groups[key & TN_GROUP_ID_MAX];
-    if (found != NULL && key < found->key &&
-        files.operations->unlink(files.context, leftovers->directory, name) != TN_OK) {
+    if (found == NULL || key >= found->key) {
+        return true;
+    }
+    leftovers->has_found_one = true;
+    if (files.operations->unlink(files.context, leftovers->directory, name) != TN_OK) {
         const struct tn__open_directory data = {files, leftovers->directory, NULL};
         tn__files_remove_directory(&data, name); /* an inbox is a directory */
     }
@@ -32,6 +36,9 @@ static bool remove_if_deleted(void *context, const char *name)
 void tn__leftovers_remove(const struct tn__recovery *recovery, struct tn__files files,
                           tn__file directory)
 {
-    struct deleted_files leftovers = {recovery, files, directory};
+    struct deleted_files leftovers = {recovery, files, directory, false};
     (void)files.operations->list(files.context, directory, remove_if_deleted, &leftovers);
+    if (leftovers.has_found_one) { /* else it could outlive the WAL's record of the deletion */
+        (void)files.operations->sync_directory(files.context, directory);
+    }
 }
