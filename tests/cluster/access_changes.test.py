@@ -7,7 +7,6 @@ import json
 import pathlib
 import re
 import shutil
-import signal
 import socket
 import sys
 import tempfile
@@ -222,7 +221,7 @@ def revocations():
         return [one.get("applied") for one in seen["members"]] == 3 * [seen.get("committed", -1)]
 
     suite.check("members_report_what_they_have_applied", wait_for(all_have_applied))
-    members.members[2].send_signal(signal.SIGSTOP)
+    cluster.freeze(members.members[2])
     assert wait_for(lambda: secure_tool(port, "put", "up", "1")[0] == 0)
     request = b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n"
     other = connect(port, kept, "http/1.1", request)

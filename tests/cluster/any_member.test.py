@@ -22,7 +22,7 @@ from python_uses import tenure  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="any-member-"))
 LEASE = 4
 suite = tap.Suite()
-members = cluster.Cluster(3, f"{LEASE}s", scratch=SCRATCH)
+members = cluster.Cluster(3, f"{LEASE}s", ["--election-timeout", f"{LEASE}000"], SCRATCH)
 A, B, C = members.client_ports
 
 

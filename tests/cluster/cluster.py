@@ -166,6 +166,13 @@ def compare_stores(endpoint, *flags):
     return "" if wait_for(all_have_answered) and seen["verdict"] == "equal" else str(seen)
 
 
+def await_may_stop(endpoint, name):
+    """A removal is refused while it would rely on a member or a link that has lately been slow."""
+    ask = [TENURE, "members", "--json", "--endpoints", endpoint]
+    assert wait_for(lambda: any(one["name"] == name and one["may_stop"] for one in
+                                last_object(run(ask)[1]).get("members", []))), run(ask)
+
+
 def is_alive(pid):
     try:
         stat = pathlib.Path(f"/proc/{pid}/stat").read_text()

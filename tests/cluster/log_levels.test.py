@@ -9,8 +9,8 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
 import tap  # noqa: E402
-from cluster import (TENURE, TENURED, Cluster, environment, free_ports, last_object,  # noqa: E402
-                     play, run, start, wait_for)
+from cluster import (TENURE, TENURED, Cluster, await_may_stop, environment,  # noqa: E402
+                     free_ports, last_object, play, run, start, wait_for)
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="log-levels-"))
 PATIENCE = 120
@@ -93,6 +93,7 @@ def normal_operation():
         members.start(index)
         members.await_voters()
     members.check("a_rolling_restart")
+    await_may_stop(members.endpoint(0), "n3")
     assert members.tool("members", "remove", "n3")[0] == 0
     members.members[2].wait(PATIENCE)
     members.stop(0)

@@ -83,6 +83,7 @@ def leaves(world):
     holder = cluster.start([TENURE, "lock", "kept", "--endpoints", world.endpoints(), "--", "sh",
                             "-c", f"touch {kept}; sleep 300"])
     suite.check("the_member_has_a_lock_of_a_client", wait_for(kept.exists))
+    cluster.await_may_stop(world.endpoints("a"), "a")
     status, out, err = run([TENURE, "members", "remove", "a", "--json", "--endpoints",
                             world.endpoints("a")], 120)
     suite.check("remove_succeeds_when_the_member_is_gone_also_if_that_one_is_asked",
@@ -161,7 +162,7 @@ def a_dead_member_leaves(world):
 
 def main():
     # A lock that moves at a change of the voters waits for their fsyncs, with half a lease left.
-    world = growing.Growing(SCRATCH, NAMES, "--lease", "3s")
+    world = growing.Growing(SCRATCH, NAMES, "--lease", "3s", "--election-timeout", "3000")
     holder = grows(world)
     tokens = [take_token(world)]
     suite.check("no_lock_was_lost", holder.poll() is None)

@@ -22,7 +22,8 @@ from console import Console  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="obstacles-"))
 CLOSED = "group 1 is not open at n"
 suite = tap.Suite()
-members = cluster.Cluster(3, scratch=SCRATCH)
+# A delay of half the shortest lease time makes a member slow, which is an obstacle of its own.
+members = cluster.Cluster(3, "5s", ["--election-timeout", "5000"], SCRATCH)
 
 
 def tool(command, *words, at=0):
@@ -71,10 +72,11 @@ def etcd_id(name):
 
 
 def nothing_waits(when):
+    """The list of members also says why one may not stop, which can outlast a change."""
     suite.check(f"nothing_waits_{when}",
                 wait_for(lambda: ask("/v1/status")["changes"] == {"count": 0, "list": []}) and
                 "obstacle" not in conditions() and member("n3")["obstacle"] is None and
-                tool("members")[2] == "", fetch("/v1/status"))
+                wait_for(lambda: tool("members")[2] == ""), fetch("/v1/status"))
 
 
 def the_page_shows(pattern):

@@ -17,8 +17,11 @@ SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="preferred-"))
 PRIORITIES = [2, 2, 0]
 PREFERRED = 2
 WARNING = "will not last"
+LEASE = 2
+# A leader yields once in 10 lease times, and not for 30 to one that has lost its lease in a pause.
+RETURN_SECONDS = 30 * LEASE + cluster.PATIENCE
 suite = tap.Suite()
-three = cluster.Cluster(3, scratch=SCRATCH, flags=["--election-timeout", "500"])
+three = cluster.Cluster(3, f"{LEASE}s", ["--election-timeout", f"{LEASE}000"], SCRATCH)
 
 
 def tool(*words, at=None):
@@ -30,14 +33,15 @@ def start(index):
     three.start(index, "--leader-priority", str(PRIORITIES[index]))
 
 
+def version(index):
+    """Of the member's leader record in the log; 0 unless it says itself that it leads."""
+    found = re.search(rf"{three.names[index]} leads, version (\d+)", tool("leader", at=index)[1])
+    return int(found[1]) if found else 0
+
+
 def leads(*indexes):
-    """By the member's own word, and with its leader record in the log."""
-    return wait_for(lambda: any(re.search(f"{three.names[i]} leads, version [1-9]",
-                                          tool("leader", at=i)[1]) for i in indexes))
-
-
-def version():
-    return int(re.search(r"version (\d+)", tool("leader", at=PREFERRED)[1])[1])
+    """Waits until one of them leads, and returns its version."""
+    return wait_for(lambda: max(map(version, indexes)), RETURN_SECONDS)
 
 
 def put(index, key):
@@ -68,15 +72,15 @@ def the_preferred_member_leads():
 
 
 def returns_after(former_version):
-    return wait_for(lambda: leads(PREFERRED) and version() > former_version)
+    return wait_for(lambda: version(PREFERRED) > former_version, RETURN_SECONDS)
 
 
 def a_move_is_undone_with_a_warning():
     # The leader has restarted, and learns the priority of n1 when n1 competes for the lead.
-    before = version()
+    before = leads(PREFERRED)
     tool("leader", "move", "n1")
     assert returns_after(before), logs()
-    before = version()
+    before = leads(PREFERRED)
     seen = tool("leader", "move", "n1")
     suite.check("the_tool_warns_that_a_move_will_not_last", seen[0] == 0 and WARNING in seen[2],
                 seen)
@@ -89,7 +93,7 @@ def a_move_is_undone_with_a_warning():
         return
     etcdctl = ["etcdctl", "--endpoints", three.endpoint(PREFERRED)]
     target = re.search(r"(\w+), started, n1,", run([*etcdctl, "member", "list"])[1])[1]
-    before, warnings = version(), three.log(PREFERRED).count(WARNING)
+    before, warnings = leads(PREFERRED), three.log(PREFERRED).count(WARNING)
     seen = run([*etcdctl, "move-leader", target])
     suite.check("the_log_has_the_warning_for_etcdctl",
                 seen[0] == 0 and three.log(PREFERRED).count(WARNING) > warnings, (seen, logs()))

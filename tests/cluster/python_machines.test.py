@@ -198,6 +198,7 @@ def wiped_member(members):
                 c.counts()["again"] == 1 and c.machine.rollbacks == 0)
     wait_for(lambda: all(one.role == "voter" for one in a.node.members()))
     comparisons(members)
+    assert wait_for(lambda: any(one.name == "c" and one.may_stop for one in a.node.members()))
     a.node.remove_member("c", cluster.PATIENCE)
     suite.check("a_member_is_removed",
                 wait_for(lambda: [one.name for one in a.node.members()] == ["a", "b"]))

@@ -236,6 +236,7 @@ def a_removed_member_says_so(name, members):
         lock = node.lock("own")
         lock.acquire()
         waiter = Call(node.lock("taken").acquire)
+        cluster.await_may_stop(members.endpoint(0), "n3")
         done = cluster.run([cluster.TENURE, "members", "remove", "n3", "--endpoints",
                             members.endpoint(0)])
         assert done[0] == 0, done

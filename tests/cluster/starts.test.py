@@ -20,6 +20,8 @@ NAMES = ("a", "b", "c")
 PEER = dict(zip(NAMES, cluster.free_ports(3)))
 CLIENT = dict(zip(NAMES, cluster.free_ports(3)))
 LARGE = "x" * 100000
+# A delay of half the shortest lease time makes a member slow, and then no other one may stop.
+LEASE_TIMES = ["--lease", "4s", "--election-timeout", "4000"]
 running = {}
 
 
@@ -28,7 +30,7 @@ def start(name, *flags):
     own = [f"127.0.0.{host}:{PEER[name]}" for host in (9, 1, 2)]
     with open(folder / f"{name}.log", "w", encoding="utf-8") as file:
         running[name] = cluster.start(
-            [TENURED, "--name", name, "--data-dir", str(folder / name), "--lease", "2s",
+            [TENURED, "--name", name, "--data-dir", str(folder / name), *LEASE_TIMES,
              "--listen-client", f"127.0.0.1:{CLIENT[name]}", "--listen-peer", ",".join(own[1:]),
              "--advertise-peer", ",".join(own[1:] + own[:1]),
              "--join", ",".join(f"127.0.0.2:{port}" for port in PEER.values()), *flags],
@@ -157,9 +159,10 @@ def test_health():
         lambda: "warning: c fails to write its backups" in tenure("a", "status")[1]
         and "warning: the last scheduled backup" in tenure("c", "status")[1]), log("c"))
     suite.check("the_metrics_have_the_same_verdict",
+                wait_for(lambda: "c fails to write" in tenure("b", "status")[1]) and
                 all("\ntenure_health 1\n" in ask(name, "/metrics")[1] for name in NAMES))
     suite.check("a_warning_fails_no_probe_and_keeps_no_member",
-                all(ask(name, "/readyz")[0] == 200 for name in NAMES) and is_whole())
+                all(ask(name, "/readyz")[0] == 200 for name in NAMES) and wait_for(is_whole))
 
 
 def test_old_copy():

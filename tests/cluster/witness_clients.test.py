@@ -174,6 +174,7 @@ def a_removal_says_what_is_left():
     """The warning of one copy ends with the witness."""
     seen = tool("members remove n1", three.endpoint(WITNESS))
     suite.check("a_removal_at_the_witness", seen[0] == 1 and REFUSAL in seen[2], seen)
+    cluster.await_may_stop(three.endpoint(A), "n1")
     seen = tool("members remove n1", three.endpoints)
     suite.check("a_removal_with_the_witness_first", seen[0] == 0 and "n1 leaves" in seen[1], seen)
     suite.check("two_servers_are_left", "tolerate no failure" in seen[2], seen)

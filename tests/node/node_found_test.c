@@ -125,6 +125,7 @@ static void J10_a_member_stays_until_its_closed_groups_let_it_go(void **state)
         groups[i] = open_group(&cluster, i);
     }
     write_one(groups[2]);
+    await_may_stop(&cluster, 0, 2);
     assert_int_equal(tn_group_close(groups[2]), 0);
     assert_int_equal(tn_node_members(cluster.nodes[2].node, &members), 0);
     assert_int_equal(members.closed_group, 7);
