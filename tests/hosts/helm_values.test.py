@@ -3,6 +3,7 @@
 import json
 import shutil
 import sys
+import tempfile
 
 import box
 
@@ -18,17 +19,18 @@ if not shutil.which("helm"):
     box.skip("helm is missing: run tools/unpack.sh hosts")
 
 CHART = cluster.SOURCE / "packaging/helm/tenure"
+FIRST_CHART = "cbe13f2f:packaging/helm/tenure"  # of release 0.5.0
 ON = {"enabled": True}
 suite = tap.Suite()
 
 
-def template(values):
-    return cluster.run(["helm", "template", "tenure", str(CHART), "--namespace=n", "--values=-"],
+def template(values, chart=CHART):
+    return cluster.run(["helm", "template", "tenure", str(chart), "--namespace=n", "--values=-"],
                        cluster.PATIENCE, json.dumps({"image": "a:1", "keySecret": "k", **values}))
 
 
-def render(values, *kinds):
-    status, out, err = template(values)
+def render(values, *kinds, chart=CHART):
+    status, out, err = template(values, chart)
     assert status == 0, err
     return [one for one in yaml.safe_load_all(out) if one and (one["kind"] in kinds or not kinds)]
 
@@ -83,7 +85,8 @@ def selected(selector, among):
 
 def all_objects():
     found = render({"commonLabels": {"a": "b"}, "commonAnnotations": {"c": "d\ne"}, "backup": ON,
-                    "networkPolicy": ON, "serviceMonitor": ON, "global": {"storageClass": "fast"}})
+                    "networkPolicy": ON, "serviceMonitor": ON, "global": {"storageClass": "fast"},
+                    "storage": {"useGlobalClass": True}})
     same("each_object_has_the_common_metadata",
          {(one["metadata"]["labels"]["a"], one["metadata"]["annotations"]["c"]) for one in found},
          {("b", "d\ne")})
@@ -91,11 +94,46 @@ def all_objects():
                   if one["kind"] == "StatefulSet")["spec"]["volumeClaimTemplates"]
     same("the_immutable_claim_template_gets_only_the_class",
          (claim["metadata"], claim["spec"]["storageClassName"]), ({"name": "data"}, "fast"))
+    backups, = render({"backup": ON, "global": {"defaultStorageClass": "fast"}},
+                      "PersistentVolumeClaim")
+    same("backups_get_the_global_class", backups["spec"]["storageClassName"], "fast")
     same("an_own_claim_replaces_the_charts",
          render({"backup": {**ON, "existingClaim": "own"}}, "PersistentVolumeClaim"), [])
     defaults = yaml.safe_load((CHART / "values.yaml").read_text())
     missing = {"backup": {**dict.fromkeys(defaults["backup"]), **ON}, "service": None}
     same("the_templates_repeat_the_defaults", render(missing), render({"backup": ON}))
+
+
+def lasting_fields(values, chart):
+    """What an upgrade can't change, how each pod gets its image, and what a user could set only
+    with kubectl: a Service's type, which Helm keeps if the chart names none."""
+    fields = {}
+    for one in render(values, "StatefulSet", "Job", "Service", "PodDisruptionBudget",
+                      "PersistentVolumeClaim", chart=chart):
+        spec = one["spec"]
+        if pod := spec.pop("template", {}).get("spec"):
+            spec["pull"] = [*map(pod.get, ("imagePullSecrets", "serviceAccountName")),
+                            *map(pod["containers"][0].get, ("image", "imagePullPolicy"))]
+        fields.update({(one["kind"], one["metadata"]["name"], key): spec[key] for key in spec})
+    return fields
+
+
+def former_values(archive):
+    status, _, err = cluster.run(["git", "archive", "--prefix=tenure/", "-o", archive, FIRST_CHART],
+                                 cwd=cluster.SOURCE)
+    assert status == 0, f"{err}A shallow clone lacks the releases: run git fetch --unshallow"
+    for name, values in {
+            "the_defaults": {},
+            "a_global_class": {"global": {"storageClass": "fast"}},
+            "a_global_default_class": {"global": {"defaultStorageClass": "fast"}},
+            "a_global_registry": {"global": {"imageRegistry": "mirror.example"}},
+            "global_pull_secrets": {"global": {"imagePullSecrets": ["a"]}},
+            "globals_of_other_types": {"global": {"imagePullSecrets": "a", "storageClass": ON}},
+            "own_values": {"storage": {"size": "1Gi", "className": "own"}, "replicas": 5,
+                           "imagePullSecrets": [{"name": "a"}], "maintenance": True}}.items():
+        old, new = lasting_fields(values, archive), lasting_fields(values, CHART)
+        same(f"an_upgrade_keeps_volumes_images_and_services_with_{name}",
+             {key: new.get(key) for key in {*old, *new} if old.get(key) != new.get(key)}, {})
 
 
 def network_policy():
@@ -131,6 +169,8 @@ def options():
 
 all_pods()
 all_objects()
+with tempfile.TemporaryDirectory() as folder:
+    former_values(f"{folder}/chart.tgz")
 network_policy()
 options()
 sys.exit(suite.finish())

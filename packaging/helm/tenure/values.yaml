@@ -8,8 +8,9 @@ imagePullSecrets: []  # such as [{name: my-registry}]
 
 # Of a parent chart's global values, these apply:
 #   imageRegistry                       replaces the registry in image.repository
-#   imagePullSecrets                    are added to imagePullSecrets
-#   storageClass, defaultStorageClass   the class of new volumes whose className is empty
+#   imagePullSecrets                    are added to imagePullSecrets, if you use image.repository
+#   storageClass, defaultStorageClass   replace an empty backup.className, and with
+#                                       storage.useGlobalClass an empty storage.className
 global: {}
 
 # The number of members: 3, 5 or 7, or 1 for a trial. Remove members before you lower it.
@@ -23,6 +24,7 @@ keySecret: ""
 storage:
   size: 8Gi
   className: ""  # empty: the default class
+  useGlobalClass: false  # true: an empty className means the class in `global`
 
 # How long the store keeps former values, such as 24h. Empty: for ever, so the store fills up.
 autoCompactionRetention: ""
@@ -47,7 +49,7 @@ extraArgs: []
 
 # The Service for clients.
 service:
-  type: ClusterIP
+  type: ""  # ClusterIP, NodePort or LoadBalancer. Empty: ClusterIP, unless you set one with kubectl
   annotations: {}
   loadBalancerSourceRanges: []
 # More DNS names and IP addresses for the members' certificates, such as a load balancer's.

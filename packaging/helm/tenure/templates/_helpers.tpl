@@ -67,22 +67,10 @@ annotations:
 {{ .Values.backup.existingClaim | default (print (include "tenure.name" .) "-backups") }}
 {{- end }}
 
-{{/*
-The class of a volume; empty: the default one. Arguments: root, className, and existing, which is the
-present claim or its template. The class of that can't change, so a global value does not apply.
-*/}}
-{{- define "tenure.storageClass" -}}
-{{- $global := .root.Values.global | default dict }}
-{{- if .className }}{{ .className }}
-{{- else if .existing }}{{ .existing.spec.storageClassName | default "" }}
-{{- else }}{{ $global.storageClass | default $global.defaultStorageClass | default "" }}
-{{- end }}
-{{- end }}
-
-{{/* The spec of a claim. Arguments: accessMode, size, and those of tenure.storageClass. */}}
+{{/* The spec of a claim. Arguments: accessMode, size, className, and the global values that apply. */}}
 {{- define "tenure.claim" -}}
 accessModes: [{{ .accessMode }}]
-{{- with include "tenure.storageClass" . }}
+{{- with coalesce .className (.global).storageClass (.global).defaultStorageClass }}
 storageClassName: {{ quote . }}
 {{- end }}
 resources:

@@ -32,7 +32,9 @@ image: {{ required $missing .Values.image | quote }}
 {{- $context := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532
       "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
 {{- $secrets := list }}
-{{- range concat (.Values.imagePullSecrets | default list) ((.Values.global).imagePullSecrets | default list) }}
+{{- /* No global value applies to an image given as one name: a pod with pull secrets loses those of its service account. */}}
+{{- $inherited := and (kindIs "map" .Values.image) (.Values.global).imagePullSecrets }}
+{{- range concat (.Values.imagePullSecrets | default list) ($inherited | default list) }}
 {{- $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) }}
 {{- end -}}
 automountServiceAccountToken: false

@@ -20,7 +20,9 @@ metadata:
   name: {{ $name }}-clients
   {{- include "tenure.metadata" (dict "root" . "annotations" (.Values.service).annotations) | nindent 2 }}
 spec:
-  type: {{ (.Values.service).type | default "ClusterIP" }}
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
   {{- with (.Values.service).loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

@@ -145,14 +145,16 @@ spec:
       metadata:
         name: data
       spec:
-        {{- include "tenure.claim" (dict "root" . "accessMode" "ReadWriteOnce" "size" .Values.storage.size
-              "className" .Values.storage.className "existing" $claims.data) | nindent 8 }}
+        {{- /* This can't change, and 0.5.0 accepts a global class without applying it. */}}
+        {{- $global := and .Values.storage.useGlobalClass .Values.global | default dict }}
+        {{- include "tenure.claim" (dict "accessMode" "ReadWriteOnce" "size" .Values.storage.size
+              "className" .Values.storage.className "global" $global) | nindent 8 }}
     {{- if $backup.perMember }}
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
         name: backups
       spec:
-        {{- include "tenure.claim" (dict "root" . "accessMode" "ReadWriteOnce" "size" ($backup.size | default "32Gi")
-              "className" $backup.className "existing" $claims.backups) | nindent 8 }}
+        {{- include "tenure.claim" (dict "accessMode" "ReadWriteOnce" "size" ($backup.size | default "32Gi")
+              "className" $backup.className "global" .Values.global) | nindent 8 }}
     {{- end }}
