@@ -535,9 +535,9 @@ void tn__forward_connected(struct tn__forward *forward, tn_node_id member)
     }
 }
 
-void tn__forward_follow_roster(struct tn__forward *forward, tn_time now)
+void tn__forward_follow_roster(struct tn__forward *forward, const struct tn__roster *roster,
+                               tn_time now)
 {
-    const struct tn__roster *roster = tn__forward_cluster(forward).roster;
     if (roster->version == forward->roster_version) {
         return;
     }

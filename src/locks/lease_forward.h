@@ -191,7 +191,8 @@ void tn__forward_connected(struct tn__forward *forward, tn_node_id member);
 
 /* C13: call this at the end of each turn in which the roster may have changed. A leaving member
  * that has lost its vote renews no more locks, and announces that. */
-void tn__forward_follow_roster(struct tn__forward *forward, tn_time now);
+void tn__forward_follow_roster(struct tn__forward *forward, const struct tn__roster *roster,
+                               tn_time now);
 
 /* C13: this member stops, and has given its locks away. No note may be received afterwards. */
 void tn__forward_stop(struct tn__forward *forward);

@@ -210,7 +210,7 @@ static void C12_an_id_names_its_member(void **state)
 static void C13_only_a_fact_gives_no_holding(void **state)
 {
     (void)state;
-    tn__forward_follow_roster(stage.forward, 0);
+    tn__forward_follow_roster(stage.forward, &stage.roster, 0);
     assert_int_equal(renew(id_of(REMOVED, RUN)), TN__CLIENT_NO_HOLDING);
     assert_int_equal(renew(id_of(WITNESS, RUN)), TN__CLIENT_NO_HOLDING);
     assert_int_equal(renew(id_of(NEW, RUN)), TN__CLIENT_UNREACHABLE);
@@ -242,13 +242,13 @@ static void C13_the_ids_of_a_removed_member_last_until_its_leases_expire(void **
     tn_time wait = tn__lease_longest_restart_wait(stage.leases);
     assert_in_range(wait, TN_SECOND, START);
     assert_int_equal(renew(id_of(REMOVED, RUN)), TN__CLIENT_UNREACHABLE); /* just after a start */
-    tn__forward_follow_roster(stage.forward, START - wait);
-    tn__forward_follow_roster(stage.forward, START);
+    tn__forward_follow_roster(stage.forward, &stage.roster, START - wait);
+    tn__forward_follow_roster(stage.forward, &stage.roster, START);
     assert_int_equal(renew(id_of(REMOVED, RUN)), TN__CLIENT_NO_HOLDING);
     stage.roster.ids[1] = 0;
     stage.roster.version++;
     assert_int_equal(renew(id_of(OTHER, RUN)), TN__CLIENT_UNREACHABLE);
-    tn__forward_follow_roster(stage.forward, START - wait + 1);
+    tn__forward_follow_roster(stage.forward, &stage.roster, START - wait + 1);
     assert_int_equal(renew(id_of(OTHER, RUN)), TN__CLIENT_UNREACHABLE);
 }
 
@@ -259,7 +259,7 @@ static void C13_an_announcement_outlasts_the_removal_of_its_member(void **state)
         OTHER, &(struct tn__forward_request){.operation = TN_FORWARD_STOPPED, .version = RUN}));
     stage.roster.ids[1] = stage.roster.last_id = NEW;
     stage.roster.version++;
-    tn__forward_follow_roster(stage.forward, START);
+    tn__forward_follow_roster(stage.forward, &stage.roster, START);
     tn__forward_connected(stage.forward, NEW);
     assert_int_equal(renew(id_of(OTHER, RUN)), TN__CLIENT_NO_HOLDING);
 }
@@ -267,16 +267,16 @@ static void C13_an_announcement_outlasts_the_removal_of_its_member(void **state)
 static void C13_a_leaving_member_ends_its_ids_when_it_loses_its_vote(void **state)
 {
     (void)state;
-    tn__forward_follow_roster(stage.forward, START); /* a learner may get its vote */
+    tn__forward_follow_roster(stage.forward, &stage.roster, START); /* a learner may get its vote */
     stage.roster.voters = 0xf;
     stage.roster.leaving = 1; /* this removal may be cancelled */
     stage.roster.version++;
-    tn__forward_follow_roster(stage.forward, START);
+    tn__forward_follow_roster(stage.forward, &stage.roster, START);
     assert_int_equal(stage.sent_count, 0);
     assert_false(stage.clients->refuses_renewals);
     stage.roster.voters = 0xe;
     stage.roster.version++;
-    tn__forward_follow_roster(stage.forward, START);
+    tn__forward_follow_roster(stage.forward, &stage.roster, START);
     assert_true(stage.clients->refuses_renewals);
     assert_int_equal(stage.sent_count, 2);
     tn__forward_connected(stage.forward, OTHER);

@@ -94,7 +94,8 @@ static void front_turn_end(void *context)
 {
     struct tn__api *api = context;
     if (!api->stopping && api->forward != NULL && tn__node_peers_of(api->node) != NULL) {
-        tn__forward_follow_roster(api->forward, tn__node_time_of(api->node));
+        tn__forward_follow_roster(api->forward, &tn__node_config_of(api->node)->roster,
+                                  tn__node_time_of(api->node));
     }
     tn__api_probes_look(api, tn__node_time_of(api->node));
     tn__api_turn_end(api);

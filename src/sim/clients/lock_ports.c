@@ -374,7 +374,8 @@ static void see_while_open(struct tn__lock_port *port, const struct tn__sight *s
     if (sight->kind == TN_SIGHT_RESUMED) {
         tn__lock_port_plan_timer(port);
     } else if (sight->kind == TN_SIGHT_TURN_ENDED) {
-        tn__forward_follow_roster(port->forward, sight->local);
+        const struct tn__world_process *process = &clients->world->processes[sight->process];
+        tn__forward_follow_roster(port->forward, &process->greeting.hello.members, sight->local);
     } else if (sight->kind == TN_SIGHT_LOCK_NOTE) {
         if (!tn__forward_receive(port->forward, (tn_node_id)sight->word, *sight->note,
                                  sight->local)) {
