@@ -66,8 +66,29 @@ def the_timer_runs_its_job_on_exactly_one_machine(world):
     expect(len(ran) == 1, "the job ran once", ran)
 
 
+def the_timers_job_outlives_the_member_that_granted_its_lock(world):
+    host, unit = world.members[0], "tenure-lock@long.service"
+    host.write("/etc/default/tenure", CRON_JOB.block("TENURE_ENDPOINTS"))
+    host.write("/etc/tenure/jobs/long", job("long") +
+               "until test -e /run/finish; do sleep 1; done\ntouch /run/finished\n", 0o755)
+    world.sh(host, f"systemctl start --no-block {unit}")
+    eventually("the job runs", (SHARED / "long").exists)
+    owner = world.json(host, "tenure who long")["owner"]["name"]
+    killed = next(one for one in world.members if one.short == owner)
+    other = next(one for one in world.members if one is not killed)
+    world.sh(killed, "systemctl kill --signal=KILL tenured && systemctl stop tenured")
+    status, out = world.attempt(other, "tenure lock --wait 25s long -- true")
+    expect(status == 124, "the lock is held for more than two lease times", out)
+    host.write("/run/finish", "")
+    eventually("the job finishes its work", host.path("/run/finished").exists)
+    expect(host.unit_property(unit, "Result") == "success", "the unit has not failed")
+    world.sh(killed, "systemctl start tenured")
+    world.await_ready()
+
+
 play(SecureWorld,
      three_machines_are_secured_with_one_file,
      the_cron_job_runs_on_exactly_one_machine,
      no_job_ends_when_the_members_restart_in_turn,
-     the_timer_runs_its_job_on_exactly_one_machine)
+     the_timer_runs_its_job_on_exactly_one_machine,
+     the_timers_job_outlives_the_member_that_granted_its_lock)
