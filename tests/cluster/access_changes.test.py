@@ -115,15 +115,18 @@ def full_quotas(root):
 
 
 def texts(root):
-    for prefix in (b"t\xff", b"t%FF", b"t%25FF", b't"\\\n', b"t5%"):
+    for prefix in (b"t\xff", b"t%FF", b"t%25FF", b't"\\\n', b"t5%", "tä%2F".encode(),
+                   b"t\xff%FE", b"t%FF\xfe"):
         root.must("quota/set", prefix=base64.b64encode(prefix).decode(), limit=5)
     connection = http.client.HTTPConnection("127.0.0.1", root.port, timeout=PATIENCE)
     connection.request("GET", "/metrics", headers={"Authorization": root.token})
-    labels = re.findall(r'tenure_quota_limit_bytes\{prefix="(t.*)"\} 5\n',
+    labels = re.findall(r'tenure_quota_limit_bytes\{prefix="(t.*?)"(?:,hex="(.*)")?\} 5\n',
                         connection.getresponse().read().decode())
-    suite.check("each_prefix_has_its_own_series",
-                sorted(labels) == sorted(["t%FF", "t%25FF", "t%2525FF", r't\"\\%0A', "t5%"]),
-                labels)
+    suite.check("a_printable_prefix_is_its_own_label",
+                {(name, "") for name in ("t%FF", "t%25FF", "t5%", "tä%2F")} <= set(labels), labels)
+    suite.check("each_other_one_has_its_own_series", {one for one in labels if one[1]} == {
+        ("t%FF", "74ff"), (r't\"\\%0A', "74225c0a"), ("t%FF%FE", "74ff254645"),
+        ("t%FF%FE", "74254646fe")}, labels)
     out = must(tool(root.port, "quota", "set", "a\nb", "5")) + must(tool(root.port, "quota"))
     suite.check("a_prefix_stays_on_its_line", out.count("a<U+000A>b") == 2, out)
     root.must("auth/certificate/issue", user="ann", id=7, label="a\nb\x1b")

@@ -239,31 +239,26 @@ static void write_store(struct tn__text *text, const struct tn__etcd_metrics *me
     WRITE_LINES(text, lines);
 }
 
-/* One metric with a sample for each entry: its limit if it has one, or else what it uses. */
-static bool is_escape_digit(char c)
-{
-    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'F');
-}
-
-/* A byte that is no plain text becomes %XX. If the name itself has such a sequence, its percent
- * sign becomes %25. Otherwise two names could get the same series. */
-static void write_limit_name(struct tn__text *text, const struct tn__etcd_metrics_limit *entry)
+/* A byte that is no plain text becomes %XX, which another name may have literally. So a name with
+ * such a byte gets a second label, which has all its bytes. */
+static void write_limit_labels(struct tn__text *text, const char *label,
+                               const struct tn__etcd_metrics_limit *entry)
 {
     const char *name = (const char *)entry->name;
     char shown[3 * sizeof(entry->name) + 1];
-    size_t start = 0;
-    for (size_t i = 0; i <= entry->name_count; i++) {
-        bool is_ambiguous = i + 2 < entry->name_count && name[i] == '%' &&
-                            is_escape_digit(name[i + 1]) && is_escape_digit(name[i + 2]);
-        if (is_ambiguous || i == entry->name_count) {
-            (void)tn__plain_escape(name + start, i - start, shown, sizeof(shown));
-            tn__metric_label(text, shown);
-            tn__metric_label(text, is_ambiguous ? "%25" : "");
-            start = i + 1;
+    (void)tn__plain_escape(name, entry->name_count, shown, sizeof(shown));
+    tn__text_add(text, "{%s=\"", label);
+    tn__metric_label(text, shown);
+    if (!tn__plain(name, entry->name_count)) {
+        tn__text_add(text, "\",hex=\"");
+        for (size_t i = 0; i < entry->name_count; i++) {
+            tn__text_add(text, "%02x", entry->name[i]);
         }
     }
+    tn__text_add(text, "\"}");
 }
 
+/* One metric with a sample for each entry: its limit if it has one, or else what it uses. */
 static void write_limits(struct tn__text *text, const char *name, const char *help,
                          const char *label, const struct tn__etcd_metrics_limits *limits,
                          bool is_limit)
@@ -272,9 +267,9 @@ static void write_limits(struct tn__text *text, const char *name, const char *he
     for (uint32_t i = 0; i < limits->count; i++) {
         const struct tn__etcd_metrics_limit *entry = &limits->at[i];
         if (!is_limit || entry->limit != 0) {
-            tn__text_add(text, "%s{%s=\"", name, label);
-            write_limit_name(text, entry);
-            tn__text_add(text, "\"} %" PRIu64 "\n", is_limit ? entry->limit : entry->used);
+            tn__text_add(text, "%s", name);
+            write_limit_labels(text, label, entry);
+            tn__text_add(text, " %" PRIu64 "\n", is_limit ? entry->limit : entry->used);
         }
     }
 }
