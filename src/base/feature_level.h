@@ -201,4 +201,7 @@
  * versions that are no slots (replica/apply/cluster_tag.h). */
 #define TN_FEATURE_TAGGED_IDS 6U
 
+/* From this feature level on, the alarm NOSPACE allows the forced unlock of a durable lock. */
+#define TN_FEATURE_UNLOCK_WHEN_FULL 6U
+
 #endif

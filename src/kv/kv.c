@@ -47,7 +47,7 @@ static enum tn__etcd_error check_alarms(const struct tn__kv_store *store,
         return TN_ETCD_ERROR_CORRUPT;
     }
     return tn__kv_is_raised(store, TN_ETCD_ALARM_NOSPACE) && row->grows != NULL &&
-                   row->grows(request)
+                   row->grows(request, store->command.level)
                ? TN_ETCD_ERROR_NO_SPACE
                : TN_ETCD_ERROR_NONE;
 }

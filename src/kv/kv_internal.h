@@ -82,6 +82,10 @@ enum tn__etcd_error tn__kv_check_txn_revision(int64_t revision, int64_t compacte
 
 /* Does one of the branches have a put? */
 bool tn__kv_txn_puts(const struct tn__etcd_txn_request *request);
+
+/* Is it the transaction of `tenure unlock --force`, which raises the version of a key with a lease
+ * from 1 to 2? No quota refuses that: it stores no new content, and succeeds once for each key. */
+bool tn__kv_is_forced_unlock(const struct tn__etcd_txn_request *request);
 /* Does a compare or an operation look at a range of keys? */
 bool tn__kv_txn_has_range(const struct tn__etcd_txn_request *request);
 

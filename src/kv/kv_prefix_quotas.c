@@ -164,27 +164,10 @@ static uint64_t bytes_of_put(const struct tn__kv_store *store,
            (last != NULL ? last->value_count : put->value.count);
 }
 
-/* `tenure unlock --force` ends a durable lock by raising the version of its key to 2. No quota
- * refuses that. Such a put stores no new content, and each key can get only one. */
-static bool is_forced_unlock(const struct tn__kv_store *store,
-                             const struct tn__etcd_put_request *put)
-{
-    const struct tn__kv_version *last =
-        put->ignore_value && put->ignore_lease ? tn__kv_find(store, put->key) : NULL;
-    if (last == NULL) {
-        return false;
-    }
-    const struct tn__etcd_pair pair = tn__kv_pair(last);
-    return pair.version == 1 && pair.lease != 0;
-}
-
 /* Does it fit, together with the puts that the present check has passed? */
 static bool admit_put(struct tn__kv_admission *admission, const struct tn__etcd_put_request *put)
 {
     struct tn__kv_store *store = admission->kv->store;
-    if (is_forced_unlock(store, put)) {
-        return true;
-    }
     uint64_t bytes = bytes_of_put(store, put);
     for (uint32_t at = innermost_quota(store, put->key); at != 0;) {
         struct tn__kv_prefix_count *count = &store->prefix_counts.at[at - 1];
@@ -279,7 +262,7 @@ static bool check_txn_within(struct tn__kv_admission *admission, const void *req
  * could name the wrong branch. */
 bool tn__kv_txn_fits(struct tn__kv_admission *admission, const void *request)
 {
-    return admission->kv->store->prefix_counts.count == 0 ||
+    return admission->kv->store->prefix_counts.count == 0 || tn__kv_is_forced_unlock(request) ||
            check_txn_within(admission, request, 0) ||
            (admission->is_latest && check_txn_within(admission, request, TN_KV_BRANCH_LOOKS_MAX));
 }

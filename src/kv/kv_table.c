@@ -85,15 +85,17 @@ static bool allows_listing_alarms(struct tn__kv_permits *permits, const void *re
     return ((const struct tn__etcd_alarm_request *)request)->action == TN_ETCD_ALARM_GET;
 }
 
-static bool always_grows(const void *request)
+static bool always_grows(const void *request, uint32_t level)
 {
     (void)request;
+    (void)level;
     return true;
 }
 
-static bool grows_by_puts(const void *request)
+static bool grows_by_puts(const void *request, uint32_t level)
 {
-    return tn__kv_txn_puts(request);
+    bool is_exempt = level >= TN_FEATURE_UNLOCK_WHEN_FULL && tn__kv_is_forced_unlock(request);
+    return !is_exempt && tn__kv_txn_puts(request);
 }
 
 static bool is_always_brief(const struct tn__kv *kv, struct tn__span message)

@@ -60,8 +60,9 @@ struct tn__kv_row {
     enum tn__etcd_error (*check)(const struct tn__kv_host *host, const void *request);
     /* May a user without the role root have it executed? NULL: never. */
     bool (*allows)(struct tn__kv_permits *permits, const void *request);
-    /* Does it need room for new data? The alarm NOSPACE forbids it then. NULL: never. */
-    bool (*grows)(const void *request);
+    /* Does it need room for new data at this feature level? The alarm NOSPACE forbids it then.
+     * NULL: never. */
+    bool (*grows)(const void *request, uint32_t level);
     /* Do the quotas of clients leave room for it? NULL: none applies. */
     bool (*fits_quotas)(struct tn__kv_admission *admission, const void *request);
     bool runs_if_corrupt; /* the alarm CORRUPT forbids all other commands */

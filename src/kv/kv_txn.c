@@ -406,6 +406,28 @@ bool tn__kv_txn_puts(const struct tn__etcd_txn_request *request)
     return has(request, is_put);
 }
 
+bool tn__kv_is_forced_unlock(const struct tn__etcd_txn_request *request)
+{
+    if (request->failure.count != 0 || request->success.count != 1 ||
+        !is_put(&request->success.at[0])) {
+        return false;
+    }
+    const struct tn__etcd_put_request *put = request->success.at[0].request_put;
+    bool is_first_version = false;
+    bool has_lease = false;
+    for (size_t i = 0; i < request->compare.count; i++) {
+        const struct tn__etcd_compare *compare = &request->compare.at[i];
+        if (compare->result == TN_ETCD_EQUAL && compare->range_end.count == 0 &&
+            tn__span_compare(compare->key, put->key) == 0) {
+            is_first_version |= compare->target == TN_ETCD_COMPARE_VERSION &&
+                                tn__kv_holds_for(compare, &(struct tn__etcd_pair){.version = 1});
+            has_lease |= compare->target == TN_ETCD_COMPARE_LEASE &&
+                         !tn__kv_holds_for(compare, &(struct tn__etcd_pair){.lease = 0});
+        }
+    }
+    return is_first_version && has_lease && put->ignore_value && put->ignore_lease;
+}
+
 bool tn__kv_txn_has_range(const struct tn__etcd_txn_request *request)
 {
     return compares_ranges(request) || has(request, looks_at_range);

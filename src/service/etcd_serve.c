@@ -305,7 +305,8 @@ static void propose_command(struct tn__etcd_call *call, bool is_latest)
         return;
     }
     call->state = TN_ETCD_PROPOSES;
-    if (!status.no_space && !has_room && row->grows != NULL && row->grows(call->request)) {
+    if (!status.no_space && !has_room && row->grows != NULL &&
+        row->grows(call->request, tn__etcd_view(call->service).level)) {
         raise_no_space(call); /* not every member knows it yet */
     }
     tn__etcd_propose_in_turn(&call->ask);

@@ -45,8 +45,8 @@ def migrate(source, target, user, *options):
                         f"127.0.0.1:{target.port}", "--from-user", user, *options])
 
 
-def start_empty(name):
-    caller = Caller(logins.start_member(SCRATCH / name)[1])
+def start_empty(name, *flags):
+    caller = Caller(logins.start_member(SCRATCH / name, *flags)[1])
     assert wait_for(lambda: caller.http("POST", "/v3/quota/set",
                                         {"prefix": b64("up"), "limit": 999})[0] == 200)
     return caller
@@ -112,6 +112,34 @@ def full_quotas(root):
     suite.check("the_status_has_only_the_full_quotas", len(lines) == 2
                 and re.fullmatch(r"the keys below k/ take \d+ B of 1 B", lines[0])
                 and lines[1] == "user ann has 1 of 1 leases", lines)
+
+
+def full_store(caller):
+    lease = caller.must("lease/grant", TTL=3600)["ID"]
+    keys = {name: caller.must("lock/lock", name=b64(name), lease=lease)["key"]
+            for name in ("raised", "disarmed")}
+
+    def run(*words):
+        return cluster.run([TENURE, *words, "--endpoints", f"127.0.0.1:{caller.port}"])
+
+    def check_unlock(name):
+        seen = [run("unlock", "--force", "--durable", name) for _ in range(2)]
+        suite.check(f"a_full_store_allows_a_forced_unlock_with_the_alarm_{name}",
+                    [one[0] for one in seen] == [0, 0]
+                    and caller.must("kv/range", key=keys[name])["kvs"][0]["version"] == "2", seen)
+
+    for size in (10000, 1000, 0):
+        must(run("alarm", "disarm"))
+        put = {"key": b64("k"), "value": b64(size * "v")}
+        assert any("space exceeded" in caller.settled("POST", "/v3/kv/put", put)[1]
+                   for _ in range(100))
+    check_unlock("raised")
+    plain = json.loads(caller.settled("POST", "/v1/acquire", {"name": "plain"})[1])["holding"]
+    must(run("unlock", "--force", "plain"))
+    seen = caller.http("POST", "/v1/renew", {"holding": plain})
+    suite.check("also_that_of_a_plain_lock", '"ending"' in seen[1], seen)
+    must(run("alarm", "disarm"))
+    check_unlock("disarmed")
 
 
 def texts(root):
@@ -247,10 +275,12 @@ def revocations():
 
 
 def main():
+    small = start_empty("small", "--quota-backend-bytes", "100000")  # its restart wait begins
     root = start_with_users("source")
     for test in (passwords, passwords_after_a_snapshot, full_quotas, texts, migration):
         test(root)
     revocations()
+    full_store(small)
 
 
 cluster.play(main, suite, SCRATCH)

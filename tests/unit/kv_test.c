@@ -405,6 +405,37 @@ static void test_a_full_store_refuses_what_needs_space(void **state)
     stage_close(&stage);
 }
 
+static void test_a_full_store_allows_only_a_forced_unlock(void **state)
+{
+    (void)state;
+    struct stage stage;
+    stage_open(&stage);
+    grant(&stage, 7, 60);
+    put_leased(&stage, "a", "1", 7);
+    alarm(&stage, TN_ETCD_ALARM_ACTIVATE, 3, TN_ETCD_ALARM_NOSPACE);
+    enum { OLD_LEVEL, VALUE, LEASE, KEY, VERSION, RELATION, NO_LEASE, FAILURE, FIRST, REPEATED };
+    for (int variant = OLD_LEVEL; variant <= REPEATED; variant++) {
+        struct tn__etcd_put_request request = {.key = text(variant == KEY ? "b" : "a"),
+                                               .ignore_value = variant != VALUE,
+                                               .ignore_lease = variant != LEASE};
+        struct tn__etcd_compare compares[] = {
+            {variant == RELATION ? TN_ETCD_GREATER : TN_ETCD_EQUAL, TN_ETCD_COMPARE_VERSION,
+             text("a"), .which = 4, .version = variant == VERSION ? 2 : variant != RELATION},
+            {TN_ETCD_EQUAL, TN_ETCD_COMPARE_LEASE, text("a"), .which = 8,
+             .lease = variant == NO_LEASE ? 0 : 7},
+        };
+        struct tn__etcd_request_op op = {.which = TN_ETCD_OP_PUT, .request_put = &request};
+        struct tn__etcd_txn_request txn = {
+            .compare = {compares, 2}, .success = {&op, 1}, .failure = {&op, variant == FAILURE}};
+        struct tn__etcd_txn_response done = {0};
+        stage.level = variant == OLD_LEVEL ? 5 : 6;
+        assert_int_equal(stage_run(&stage, TN_KV_TXN, &txn, &done),
+                         variant < FIRST ? TN_ETCD_ERROR_NO_SPACE : NONE);
+        assert_int_equal(done.succeeded, variant == FIRST);
+    }
+    stage_close(&stage);
+}
+
 static void test_a_corrupt_cluster_does_nothing(void **state)
 {
     (void)state;
@@ -535,6 +566,7 @@ int main(void)
         cmocka_unit_test(test_a_compaction_keeps_the_last_version_of_each_key),
         cmocka_unit_test(test_the_hash_of_a_revision_outlives_compactions),
         cmocka_unit_test(test_a_full_store_refuses_what_needs_space),
+        cmocka_unit_test(test_a_full_store_allows_only_a_forced_unlock),
         cmocka_unit_test(test_a_corrupt_cluster_does_nothing),
         cmocka_unit_test(test_a_recovery_raises_a_corrupt_store_from_level_6_on),
         cmocka_unit_test(test_bytes_that_are_no_command_change_nothing),

@@ -16,20 +16,29 @@ static int report(const struct tn__tool *tool, const char *message)
     return TN_CMD_DONE;
 }
 
+static json_t *compare_equal(json_t *key, const char *target, const char *field, json_int_t value)
+{
+    return json_pack("{s:O, s:s, s:s, s:I}", "key", key, "target", target, "result", "EQUAL", field,
+                     value);
+}
+
 /* Ask a lock's holder to release the lock. The signal is a key version above 1, so this function
  * rewrites the holder's key if the key still exists. The holder (`tenure lock`) sees the version at
  * its next renewal. Before its lease expires, the holder stops the command that runs under the
- * lock, and then deletes the key. A key is rewritten only once, which a full quota allows. */
+ * lock, and then deletes the key. A full store needs the comparisons of version and lease: see
+ * tn__kv_is_forced_unlock(). */
 static int dismiss(struct tn__tool *tool, const struct tn__tool_queue *queue, size_t position)
 {
     struct tn__tool_answer answer;
-    json_t *key = json_object_get(json_array_get(queue->pairs, position), "key");
+    const json_t *pair = json_array_get(queue->pairs, position);
+    json_t *key = json_object_get(pair, "key");
     json_t *request =
-        json_pack("{s:[{s:O, s:s, s:s, s:I}, {s:O, s:s, s:s, s:i}], s:[{s:{s:O, s:b, s:b}}]}",
-                  "compare", "key", key, "target", "CREATE", "result", "EQUAL", "create_revision",
-                  (json_int_t)tn__queue_token(queue, position), "key", key, "target", "VERSION",
-                  "result", "EQUAL", "version", 1, "success", "request_put", "key", key,
-                  "ignore_value", 1, "ignore_lease", 1);
+        json_pack("{s:[o, o, o], s:[{s:{s:O, s:b, s:b}}]}", "compare",
+                  compare_equal(key, "CREATE", "create_revision",
+                                (json_int_t)tn__queue_token(queue, position)),
+                  compare_equal(key, "VERSION", "version", 1),
+                  compare_equal(key, "LEASE", "lease", tn__tool_integer(pair, "lease")), "success",
+                  "request_put", "key", key, "ignore_value", 1, "ignore_lease", 1);
     int status = tn__tool_change(tool, "/v3/kv/txn", request, &answer);
     json_decref(answer.json);
     return status;
