@@ -156,7 +156,7 @@ def test_backups():
         (disk / "more").write_bytes(bytes(6 << 20))
         server.start(0, "--backup-to", str(disk))
         suite.check("a_backup_that_is_left_out_is_a_warning",
-                    wait_for(lambda: "backup" in tenure(server, "status")[1]
+                    wait_for(lambda: "scheduled backup has failed" in tenure(server, "status")[1]
                              and "needs that space" in server.log(0)), server.log(0))
         suite.check("the_newest_backup_stays", backups() == old[4:], backups())
 

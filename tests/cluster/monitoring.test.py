@@ -41,12 +41,13 @@ def expressions_of_rules():
     return re.findall(r"^ +expr: (.+)$", text, re.MULTILINE)
 
 
-def is_raised(alert, port):
+def is_raised(alert, port, labels=""):
     """Evaluates a rule that has only series and arithmetic, with one member's samples."""
     rules = (PACKAGING / "prometheus" / "tenure.rules.yml").read_text()
     expression = re.search(rf"alert: {alert}\n +expr: (.+)", rules)[1]
     samples = dict(re.findall(r"(?m)^(\w.*) (\S+)$", get(port, "/metrics")[1]))
-    return eval(re.sub(METRIC.pattern + r"(\{.*?\})?", lambda one: samples[one[0]], expression))
+    return eval(re.sub(METRIC.pattern + r"(\{.*?\})?", lambda one: samples[one[0] + labels],
+                       expression))
 
 
 def followers_are_no_majority(scratch):
@@ -78,6 +79,17 @@ def set_quotas(access):
                   "auth enable", "lease grant 1h --user root:word",
                   "auth disable --user root:word"):
         assert succeeds(words), words
+
+
+def full_quotas_raise_alerts(access, port):
+    def raised():
+        return [is_raised("TenureQuotaFull", port, '{prefix="q"}'),
+                is_raised("TenureLeaseQuotaFull", port, '{user="root"}')]
+
+    suite.check("quotas_with_room_raise_no_alert", raised() == [False, False])
+    for words in ("put q 1", "quota set q 1", "quota set --leases-of root 1"):
+        assert cluster.run([cluster.TENURE, *words.split(), *access])[0] == 0, words
+    suite.check("full_quotas_raise_their_alerts", cluster.wait_for(lambda: all(raised())))
 
 
 def main():
@@ -141,6 +153,7 @@ def main():
     suite.check("calls_of_clients_and_their_bytes_are_counted",
                 requests >= 11 and 10000 < received < 20000 and 0 < sent < received,
                 (requests, received, sent))
+    full_quotas_raise_alerts(access, monitor)
     followers_are_no_majority(scratch)
     cluster.stop_all()
     subprocess.run(["rm", "-rf", scratch], check=False)
