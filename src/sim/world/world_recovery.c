@@ -106,6 +106,19 @@ static uint64_t find_committed(struct inspection *copy, const struct tn__recover
     return checksum == found->recovered.checksum ? slot : head->slot;
 }
 
+/* The slot of the database that the program opens with this key. It may have set that aside. */
+static uint64_t covered_under_key(const struct tn__world_directory *data, uint32_t group,
+                                  uint32_t key)
+{
+    if (tn__world_has_former(data, group)) {
+        return 0;
+    }
+    if (data->database_keys[group] == key) {
+        return data->databases[group].slot;
+    }
+    return data->kept_keys[group] == key ? data->kept_databases[group].slot : 0;
+}
+
 static void read_origin(struct inspection *copy, const struct tn__recovery_group *found,
                         struct tn__world_origin *origin)
 {
@@ -156,11 +169,8 @@ static void read_origins(const struct tn__world_process *process,
     tn_assert(tn__recovery_find_restored(&copy->recovery, &options.files, options.directory) ==
               TN_OK);
     for (uint32_t g = 0; g < groups_count; g++) {
-        const struct tn__world_database *database = &process->data.databases[g];
         read_origin(copy, tn__recovery_group(&copy->recovery, g), &origins[g]);
-        bool is_own = process->data.database_keys[g] == origins[g].key &&
-                      !tn__world_has_former(&process->data, g);
-        origins[g].covered = is_own ? database->slot : 0;
+        origins[g].covered = covered_under_key(&process->data, g, origins[g].key);
     }
     tn__wal_slots_end(&copy->slots);
     tn__wal_close(copy->wal);
