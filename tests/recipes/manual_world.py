@@ -100,9 +100,11 @@ class ManualWorld(SystemdWorld):
         host.reboot()
         self.await_ready()
 
+    def billing_unit(self):
+        return self.adapt(SERVICE.block("tenure lock billing"))
+
     def start_billing(self, host):
-        host.write("/etc/systemd/system/billing.service",
-                   self.adapt(SERVICE.block("tenure lock billing")))
+        host.write("/etc/systemd/system/billing.service", self.billing_unit())
         self.sh(host, SERVICE.inline("systemctl enable --now billing"))
         self.has_billing = True
 
