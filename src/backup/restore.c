@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -19,6 +20,10 @@
 #include "store/machine_files.h"
 
 #define UNFINISHED TN_NODE_FILE_PREPARED
+
+/* A starting node locks the directory only while it opens its node file. A restore waits 10 s. */
+#define LOCK_PAUSE_US 10000U
+#define LOCK_TRIES_MAX 1000U
 
 /* ---- The directory --------------------------------------------------------------------------- */
 
@@ -265,6 +270,23 @@ static int undo_move(tn__file opened)
     return move.error;
 }
 
+/* Lock the directory itself, which shows a starting node that the staged files are not abandoned
+ * (node/node_start.c). The file "lock" would not do: its holder counts as a running member. On a
+ * file system that can't lock a directory, the restore goes on without the lock. */
+static int lock_directory(tn__file directory, const char *data_dir, char *why, size_t why_size)
+{
+    for (uint32_t tries = 0; tries < LOCK_TRIES_MAX; tries++) {
+        if (flock((int)directory, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) {
+            return TN_OK;
+        }
+        (void)usleep(LOCK_PAUSE_US);
+    }
+    snprintf(why, why_size,
+             "data directory %s is locked, probably by another restore: wait until that has ended",
+             data_dir);
+    return TN_ERROR_NOT_EMPTY;
+}
+
 int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *fill, void *context,
                           char *why, size_t why_size)
 {
@@ -276,7 +298,8 @@ int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *f
     if (error != TN_OK) {
         return explain_unusable(restore->data_dir, error, why, why_size);
     }
-    error = tn__restore_check_unused(restore->data_dir, why, why_size);
+    error = lock_directory(directory, restore->data_dir, why, why_size);
+    error = error == TN_OK ? tn__restore_check_unused(restore->data_dir, why, why_size) : error;
     error = error == TN_OK ? undo_move(directory) : error;
     if (error == TN_OK) {
         error = tn__restore_prepare(restore, directory, fill, context, why, why_size);
@@ -285,6 +308,7 @@ int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *f
         }
     }
     error = error == TN_OK ? tn__restore_move(directory) : error;
+    (void)flock((int)directory, LOCK_UN); /* a child of fork() may share the descriptor */
     files.operations->close(files.context, directory);
     return error;
 }

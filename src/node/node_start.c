@@ -2,9 +2,13 @@
 #define _GNU_SOURCE
 #include "node/node_start.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "node/node_lobby.h"
@@ -172,7 +176,9 @@ static bool on_turn(void *owner, struct tn__text *waits_for)
     return tn__start_poll(start);
 }
 
-static int ask(struct host *host, struct tn__text *why)
+/* Contact the peers and answer clients, until `is_over` returns true or the time has passed. */
+static int run_listener(struct host *host, bool (*is_over)(void *, struct tn__text *),
+                        struct tn__text *why)
 {
     const struct tn__node_config *config = &host->node->config;
     struct tn__start *start = &host->start;
@@ -194,7 +200,7 @@ static int ask(struct host *host, struct tn__text *why)
         /* This node comes after its peers in `members`, so its index `self` is also the number of
          * peers. A node without peers expects no connection during startup, and does not listen. */
         .listens = self > 0 ? listens : NULL,
-        .on_turn = on_turn,
+        .on_turn = is_over,
         .ms_max = self > 0 ? TN_START_ASK_MS : TN_START_ALONE_MS,
     };
     tn__start_begin_round(start);
@@ -203,7 +209,70 @@ static int ask(struct host *host, struct tn__text *why)
         error = tn__startup_wait(&host->startup, &wait, why);
         tn__startup_close(&host->startup);
     }
-    return error == TN_OK ? tn__start_end_round(start, why) : error;
+    return error;
+}
+
+static int ask(struct host *host, struct tn__text *why)
+{
+    int error = run_listener(host, on_turn, why);
+    return error == TN_OK ? tn__start_end_round(&host->start, why) : error;
+}
+
+/* ---- OPEN, while another process may restore a backup into the directory --------------------- */
+
+static bool explain_restore(void *owner, struct tn__text *waits_for)
+{
+    const struct host *host = owner;
+    tn__text_add(waits_for, "a backup is being restored into data directory %s",
+                 host->options->data_dir);
+    return false;
+}
+
+/* End this attempt after a wait, in which the client port answers probes. The node contacts no
+ * peer, since it can report neither an empty directory nor a restored one. */
+static int wait_for_restore(struct host *host, struct tn__text *why)
+{
+    struct tn__start *start = &host->start;
+    start->settings.targets_count = 0;
+    tn__start_begin_asking(start, start->options.entropy.disk_id);
+    int error = run_listener(host, explain_restore, why);
+    if (error != TN_OK) {
+        return error;
+    }
+    (void)explain_restore(host, why);
+    return TN_ERROR_NOT_MEMBER;
+}
+
+/* Is a restore running, or has one ended since INSPECT? In the second case, the node's settings
+ * and its peers' answers are those for an empty directory. */
+static bool meets_restore(const struct tn__start *start, bool is_locked_by_other)
+{
+    struct tn__directory now;
+    if (tn__directory_inspect(&now, &start->options.files, start->options.path) != TN_OK) {
+        return false; /* tn__start_open() reports the error */
+    }
+    if (is_locked_by_other && (now.has_prepared || !now.has_node_file)) {
+        return true;
+    }
+    return !start->directory.is_readable && now.is_readable &&
+           tn__is_restored(&now.record.restored);
+}
+
+/* A restore holds an exclusive lock on the directory (backup/restore.c). So staged files that the
+ * node finds under its shared lock are abandoned. */
+static int open_node_file(struct host *host, struct tn__text *why)
+{
+    int directory = open(host->options->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_locked_by_other =
+        directory >= 0 && flock(directory, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    bool waits = meets_restore(&host->start, is_locked_by_other);
+    int error =
+        waits ? TN_OK : tn__start_open(&host->start, &host->node->file_writer.node_file, why);
+    if (directory >= 0) {
+        (void)flock(directory, LOCK_UN); /* a child of fork() may share the descriptor */
+        close(directory);
+    }
+    return waits ? wait_for_restore(host, why) : error;
 }
 
 /* ---- The whole start ------------------------------------------------------------------------- */
@@ -218,7 +287,7 @@ static int carry_out(struct host *host, struct tn__text *why)
     case TN_START_CONFIGURE:
         return configure(host, why);
     case TN_START_OPEN:
-        return tn__start_open(&host->start, &host->node->file_writer.node_file, why);
+        return open_node_file(host, why);
     default:
         return ask(host, why);
     }

@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 """Members of a list whose directories are restored from a backup become one cluster, or refuse."""
+# needs: test_preloads
 import json
+import os
 import pathlib
 import re
 import shutil
+import signal
 import sys
 import tempfile
 import urllib.error
@@ -192,6 +195,44 @@ def revisions_rise_from_cluster_to_cluster():
     suite.check("a_recovery_raises_a_store_beyond_the_floor", revision_at(0) > before + 10**9)
 
 
+def paused_restore():
+    """A restore for the first member, which has stopped before it moves the node file."""
+    name = members.names[0]
+    process = cluster.start(
+        [TENURE, "restore", str(SCRATCH / "raised"), "--name", name, "--data-dir",
+         str(SCRATCH / name)], stdout=sys.stderr, env=cluster.environment(
+             LD_PRELOAD=str(cluster.BUILD / "tests" / "kill_at_rename.so"),
+             TN_STOP_AT="restored.new/words.1",
+             ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"))
+    assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
+    return process
+
+
+def waits_for_restore():
+    process = members.members[0]
+    return wait_for(lambda: process.poll() is not None
+                    or "is being restored" in readiness(0)) and process.poll() is None
+
+
+def a_member_waits_for_a_running_restore():
+    for index in range(3):
+        empty(index)
+    start(0)
+    assert wait_for((SCRATCH / members.names[0] / "lock").exists)
+    restoring = paused_restore()
+    suite.check("a_waiting_member_outlasts_a_running_restore", waits_for_restore(), logs())
+    restoring.kill()
+    restoring.wait()
+    suite.check("it_refuses_an_abandoned_one", wait_for(members.members[0].poll)
+                and "unfinished restore" in logs(), logs())
+    restoring = paused_restore()
+    start(0, alone=True)
+    suite.check("a_founder_waits_too", waits_for_restore(), logs())
+    restoring.send_signal(signal.SIGCONT)
+    suite.check("and_then_serves_the_backup", restoring.wait() == 0
+                and wait_for(lambda: tenure(0, "get", "key")[1].strip()), logs())
+
+
 def main():
     make_backups()
     a_store_that_needs_its_floor_has_another_identity()
@@ -201,6 +242,7 @@ def main():
     the_others_may_be_empty()
     a_directory_that_has_served_alone_warns_of_the_list()
     revisions_rise_from_cluster_to_cluster()
+    a_member_waits_for_a_running_restore()
 
 
 if __name__ == "__main__":
