@@ -23,7 +23,8 @@ static void explain_login(const struct tn__etcd_call *call, struct tn__text *tex
 {
     if (call->client.user.count == 0) {
         tn__text_add(text, call->policy.is_derived ? "the client's certificate has no name"
-                                                   : "the client has shown no certificate");
+                                                   : "the client has shown no certificate, and has "
+                                                     "not logged in with a password (--user NAME)");
     } else if (call->client.certificate.user.count > 0) {
         add_denied_name(text, "there is no user", call->client.user);
         tn__text_add(text, ", and deleting a user revokes its certificates");

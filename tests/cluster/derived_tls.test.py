@@ -58,6 +58,10 @@ class Member:
         (SCRATCH / "clock").write_text(str(days * DAY))
         (SCRATCH / "clock").rename(SCRATCH / f"{self.name}.clock")
 
+    def tool(self, command, *words, typed=""):
+        return run([TENURE, command, f"--endpoints=https://127.0.0.1:{self.port}", "--timeout=25s",
+                    *words], PATIENCE, typed, cwd=SCRATCH)
+
     def log(self):
         return (SCRATCH / f"{self.name}.log").read_text()
 
@@ -160,10 +164,30 @@ def a_new_cluster():
     stop_all()
 
 
+def a_password_counts_before_a_certificate(member):
+    """ann may write /ann/. KEY gives the certificate of root."""
+    def check(name, options, status, text, *lines):
+        said = [member.tool(line.split()[0], *options, *line.split()[1:]) for line in lines]
+        suite.check(name, all(seen[0] == status and text in seen[2] for seen in said), said)
+
+    assert member.tool("cert", "app", "--write=/app/", KEY)[0] == 0
+    ca, ann = f"--ca={OURS.ca}", "--user=ann:secret"
+    (SCRATCH / "password").write_text("secret")
+    check("a_lock_has_the_rights_of_the_user",
+          [ca, "--cert=app/client.pem", "--key=app/client.key", "--user=ann",
+           "--password-file=password"], 0, "", "lock /ann/l --wait 25s --ttl 60s -- true")
+    changes = ("lock /b -- true", "hold /b -- true", "unlock --force /b", "leader drop",
+               "members remove optional", "compare")
+    check("and_not_those_of_the_certificate", [KEY, ann], 1, 'user "ann" lacks', *changes)
+    check("a_certificate_hides_no_wrong_password", [KEY, "--user=ann:wrong"], 1,
+          "invalid user ID or password", *changes)
+    check("a_view_needs_no_login", [KEY, "--user=ann:wrong"], 0, "", "members")
+    check("a_client_with_neither_is_advised", [ca], 1, "--user NAME", "lock /b -- true")
+
+
 def passwords_instead_of_certificates():
     def tool(*words, typed=""):
-        return run([TENURE, words[0], f"--endpoints=https://127.0.0.1:{member.port}", *words[1:]],
-                   PATIENCE, typed, cwd=SCRATCH)[0]
+        return member.tool(*words, typed=typed)[0]
 
     def is_closed():
         return all(request(member.port, anonymous, path, body)[0] == 401 for path, body in (
@@ -174,6 +198,8 @@ def passwords_instead_of_certificates():
     anonymous, ca = context(None, OURS.ca), f"--ca={OURS.ca}"
     assert connects(member.port, ROOT, 1), member.log()
     suite.check("no_certificate_gives_no_rights_before_the_first_user", is_closed())
+    said = member.tool("lock", "early", KEY, "--user=ann:x", "--wait", "25s", "--", "true")
+    suite.check("a_user_does_no_harm_while_authentication_is_off", said[0] == 0, said)
     assert tool("user", "add", "ann", "--password-file=-", KEY, typed="secret\n") == 0
     assert tool("cert", "ann", "--write=/ann/", "--secret=ann", KEY) == 0
     suite.check("nor_after_it", is_closed())
@@ -182,6 +208,7 @@ def passwords_instead_of_certificates():
     suite.check("a_password_gives_its_users_rights", passes == [True, False, False, False], passes)
     suite.check("a_foreign_certificate_is_still_refused",
                 request(member.port, context(OTHER.root, OURS.ca), "/livez")[0] == 0)
+    a_password_counts_before_a_certificate(member)
     witness = Member("optional-witness", *member.flags, member.join, "--witness")
     assert wait_for(lambda: request(witness.port, ROOT, "/livez")[0] == 200), witness.log()
     suite.check("a_witness_still_demands_a_certificate",

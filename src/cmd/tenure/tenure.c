@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_caller.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/tool.h"
@@ -96,6 +97,39 @@ static bool needs_serving_member(const struct tn__tool *tool, size_t command)
     }
 }
 
+/* Does the command change a lock or the cluster? Then its rights depend on the user. Each user may
+ * read their state, and that must work without the quorum that a login needs. */
+static bool is_change(const struct tn__flags *options, size_t command)
+{
+    const char *action = options->arguments_count > 0 ? options->arguments[0] : "";
+    switch (command) {
+    case TN_TOOL_UNLOCK:
+    case TN_TOOL_HAND_OVER:
+    case TN_TOOL_COMPARE: /* it writes to the log */
+        return true;
+    case TN_TOOL_LEADER:
+        return options->arguments_count > 1 || strcmp(action, "drop") == 0;
+    case TN_TOOL_MEMBERS:
+    case TN_TOOL_GROUPS:
+        return options->arguments_count > 1 && strcmp(action, "check") != 0;
+    default:
+        return false;
+    }
+}
+
+/* The other commands log in by themselves, or when a member demands it (tool_auth.h). */
+static int log_in(struct tn__tool *tool, size_t command)
+{
+    if (command >= TN_TOOL_GET) { /* it uses the store */
+        return tn__tool_login(tool, "user");
+    }
+    if (command == TN_TOOL_LOCK && tn__tool_must_log_in_first(tool)) {
+        /* The login is a part of the wait for the lock, which outlasts a lost quorum. */
+        return tn__tool_load_password(tool) ? TN_CMD_DONE : TN_CMD_USAGE;
+    }
+    return is_change(&tool->options, command) ? tn__tool_log_in_first(tool) : TN_CMD_DONE;
+}
+
 static int show_version(struct tn__tool *tool)
 {
     if (tool->json) {
@@ -159,13 +193,11 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
     if (needs_serving_member(tool, command)) {
         tn__tool_prefer_serving(tool);
     }
-    if (former->command != NULL) {
-        return tn__former_run(former, tool);
+    int status = log_in(tool, command);
+    if (status != TN_CMD_DONE) {
+        return status;
     }
-    /* The others log in by themselves, or when a member demands it (tool_auth.h). */
-    bool uses_store = command >= TN_TOOL_GET;
-    int status = uses_store ? tn__tool_login(tool, "user") : TN_CMD_DONE;
-    return status == TN_CMD_DONE ? commands[command](tool) : status;
+    return former->command != NULL ? tn__former_run(former, tool) : commands[command](tool);
 }
 
 /* An answer that could not be written is a failure, whichever of its lines was lost. */

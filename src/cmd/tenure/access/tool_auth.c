@@ -255,6 +255,11 @@ static bool says_auth_is_off(const json_t *answer)
     return tn__reason_of(answer) == TN_REFUSED_AUTH_OFF;
 }
 
+static bool says_there_are_no_users(const json_t *answer)
+{
+    return says_auth_is_off(answer) || tn__reason_of(answer) == TN_REFUSED_NOT_FOUND;
+}
+
 int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time deadline,
                       struct tn__tool_answer *answer)
 {
@@ -262,7 +267,7 @@ int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time dead
     int result = tn__tool_call_node(node, "POST", TN_HTTP_LOGIN_PATH, json_incref(tool->user),
                                     deadline, answer);
     if (result != TN_OK || answer->status != 200) {
-        if (says_auth_is_off(answer->json)) {
+        if (says_there_are_no_users(answer->json)) {
             json_object_clear(answer->json);
             answer->status = 200;
         }
@@ -279,7 +284,8 @@ int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time dead
     return TN_ERROR_MALFORMED;
 }
 
-int tn__tool_login(struct tn__tool *tool, const char *option)
+/* `is_harmless`: may the command go on without a token after this refusal? */
+static int log_in(struct tn__tool *tool, const char *option, bool (*is_harmless)(const json_t *))
 {
     struct tn__tool_answer answer;
     const char *user = tn__flag_text(&tool->options, option);
@@ -296,7 +302,7 @@ int tn__tool_login(struct tn__tool *tool, const char *option)
         return status;
     }
     const char *token = tn__tool_text(answer.json, "token", NULL);
-    if (token == NULL && !says_auth_is_off(answer.json)) {
+    if (token == NULL && !is_harmless(answer.json)) {
         return tn__tool_store_refused(tool, TN_HTTP_LOGIN_PATH, answer.json);
     }
     bool is_kept = tn__http_login_keep(&login->http, token != NULL ? token : "");
@@ -307,6 +313,22 @@ int tn__tool_login(struct tn__tool *tool, const char *option)
     return is_kept ? TN_CMD_DONE
                    : tn__tool_fail(tool, TN_CMD_FAILED, "refused",
                                    "the server answers the login without a usable token");
+}
+
+int tn__tool_login(struct tn__tool *tool, const char *option)
+{
+    return log_in(tool, option, says_auth_is_off);
+}
+
+bool tn__tool_must_log_in_first(const struct tn__tool *tool)
+{
+    return tn__http_has_certificate(&tool->tls) && tn__tool_has_password(tool);
+}
+
+int tn__tool_log_in_first(struct tn__tool *tool)
+{
+    return tn__tool_must_log_in_first(tool) ? log_in(tool, "user", says_there_are_no_users)
+                                            : TN_CMD_DONE;
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */

@@ -10,7 +10,6 @@
 
 #include "base/numbers.h"
 #include "cmd/cmd_outer.h"
-#include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/locks/tool_exchange.h"
 
@@ -61,26 +60,11 @@ static const char *blocker_key(const struct tn__keeper *keeper, size_t index)
     return tn__tool_text(json_array_get(keeper->queue.pairs, position), "key", "");
 }
 
-/* With --user, log in before the first request, because a server would take the name in the
- * certificate for the user. False: the failure of the login is the answer. */
-static bool log_in(struct tn__exchange *exchange)
-{
-    struct tn__keeper *keeper = exchange->keeper;
-    if (keeper->tool->user == NULL || keeper->has_logged_in) {
-        return true;
-    }
-    json_decref(exchange->answer.json);
-    int result = tn__tool_login_at(keeper->tool, exchange->node, exchange->action->deadline,
-                                   &exchange->answer);
-    keeper->has_logged_in = tn__exchange_result(exchange, result) && exchange->answer.status == 200;
-    return keeper->has_logged_in;
-}
-
 /* Takes `body`, and logs in again if the server demands it. NULL: the request has failed. */
 static const json_t *call(struct tn__exchange *exchange, const char *path, json_t *body)
 {
     const struct tn__tool_answer *answer = &exchange->answer;
-    for (int attempt = 0; attempt < 2 && log_in(exchange); attempt++) {
+    for (int attempt = 0; attempt < 2 && tn__exchange_log_in(exchange); attempt++) {
         bool is_answered = tn__exchange_call(exchange, path, json_incref(body));
         enum tn__answer_reason reason = tn__reason_of(answer->json);
         bool needs_login = reason == TN_REFUSED_NO_USER || reason == TN_REFUSED_OLD_TOKEN;

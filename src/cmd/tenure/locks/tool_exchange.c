@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/calls/tool_store.h"
 
 void tn__exchange_fail(struct tn__exchange *exchange, enum tn__lock_event_kind kind,
@@ -63,6 +64,19 @@ void tn__exchange_refusal(struct tn__exchange *exchange)
         tn__lock_is_in_queue(&keeper->client) ? "store" : tn__tool_text(error, "error", "unknown"),
         "\"%s\" can't be locked through %.100s: %s%s", keeper->name, exchange->node->endpoint,
         message, lacks_user ? ". Authentication is on: give --user NAME" : "");
+}
+
+bool tn__exchange_log_in(struct tn__exchange *exchange)
+{
+    struct tn__keeper *keeper = exchange->keeper;
+    if (keeper->tool->user == NULL || keeper->has_logged_in) {
+        return true;
+    }
+    json_decref(exchange->answer.json);
+    int result = tn__tool_login_at(keeper->tool, exchange->node, exchange->action->deadline,
+                                   &exchange->answer);
+    keeper->has_logged_in = tn__exchange_result(exchange, result) && exchange->answer.status == 200;
+    return keeper->has_logged_in;
 }
 
 bool tn__exchange_call(struct tn__exchange *exchange, const char *path, json_t *body)

@@ -32,6 +32,10 @@ bool tn__exchange_result(struct tn__exchange *exchange, int result);
 /* Make the event from the refusal in `answer`. */
 void tn__exchange_refusal(struct tn__exchange *exchange);
 
+/* With --user, log in before the first request, because a server would take the name in the
+ * certificate for the user. False: the failure of the login is the answer. */
+bool tn__exchange_log_in(struct tn__exchange *exchange);
+
 /* Send a POST with `body`, which is taken over, or a GET for NULL. True: `answer` has an object. */
 bool tn__exchange_call(struct tn__exchange *exchange, const char *path, json_t *body);
 

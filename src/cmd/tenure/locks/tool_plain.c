@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/cmd_outer.h"
+#include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/locks/tool_exchange.h"
 
 static bool has_text(const struct tn__exchange *exchange, const char *field, const char *text)
@@ -115,8 +116,28 @@ static json_t *acquire_body(const struct tn__exchange *exchange, bool is_session
     return body;
 }
 
+/* False: the event has the failure. */
+static bool log_in_first(struct tn__exchange *exchange)
+{
+    if (!tn__tool_must_log_in_first(exchange->keeper->tool)) {
+        return true;
+    }
+    if (!tn__exchange_log_in(exchange)) {
+        if (exchange->event.kind == TN_LOCK_GOT_OK) {
+            tn__exchange_refusal(exchange);
+        }
+        return false;
+    }
+    json_decref(exchange->answer.json);
+    exchange->answer.json = NULL;
+    return true;
+}
+
 static void acquire(struct tn__exchange *exchange, bool is_session)
 {
+    if (!log_in_first(exchange)) {
+        return;
+    }
     json_t *body = acquire_body(exchange, is_session);
     if (body == NULL) {
         tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "usage",
