@@ -190,7 +190,8 @@ static const char *find_derived_advice(const struct tn__http *http)
     switch (ERR_GET_REASON(ERR_peek_error())) {
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
         return "asks for a certificate of this client: give --cert and --key. Root on a member "
-               "makes them by: tenure cert NAME";
+               "makes them by: tenure cert NAME. A password alone is enough only if the member has "
+               "--client-cert-optional";
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
         return "refuses the certificate of this client: either this is the peer port, or the "
                "certificate is not of its cluster key. Root on a member makes a new one by: tenure "

@@ -122,8 +122,8 @@ static void report_suspicion(struct tn_node *node)
     tn_time until = node->replica->health.suspect_until;
     if (node->now < until) {
         tn__node_log(node, TN_LEVEL_INFO,
-                     "this member does not take the lead back by its --leader-priority for %llu s, "
-                     "because it has lately lost the lead by a pause or by its links",
+                     "this member has lately lost the lead by a pause or by its links. If it has "
+                     "a leader priority, that is suspended for %llu s",
                      (unsigned long long)((until - node->now + TN_SECOND - 1) / TN_SECOND));
     }
 }

@@ -63,6 +63,9 @@ def first_machine(host):
     check("the retention is set", host, f"{retain} 24h; cat {SETTINGS}", 0,
           "\nETCD_AUTO_COMPACTION_RETENTION=24h\n")
     changes_nothing("a repetition changes nothing", host, f"{SETUP} --first", 0)
+    check("it still advises to enable the service", host, f"{SETUP} --first", 0, "enable --now")
+    check("the other machines need the retention", host, f"{retain} 24h --first", 0,
+          f"other machine, give {retain} 24h")
     changes_nothing("a member keeps its name", host, "tenure setup --name b", 2, "its name")
     changes_nothing("a member keeps its role", host, "tenure setup --witness", 2, "its role")
     run(host, f"mv {KEY} saved")

@@ -182,7 +182,7 @@ static void a_former_leader_logs_how_long_it_is_suspect(void **state)
     node->now = TN_SECOND / 2;
     notify(STORE, (struct tn_notice){.kind = TN_NOTICE_OPENED, .node = 3});
     learn(STORE, 1);
-    assert_non_null(strstr(last_line, "by its --leader-priority for 30 s"));
+    assert_non_null(strstr(last_line, "priority, that is suspended for 30 s"));
     learn(STORE, 2);
     assert_non_null(strstr(last_line, "member n2 leads"));
 

@@ -178,7 +178,7 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_THIRD_MEMBER:
         return (struct wording){"@ does not vote before a third member is ready, as two voters "
                                 "tolerate no failure",
-                                "Add a third member"};
+                                "Add a third member, or get a listed one ready"};
     case TN_OBSTACLE_WITNESS_MAJORITY:
         return (struct wording){"the witnesses would be a majority",
                                 "Add a full member first, or remove a witness"};

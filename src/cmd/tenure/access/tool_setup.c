@@ -110,6 +110,15 @@ static bool is_restored(char name[TN_MEMBER_NAME_BYTES_MAX + 1])
     return is_unused;
 }
 
+/* Is the data directory founded, and has no member started on it? */
+static bool awaits_first_start(void)
+{
+    const struct tn__files files = tn__file_posix();
+    struct tn__directory found;
+    return tn__directory_inspect(&found, &files, DATA_DIRECTORY) == TN_OK && found.is_readable &&
+           tn__node_record_is_founded(&found.record);
+}
+
 /* If the option is given, set the variable to its items. False: that is too long. */
 static bool apply_option(struct setup *setup, const char *option, const char *variable)
 {
@@ -365,6 +374,18 @@ static bool write_all(const struct setup *setup)
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
+/* Only the leader compacts, by its own setting. */
+static void report_retention(const struct setup *setup)
+{
+    const char *retention = tn__flag_text(&setup->tool->options, "auto-compaction-retention");
+    if (retention != NULL && tn__flag_switch(&setup->tool->options, "first")) {
+        tn__cmd_print(stdout,
+                      "On each other machine, give tenure setup --auto-compaction-retention %s, "
+                      "too.\nThe history is not compacted while a member without it leads.\n",
+                      retention);
+    }
+}
+
 static void report(const struct setup *setup)
 {
     bool lacks_key = !setup->has_key && !setup->makes_key && setup->second_key == NULL;
@@ -386,6 +407,7 @@ static void report(const struct setup *setup)
         tn__cmd_print(stdout, "No cluster is founded, because its key exists: this member will "
                               "join.\nOnly if that cluster has never run, use tenure init.\n");
     }
+    report_retention(setup);
     if (setup->drops_other_tls) {
         tn__cmd_print(stdout, "There, other certificates and addresses without TLS are off.\n");
     }
@@ -406,8 +428,9 @@ static void report(const struct setup *setup)
         tn__cmd_print(stdout, "From its next start, the member trusts only cluster.key.\n");
     }
     tn__cmd_print(stdout, "Then run here:\n  %s\n",
-                  setup->has_served ? "systemctl daemon-reload && systemctl restart tenured"
-                                    : "systemctl enable --now tenured");
+                  setup->has_served && !awaits_first_start()
+                      ? "systemctl daemon-reload && systemctl restart tenured"
+                      : "systemctl enable --now tenured");
 }
 
 int tn__tool_setup(struct tn__tool *tool)
