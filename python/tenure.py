@@ -93,6 +93,8 @@ _CHECK_REFUSALS_MAX = 20
 _CHECK_PAUSE = 0.05  # from one request to the next
 _CHECK_PATIENCE = 1.0  # for one request. It doubles after each round of silent servers
 _CHECK_PATIENCE_MAX = 8.0
+_CHECK_ROUNDS_MAX = 4  # of silent servers. Then a plain lock is released, for other clients
+_CHECK_SILENCE = 5.0  # but no sooner than this
 _CHECK_LABEL = "check of a durable lock"
 _PLACE_TTL = 10  # of the key with which a plain client waits in the queue of a durable lock
 _HEAD_SECONDS = 1.0  # at the head of that queue, it first waits so long for the plain lock
@@ -535,6 +537,12 @@ def _check_answer(response: http.client.HTTPResponse) -> dict:
         response.read()
         return {}
     return _answer(response)
+
+
+def _members_answer(response: http.client.HTTPResponse) -> dict:
+    """For the question to all members. The answer is empty only if the read is not permitted."""
+    is_denied = response.status == 403 and "json" in response.getheader("Content-Type", "")
+    return _check_answer(response) or ({} if is_denied else {"stalled": False})
 
 
 class _Stream(io.RawIOBase):
@@ -1616,6 +1624,9 @@ class _KindCheck:
                 except (OSError, http.client.HTTPException, _Transient) as error:
                     self._fail_over(error)
                     claim.released.wait(asked + _CHECK_PAUSE - now())
+                    if self._blocks_other_clients():
+                        claim._give_back()
+                        claim._until = 0.0
             return False  # the lock has ended, and is not used
         finally:
             if self._connection is not claim._connection:
@@ -1628,6 +1639,12 @@ class _KindCheck:
 
     def _silent_rounds(self) -> int:
         return self._failures // len(self._claim._client.servers)
+
+    def _blocks_other_clients(self) -> bool:
+        """Even the longest timeout has brought no answer. Another member's client may get one."""
+        return (isinstance(self._claim, _LockClaim) and now() < self._claim._wait_until and
+                self._silent_rounds() >= _CHECK_ROUNDS_MAX and
+                now() >= self._silent_since + _CHECK_SILENCE)
 
     def _fail_over(self, error: Exception) -> None:
         claim = self._claim
@@ -1648,7 +1665,8 @@ class _KindCheck:
                      "check for one got no answer (%s)", self._claim.name, reason)
         return False
 
-    def _call(self, path: str, body: dict | None = None, wait: float = 0.0) -> dict:
+    def _call(self, path: str, body: dict | None = None, wait: float = 0.0,
+              read: Callable = _check_answer) -> dict:
         """The answer is empty if the request is not offered or not permitted."""
         self._renew_if_due()
         claim, connection = self._claim, self._connection
@@ -1667,7 +1685,7 @@ class _KindCheck:
         connection.response_class = functools.partial(_StreamResponse, when_idle=when_idle)
         try:
             _connect(connection, min(patience, claim._step()))
-            return claim._client._post(connection, path, body, read=_check_answer)[0]
+            return claim._client._post(connection, path, body, read=read)[0]
         except (OSError, http.client.HTTPException):
             connection.close()
             raise
@@ -1688,10 +1706,14 @@ class _KindCheck:
             key = _base64(f"{claim.name}/{claim.place_lease:x}".encode())
             if self._call("/v3/kv/range", {"key": key}).get("kvs"):
                 return False
-        if (self._failures and not claim._has_met_other_kind and
-                self._ask_about_name("/v1/durable", stalled="1").get("stalled")):
+        answer = {"stalled": False}  # an answer with this field has no result of a read
+        if self._failures:
+            path = _with_query("/v1/durable", name=claim.name, table=table, stalled="1")
+            answer = self._call(path, read=_members_answer)
+        if answer.get("stalled"):
             return self._skip("the store is stalled")
-        answer = self._ask_about_name("/v1/durable", table=table)
+        if "stalled" in answer:
+            answer = self._ask_about_name("/v1/durable", table=table)
         claim._has_met_other_kind |= answer.get("in_use", False)
         return answer.get("in_use", claim._has_met_other_kind)
 
@@ -1884,6 +1906,7 @@ class _LockClaim(_ServerClaim):
         self._answer_seconds = 0.0  # how long an answer is expected to take
         self._is_election = is_election
         self._may_join = not is_election  # its key would block lock() of the same name
+        self._reaches_store = True  # in the last check. Else no server may serve the queue
         self._place: _QueuePlace | None = None
         self._head_seconds = _HEAD_SECONDS
 
@@ -2011,11 +2034,14 @@ class _LockClaim(_ServerClaim):
             return False
         if self._is_election:  # members answer for the default table if the request names none
             return not self._outer_locks and _KindCheck(self).finds_keys(None)
-        return _KindCheck(self).finds_keys(self.table)
+        check = _KindCheck(self)
+        is_in_use = check.finds_keys(self.table)
+        self._reaches_store = check._silent_rounds() == 0
+        return is_in_use
 
     def _queue_again(self) -> bool:
         self._give_back()
-        if not self._may_join or not self._reach_head():
+        if not self._may_join or not self._reaches_store or not self._reach_head():
             return False
         try:
             self._take()

@@ -109,6 +109,9 @@ struct tn__forward_host {
     void (*reveal_name)(void *context, tn_node_id to, struct tn__span name);
     /* STALL: has this member no store, or a stalled one without a key of this lock? */
     bool (*is_stalled)(void *context, struct tn__span name);
+    /* STALL: begin a linearizable read of the lock's keys, with the rights of the request's client.
+     * If it succeeds, call tn__forward_keys_read(). */
+    void (*read_keys)(void *context, tn_node_id origin, const struct tn__forward_request *request);
 };
 
 struct tn__forward_options {
@@ -149,10 +152,11 @@ bool tn__forward_can_check(const struct tn__forward *forward);
 /* Begin QUERY, of a lease in the first table, or STALL. False: there is no capacity. Otherwise
  * finish() follows once, perhaps within this call, with one of these verdicts:
  *
- *   OK          QUERY: the name is free
- *   HELD        QUERY: it may be in use. STALL: a member can read, or has a key
+ *   OK          QUERY: the name is free. STALL: another member's read has found no key
+ *   HELD        QUERY: it may be in use. STALL: that read has found one
+ *   UNAUTHORIZED, FORBIDDEN   STALL: the client may not read the keys
  *   UNCHECKED   QUERY: too many members are in their restart wait. STALL: the store is stalled
- *   NO_QUORUM   too few members have replied */
+ *   NO_QUORUM   too few members have replied. STALL: or one objects, and no read has ended */
 bool tn__forward_check_name(struct tn__forward *forward, enum tn__forward_operation operation,
                             struct tn__span name, const struct tn__forward_caller *caller,
                             tn_time now);
@@ -185,6 +189,11 @@ bool tn__forward_receive(struct tn__forward *forward, tn_node_id from, struct tn
  * `leases` may be NULL. */
 struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note,
                                     const struct tn_lease *leases, tn_time now);
+
+/* Send the result of read_keys() to the origin: OK, HELD, UNAUTHORIZED or FORBIDDEN. `number` and
+ * `sent` are those of the request. */
+void tn__forward_keys_read(struct tn__forward *forward, tn_node_id origin, uint64_t number,
+                           tn_time sent, enum tn__client_verdict verdict);
 
 /* A member has connected. */
 void tn__forward_connected(struct tn__forward *forward, tn_node_id member);

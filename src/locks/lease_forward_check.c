@@ -2,9 +2,14 @@
  * the other ones and the witnesses, and change nothing.
  *
  *   QUERY   Has the name no lease? lease/lease_query.h has the rule.
- *   STALL   Is the whole store stalled, without a key of this lock? That needs the consent of each
- *           member that replies in time, and these must include a majority of the voters. A member
- *           that is cut off would otherwise take its own fault for that of the store. */
+ *   STALL   A client's read of the lock's keys got no answer. Can another member make it? Or is the
+ *           whole store stalled, without a key of this lock? That needs the consent of each member
+ *           that replies in time, and these must include a majority of the voters. A member that is
+ *           cut off would otherwise take its own fault for that of the store.
+ *
+ * A member replies to STALL at once, with the verdict NO_HOLDING, and consents or objects. It also
+ * begins a linearizable read, whose result is a second reply. The first result decides. It has the
+ * number of the request, so that read began after the client had its lock (Y4). */
 #include "base/assert.h"
 #include "lease/quorum.h"
 #include "locks/lease_forward_internal.h"
@@ -36,10 +41,22 @@ struct tn__forward_reply tn__forward_check_serve(struct tn__forward *forward,
     }
     return (struct tn__forward_reply){
         .operation = TN_FORWARD_STALL,
+        .verdict = TN__CLIENT_NO_HOLDING,
         .is_held = !TN__FORWARD_HOST(forward, is_stalled, request->name),
         .number = request->number,
         .sent = request->sent,
     };
+}
+
+void tn__forward_keys_read(struct tn__forward *forward, tn_node_id origin, uint64_t number,
+                           tn_time sent, enum tn__client_verdict verdict)
+{
+    const struct tn__forward_reply reply = {
+        .operation = TN_FORWARD_STALL, .verdict = (uint8_t)verdict, .number = number, .sent = sent};
+    uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX];
+    if (tn__forward_place(forward, origin) != 0) {
+        TN__FORWARD_HOST(forward, send, origin, tn__forward_reply_write(bytes, &reply));
+    }
 }
 
 /* ---- At the origin --------------------------------------------------------------------------- */
@@ -50,7 +67,9 @@ void tn__forward_check_conclude(struct tn__forward *forward, struct tn__forward_
     bool is_excused =
         entry->operation == TN_FORWARD_QUERY
             ? tn__lease_query_is_restarting(query)
-            : tn__quorum_reached(query->voters & ~entry->awaited & ~entry->missing, query->voters);
+            : entry->waits == 0 &&
+                  tn__quorum_reached(query->voters & ~entry->awaited & ~entry->missing,
+                                     query->voters);
     tn__forward_fail(forward, entry, is_excused ? TN__CLIENT_UNCHECKED : TN__CLIENT_NO_QUORUM);
 }
 
@@ -58,11 +77,16 @@ static void ask_check_round(struct tn__forward *forward, struct tn__forward_entr
                             tn_member_set members, struct tn__span name, tn_time now)
 {
     const struct tn__forward_cluster cluster = tn__forward_cluster(forward);
-    const struct tn__forward_request request = {.operation = entry->operation,
-                                                .table = entry->table,
-                                                .number = entry->number,
-                                                .sent = now,
-                                                .name = name};
+    struct tn__forward_request request = {.operation = entry->operation,
+                                          .table = entry->table,
+                                          .number = entry->number,
+                                          .sent = now,
+                                          .name = name};
+    if (entry->operation == TN_FORWARD_STALL &&
+        !TN__FORWARD_HOST(forward, identify, &entry->caller, &request.identity)) {
+        tn__forward_fail(forward, entry, TN__CLIENT_NO_QUORUM);
+        return;
+    }
     tn_node_id member = forward->options.clients->options.member;
     tn_member_set self = tn__forward_place(forward, member);
     entry->awaited =
@@ -77,19 +101,41 @@ static void ask_check_round(struct tn__forward *forward, struct tn__forward_entr
     }
 }
 
+/* Another member that objects stays awaited, because the result of its read may follow. */
+static void take_stall_reply(struct tn__forward *forward, struct tn__forward_entry *entry,
+                             tn_node_id from, const struct tn__forward_reply *reply)
+{
+    if (reply->verdict != TN__CLIENT_NO_HOLDING) {
+        bool is_result = reply->verdict == TN__CLIENT_OK || reply->verdict == TN__CLIENT_HELD ||
+                         reply->verdict == TN__CLIENT_UNAUTHORIZED ||
+                         reply->verdict == TN__CLIENT_FORBIDDEN;
+        tn__forward_fail(forward, entry, is_result ? reply->verdict : TN__CLIENT_NO_QUORUM);
+        return;
+    }
+    tn_member_set place = tn__forward_place(forward, from);
+    entry->waits |= reply->is_held ? place : 0;
+    if (!reply->is_held || from == forward->options.clients->options.member) {
+        entry->awaited &= ~place;
+    }
+    if (entry->awaited == 0) {
+        tn__forward_check_conclude(forward, entry);
+    }
+}
+
 void tn__forward_check_reply(struct tn__forward *forward, struct tn__forward_entry *entry,
                              tn_node_id from, const struct tn__forward_reply *reply, tn_time now)
 {
+    if (entry->operation == TN_FORWARD_STALL) {
+        take_stall_reply(forward, entry, from, reply);
+        return;
+    }
     const struct tn__query_report report = {.lease_ns = reply->ttl_ns,
                                             .quiet_ns = reply->held_ns,
                                             .version = (uint32_t)reply->version,
                                             .has_lease = reply->is_held,
                                             .is_waiting = reply->verdict != TN__CLIENT_OK};
     tn_member_set place = tn__forward_place(forward, from);
-    enum tn__query_outcome outcome = reply->is_held ? TN_QUERY_IN_USE : TN_QUERY_OPEN;
-    if (entry->operation == TN_FORWARD_QUERY) {
-        outcome = tn__lease_query_take(&entry->query, place, &report, now);
-    }
+    enum tn__query_outcome outcome = tn__lease_query_take(&entry->query, place, &report, now);
     entry->awaited &= ~place;
     if (outcome == TN_QUERY_CONFIRM) {
         tn__forward_renumber(forward, entry);

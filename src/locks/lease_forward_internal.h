@@ -26,7 +26,7 @@ struct tn__forward_entry {
     uint32_t next_free;    /* index + 1 */
     tn_member_set awaited; /* the places of the members whose reply is awaited */
     tn_member_set missing; /* of those that can't be reached, or have refused to reply */
-    tn_member_set waits;   /* FIND: of those at which the same request waits */
+    tn_member_set waits;   /* FIND: of those at which the same request waits. STALL: that object */
     tn_node_id member;     /* the one that is asked; 0: all are. FIND: the owner of `refusal` */
     tn_node_id successor;
     uint8_t operation; /* what the caller wants */

@@ -251,6 +251,10 @@ void tn__forward_serve(struct tn__forward *forward, tn_node_id from,
     case TN_FORWARD_QUERY:
     case TN_FORWARD_STALL:
         call.reply = tn__forward_check_serve(forward, request, now);
+        if (request->operation == TN_FORWARD_STALL &&
+            TN__FORWARD_HOST(forward, admit, request, (struct tn__span){0}) == TN__CLIENT_OK) {
+            TN__FORWARD_HOST(forward, read_keys, from, request);
+        }
         break;
     case TN_FORWARD_GONE:
         serve_gone(&call);

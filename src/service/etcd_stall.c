@@ -16,31 +16,64 @@ static void on_stall_read(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     }
 }
 
-static bool may_have_key(struct tn__service *service, struct tn__span name, tn__key_filter *filter)
-{
+/* A search of the keys below NAME/. */
+struct key_search {
     uint8_t from[TN_LOCK_NAME_BYTES_MAX + 1];
     uint8_t end[TN_LOCK_NAME_BYTES_MAX + 1];
-    tn_assert(name.count > 0 && name.count < sizeof(from));
-    memcpy(from, name.at, name.count);
-    memcpy(end, name.at, name.count);
-    from[name.count] = '/';
-    end[name.count] = '/' + 1;
-    const struct tn__etcd_range_request range = {.key = {from, name.count + 1},
-                                                 .range_end = {end, name.count + 1}};
-    struct tn__kv_scan *scan = NULL;
-    if (tn__kv_scan_begin(service->kv, &range, &scan) != TN_ETCD_ERROR_NONE) {
-        return true;
+    struct tn__etcd_range_request range;
+    struct tn__kv_scan *scan;
+};
+
+enum key_finding { KEY_NONE, KEY_FOUND, KEY_SEARCH_GOES_ON, KEY_SEARCH_FAILED };
+
+static void init_key_search(struct key_search *search, struct tn__span name)
+{
+    tn_assert(name.count > 0 && name.count < sizeof(search->from));
+    memcpy(search->from, name.at, name.count);
+    memcpy(search->end, name.at, name.count);
+    search->from[name.count] = '/';
+    search->end[name.count] = '/' + 1;
+    search->range = (struct tn__etcd_range_request){.key = {search->from, name.count + 1},
+                                                    .range_end = {search->end, name.count + 1}};
+    search->scan = NULL;
+}
+
+/* The caller of this function and the next two holds the store's lock. */
+static enum key_finding step_key_search(struct tn__service *service, struct key_search *search,
+                                        tn__key_filter *filter)
+{
+    if (search->scan == NULL &&
+        tn__kv_scan_begin(service->kv, &search->range, &search->scan) != TN_ETCD_ERROR_NONE) {
+        return KEY_SEARCH_FAILED;
     }
     struct tn__arena arena;
     struct tn__etcd_range_response part = {0};
     tn__etcd_arena_init(service, &arena);
-    bool may = tn__kv_scan_next(scan, service->options.step_looks_max, SIZE_MAX, &arena, &part);
-    for (size_t i = 0; i < part.kvs.count && !may; i++) {
+    bool has_more =
+        tn__kv_scan_next(search->scan, service->options.step_looks_max, SIZE_MAX, &arena, &part);
+    bool has_key = false;
+    for (size_t i = 0; i < part.kvs.count && !has_key; i++) {
         const struct tn__etcd_pair *pair = &part.kvs.at[i];
-        may = filter((const char *)pair->key.at, pair->key.count, name.count, pair->lease);
+        has_key = filter((const char *)pair->key.at, pair->key.count, search->range.key.count - 1,
+                         pair->lease);
     }
-    tn__kv_scan_free(scan);
     tn__arena_clear(&arena);
+    return has_key ? KEY_FOUND : has_more ? KEY_SEARCH_GOES_ON : KEY_NONE;
+}
+
+static void end_key_search(const struct key_search *search)
+{
+    if (search->scan != NULL) {
+        tn__kv_scan_free(search->scan);
+    }
+}
+
+static bool may_have_key(struct tn__service *service, struct tn__span name, tn__key_filter *filter)
+{
+    struct key_search search;
+    init_key_search(&search, name);
+    bool may = step_key_search(service, &search, filter) != KEY_NONE;
+    end_key_search(&search);
     return may;
 }
 
@@ -68,4 +101,88 @@ bool tn__service_is_stalled(struct tn__service *service, struct tn__span name,
     }
     tn__etcd_event_end(service);
     return is_stalled;
+}
+
+/* ---- A read for another member --------------------------------------------------------------- */
+
+struct peer_read {
+    struct tn__etcd_ask ask; /* must be the first field */
+    struct tn__key_read request;
+    struct key_search search;
+    char token[TN_ETCD_TOKEN_BYTES_MAX + 1];
+    char user[TN_KV_USER_BYTES_MAX + 1];
+};
+
+/* A text that is too long names no user. */
+static void copy_credential(char *text, size_t size, struct tn__span bytes)
+{
+    if (bytes.count > 0 && bytes.count < size) {
+        memcpy(text, bytes.at, bytes.count);
+    }
+}
+
+static enum tn__etcd_error deny_peer_read(const struct peer_read *read)
+{
+    struct tn__service *service = read->ask.service;
+    const struct tn__etcd_range_request *range = &read->search.range;
+    struct tn__etcd_token token = {0};
+    struct tn__kv_client client = {.user = tn__span_of(read->user)};
+    if (read->request.token.count > 0) {
+        client.user = tn__etcd_user_of_token(service, read->token, &token);
+        client.since = token.since;
+    }
+    tn__etcd_lock(service);
+    enum tn__etcd_error denial =
+        tn__kv_may_read(service->kv, &client, range->key, range->range_end);
+    tn__etcd_unlock(service);
+    return denial;
+}
+
+/* Each further step of a long search follows another read, so that other work runs in between. */
+static void on_peer_read(struct tn__etcd_ask *ask, enum tn__etcd_error error)
+{
+    struct peer_read *read = (struct peer_read *)(void *)ask;
+    struct tn__service *service = ask->service;
+    if (error == TN_ETCD_ERROR_NONE && tn__etcd_brief_view(service).has_halted) {
+        error = TN_ETCD_ERROR_STOPPED; /* this copy may differ from the others */
+    }
+    enum tn__etcd_error denial =
+        error == TN_ETCD_ERROR_NONE ? deny_peer_read(read) : TN_ETCD_ERROR_NONE;
+    tn__etcd_lock(service);
+    enum key_finding finding = error != TN_ETCD_ERROR_NONE ? KEY_SEARCH_FAILED
+                               : denial != TN_ETCD_ERROR_NONE
+                                   ? KEY_NONE
+                                   : step_key_search(service, &read->search, read->request.filter);
+    if (finding != KEY_SEARCH_GOES_ON) {
+        end_key_search(&read->search);
+    }
+    tn__etcd_unlock(service);
+    if (finding == KEY_SEARCH_GOES_ON) {
+        (void)tn__etcd_read(ask);
+        return;
+    }
+    if (finding != KEY_SEARCH_FAILED) {
+        read->request.done(&read->request, denial, finding == KEY_FOUND);
+    }
+    tn__etcd_free(service->options.heap, read);
+}
+
+void tn__service_read_keys(struct tn__service *service, const struct tn__key_read *read,
+                           tn_time now)
+{
+    const struct tn__memory *heap = service->options.heap;
+    struct peer_read *own =
+        service->is_open ? heap->allocate(heap->context, NULL, sizeof(*own)) : NULL;
+    if (own == NULL) {
+        return;
+    }
+    *own = (struct peer_read){
+        .ask = {.service = service, .done = on_peer_read, .avoids_read_lease = true},
+        .request = *read};
+    init_key_search(&own->search, read->name);
+    copy_credential(own->token, sizeof(own->token), read->token);
+    copy_credential(own->user, sizeof(own->user), read->certified_user);
+    tn__etcd_event_begin(service, now);
+    (void)tn__etcd_read(&own->ask); /* without a read lease, `done` is always called */
+    tn__etcd_event_end(service);
 }

@@ -3,7 +3,9 @@
  *
  * The first question starts a linearizable read. The store is *stalled* once no such read has
  * succeeded, and its revision has not changed, for as long as a client's read waits for a
- * leader. */
+ * leader.
+ *
+ * If only the store of the client's member fails, another member reads the keys in its place. */
 #ifndef TN_SERVICE_ETCD_STALL_H
 #define TN_SERVICE_ETCD_STALL_H
 
@@ -15,5 +17,24 @@ typedef bool tn__key_filter(const char *key, size_t key_bytes, size_t name_bytes
  * also if there are more keys than one step may read. */
 bool tn__service_is_stalled(struct tn__service *service, struct tn__span name,
                             tn__key_filter *filter, tn_time now);
+
+/* A read of a lock's keys for the client of another member. */
+struct tn__key_read {
+    struct tn__span name;
+    struct tn__span token;          /* of the client's login */
+    struct tn__span certified_user; /* counts if there is no token */
+    tn__key_filter *filter;
+    /* Not called if the read fails. `denial`: why the client may not read the keys, or NONE. The
+     * texts above are not valid any more. */
+    void (*done)(const struct tn__key_read *read, enum tn__etcd_error denial, bool has_key);
+    void *context; /* the caller's, as are the next three */
+    tn_node_id origin;
+    uint64_t number;
+    tn_time sent;
+};
+
+/* Begin a linearizable read: does a key below `name`/ pass the filter? */
+void tn__service_read_keys(struct tn__service *service, const struct tn__key_read *read,
+                           tn_time now);
 
 #endif

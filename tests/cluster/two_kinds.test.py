@@ -437,6 +437,21 @@ def silence_does_not_mean_free(members, client, kind, path):
                 outcome == "timeout" and now() >= begun + LIMIT, f"{outcome} {waiter.said}")
 
 
+def an_unanswered_check_blocks_no_other_client(members, client):
+    deaf, name = Balancer(members.client_ports[:1], swallows=b"/v1/durable"), next(names)
+    program = "import sys, tenure; tenure.Client(sys.argv[1]).lock(sys.argv[2]).acquire()"
+    waiter = cluster.start(Tool(deaf.endpoint, name, "plain").words if client is Tool else
+                           [sys.executable, "-c", program, deaf.endpoint, name],
+                           env=cluster.environment(PYTHONPATH=str(cluster.SOURCE / "python")))
+    assert wait_for(lambda: "holder" in page(members.client_ports[0], f"/v1/who?name={name}"))
+    rival = Tool(members.endpoint(1), name, "plain", 60)
+    outcome = rival.take()
+    suite.check(f"{client.__name__}: a check without an answer blocks no other client",
+                outcome == "held" and waiter.poll() is None, outcome)
+    waiter.kill()
+    rival.release()
+
+
 def a_durable_lock_needs_no_end_of_the_restart_wait():
     (SCRATCH / "fresh").mkdir()
     fresh = cluster.Cluster(1, lease="600s", flags=FLAGS, scratch=SCRATCH / "fresh").start_all()
@@ -551,6 +566,8 @@ def main():
     for port in members.client_ports:  # waits until the store is open there
         Caller(port).must("kv/put", key=b64("founded"))
     a_check_takes_no_read_lease(members)
+    long = [Call(an_unanswered_check_blocks_no_other_client, members, client)
+            for client in (Tool, Python)]
     for client, crowd in ((Tool, 20), (Python, 100)):
         kinds_exclude_each_other(members, client)
         a_plain_waiter_keeps_its_place(members, client)
@@ -563,10 +580,10 @@ def main():
             (a_durable_waiter_moves_to_the_end,), (waiters_step_aside_for_a_nested_lock,),
             (a_wait_ends_at_its_limit, "plain", "reader"),
             (a_wait_ends_at_its_limit, "reader", "plain"),
-            (silence_does_not_mean_free, "plain", b"/v1/durable?name"),
+            (silence_does_not_mean_free, "plain", b"/v1/durable"),
             (silence_does_not_mean_free, "writer", QUERY)]
     for call in [Call(test, members, client, *more)
-                 for test, *more in slow for client in (Tool, Python)]:
+                 for test, *more in slow for client in (Tool, Python)] + long:
         assert call.failure() is None, call.failure()
     a_plain_lock_finds_etcds_lock_among_much_data(members)
     nested_locks(members)

@@ -45,13 +45,28 @@ static void answer_query(struct tn__connection *connection, enum tn__client_verd
                              verdict == TN__CLIENT_UNCHECKED));
 }
 
+static void answer_stall(struct tn__connection *connection, enum tn__client_verdict verdict)
+{
+    if (verdict == TN__CLIENT_OK || verdict == TN__CLIENT_HELD) {
+        answer(connection, verdict == TN__CLIENT_HELD);
+    } else if (verdict == TN__CLIENT_UNAUTHORIZED) {
+        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
+                     "the keys below the lock's name can't be read without a valid login");
+    } else if (verdict == TN__CLIENT_FORBIDDEN) {
+        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
+                     "the keys below the lock's name can't be read: permission denied");
+    } else {
+        tn__api_answer(connection, 200,
+                       json_pack("{s:b}", "stalled", verdict == TN__CLIENT_UNCHECKED));
+    }
+}
+
 void tn__api_check_finish(struct tn__connection *connection,
                           const struct tn__forward_outcome *outcome)
 {
     enum tn__client_verdict verdict = outcome->answer.verdict;
     if (outcome->operation == TN_FORWARD_STALL) {
-        tn__api_answer(connection, 200,
-                       json_pack("{s:b}", "stalled", verdict == TN__CLIENT_UNCHECKED));
+        answer_stall(connection, verdict);
     } else if (verdict == TN__CLIENT_NO_QUORUM) {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
                      "too few members have answered whether the name is locked: try again");
@@ -184,14 +199,14 @@ void tn__api_durable(struct tn__api_call *request)
         !tn__api_take_number(request, "stalled", 0, 1, &asks_stall)) {
         return;
     }
-    if (asks_stall != 0) {
-        ask_members(request, TN_FORWARD_STALL, name.text, name.bytes);
-        return;
-    }
     /* A member that has the store open tells each other one (tn__hints_announce_store()). A lock is
      * granted by a majority, so if a key was stored before it, this member has been told. */
     if (name.table != 0 || store == NULL || !atomic_load(&store->is_wanted)) {
         answer(connection, false);
+        return;
+    }
+    if (asks_stall != 0) {
+        ask_members(request, TN_FORWARD_STALL, name.text, name.bytes);
         return;
     }
     struct durable_call *durable = calloc(1, sizeof(*durable) + name.bytes);

@@ -162,6 +162,7 @@ static enum tn__right right_of(const struct tn__forward_request *request)
     case TN_FORWARD_RELEASE_ALL:
     case TN_FORWARD_WHO:
     case TN_FORWARD_LEADER:
+    case TN_FORWARD_STALL:
         return TN_RIGHT_READ;
     case TN_FORWARD_END:
         return tn__node_lease_is_reserved((const char *)request->name.at, request->name.count)
@@ -267,6 +268,34 @@ static bool is_stalled(void *context, struct tn__span name)
            tn__service_is_stalled(&store->service, name, tn__durable_is_lock_key, tn__clock_now());
 }
 
+static void on_keys_read(const struct tn__key_read *read, enum tn__etcd_error denial, bool has_key)
+{
+    const struct tn__api *api = read->context;
+    enum tn__client_verdict verdict = has_key ? TN__CLIENT_HELD : TN__CLIENT_OK;
+    if (denial != TN_ETCD_ERROR_NONE) {
+        verdict = denial == TN_ETCD_ERROR_PERMISSION_DENIED ? TN__CLIENT_FORBIDDEN
+                                                            : TN__CLIENT_UNAUTHORIZED;
+    }
+    tn__forward_keys_read(api->forward, read->origin, read->number, read->sent, verdict);
+}
+
+static void read_keys(void *context, tn_node_id origin, const struct tn__forward_request *request)
+{
+    struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    const struct tn__key_read read = {.name = request->name,
+                                      .token = request->identity.token,
+                                      .certified_user = request->identity.user,
+                                      .filter = tn__durable_is_lock_key,
+                                      .done = on_keys_read,
+                                      .context = context,
+                                      .origin = origin,
+                                      .number = request->number,
+                                      .sent = request->sent};
+    if (store != NULL) {
+        tn__service_read_keys(&store->service, &read, tn__clock_now());
+    }
+}
+
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 int tn__api_forward_open(struct tn__api *api)
@@ -284,7 +313,8 @@ int tn__api_forward_open(struct tn__api *api)
                  .leader_version = get_leader_version,
                  .operate = operate,
                  .reveal_name = reveal_name,
-                 .is_stalled = is_stalled},
+                 .is_stalled = is_stalled,
+                 .read_keys = read_keys},
         .clients = api->clients,
         .leases = tn__node_leases_of(api->node),
         .entries_max = TN_FORWARD_ENTRIES_DEFAULT,

@@ -1,6 +1,6 @@
 /* The requests of the check for the other kind of lock. other_kind.h has its rules.
  *
- *   plain lock     KEYS -- no answer --> STALL --> KEYS, at the next endpoint
+ *   plain lock     KEYS -- no answer --> STALL, at the next endpoint -- no answer --> KEYS
  *     nested       KEYS -- in use --> QUEUE: is the outer lock the only holder?
  *   durable lock   QUERY -- not free --> ACQUIRE -- held --> HOLDER --> ACQUIRE, waiting --> QUERY
  *
@@ -13,7 +13,11 @@
 #define CHECK_DOUBLINGS_MAX 3U
 #define CHECK_REQUEST_NS_MIN (50 * TN_MILLISECOND) /* from one request to the next */
 
+/* A plain client keeps its lock at least so long without an answer. */
+#define CHECK_SILENCE_NS (5 * TN_SECOND)
+
 static tn__lock_step send_kind_check;
+static tn__lock_handler on_durable_keys;
 
 static struct tn__lock_action *call_for_check(struct tn__lock_client *client,
                                               enum tn__lock_operation operation,
@@ -40,6 +44,15 @@ static bool is_check_overdue(const struct tn__lock_client *client)
         return client->now >= client->wait.until;
     }
     return check->silent_rounds > 0 && client->now >= check->heard_at + client->options.timeout_ns;
+}
+
+/* Even the longest timeout has brought no answer. A client of another member may get one. */
+static bool blocks_other_clients(const struct tn__lock_client *client)
+{
+    const struct tn__lock_check *check = &client->check;
+    return !client->options.is_durable && client->wait.until != TN_LOCK_ONCE &&
+           check->silent_rounds > CHECK_DOUBLINGS_MAX &&
+           client->now >= check->heard_at + CHECK_SILENCE_NS;
 }
 
 static void fail_kind_check(struct tn__lock_client *client)
@@ -85,6 +98,8 @@ static void take_kind_answer(struct tn__lock_client *client, enum tn__kind_answe
         tn__lock_give_way(client);
     } else if (is_check_overdue(client)) {
         fail_kind_check(client);
+    } else if (blocks_other_clients(client)) {
+        tn__lock_release(client, tn__lock_pause_turn);
     } else {
         tn__lock_refresh(client, continue_kind_check);
     }
@@ -99,9 +114,23 @@ static void on_check_excuse(struct tn__lock_client *client, const struct tn__loc
 
 static void ask_check_excuse(struct tn__lock_client *client)
 {
-    call_for_check(client,
-                   client->options.is_durable ? TN_LOCK_OP_CHECK_STATUS : TN_LOCK_OP_CHECK_STALL,
-                   on_check_excuse);
+    call_for_check(client, TN_LOCK_OP_CHECK_STATUS, on_check_excuse);
+}
+
+/* The read of another member counts like that of the client's own. */
+static void on_other_members(struct tn__lock_client *client, const struct tn__lock_event *event)
+{
+    bool is_read = event->kind == TN_LOCK_GOT_OK || event->kind == TN_LOCK_GOT_REFUSED;
+    if (event->is_in_use && client->options.has_durable_outer) {
+        client->check.rule.has_met = true; /* only the queue shows whose keys these are */
+        is_read = false;
+    }
+    (is_read ? on_durable_keys : on_check_excuse)(client, event);
+}
+
+static void ask_other_members(struct tn__lock_client *client)
+{
+    call_for_check(client, TN_LOCK_OP_CHECK_STALL, on_other_members);
 }
 
 /* A member without queries knows only its own restart wait, so all endpoints are tried first. */
@@ -110,8 +139,9 @@ static void on_check_pause(struct tn__lock_client *client, const struct tn__lock
     (void)event;
     const struct tn__lock_check *check = &client->check;
     bool lacks_query = client->last_call.operation == TN_LOCK_OP_CHECK_ACQUIRE;
-    if (!check->rule.has_met &&
-        (!client->options.is_durable || (lacks_query && check->silent_rounds > 0))) {
+    if (!client->options.is_durable && client->lease == 0) { /* else they would find its own key */
+        tn__lock_refresh(client, ask_other_members);
+    } else if (!check->rule.has_met && lacks_query && check->silent_rounds > 0) {
         tn__lock_refresh(client, ask_check_excuse);
     } else {
         take_kind_answer(client, TN_KIND_NO_ANSWER, 0);

@@ -114,6 +114,9 @@ tn__lock_step tn__lock_give_way;
 
 bool tn__lock_may_join(const struct tn__lock_client *client);
 
+/* A plain client has released its lock, and waits for it again after a random pause. */
+tn__lock_step tn__lock_pause_turn;
+
 /* A waiter has found a key, and has released its wait. */
 tn__lock_handler tn__lock_join_early;
 

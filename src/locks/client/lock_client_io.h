@@ -56,7 +56,7 @@ enum tn__lock_operation {
     /* The check for the other kind. REFUSED: it is not offered, or not permitted. */
     TN_LOCK_OP_CHECK_KEYS,    /* is_in_use */
     TN_LOCK_OP_CHECK_QUEUE,   /* queue, with all keys */
-    TN_LOCK_OP_CHECK_STALL,   /* is_impossible */
+    TN_LOCK_OP_CHECK_STALL,   /* is_in_use. UNAVAILABLE, also if not offered: is_impossible */
     TN_LOCK_OP_CHECK_QUERY,   /* is_in_use. UNAVAILABLE: is_impossible */
     TN_LOCK_OP_CHECK_ACQUIRE, /* for TN_KIND_TTL_NS, with `wait_ns`: id */
     TN_LOCK_OP_CHECK_RELEASE, /* `id` */

@@ -47,6 +47,12 @@ bool tn__lock_may_join(const struct tn__lock_client *client)
            client->state == TN_GRANT_NONE;
 }
 
+void tn__lock_pause_turn(struct tn__lock_client *client)
+{
+    uint32_t random = (uint32_t)tn__random_next(&client->random);
+    wait_again_at(client, client->now + tn__kind_pause(client->turns.pauses_count++, random));
+}
+
 static void join_or_pause(struct tn__lock_client *client)
 {
     struct tn__lock_turns *turns = &client->turns;
@@ -55,8 +61,7 @@ static void join_or_pause(struct tn__lock_client *client)
         tn__lock_wait_begin(client);
         return;
     }
-    uint32_t random = (uint32_t)tn__random_next(&client->random);
-    wait_again_at(client, client->now + tn__kind_pause(turns->pauses_count++, random));
+    tn__lock_pause_turn(client);
 }
 
 static void warn_of_two_kinds(struct tn__lock_client *client)
@@ -86,6 +91,8 @@ void tn__lock_give_way(struct tn__lock_client *client)
         client->lease = 0;
         client->state = TN_GRANT_NONE;
         wait_again_at(client, client->locked + TN_KIND_QUEUE_NS);
+    } else if (client->check.silent_rounds > 0) { /* its endpoints may not serve the queue either */
+        tn__lock_release(client, tn__lock_pause_turn);
     } else {
         tn__lock_release(client, join_or_pause);
     }

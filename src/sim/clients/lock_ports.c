@@ -321,6 +321,36 @@ static bool is_stalled(void *context, struct tn__span name)
     return is;
 }
 
+static void on_keys_read(const struct tn__key_read *read, enum tn__etcd_error denial, bool has_key)
+{
+    const struct tn__lock_port *port = read->context;
+    if (port->queue != NULL) {
+        tn__forward_keys_read(port->forward, read->origin, read->number, read->sent,
+                              denial != TN_ETCD_ERROR_NONE ? TN__CLIENT_FORBIDDEN
+                              : has_key                    ? TN__CLIENT_HELD
+                                                           : TN__CLIENT_OK);
+    }
+}
+
+static void read_keys(void *context, tn_node_id origin, const struct tn__forward_request *request)
+{
+    const struct tn__lock_port *port = context;
+    const struct tn__world *world = port->clients->world;
+    struct tn__world_service *host = tn__world_service(world, port->process);
+    const struct tn__key_read read = {.name = request->name,
+                                      .filter = tn__durable_is_lock_key,
+                                      .done = on_keys_read,
+                                      .context = context,
+                                      .origin = origin,
+                                      .number = request->number,
+                                      .sent = request->sent};
+    if (host != NULL && !tn__world_is_witness(world, port->process)) {
+        tn__sim_service_wake(host, world->now);
+        tn__service_read_keys(&host->service, &read, tn__lock_port_now(port));
+        tn__sim_service_turned(host, 1);
+    }
+}
+
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 void tn__lock_port_open(struct tn__lock_port *port)
@@ -349,7 +379,8 @@ void tn__lock_port_open(struct tn__lock_port *port)
                                                          .admit = admit,
                                                          .operate = operate,
                                                          .reveal_name = reveal_name,
-                                                         .is_stalled = is_stalled},
+                                                         .is_stalled = is_stalled,
+                                                         .read_keys = read_keys},
                                                 .clients = port->queue,
                                                 .leases = process_of(port)->lease,
                                                 .entries_max = ENTRIES,

@@ -85,7 +85,7 @@ static void send_request(struct tn__job *job)
     drop_late_renewal(job, action->uses_stream ? 0 : 1U << action->endpoint);
     bool is_new = action->uses_stream || (job->connected >> action->endpoint & 1U) == 0;
     tn_time late_ns = is_new ? job->resolve_ns : 0;
-    if (is_new && job->plan.has_balancer) {
+    if (is_new && job->plan.has_balancer && !job->plan.has_one_member) {
         balance(job);
     }
     *request = (struct tn__job_request){

@@ -210,6 +210,39 @@ static void try_stall(const struct kinds_trial *trial)
     stall_stores(trial, false);
 }
 
+/* A job's only member grants locks, but executes nothing. So its copy lacks the key of a reader. A
+ * job that can't ask the other members gets no lock, and must leave it to a rival. */
+static void try_lone_stall(const struct kinds_trial *trial)
+{
+    struct tn__job_plan lone = plan_kind(trial, false);
+    struct tn__job_plan rival = plan_kind(trial, true);
+    if (lone.first == rival.first || !tn__jobs_store_has_spare(trial->world)) {
+        return;
+    }
+    lone.has_balancer = lone.has_one_member = true;
+    lone.is_former = !trial->has_checks || tn__jobs_below(trial->jobs, 4) == 0;
+    stall_stores(trial, toss(trial)); /* the copies of further members may lack the key, too */
+    tn__world_service(trial->world, rival.first)->is_stalled = false;
+    tn__world_service(trial->world, lone.first)->is_stalled = true;
+    tn__job_start(trial->first, &rival);
+    if (gets_lock(trial, trial->first, "other members stall a reader")) {
+        tn__job_start(trial->second, &lone);
+        pass_time(trial, FAULT_NS);
+        tn__job_cancel(trial->first);
+        if (lone.is_former) {
+            rival.is_durable = false;
+            rival.mode.kind = TN_DURABLE_WRITER;
+            tn__job_start(trial->third, &rival);
+            (void)gets_lock(trial, trial->third, "a check without an answer blocks the name");
+        } else {
+            (void)gets_lock(trial, trial->second, "a plain lock needs the store of its member");
+        }
+        (void)demand(trial, !trial->second->is_unchecked, "job.check",
+                     "one stalled member ends a check");
+    }
+    stall_stores(trial, false);
+}
+
 static void try_only_readers(const struct kinds_trial *trial)
 {
     const struct tn__job_request *before = trial->jobs->newest;
@@ -242,6 +275,8 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs)
     /* Those with a fault leave locks behind, so a run has only one of them, at its end. */
     static void (*const trials[])(const struct kinds_trial *trial) = {try_only_readers, try_turns,
                                                                       try_nesting, try_upgrade};
+    static void (*const faults[])(const struct kinds_trial *trial) = {try_silence, try_stall,
+                                                                      try_lone_stall};
     if (jobs == NULL || jobs->world->options.store == 0 || jobs->world->lasting != 0) {
         return;
     }
@@ -265,7 +300,7 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs)
         trials[i](&trial);
         end_all_jobs(&trial);
     }
-    (toss(&trial) ? try_silence : try_stall)(&trial);
+    faults[tn__jobs_below(jobs, sizeof(faults) / sizeof(faults[0]))](&trial);
     end_all_jobs(&trial);
     pass_time(&trial, expiry_ns);
 }

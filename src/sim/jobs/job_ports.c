@@ -293,7 +293,8 @@ static void ask_members(struct tn__job_request *request, enum tn__forward_operat
     struct tn__lock_port *port = port_of(request);
     const struct tn__forward_caller caller = {.cookie = request->cookie};
     if (!tn__forward_can_check(port->forward) || request->job->plan.is_former) {
-        reply_kind(request, TN_LOCK_GOT_REFUSED);
+        reply_kind(request,
+                   operation == TN_FORWARD_QUERY ? TN_LOCK_GOT_REFUSED : TN_LOCK_GOT_UNAVAILABLE);
     } else if (!tn__forward_check_name(port->forward, operation, tn__span_of(TN_JOBS_LOCK), &caller,
                                        tn__lock_port_now(port))) {
         reply_kind(request, TN_LOCK_GOT_UNAVAILABLE);

@@ -17,7 +17,7 @@
  *   job.standby   a standby runs within a lease time and two seconds of the end of the holder's
  *                 process, whichever member freezes
  *   job.turn      neither kind starves the other, a nested job gets its lock, and the checks of
- *                 durable jobs take no lock
+ *                 durable jobs take no lock. A plain job gets its lock at a member that can't read
  *   job.keeps     a holder keeps its plain lock through each kind of outage of its member
  *   job.place     a standby does not leave a member that is well
  *   job.memory    a frozen endpoint costs a program one timeout, however many locks it takes

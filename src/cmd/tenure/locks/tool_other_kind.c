@@ -40,7 +40,7 @@ static bool send_request(struct tn__exchange *exchange)
         return tn__exchange_call(exchange, "/v3/kv/range",
                                  tn__queue_request(exchange->keeper->name));
     case TN_LOCK_OP_CHECK_STALL:
-        return tn__exchange_get(exchange, "/v1/durable?stalled=1&", NULL);
+        return tn__exchange_get(exchange, "/v1/durable?stalled=1&", table);
     case TN_LOCK_OP_CHECK_QUERY:
         return tn__exchange_get(exchange, "/v1/plain?", NULL);
     case TN_LOCK_OP_CHECK_ACQUIRE:
@@ -54,6 +54,12 @@ static bool send_request(struct tn__exchange *exchange)
     default:
         return tn__exchange_call(exchange, "/v1/status", NULL);
     }
+}
+
+/* Has a member read the keys, or found that the client may not? */
+static bool has_read_result(int status, const json_t *json)
+{
+    return status == 401 || status == 403 || json_is_boolean(json_object_get(json, "in_use"));
 }
 
 void tn__exchange_check(struct tn__exchange *exchange)
@@ -92,5 +98,10 @@ void tn__exchange_check(struct tn__exchange *exchange)
         event->is_check = json_object_get(json, "holder") != NULL && !shows_holder(json);
         event->is_impossible =
             tn__tool_flag(json, "stalled") || tn__tool_number(json, "restart_wait_ms", 0) > 0;
+    }
+    if (exchange->action->operation == TN_LOCK_OP_CHECK_STALL &&
+        (event->kind == TN_LOCK_GOT_OK || event->kind == TN_LOCK_GOT_REFUSED) &&
+        !(is_object && has_read_result(status, json))) {
+        event->kind = TN_LOCK_GOT_UNAVAILABLE;
     }
 }
