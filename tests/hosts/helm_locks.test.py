@@ -9,6 +9,7 @@ import sys
 import time
 
 from helm_world import play_with_helm, the_chart_is_installed
+from kubernetes_node import run
 from kubernetes_world import HOME, SERVICE, SOURCE, cluster, eventually, expect, page
 
 UPGRADES = page("guides/helm.md#upgrade")
@@ -83,8 +84,8 @@ def they_keep_them_through_a_rollout(world):
     expect_no_change()
 
 
-def ask_pod(world, pod, command):
-    return json.loads(world.sh(f"kubectl exec {pod} -- tenure {command} --json"))
+def ask_pod(pod, command):
+    return json.loads(run("kubectl", "exec", pod, "--", "tenure", *command.split(), "--json"))
 
 
 def container_of(world, pod):
@@ -102,17 +103,17 @@ def kill_pod(world, pod):
     world.expect_voters(3)
 
 
-def find_tokens(world):
-    return {name: ask_pod(world, "tenure-0", f"who /jobs/{name}")["token"] for name in NAMES}
+def find_tokens():
+    return {name: ask_pod("tenure-0", f"who /jobs/{name}")["token"] for name in NAMES}
 
 
 def they_keep_them_while_each_pod_is_killed(world):
-    before = find_tokens(world)
+    before = find_tokens()
     for number in range(3):
         kill_pod(world, f"tenure-{number}")
         time.sleep(LEASE_SECONDS + 1)  # the restart wait, and longer than a lock lasts unrenewed
         expect_no_change()
-    after = find_tokens(world)
+    after = find_tokens()
     expect(all(after[name] > before[name] for name in NAMES), "each lock was adopted",
            (before, after))
 
