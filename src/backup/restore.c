@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -20,10 +19,6 @@
 #include "store/machine_files.h"
 
 #define UNFINISHED TN_NODE_FILE_PREPARED
-
-/* A starting node locks the directory only while it opens its node file. A restore waits 10 s. */
-#define LOCK_PAUSE_US 10000U
-#define LOCK_TRIES_MAX 1000U
 
 /* ---- The directory --------------------------------------------------------------------------- */
 
@@ -270,21 +265,13 @@ static int undo_move(tn__file opened)
     return move.error;
 }
 
-/* Lock the directory itself, which shows a starting node that the staged files are not abandoned
- * (node/node_start.c). The file "lock" would not do: its holder counts as a running member. On a
- * file system that can't lock a directory, the restore goes on without the lock. */
-static int lock_directory(tn__file directory, const char *data_dir, char *why, size_t why_size)
+/* A read lock on the directory itself shows a starting node that the staged files are not abandoned
+ * (node/node_start.c). The holder of the file "lock" would count as a running member, and a program
+ * may use flock() itself. On a file system without such locks, the restore goes on. */
+static void set_restore_lock(tn__file directory, short type)
 {
-    for (uint32_t tries = 0; tries < LOCK_TRIES_MAX; tries++) {
-        if (flock((int)directory, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) {
-            return TN_OK;
-        }
-        (void)usleep(LOCK_PAUSE_US);
-    }
-    snprintf(why, why_size,
-             "data directory %s is locked, probably by another restore: wait until that has ended",
-             data_dir);
-    return TN_ERROR_NOT_EMPTY;
+    const struct flock lock = {.l_type = type, .l_whence = SEEK_SET};
+    (void)fcntl((int)directory, F_OFD_SETLK, &lock);
 }
 
 int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *fill, void *context,
@@ -298,8 +285,8 @@ int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *f
     if (error != TN_OK) {
         return explain_unusable(restore->data_dir, error, why, why_size);
     }
-    error = lock_directory(directory, restore->data_dir, why, why_size);
-    error = error == TN_OK ? tn__restore_check_unused(restore->data_dir, why, why_size) : error;
+    set_restore_lock(directory, F_RDLCK);
+    error = tn__restore_check_unused(restore->data_dir, why, why_size);
     error = error == TN_OK ? undo_move(directory) : error;
     if (error == TN_OK) {
         error = tn__restore_prepare(restore, directory, fill, context, why, why_size);
@@ -308,7 +295,7 @@ int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *f
         }
     }
     error = error == TN_OK ? tn__restore_move(directory) : error;
-    (void)flock((int)directory, LOCK_UN); /* a child of fork() may share the descriptor */
+    set_restore_lock(directory, F_UNLCK); /* a child of fork() may share the descriptor */
     files.operations->close(files.context, directory);
     return error;
 }

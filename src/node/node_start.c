@@ -2,12 +2,10 @@
 #define _GNU_SOURCE
 #include "node/node_start.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -243,36 +241,33 @@ static int wait_for_restore(struct host *host, struct tn__text *why)
     return TN_ERROR_NOT_MEMBER;
 }
 
+/* A restore holds a lock on the directory (backup/restore.c). */
+static bool has_restore_lock(const char *path)
+{
+    int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) {
+        return false;
+    }
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    bool is_locked = fcntl(directory, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    close(directory);
+    return is_locked;
+}
+
 /* Is a restore running, or has one ended since INSPECT? In the second case, the node's settings
  * and its peers' answers are those for an empty directory. */
-static bool meets_restore(const struct tn__start *start, bool is_locked_by_other)
+static bool meets_restore(const struct tn__start *start)
 {
+    bool is_locked = has_restore_lock(start->options.path);
     struct tn__directory now;
     if (tn__directory_inspect(&now, &start->options.files, start->options.path) != TN_OK) {
         return false; /* tn__start_open() reports the error */
     }
-    if (is_locked_by_other && (now.has_prepared || !now.has_node_file)) {
+    if (is_locked && (now.has_prepared || !now.has_node_file)) {
         return true;
     }
     return !start->directory.is_readable && now.is_readable &&
            tn__is_restored(&now.record.restored);
-}
-
-/* A restore holds an exclusive lock on the directory (backup/restore.c). So staged files that the
- * node finds under its shared lock are abandoned. */
-static int open_node_file(struct host *host, struct tn__text *why)
-{
-    int directory = open(host->options->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool is_locked_by_other =
-        directory >= 0 && flock(directory, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-    bool waits = meets_restore(&host->start, is_locked_by_other);
-    int error =
-        waits ? TN_OK : tn__start_open(&host->start, &host->node->file_writer.node_file, why);
-    if (directory >= 0) {
-        (void)flock(directory, LOCK_UN); /* a child of fork() may share the descriptor */
-        close(directory);
-    }
-    return waits ? wait_for_restore(host, why) : error;
 }
 
 /* ---- The whole start ------------------------------------------------------------------------- */
@@ -287,7 +282,9 @@ static int carry_out(struct host *host, struct tn__text *why)
     case TN_START_CONFIGURE:
         return configure(host, why);
     case TN_START_OPEN:
-        return open_node_file(host, why);
+        return meets_restore(&host->start)
+                   ? wait_for_restore(host, why)
+                   : tn__start_open(&host->start, &host->node->file_writer.node_file, why);
     default:
         return ask(host, why);
     }
