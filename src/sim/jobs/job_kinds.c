@@ -210,13 +210,22 @@ static void try_stall(const struct kinds_trial *trial)
     stall_stores(trial, false);
 }
 
+/* A voter may be a witness, or may have left during an earlier trial. */
+static bool has_store(const struct kinds_trial *trial, uint32_t process)
+{
+    return tn__lock_trials_is_voter(trial->world, process) &&
+           tn__world_is_full(trial->world, process) &&
+           tn__world_service(trial->world, process) != NULL;
+}
+
 /* A job's only member grants locks, but executes nothing. So its copy lacks the key of a reader. A
  * job that can't ask the other members gets no lock, and must leave it to a rival. */
 static void try_lone_stall(const struct kinds_trial *trial)
 {
     struct tn__job_plan lone = plan_kind(trial, false);
     struct tn__job_plan rival = plan_kind(trial, true);
-    if (lone.first == rival.first || !tn__jobs_store_has_spare(trial->world)) {
+    if (lone.first == rival.first || !has_store(trial, lone.first) ||
+        !has_store(trial, rival.first) || !tn__jobs_store_has_spare(trial->world)) {
         return;
     }
     lone.has_balancer = lone.has_one_member = true;
