@@ -36,8 +36,9 @@ endif()
 # the main() of that name. A test that replaces a function of the library or the system is alone.
 # house/programs.test.py names one that is missing here.
 set(unit_words cmd lease log wal)
-set(tests_alone api_probes backup backup_read dial_names first_symbols group_threads "kv(_.*)?"
-    listener_memory log_check planner_check "renewals.*" replica_logs "service.*" system_state)
+set(tests_alone api_probes backup backup_read backup_schedule dial_names first_symbols group_threads
+    "kv(_.*)?" listener_memory log_check planner_check "renewals.*" replica_logs "service.*"
+    system_state)
 list(JOIN tests_alone | tests_alone)
 file(GLOB test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*_test.c)
 if(NOT TARGET tn::leveldb)
