@@ -128,8 +128,10 @@ int tn__wal_states_apply(struct tn__wal_states *states, const struct tn__wal_rec
         bool is_empty = tn_log_ballot_equal(record->ballot, TN_WAL_EMPTY_PROMISE);
         state->promise = is_empty ? state->promise : record->ballot;
         /* V4: a member that may have lost a promise makes no new one, unless it is alone and has
-         * accepted the loss. Then no other member relies on the lost promise. */
-        state->doubtful = state->doubtful && record->kind != TN_LOG_RECORD_PROMISE;
+         * accepted the loss. Then no other member relies on the lost promise. A STATE stands for a
+         * PROMISE whose segment is deleted, as a power loss can bring back only an older one. */
+        state->doubtful = state->doubtful && record->kind != TN_LOG_RECORD_PROMISE &&
+                          record->kind != TN_LOG_RECORD_STATE;
     }
     if (record->committed > state->committed) {
         state->committed = record->committed;

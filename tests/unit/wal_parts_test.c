@@ -179,6 +179,24 @@ static void V4_a_restated_key_gets_no_doubt_from_the_former_one(void **state)
     }
 }
 
+/* A power loss can bring back a deleted segment with a doubt, but not the one with its end. */
+static void V4_a_restated_higher_promise_ends_the_doubt(void **state)
+{
+    (void)state;
+    struct tn__wal_states states = {.memory = memory};
+    struct tn__wal_record record = {.group = 4, .kind = TN_LOG_RECORD_STATE, .doubtful = true};
+    for (record.ballot.attempt = 1; record.ballot.attempt <= 2; record.ballot.attempt++) {
+        assert_int_equal(tn__wal_states_apply(&states, &record), TN_OK);
+        assert_true(tn__wal_states_find(&states, 4)->doubtful);
+    }
+    record.doubtful = false;
+    for (record.ballot.attempt = 2; record.ballot.attempt <= 3; record.ballot.attempt++) {
+        assert_int_equal(tn__wal_states_apply(&states, &record), TN_OK);
+        assert_int_equal(tn__wal_states_find(&states, 4)->doubtful, record.ballot.attempt == 2);
+    }
+    tn__wal_states_free(&states);
+}
+
 /* A deletion that is lost may have been followed by promises under the next key. */
 static void V4_a_deletion_after_lost_promises_is_doubted_as_well(void **state)
 {
@@ -311,6 +329,7 @@ int main(void)
         cmocka_unit_test(V3_a_promise_never_falls_and_a_learned_slot_touches_none),
         cmocka_unit_test(V4_a_group_whose_last_promise_lies_at_the_damage_is_doubted),
         cmocka_unit_test(V4_a_restated_key_gets_no_doubt_from_the_former_one),
+        cmocka_unit_test(V4_a_restated_higher_promise_ends_the_doubt),
         cmocka_unit_test(V4_a_deletion_after_lost_promises_is_doubted_as_well),
         cmocka_unit_test(D6_a_window_gives_zeros_for_what_cannot_be_read_and_says_so),
         cmocka_unit_test(only_names_of_segments_are_numbers),
