@@ -286,13 +286,13 @@ static bool has_stray_files(const struct tn__opening *opening, const struct tn__
     if (opening->from == NULL) { /* the state has a slot if a loss of the log was accepted */
         return executor->state.slot == 0 && !tn__recovery_has_begun(opening->found);
     }
-    /* A restore by an older release has left no mark. A member that has joined has copied its
-     * checkpoint instead, and may have crashed when it had loaded the files. */
-    const struct tn__roster *roster = opening->roster;
-    bool has_joined = roster != NULL && roster->since[opening->log.self] > roster->founded;
-    return !has_joined && executor->state.slot >= TN_RESTORE_SKIPPED_SLOTS &&
-           tn__files_inbox_is_whole(&opening->executor.checkpoints.place,
-                                    tn__checkpoint_head(opening->from), machine->id);
+    /* A restore by an older release has left no mark. But a member with an origin mark has opened
+     * the group before. It has copied the checkpoint, and may have crashed during the load. */
+    const struct tn__checkpoint_place *place = &opening->executor.checkpoints.place;
+    uint64_t origin;
+    return executor->state.slot >= TN_RESTORE_SKIPPED_SLOTS &&
+           tn__files_inbox_is_whole(place, tn__checkpoint_head(opening->from), machine->id) &&
+           tn__group_mark_read(place, TN_GROUP_MARK_ORIGIN, opening->found->key, &origin) != TN_OK;
 }
 
 /* Refuse a state that is not of this log, before a load overwrites it. */
