@@ -260,6 +260,22 @@ static void slow_members_get_longer_timeouts(void **state)
     assert_true(client.action.deadline > now + LEASE / 8);
 }
 
+static void the_last_attempt_has_time_for_a_distant_member(void **state)
+{
+    (void)state;
+    const tn_time trip = LEASE / 50;
+    for (tn_time trips_left = 2; trips_left <= 5; trips_left++) {
+        hold_adoptable();
+        now += trip - TN_MILLISECOND;
+        ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 3, .is_adoptable = true);
+        expect_adoption_at_once(1);
+        now = tn__lock_client_term_at(&client) - trips_left * trip - TN_MILLISECOND;
+        TAKE(UNAVAILABLE);
+        expect_adoption_at_once(2);
+        assert_int_equal(client.action.deadline - now, (trips_left == 2 ? 2 : 3) * trip);
+    }
+}
+
 static void half_of_the_usual_time_starts_an_adoption(void **state)
 {
     (void)state;
@@ -334,6 +350,7 @@ int main(void)
         cmocka_unit_test(the_late_answer_of_a_renewal_counts),
         cmocka_unit_test(a_member_with_little_time_is_asked_again_if_others_are_slow),
         cmocka_unit_test(slow_members_get_longer_timeouts),
+        cmocka_unit_test(the_last_attempt_has_time_for_a_distant_member),
         cmocka_unit_test(half_of_the_usual_time_starts_an_adoption),
         cmocka_unit_test(an_adoption_does_not_undo_an_end),
         cmocka_unit_test(a_late_adoption_does_not_continue_the_lock),

@@ -325,7 +325,8 @@ static void look_for_late_renewal(struct tn__lock_client *client)
 
 /* A member that has answered gets all the time but that for one more attempt, because two members
  * that adopt at once hinder each other. Behind a load balancer a new connection may reach the
- * silent member again, so the first answer gets less time there. */
+ * silent member again, so the first answer gets less time there. The time is not divided into
+ * attempts that are shorter than three round trips, because they would all fail. */
 static void request_adoption(struct tn__lock_client *client, tn_time timeout_ns)
 {
     const struct tn__lock_session *session = &client->session;
@@ -335,6 +336,8 @@ static void request_adoption(struct tn__lock_client *client, tn_time timeout_ns)
     tn_time answer_ns = tn__larger(client->options.endpoints->count > 1 ? tenth : tenth / 4,
                                    tn__larger(connection_ns, session->silence_ns / 2 * 3));
     tn_time decision_ns = left > 2 * tenth ? left - tenth : tn__smaller(left, tenth);
+    tn_time shortest_ns = tn__smaller(3 * session->renewal_ns, tn__smaller(left, tenth));
+    timeout_ns = tn__larger(timeout_ns, shortest_ns);
     answer_ns = tn__smaller(tn__larger(answer_ns, HOLD_RETRY_NS_MIN), timeout_ns);
     tn__lock_follow(client, client->now + answer_ns,
                     client->now + tn__larger(decision_ns, timeout_ns), after_holder_follow);
