@@ -9,7 +9,9 @@
 #include <cmocka.h>
 
 #include "os/memory.h"
+#include "replica/durable/leftovers.h"
 #include "replica/durable/recovery.h"
+#include "sim/world/sim_disk.h"
 
 enum {
     GROUP = 3,
@@ -405,6 +407,49 @@ static void G4_an_accepted_loss_drops_the_values_after_a_gap(void **state)
     assert_int_equal(fill_around_a_gap(false, 0), 2);
 }
 
+/* Remove the checkpoint of a deleted group, and lose power. `fail_at` is the number of the disk's
+ * operation that fails: 1 lists, 2 unlinks, 3 syncs. */
+static int remove_and_lose_power(uint64_t fail_at, bool *is_gone)
+{
+    struct tn__wal_report report = {0};
+    struct tn__recovery recovery;
+    assert_int_equal(tn__recovery_init(&recovery, &tn__memory_heap, 8, &report), TN_OK);
+    tn__recovery_group(&recovery, GROUP)->key = GROUP + TN_GROUP_KEY_STEP;
+
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__checkpoint_name(name, GROUP, "");
+    struct tn__sim_disk *disk = tn__sim_disk_new(1);
+    struct tn__files files = tn__sim_disk_files(disk);
+    tn__file directory;
+    assert_int_equal(files.operations->open_directory(files.context, "data", true, &directory), 0);
+    tn__sim_disk_put(disk, name, "state", 5);
+
+    tn__sim_disk_arm(disk, &(struct tn__sim_disk_plan){.fail_at = fail_at});
+    int error = tn__leftovers_remove(&recovery, files, directory);
+    tn__sim_disk_restart(disk, TN_SIM_DISK_LOSE_ALL);
+    uint64_t bytes;
+    *is_gone = tn__sim_disk_peek(disk, name, &bytes) == NULL;
+    tn__sim_disk_free(disk);
+    tn__recovery_free(&recovery);
+    return error;
+}
+
+static void V4_a_deleted_checkpoint_stays_deleted_after_a_power_loss(void **state)
+{
+    (void)state;
+    bool is_gone;
+    assert_int_equal(remove_and_lose_power(0, &is_gone), TN_OK);
+    assert_true(is_gone);
+}
+
+static void a_removal_reports_a_directory_that_cannot_be_listed_or_synced(void **state)
+{
+    (void)state;
+    bool is_gone;
+    assert_int_equal(remove_and_lose_power(1, &is_gone), TN_ERROR_IO);
+    assert_int_equal(remove_and_lose_power(3, &is_gone), TN_ERROR_IO);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -422,6 +467,8 @@ int main(void)
         cmocka_unit_test(W3_a_damaged_group_that_was_stopped_stays_damaged),
         cmocka_unit_test(G4_an_accepted_loss_drops_the_values_after_a_gap),
         cmocka_unit_test(G4_a_crash_after_the_gap_is_filled_brings_no_dropped_value_back),
+        cmocka_unit_test(V4_a_deleted_checkpoint_stays_deleted_after_a_power_loss),
+        cmocka_unit_test(a_removal_reports_a_directory_that_cannot_be_listed_or_synced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

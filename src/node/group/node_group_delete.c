@@ -33,7 +33,13 @@
 void tn__store_remove_checkpoints(struct tn__store *store)
 {
     const struct tn__node_file *node_file = &store->groups->node->file_writer.node_file;
-    tn__leftovers_remove(&store->recovery, node_file->files, node_file->directory);
+    int error = tn__leftovers_remove(&store->recovery, node_file->files, node_file->directory);
+    if (error != TN_OK) {
+        tn__node_log(store->groups->node, TN_LEVEL_WARNING,
+                     "files of deleted groups may stay in the data directory until the next "
+                     "start: %s. Check the disk",
+                     tn_strerror(error));
+    }
 }
 
 /* ---- Closed groups --------------------------------------------------------------------------- */

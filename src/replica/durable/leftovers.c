@@ -33,12 +33,14 @@ static bool remove_if_deleted(void *context, const char *name)
     return true;
 }
 
-void tn__leftovers_remove(const struct tn__recovery *recovery, struct tn__files files,
-                          tn__file directory)
+int tn__leftovers_remove(const struct tn__recovery *recovery, struct tn__files files,
+                         tn__file directory)
 {
     struct deleted_files leftovers = {recovery, files, directory, false};
-    (void)files.operations->list(files.context, directory, remove_if_deleted, &leftovers);
+    int error = files.operations->list(files.context, directory, remove_if_deleted, &leftovers);
     if (leftovers.has_found_one) { /* else it could outlive the WAL's record of the deletion */
-        (void)files.operations->sync_directory(files.context, directory);
+        int sync_error = files.operations->sync_directory(files.context, directory);
+        error = error == TN_OK ? sync_error : error;
     }
+    return error;
 }

@@ -4,9 +4,9 @@
 
 #include "replica/durable/recovery.h"
 
-/* Remove the checkpoints and inboxes of all deleted groups. After an error a file stays until the
- * next call. */
-void tn__leftovers_remove(const struct tn__recovery *recovery, struct tn__files files,
-                          tn__file directory);
+/* Remove the checkpoints and inboxes of all deleted groups. A file that cannot be removed stays
+ * until the next call. Returns the error of listing or syncing the directory. */
+int tn__leftovers_remove(const struct tn__recovery *recovery, struct tn__files files,
+                         tn__file directory);
 
 #endif

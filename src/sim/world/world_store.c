@@ -202,7 +202,8 @@ int tn__sim_store_open_group(struct tn__world_group *group)
         tn_assert(group->key <= world->keys[group->index]); /* V4: a deleted group stays closed */
         if (group->key != group->index) { /* a real node has done this since the deletion */
             const struct tn__checkpoint_place *place = &opening.executor.checkpoints.place;
-            tn__leftovers_remove(&process->recovery, place->files, place->directory);
+            /* A real node only warns of an error. */
+            (void)tn__leftovers_remove(&process->recovery, place->files, place->directory);
         }
         tn__sim_choose_options(group, &opening);
         tn__sim_apply_prepare(group, &opening);
