@@ -1903,7 +1903,8 @@ class _LockClaim(_ServerClaim):
         self._needs_member = False
         self._home: _Home | None = None
         self._may_be_adopted = False  # then a member may have it under an unknown id
-        self._answer_seconds = 0.0  # how long an answer is expected to take
+        self._answer_seconds = 0.0  # how long the last answer has taken
+        self._silence_seconds = 0.0  # the timeout of the last probe since then that got no answer
         self._is_election = is_election
         self._may_join = not is_election  # its key would block lock() of the same name
         self._reaches_store = True  # in the last check. Else no server may serve the queue
@@ -1930,6 +1931,7 @@ class _LockClaim(_ServerClaim):
         self._usual = max(self._time_left(), grant.get("remaining_ms", 0) / 1000)
         self._is_adoptable, self._needs_member = grant.get("adoptable", False), False
         self._answer_seconds = min(now() - sent, self._usual / 10)  # it may include a wait
+        self._silence_seconds = 0.0
 
     def _wait_at_server(self) -> tuple[dict, float]:
         """A free lock takes one request, whose connection is kept for the renewals. Otherwise wait
@@ -2144,7 +2146,7 @@ class _LockClaim(_ServerClaim):
         if valid > self._usual or holding != self._id and sent + valid > self._until:
             self._usual = valid  # another member may have another lease time
         self._id, self._is_adoptable = holding, answer.get("adoptable", False)
-        self._answer_seconds = now() - sent
+        self._answer_seconds, self._silence_seconds = now() - sent, 0.0
         self._extend(sent + valid)
         self._needs_member = self._is_adoptable and valid < self._usual / 2
         if self._needs_member:
@@ -2152,7 +2154,13 @@ class _LockClaim(_ServerClaim):
 
     def _patience(self, parts: int) -> float:
         """A member counts as silent after that part of the usual time, unless answers are slow."""
-        return min(max(self._usual / parts, 2 * self._answer_seconds, 0.02), self._step())
+        wanted = max(self._usual / parts, 2 * self._answer_seconds, 1.5 * self._silence_seconds)
+        return min(max(wanted, 0.02), max(self._step(), self._shortest_step()))
+
+    def _shortest_step(self) -> float:
+        """The time is not divided into steps below three round trips, as they might all fail."""
+        return min(3 * self._answer_seconds, self._usual / 10, self._time_left(),
+                   self._client.timeout)
 
     def _adoption_step(self) -> float:
         return min(max(self._patience(10), (self._time_left() - self._margin) / 2),
@@ -2198,7 +2206,10 @@ class _LockClaim(_ServerClaim):
         may choose that member again, so it gets less time. Each timeout adds half to the next."""
         patience = self._patience(10 if len(self._client.servers) > 1 else 40)
         if self._home is not None and self._time_left() > self._margin:
-            patience = min(patience, max((self._time_left() - self._margin) / 2, 0.02))
+            # A late renewal is read only between the steps, and must be read before on_lost is due.
+            # A member that needs over half of that time can't answer both probe and adoption in it.
+            shortest = self._shortest_step() if self._on_lost is None else 0.0
+            patience = min(patience, max((self._time_left() - self._margin) / 2, shortest, 0.02))
         try:
             _connect(self._connection, patience)
             self._stop_if_renewed()
@@ -2206,7 +2217,7 @@ class _LockClaim(_ServerClaim):
             self._connection.getresponse().read()
             self._stop_if_renewed()
         except socket.timeout:
-            self._answer_seconds = 0.75 * patience
+            self._silence_seconds = patience
             raise
 
     def _stop_if_renewed(self) -> None:

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""The renewals of python/tenure.py while no new connection gets an answer. The test plays the
-member at the other end of a pair of sockets, and the clock stands still."""
+"""The renewals of python/tenure.py while members are silent or distant. The test plays the
+members, and sets the clock."""
+import contextlib
 import http.client
+import io
+import itertools
 import json
 import pathlib
 import socket
@@ -67,10 +70,87 @@ def a_late_end_is_obeyed(name):
     assert failure_of(holder.claim._renew).code == "ending"
 
 
+class DistantSocket:
+    """A connection to a member that adopts each lock. Connecting and each answer take `trip`."""
+
+    def __init__(self, trip, timeout):
+        self.trip, self.timeout = trip, timeout
+        self.travel()
+
+    def travel(self):
+        later = tenure.now() + min(self.trip, self.timeout)
+        tenure.now = lambda: later
+        if self.timeout < self.trip:
+            raise socket.timeout("timed out")
+
+    def makefile(self, _mode):
+        self.travel()
+        text = json.dumps({"holding": "b", "valid_ms": 10000, "adoptable": True})
+        return io.BytesIO(f"HTTP/1.1 200 \r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
+
+    def settimeout(self, timeout):
+        self.timeout = timeout
+
+    def sendall(self, _data):
+        pass
+
+    def close(self):
+        pass
+
+
+def distant_claim(name, endpoints_count, trip, left, on_lost=None):
+    """A claim with `left` of its 10 s, whose renewal is outstanding, and its member's socket."""
+    def connect(connection):
+        connection.sock = DistantSocket(trip, connection.timeout)
+
+    http.client.HTTPConnection.connect = connect
+    tenure.now = lambda: START
+    client = tenure.Client(",".join(["member.invalid:1"] * endpoints_count))
+    claim = tenure._LockClaim(client, {"name": name, "table": None}, None, on_lost)
+    claim._apply({"holding": "a", "valid_ms": 10000, "adoptable": True}, START - trip)
+    claim._until, claim._margin, claim._needs_member = START + left, 2.5, True
+    claim._home = tenure._Home(claim._server, claim._server.connect(1), START)
+    claim._home.connection.sock, member = socket.socketpair()
+    return claim, member
+
+
+def the_last_attempt_has_time_for_a_distant_member(name):
+    """An adoption takes three round trips: the connection, the probe and the request."""
+    lost = []
+    for count, trip, tenths in itertools.product((1, 3), (0.2, 0.5, 0.9), range(1, 30)):
+        left = 3 * trip + tenths / 10
+        claim, member = distant_claim(name, count, trip, left)
+        with member:
+            while claim._time_left() > 0 and not claim._renew():
+                pass
+        if claim._until == START + left:
+            lost.append((count, trip, round(left, 1)))
+    assert not lost, (len(lost), lost)
+
+
+def a_probe_ends_before_on_lost_is_due(name):
+    """The late answer of the renewal may still come, and is read only between the attempts."""
+    claim, member = distant_claim(name, 3, 0.5, 2.9, on_lost=print)
+    with member, contextlib.suppress(socket.timeout):
+        claim._probe()
+    assert 2.5 < claim._time_left() < 2.9
+
+
+def short_probes_do_not_shorten_later_ones(name):
+    claim, member = distant_claim(name, 1, 0.7, 2.9, on_lost=print)
+    with member:
+        while claim._time_left() > 0 and not claim._renew():
+            pass
+    assert claim._time_left() > 9
+
+
 def main():
     python_uses.run(suite, [a_late_answer_counts_from_its_request,
                             a_member_with_little_time_is_asked_again,
-                            a_late_end_is_obeyed], "renewal")
+                            a_late_end_is_obeyed,
+                            the_last_attempt_has_time_for_a_distant_member,
+                            a_probe_ends_before_on_lost_is_due,
+                            short_probes_do_not_shorten_later_ones], "renewal")
 
 
 cluster.play(main, suite, SCRATCH)
