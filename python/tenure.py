@@ -664,7 +664,8 @@ class Client:
     `ca`, a file with CA certificates (PEM), turns TLS on: then only servers with a certificate of
     these CAs are trusted. `certificate` and `key` are the files of this client. New connections
     use renewed files. `timeout` is the longest time in seconds for each step of a call, such as
-    making the connection.
+    making the connection. The wait for a lock and the check for the other kind of lock have
+    limits of their own.
 
     With `user` and `password` the client logs in, and again when its login has ended. A client may
     be used by all threads, and by children of fork().
@@ -713,11 +714,13 @@ class Client:
         wait      how many seconds to wait for it; 0 tries once. [no limit]
         table     the lease table: it decides how soon others can get the lock of a program that
                   has crashed. [the servers' first table]
-        ttl       the lock ends so many seconds after a renewal, if that is less than the lease time
-                  of the table
+        ttl       others get the lock so many seconds after its last renewal, also if that is more
+                  than the lease time. held() never promises more than a lease time. [the lease
+                  time of the table]
         label     a text that `tenure who` shows
-        on_lost   a function that gets the lock when it can't be kept, while a quarter of its time
-                  is left. It runs in a thread of its own. The program must then stop its work.
+        on_lost   a function that gets the lock when it can't be kept, while a quarter of the time
+                  that remaining() had at first is left. It runs in a thread of its own. The program
+                  must then stop its work.
         """
         _check_seconds("ttl", ttl)
         body = {"name": name, "table": table, "label": label,
@@ -740,8 +743,8 @@ class Client:
 
         shared    True: a reader, which holds the lock together with other readers
         limit     one of at most so many holders. All of them must name the same limit
-        ttl       others get the lock so many seconds after this program has crashed. It is rounded
-                  up to whole seconds
+        ttl       others get the lock so many seconds after its last renewal. It is raised to at
+                  least 1.5 election timeouts, and rounded up to whole seconds
 
         Without `shared` and `limit` it is a writer, which excludes all others. The other options
         are those of lock(). It excludes lock() of the same name, too, but use one kind for a name:

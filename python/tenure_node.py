@@ -5,7 +5,8 @@ that is written in Python:
 
     import tenure_node
 
-    with tenure_node.Node(name="a", peers="a=db1:2380,b=db2:2380,c=db3:2380") as node:
+    with tenure_node.Node(name="a", peers="a=db1:2380,b=db2:2380,c=db3:2380",
+                          cluster_key_file="cluster.key") as node:
         with node.lead("reports") as leader:
             while work_is_left():
                 leader.check()      # raises tenure.LockLost
@@ -523,7 +524,7 @@ def _members_of(members: Any) -> list[Member]:
 
 class Node:
     """A member of a cluster inside this program. Its options are flags of tenured(8), written
-    as names: Node(name="a", peers="a=db1:2380,b=db2:2380", data_dir="a.tenure"). True stands for
+    as names: Node(name="a", peers="a=db1:2380,b=db2:2380", cluster_key_file="key"). True stands for
     a flag without a value, and None for a flag that is not given. All threads may use the node.
     Child processes that are made by os.fork() or multiprocessing's "fork" cannot.
 
@@ -673,7 +674,8 @@ class Node:
         return NodeLock(self, name, wait, table)
 
     def lead(self, name, *, wait=None):
-        """The leadership `name`, as Client.lead()."""
+        """The leadership `name`: a lock of the table "leader". Unlike Client.lead(), it does not
+        wait while the name has a durable lock."""
         return self.lock(name, wait=wait, table="leader")
 
     def group(self, machine, number=0, *, members=None, on_members=None, on_comparison=None):
