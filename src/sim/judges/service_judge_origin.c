@@ -46,7 +46,10 @@ void tn__judge_new_store(struct tn__service_judge *judge, const struct tn__sight
     /* A token of the lost cluster may be refused, if its password or its secret is lost. */
     struct tn__judged_state *kept = &judge->states[judge->last];
     kept->logins = kept->logins == logins ? logins : logins + 1;
-    judge->slots_count = sight->origins[0].committed + 1;
+    /* The survivor commits its kept entries again, all at once. Those that the lost cluster had
+     * committed keep their first time, because a lease's TTL has run from there. */
+    judge->slots_count = tn__larger(sight->origins[0].committed + 1,
+                                    tn__smaller(sight->origins[0].printed + 1, judge->slots_count));
     tn__kv_model_rewind(&judge->model, judge->states[judge->last].revision);
     rewind_leases(judge);
     rewind_calls(judge);

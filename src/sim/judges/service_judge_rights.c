@@ -274,15 +274,12 @@ static bool may_be_anonymous(const struct tn__judged_call *call, bool was_off)
     return call->login.token.count == 0 || was_off;
 }
 
-/* A member uses a feature level before the store's log has an entry of it. */
-static bool has_risen(const struct tn__service_judge *judge)
+/* The call's member uses a feature level before the store's log has an entry of it. The member may
+ * have crashed since it sent the response. */
+static bool has_risen(const struct tn__service_judge *judge, const struct tn__judged_call *call)
 {
-    bool has = false;
-    for (uint32_t i = 0; i < judge->world->nodes_count && !has; i++) {
-        const struct tn__world_service *host = tn__world_service(judge->world, i);
-        has = host != NULL && tn__etcd_view(&host->service).level >= TN_FEATURE_NEW_SECRETS;
-    }
-    return has;
+    uint32_t process = call->stream->options.process;
+    return judge->world->processes[process].level_used >= TN_FEATURE_NEW_SECRETS;
 }
 
 /* Tokens end with a new password or secret, when authentication is enabled anew, and at the feature
@@ -291,7 +288,7 @@ static bool may_have_old_token(const struct tn__service_judge *judge,
                                const struct tn__judged_call *call)
 {
     const struct tn__judged_state *state = &judge->states[call->to];
-    bool lacks_tag = state->secret_tag == 0 && has_risen(judge);
+    bool lacks_tag = state->secret_tag == 0 && has_risen(judge, call);
     return call->login.token.count > 0 && (state->logins > call->login.logins || lacks_tag);
 }
 
