@@ -44,6 +44,17 @@ void tn__simulation_await_callers(struct tn__simulation *simulation, const char 
           "etcd's clients get no answers long after all faults have ended");
 }
 
+/* A restarted member and each peer exchange a handshake, which has their lease times (Q5). */
+static void connect_restarted(struct tn__world *world, uint32_t process)
+{
+    for (uint32_t peer = 0; peer < world->nodes_count; peer++) {
+        if (peer != process) {
+            tn__world_connect(world, process, peer);
+            tn__world_connect(world, peer, process);
+        }
+    }
+}
+
 /* The judge sees to it that this prolongs no lease. */
 static void change_leader(struct tn__simulation *simulation, uint32_t process)
 {
@@ -58,6 +69,7 @@ static void change_leader(struct tn__simulation *simulation, uint32_t process)
     } else if (simulation->swarm.trial == TN_TRIAL_ROLLING) {
         tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
         tn_assert(tn__world_start(world, process) == TN_OK);
+        connect_restarted(world, process);
         tn_maybe(comes_true(simulation, restart_ns, is_whole));
     }
     tn__service_judge_unsettle(simulation->service);
@@ -90,6 +102,9 @@ static void hinder(struct tn__simulation *simulation, uint32_t process)
     tn__world_service(world, process)->is_stalled = false;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         tn__world_resume(world, i, false);
+    }
+    if (trial == TN_TRIAL_COLD) {
+        connect_restarted(world, process); /* the frozen peers could not answer earlier */
     }
     tn__simulation_await_equality(simulation, is_whole, "converged");
     tn__service_judge_calm(simulation->service, true);

@@ -161,7 +161,7 @@ static void try_silence(const struct kinds_trial *trial)
     struct tn__job *job = trial->second;
     struct tn__job_plan plan = plan_kind(trial, toss(trial));
     plan.has_balancer = toss(trial);
-    if (trial->voters_count < 3 || !tn__jobs_store_has_spare(trial->world) ||
+    if (!tn__jobs_can_spare_voter(trial->world) ||
         (toss(trial) && !hold_as(trial, trial->first, !plan.is_durable))) {
         return;
     }

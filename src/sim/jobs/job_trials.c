@@ -69,6 +69,16 @@ static bool start_holder(const struct trial *trial)
     return await_run(trial, trial->holder);
 }
 
+static void find_voters(struct trial *trial)
+{
+    trial->voters_count = 0;
+    for (uint32_t i = 0; i < trial->world->nodes_count; i++) {
+        if (tn__lock_trials_is_voter(trial->world, i)) {
+            trial->voters[trial->voters_count++] = i;
+        }
+    }
+}
+
 /* End all jobs, and let the members that were frozen catch up. */
 static void clean_up(const struct trial *trial)
 {
@@ -97,7 +107,10 @@ static void try_takeover(const struct trial *trial)
                 "a standby leaves a member that is well")) {
         return;
     }
-    tn__world_pause(trial->world, tn__jobs_below(jobs, 2) == 0 ? plan.first : pick_voter(trial));
+    uint32_t frozen = tn__jobs_below(jobs, 2) == 0 ? plan.first : pick_voter(trial);
+    if (tn__jobs_can_spare_voter(trial->world)) {
+        tn__world_pause(trial->world, frozen);
+    }
     tn_time span = tn__jobs_below(jobs, 2) == 0 ? 0 : tn__jobs_below(jobs, 2 * trial->lease_ns);
     if (!await(trial, &trial->holder->is_running, false, span)) {
         (tn__jobs_below(jobs, 2) == 0 ? tn__job_kill : tn__job_cancel)(trial->holder);
@@ -117,6 +130,9 @@ static void try_takeover(const struct trial *trial)
 
 static void try_frozen_endpoint(const struct trial *trial)
 {
+    if (!tn__jobs_can_spare_voter(trial->world)) {
+        return;
+    }
     struct tn__job *job = trial->holder;
     struct tn__job_plan plan = plan_service(trial);
     plan.work_ns = TN_MILLISECOND;
@@ -190,13 +206,7 @@ void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store)
                           .store = store,
                           .holder = &jobs->all[0],
                           .standby = &jobs->all[1]};
-    bool is_sound = world->lasting == 0 && tn__jobs_store_has_spare(world);
-    for (uint32_t i = 0; i < world->nodes_count; i++) {
-        if (tn__lock_trials_is_voter(world, i)) {
-            trial.voters[trial.voters_count++] = i;
-        }
-    }
-    if (!is_sound || trial.voters_count < 3) {
+    if (world->lasting != 0 || !tn__jobs_can_spare_voter(world)) {
         return;
     }
     uint32_t rho = world->options.lease.drift_ppm;
@@ -207,6 +217,7 @@ void tn__jobs_try(struct tn__jobs *jobs, const struct tn__service_judge *store)
     clean_up(&trial);
     for (size_t i = 0; i < sizeof(trials) / sizeof(trials[0]) && world->violations.count == 0;
          i++) {
+        find_voters(&trial);
         trials[i](&trial);
         clean_up(&trial);
     }

@@ -104,6 +104,15 @@ bool tn__jobs_store_has_spare(const struct tn__world *world)
     return absent_count == 0 || 2 * (absent_count + 1) < voters_count;
 }
 
+bool tn__jobs_can_spare_voter(const struct tn__world *world)
+{
+    uint32_t voters_count = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        voters_count += tn__lock_trials_is_voter(world, i);
+    }
+    return voters_count >= 3 && tn__jobs_store_has_spare(world);
+}
+
 void tn__jobs_stop(struct tn__jobs *jobs)
 {
     for (uint32_t i = 0; jobs != NULL && i < TN_JOBS_COUNT; i++) {
