@@ -71,14 +71,18 @@ final class Lock implements AutoCloseable {
         }
     }
 
-    /** Writes a key of tenure's store. Throws if the lock is lost. */
+    /** Writes a key of tenure's store. Throws if the lock is lost, or another write came first. */
     void save(String target, String text) throws IOException, InterruptedException {
         String before = call("/v3/kv/range", Map.of("key", base64(target)));
         // A request that has timed out may still arrive. It must not undo a later write.
         var isFirstTry = hasRevision(base64(target), number(before, "mod_revision"));
         var put = Map.of("request_put", Map.of("key", base64(target), "value", base64(text)));
         var write = Map.of("compare", List.of(isFirstTry), "success", List.of(put));
-        ifKeyIsUnchanged(List.of(Map.of("request_txn", write)));
+        var get = Map.of("request_range", Map.of("key", base64(target)));
+        String answer = ifKeyIsUnchanged(List.of(Map.of("request_txn", write), get));
+        if (number(answer, "count") == 0 || !string(answer, "value").equals(base64(text))) {
+            throw new IOException("refused: another write has changed the key");
+        }
     }
 
     /** Releases the lock. A lock that cannot be released expires. */
@@ -120,11 +124,13 @@ final class Lock implements AutoCloseable {
     }
 
     /** The store checks the lock's key and runs the operations in one step. */
-    private void ifKeyIsUnchanged(List<?> operations) throws IOException, InterruptedException {
+    private String ifKeyIsUnchanged(List<?> operations) throws IOException, InterruptedException {
         var request = Map.of("compare", List.of(hasRevision(key, token)), "success", operations);
-        if (!call("/v3/kv/txn", request).contains("\"succeeded\"")) { // false is left out
+        String answer = call("/v3/kv/txn", request);
+        if (!answer.contains("\"succeeded\"")) { // false is left out
             throw new IOException("refused: the lock is lost");
         }
+        return answer;
     }
 
     /** The condition that a key was last written at this revision. 0: the key does not exist. */
@@ -206,10 +212,15 @@ final class Lock implements AutoCloseable {
         return "\"" + value + "\"";
     }
 
-    /** The first field with this name in an answer. The server leaves out a field that is 0. */
+    /** The first field with this name in an answer. The server leaves out an empty one, and 0. */
+    private static String string(String json, String field) {
+        var match = Pattern.compile("\"" + field + "\":\\s*\"([^\"]*)\"").matcher(json);
+        return match.find() ? match.group(1) : "";
+    }
+
     private static long number(String json, String field) {
-        var match = Pattern.compile("\"" + field + "\":\\s*\"(-?\\d+)\"").matcher(json);
-        return match.find() ? Long.parseLong(match.group(1)) : 0;
+        String digits = string(json, field);
+        return digits.isEmpty() ? 0 : Long.parseLong(digits);
     }
 
     private static String base64(String text) {

@@ -90,14 +90,19 @@ export class Lock {
         }
     }
 
-    // Writes a key of tenure's store. Throws if the lock is lost.
+    // Writes a key of tenure's store. Throws if the lock is lost, or another write came first.
     async save(name, text) {
         const key = base64(name);
         const before = await this.#call("/v3/kv/range", {key, keys_only: true});
         // A request that has timed out may still arrive. It must not undo a later write.
         const isFirstTry = {key, target: "MOD", mod_revision: before.kvs?.[0].mod_revision ?? 0};
         const put = {request_put: {key, value: base64(text)}};
-        await this.#ifKeyIsUnchanged([{request_txn: {compare: [isFirstTry], success: [put]}}]);
+        const write = {request_txn: {compare: [isFirstTry], success: [put]}};
+        const answer = await this.#ifKeyIsUnchanged([write, {request_range: {key}}]);
+        const stored = answer.responses[1].response_range.kvs?.[0];
+        if (!stored || (stored.value ?? "") !== base64(text)) {
+            throw new Error("refused: another write has changed the key");
+        }
     }
 
     // A lock that cannot be released expires.
@@ -144,6 +149,7 @@ export class Lock {
             success: operations,
         });
         if (!answer.succeeded) throw new Error("refused: the lock is lost");
+        return answer;
     }
 
     // Tries one server after the other, while the lease leaves time for an answer.

@@ -109,6 +109,24 @@ def it_prints_what_the_guide_shows(world, language):
     expect(list(map(without_numbers, printed)) == list(map(without_numbers, shown)), shown, printed)
 
 
+def a_save_that_another_write_overtakes_is_refused(world, language):
+    shutil.copy(pathlib.Path(__file__).with_name("competing_writer.py"),
+                world.client.path(language.name))
+    relay = world.background(world.client, f"exec python3 {language.name}/competing_writer.py",
+                             f"{language.name}/relay.log")
+    try:
+        eventually("the relay listens", lambda: "listening" in world.client.path(
+            f"{language.name}/relay.log").read_text())
+        relayed = dataclasses.replace(language, variables="export TENURE_ENDPOINTS=127.0.0.1:2479\n"
+                                      + language.build.partition("\n")[0])
+        report = Program(world, relayed, language.report, "overtaken")
+        expect(report.process.wait(120) == 1 and "another write" in report.output(),
+               "it does not claim to have saved", report.output())
+    finally:
+        relay.kill()
+        relay.wait()
+
+
 @GO.tests("A lock with fencing", "Connect to a cluster")
 @JAVA.tests("A lock with fencing", "Connect to a cluster")
 @JAVASCRIPT.tests("A lock with fencing", "Connect to a cluster")
@@ -277,6 +295,9 @@ def main():
     else:
         suite.skip("four_languages", "it needs the examples of all languages")
     for language in working:
+        if language.name != "go":  # its write has no condition but the lock
+            world.passes(suite, a_save_that_another_write_overtakes_is_refused, language,
+                         prefix=f"{language.name}: ")
         world.passes(suite, a_refusal_ends_the_program, language, prefix=f"{language.name}: ")
     return suite.finish()
 
