@@ -350,6 +350,19 @@ def at_least(one):
     first.stop()
     second.stop()
 
+    def is_lost(number, _body):
+        if number == 1:
+            yield granted()
+            wait_for(lambda: "\"status\"" in (SCRATCH / "result").read_text())
+            yield {"event": "lost", "reason": "expired"}
+        yield 60
+    server = FakeServer(is_lost)
+    status, _, err = run(["sh", "-c", f"{TENURE} lock x --endpoints {server.endpoint} --json "
+                          f"--at-least 5s -- sh -c 'exit 6' >{SCRATCH}/result"])
+    suite.check("a_lock_that_ends_too_early_is_reported",
+                status == 6 and "may run the command again" in err, f"{status} {err}")
+    server.stop()
+
 
 def signals(one):
     at = ["--endpoints", one.endpoint(0)]

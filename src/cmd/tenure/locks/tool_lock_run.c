@@ -30,6 +30,7 @@
 #include "cmd/tenure/locks/tool_lock.h"
 #include "cmd/tenure/locks/tool_will.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 /* Beside the guardian's own times: a stopped guardian must not be the command's escape. */
 #define SECOND_GUARD_NS (20 * TN_MILLISECOND)
@@ -175,9 +176,16 @@ static void keep_for(struct tn__keeper *keeper, tn_time until)
         if (tn__lock_keep(keeper, until) || keeper->client.dismissed) {
             return;
         }
+        bool ends_early = keeper->client.state == TN_GRANT_LOST || keeper->client.deadline < until;
         /* Ask another member before the old time is over: it is granted when that ends. */
         tn__tool_pass_over(keeper->tool);
         if (!tn__keeper_lock(keeper, until)) {
+            if (ends_early && tn__signals_noted() == 0) {
+                tn__cmd_print(stderr,
+                              "%stenure: the lock \"%s\" has ended before --at-least was over, so "
+                              "another machine may run the command again: %s\n",
+                              tn__journal_stderr(TN_LEVEL_WARNING), keeper->name, keeper->why);
+            }
             return;
         }
     }
