@@ -29,6 +29,7 @@ INTRODUCTION = f"""# All metrics
 
 These are the metrics that a member serves at `/metrics`, with their help texts.
 [Metrics](metrics.md) explains the most useful ones, and the [glossary](glossary.md) has the terms.
+Other pages list the [conditions](troubleshooting.md#health-conditions) and [errors](api.md#errors).
 The metrics of the key-value store appear when the store is first used.
 A histogram has the series `_bucket`, `_sum` and `_count`.
 """

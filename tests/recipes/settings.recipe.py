@@ -33,6 +33,7 @@ def get(world, host, url, accepted="*/*"):
     return int(out[-3:]), out[:-3]
 
 
+@PLAIN_KEY.tests("With a static list of members")
 def three_machines_with_the_same_list_found_a_cluster(world):
     world.prepare_three()
     for host in world.members:

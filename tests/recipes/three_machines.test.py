@@ -19,8 +19,8 @@ def job(name):
 
 @CRON_JOB.tests()
 def the_cron_job_runs_on_exactly_one_machine(world):
-    line = CRON_JOB.block("0 3 * * *")
-    command = shlex.quote(world.adapt(line).split(maxsplit=5)[5])
+    endpoints, line = world.adapt(CRON_JOB.block("0 3 * * *")).splitlines()
+    command = shlex.quote(f"{endpoints} {line.split(maxsplit=5)[5]}")
     for host in world.members:
         host.write("/usr/local/bin/backup", job("backups"), 0o755)
     runs = [world.background(host, f"env -i PATH=/usr/bin:/bin sh -c {command}", "mail")
@@ -68,7 +68,7 @@ def the_timer_runs_its_job_on_exactly_one_machine(world):
 
 def the_timers_job_outlives_the_member_that_granted_its_lock(world):
     host, unit = world.members[0], "tenure-lock@long.service"
-    host.write("/etc/default/tenure", CRON_JOB.block("TENURE_ENDPOINTS"))
+    host.write("/etc/default/tenure", CRON_JOB.block("TENURE_ENDPOINTS").splitlines()[0] + "\n")
     host.write("/etc/tenure/jobs/long", job("long") +
                "until test -e /run/finish; do sleep 1; done\ntouch /run/finished\n", 0o755)
     world.sh(host, f"systemctl start --no-block {unit}")

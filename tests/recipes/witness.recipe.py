@@ -61,7 +61,7 @@ def a_server_and_the_witness_get_new_disks(world):
 
 @FAILURE.tests("Only one server is left")
 def the_survivor_is_recovered(world):
-    empty = FAILURE.block("mkdir $old")
+    empty = FAILURE.block("mkdir -m 700")
     world.lose("b")
     world.judge()
     world.sh(world.host("c"), empty)

@@ -498,7 +498,8 @@ int tn__own_node_open(struct tn_node **node, const struct tn_node_options *optio
     if (error == TN_ERROR_NOT_MEMBER) { /* tenure_node.py knows these words */
         size_t length = strlen(reason);
         snprintf(reason + length, sizeof(reason) - length,
-                 ". To wait longer for the other members, set the option admission_wait_ns");
+                 ". To wait longer for the other members, set admission_wait_ns in the program's "
+                 "struct tn_node_options");
     }
     tn__node_why(why, why_size, reason);
     tn__ports_close(&opening.ports);
