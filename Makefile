@@ -35,6 +35,9 @@ TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
     ^cluster/sick_ ^cluster/replacements ^cluster/derived_moves ^cluster/system_calls
+# The simulator and the rest of the core have no threads, and would take hours under ThreadSanitizer.
+THREAD_TESTS := node/* cluster/* executor_threads_test explore_table_test file_ring_refusal_test \
+    latest_test
 
 .DEFAULT_GOAL := build
 .PHONY: site languages examples tests test-setup
@@ -253,10 +256,10 @@ calls: build ## fail each system call of a member once, at each place
 	@cmake --build build -j $(JOBS) --target test_preloads
 	@tests/cluster/system_calls.test.py --all
 
-tsan: test-setup ## the tests under ThreadSanitizer
+tsan: test-setup ## the tests of CI that have threads, under ThreadSanitizer; ONLY=others
 	@test -f build-tsan/build.ninja || cmake --preset tsan $(CONFIGURE)
-	@cmake --build build-tsan -j $(JOBS) --target all examples tests benchmarks
-	@$(TEST) --build build-tsan
+	@$(TEST) --build build-tsan \
+		$(if $(ONLY),,--set test --set ci --set ci-asan --only '$(THREAD_TESTS)')
 
 clang: test-setup ## build and test with clang
 	@tools/setup.sh fuzz

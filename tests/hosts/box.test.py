@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """A box of box.py keeps its changes to itself, and nothing of it is left after any end."""
 import os
 import pathlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """`tenure lock` guards its command under gVisor and under qemu-user. It refuses only where there is
 no subreaper, as under their versions of Debian 12."""
 import pathlib

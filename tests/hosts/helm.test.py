@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """The life of a Helm release under a real kubelet, by the manual's commands."""
 # serial
 # timeout: 3600

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """Jobs of the tool and of Python hold locks through the chart's Service, each beside a standby.
 They run on the node, so kube-proxy picks a member for each of their connections."""
 # serial

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """The chart beside its main path, under a real kubelet: a failed install, backup volumes for each
 member, passwords, a load balancer's name, and a learner."""
 # serial

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """The chart, rendered without a cluster, and applied under a real kubelet in the phases of a sync
 of Argo CD. There each sync runs the hooks of an install and those of an upgrade."""
 # serial

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """In a namespace with a ResourceQuota, the last release's chart and programs are upgraded. The
 members make scheduled backups, lose all data volumes, and are restored.
 

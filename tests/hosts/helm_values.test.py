@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """What the chart's values become in its objects. This needs helm, but no cluster."""
 import json
 import shutil

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """The audit log in a real journal, read by the command of its guide."""
 import json
 import pathlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 """gunicorn, nginx and bash behave under `tenure lock` as they do without it.
 
 They run under a real systemd, with the units of the guides. The machine gets the programs of the

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# build: plain
 # timeout: 600
 """The first guides: bootstrap a cluster, run jobs under locks, restart it."""
 import shlex
