@@ -2233,16 +2233,22 @@ class _LockClaim(_ServerClaim):
         self._call("/v1/release", {"holding": self._id, **name}, self._client.timeout,
                    patience=patience)
 
+    def _release_step(self, end: float) -> float:
+        """An adoption goes on when the client leaves, and then blocks the name. So a member that
+        has answered the probe gets most of the time."""
+        most = 0.75 * (end - now()) if self._is_adoptable else 0.0
+        return min(max(most, _RELEASE_SECONDS / len(self._client.servers)), self._client.timeout)
+
     def _unlock(self) -> None:
         """If the release fails, another member may have the lock, or adopt it."""
-        timeout = min(self._client.timeout, _RELEASE_SECONDS / len(self._client.servers))
         try:
             self._release_at_server(max(self._patience(10), _PROBE_MIN)
                                     if self._is_adoptable and now() < self._until else None)
         except (OSError, http.client.HTTPException, Error) as error:
             if now() >= self._until:
                 raise
-            if not self._find_member(lambda: timeout):
+            end = now() + _RELEASE_SECONDS
+            if not self._find_member(lambda: self._release_step(end)):
                 raise _Transient("unreachable", f"no server returns the lock: {error!r}") from None
             self._release_at_server()
 

@@ -144,13 +144,46 @@ def short_probes_do_not_shorten_later_ones(name):
     assert claim._time_left() > 9
 
 
+def release_at_a_frozen_member(name, *adoption_seconds):
+    """Each other member needs its time for an adoption. Returns how many members were
+    asked to adopt, and the ids that were released."""
+    claim, member = distant_claim(name, 1 + len(adoption_seconds), 0.001, 9)
+    asked, released = [], []
+
+    def call(path, body, timeout, patience=None):
+        if path == "/v1/acquire":
+            asked.append(len(asked))
+            DistantSocket((*adoption_seconds, 60)[asked[-1]], timeout)
+        elif body["holding"] == "a":
+            DistantSocket(60, patience)
+        else:
+            released.append(body["holding"])
+        return {"holding": "b", "valid_ms": 10000, "adoptable": True}, tenure.now()
+
+    claim._call = call
+    with member:
+        claim._give_back()
+    return len(asked), released
+
+
+def a_release_waits_for_a_slow_adoption(name):
+    assert release_at_a_frozen_member(name, 1.2, 1.2, 1.2, 1.2) == (1, ["b"])
+
+
+def a_release_leaves_members_that_get_no_votes(name):
+    assert release_at_a_frozen_member(name, 60, 60, 0.3, 0.3) == (3, ["b"])
+    assert tenure.now() < START + 4
+
+
 def main():
     python_uses.run(suite, [a_late_answer_counts_from_its_request,
                             a_member_with_little_time_is_asked_again,
                             a_late_end_is_obeyed,
                             the_last_attempt_has_time_for_a_distant_member,
                             a_probe_ends_before_on_lost_is_due,
-                            short_probes_do_not_shorten_later_ones], "renewal")
+                            short_probes_do_not_shorten_later_ones,
+                            a_release_waits_for_a_slow_adoption,
+                            a_release_leaves_members_that_get_no_votes], "renewal")
 
 
 cluster.play(main, suite, SCRATCH)

@@ -338,6 +338,39 @@ static void the_heir_of_a_killed_client_releases_by_name(void **state)
     assert_int_equal(client.action.kind, TN_LOCK_DO_NOTHING);
 }
 
+static void release_at_a_frozen_member(void)
+{
+    hold_adoptable();
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE, .is_adoptable = true);
+    tn__lock_client_release(&client, now);
+    ANSWER(RELEASE, 0, TIMEOUT);
+}
+
+static void a_release_waits_for_a_slow_adoption(void **state)
+{
+    (void)state;
+    release_at_a_frozen_member();
+    assert_true(client.action.deadline < now + TN_SECOND); /* this member may be frozen, too */
+    ANSWER(OPEN_SESSION, 1, OK);
+    now += 1200 * TN_MILLISECOND; /* three round trips between distant members */
+    assert_true(client.action.deadline > now);
+    grant(9);
+    ANSWER(RELEASE, 1, OK);
+    assert_int_equal(client.action.kind, TN_LOCK_DO_NOTHING);
+}
+
+static void a_release_leaves_a_member_that_gets_no_votes(void **state)
+{
+    (void)state;
+    release_at_a_frozen_member();
+    ANSWER(OPEN_SESSION, 1, OK);
+    TAKE(TIMEOUT);
+    expect_call(TN_LOCK_OP_OPEN_SESSION, 2);
+    assert_true(client.action.deadline > now + 200 * TN_MILLISECOND);
+    adopt();
+    expect_call(TN_LOCK_OP_RELEASE, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +388,8 @@ int main(void)
         cmocka_unit_test(an_adoption_does_not_undo_an_end),
         cmocka_unit_test(a_late_adoption_does_not_continue_the_lock),
         cmocka_unit_test(the_heir_of_a_killed_client_releases_by_name),
+        cmocka_unit_test(a_release_waits_for_a_slow_adoption),
+        cmocka_unit_test(a_release_leaves_a_member_that_gets_no_votes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

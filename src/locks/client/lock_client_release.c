@@ -100,15 +100,23 @@ static void after_release_follow(struct tn__lock_client *client, enum tn__lock_o
     }
 }
 
-/* A lock that could still be renewed may have moved, and have another id. */
+/* A lock that could still be renewed may have moved, and have another id.
+ *
+ * An adoption goes on when the client leaves, and then blocks the name for a new lease time. So a
+ * member that has answered gets most of the time. The rest is for the others, in case that member
+ * is cut off. A detached client has no session, and so gets no answer before the decision. */
 static void release_lock_again(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     (void)event;
-    tn_time share = tn__lock_share(client, tn__smaller(client->release.end, client->deadline));
+    tn_time end = tn__smaller(client->release.end, client->deadline);
+    tn_time share = tn__lock_share(client, end);
     if (client->state != TN_GRANT_LOCKED || (share == 0 && client->session.may_be_adopted)) {
         release_lock_id(client, on_later_release);
     } else if (share > 0) {
-        tn__lock_follow(client, client->now + share, client->now + share, after_release_follow);
+        tn_time most_ns = tn__larger(share, tn__lock_left(client, end) / 4 * 3);
+        tn_time decision_ns = client->options.is_detached ? share : most_ns;
+        tn__lock_follow(client, client->now + share, client->now + decision_ns,
+                        after_release_follow);
     } else {
         end_lock_release(client);
     }
