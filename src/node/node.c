@@ -465,6 +465,7 @@ static void discard(struct tn_node *node)
     }
     tn__node_reporter_close(node);
     tn__node_groups_free(node);
+    tn__node_file_writer_free(node);
     pthread_mutex_destroy(&node->groups_mutex);
     pthread_mutex_destroy(&node->events.mutex);
     free(node->requests);
@@ -490,6 +491,7 @@ static struct tn_node *make_node(tn__node_front_open *open_front)
         return NULL;
     }
     made->timer_file = -1;
+    made->file_writer.kept_directory = TN_FILE_NONE;
     made->open_front = open_front;
     pthread_mutex_init(&made->groups_mutex, NULL); /* does not fail on Linux */
     pthread_mutex_init(&made->events.mutex, NULL);

@@ -107,6 +107,9 @@ void tn__node_files_remark(struct tn_node *node);
 struct tn__node_file_writer {
     struct tn__node_file node_file;
     bool open;
+    /* The data directory, from the node's stop until it is freed; else TN_FILE_NONE. A backup on
+     * another thread may still read through this handle, so its number must not be reused. */
+    tn__file kept_directory;
     struct tn__worker worker;
     pthread_mutex_t writing;                        /* held around each write of `node_file` */
     bool noted;                                     /* the next four are to be written */
@@ -140,6 +143,7 @@ void tn__node_file_writer_note(struct tn_node *node);
 void tn__node_file_writer_level(struct tn_node *node, uint32_t level);
 void tn__node_file_writer_append(struct tn_node *node, const struct tn_record *record);
 void tn__node_file_writer_stop(struct tn_node *node);
+void tn__node_file_writer_free(struct tn_node *node);
 
 /* ---- Members ----------------------------------------------------------------------------- */
 

@@ -310,7 +310,18 @@ void tn__node_file_writer_stop(struct tn_node *node)
         uv_close((uv_handle_t *)&writer->wake, NULL);
     }
     if (writer->open) {
+        writer->kept_directory = writer->node_file.directory;
+        writer->node_file.directory = TN_FILE_NONE;
         tn__node_file_close(&writer->node_file);
         writer->open = false;
+    }
+}
+
+void tn__node_file_writer_free(struct tn_node *node)
+{
+    const struct tn__node_file_writer *writer = &node->file_writer;
+    const struct tn__files *files = &writer->node_file.files;
+    if (writer->kept_directory != TN_FILE_NONE) {
+        files->operations->close(files->context, writer->kept_directory);
     }
 }

@@ -124,7 +124,7 @@ static int open_export(struct attempt *attempt, tn_time deadline)
 
 static int open_checkpoint(struct attempt *attempt, tn_time deadline)
 {
-    const struct tn__checkpoint_place place = tn__group_place(attempt->group);
+    const struct tn__checkpoint_place place = attempt->group->executor->checkpoints.options.place;
     char name[TN_CHECKPOINT_NAME_BYTES];
     int error = tn_group_checkpoint_why(attempt->group, time_until(deadline), attempt->failure,
                                         sizeof(attempt->failure));
@@ -205,7 +205,7 @@ int tn__group_export_open(struct tn_group *group, tn_time timeout_ns,
 
 void tn__group_export_close(struct tn_group *group, struct tn__group_export *state)
 {
-    const struct tn__files disk = tn__group_place(group).files;
+    const struct tn__files disk = group->executor->checkpoints.options.place.files;
     disk.operations->close(disk.context, state->checkpoint);
     tn__files_clear(&state->files);
     if (has_files(group)) {
