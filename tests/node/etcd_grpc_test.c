@@ -15,6 +15,7 @@
 #include "api/v3/etcd_grpc.h"
 #include "etcd/protobuf.h"
 #include "node/node_internal.h"
+#include "os/clock.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 #include "support/http2_frames.h"
@@ -343,6 +344,33 @@ static void a_call_that_a_goaway_disowns_is_not_executed(void **state)
     http_answer_free(&answer);
     assert_int_equal(client.goaway, NGHTTP2_NO_ERROR);
     assert_int_equal(client.last_kept, 1);
+}
+
+/* A closed socket would answer with a reset. The client's write would then fail, perhaps before it
+ * has read the last response and the GOAWAY. */
+static void a_client_may_still_send_after_the_last_goaway(void **state)
+{
+    (void)state;
+    struct http2_client client;
+    http2_connect(&client, client_port_of(0));
+    add_put(&client, 'a');
+    assert_true(http2_flush(&client));
+    while (client.overs == 0) {
+        assert_true(http2_receive(&client, true));
+    }
+    struct tn_node *node = client_port_cluster.nodes[0].node;
+    tn_time open_until = tn__clock_now() + TN_API_LINGER_MS * TN_MILLISECOND;
+    assert_int_equal(tn__node_call(node, receive_behind_goaway, &client, true), 1);
+    while (client.goaway < 0) {
+        assert_true(http2_receive(&client, true));
+    }
+    for (int i = 0; i < 3; i++) {
+        struct http_answer answer = client_port_call(0, "/v3/kv/range", "{\"key\":\"Yw==\"}");
+        http_answer_free(&answer); /* so the member's loop has had another turn */
+        add_put(&client, 'b');
+        assert_true(http2_flush(&client) || tn__clock_now() >= open_until);
+    }
+    http2_close(&client);
 }
 
 static void without_a_leader_clients_are_sent_elsewhere(void **state)
@@ -685,6 +713,7 @@ int main(void)
         WITH_STORE(a_node_that_stops_ends_its_calls_and_says_so),
         WITH_STORE(a_node_that_stops_finishes_its_commands),
         WITH_STORE(a_call_that_a_goaway_disowns_is_not_executed),
+        WITH_STORE(a_client_may_still_send_after_the_last_goaway),
         WITH(client_port_start_three_stores, without_a_leader_clients_are_sent_elsewhere),
         WITH_STORE(the_limits_of_requests_can_be_raised),
         WITH_STORE(a_long_revision_comes_in_fragments_if_the_watcher_allows_it),

@@ -27,6 +27,7 @@
 #include "api/port/api.h"
 #include "api/port/api_exchange.h"
 #include "api/v1/api_group_backup.h"
+#include "api/v3/etcd_grpc.h"
 #include "base/assert.h"
 #include "http/grpc.h"
 #include "os/clock.h"
@@ -280,12 +281,19 @@ void tn__api_on_hello(void *owner)
     }
 }
 
-/* End the connection if its last answer has left. A client whose request was refused half-way may
- * still be sending. Closing now would make its kernel drop the answer, so it gets a moment more. */
+/* Was its request refused half-way, or may it not have read a GOAWAY yet? */
+static bool may_still_send(const struct tn__connection *connection)
+{
+    return connection->request.state == TN__HTTP_STATE_FAILED ||
+           (connection->grpc != NULL && connection->grpc->last_id != INT32_MAX);
+}
+
+/* End the connection if its last answer has left. If the client may still be sending, closing now
+ * would make its kernel drop the answer, so it gets a moment more. */
 static bool end_if_sent(struct tn__connection *connection)
 {
     bool ends = connection->state == TN_API_ENDING && tn__stream_unsent(connection->stream) == 0 &&
-                connection->request.state != TN__HTTP_STATE_FAILED;
+                !may_still_send(connection);
     if (ends) {
         tn__api_close(connection);
     }

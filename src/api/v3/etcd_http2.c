@@ -563,6 +563,7 @@ void tn__grpc_send(struct tn__connection *connection)
         tn__api_queue(connection); /* there is more */
     } else if (nghttp2_session_want_read(session) == 0) {
         connection->state = TN_API_ENDING;
+        connection->at = tn__clock_now();
     }
 }
 
