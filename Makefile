@@ -35,7 +35,7 @@ TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
     ^cluster/sick_ ^cluster/replacements ^cluster/derived_moves ^cluster/system_calls
-# The simulator and the rest of the core have no threads, and would take hours under ThreadSanitizer.
+# The core has no threads, and its searches would take hours under ThreadSanitizer.
 THREAD_TESTS := node/* cluster/* executor_threads_test explore_table_test file_ring_refusal_test \
     latest_test
 

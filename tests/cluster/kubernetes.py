@@ -292,10 +292,10 @@ def play(bed):
         f"--etcd-{kind}file={file}" for kind, file in zip(("ca", "cert", "key"), files)])
     bed.check("the_api_server_is_ready", bed.is_ready)
     for test in (test_objects, test_controllers, test_manifest, test_conflict, test_event,
-                 test_quota, test_compaction):
+                 test_compaction):
         test(bed)
-    monitor.check_silence()
-    for test in (test_one_server_lost, test_controllers_go_on, test_majority_lost):
+    monitor.check_silence()  # before a quota is full, which raises an alert
+    for test in (test_quota, test_one_server_lost, test_controllers_go_on, test_majority_lost):
         test(bed)
 
 
