@@ -150,7 +150,10 @@ static void measure_space(struct tn__node_file_writer *writer, uint64_t *last)
 {
     const struct tn__node_file *file = &writer->node_file;
     pthread_mutex_unlock(&writer->worker.mutex);
-    if (file->files.operations == tn__file_posix().operations) {
+    pthread_mutex_lock(&writer->writing); /* tests replace the operations under this mutex */
+    bool is_real = file->files.operations == tn__file_posix().operations;
+    pthread_mutex_unlock(&writer->writing);
+    if (is_real) {
         const struct tn__file_space space = tn__file_posix_free_space(file->directory);
         atomic_store(&writer->free_bytes, tn__larger(space.bytes, *last));
         atomic_store(&writer->free_inodes, space.inodes);
