@@ -731,7 +731,10 @@ class Node:
                 reason = why.value.partition(b". To wait longer")[0]
                 _log.warning("not started yet: %s", reason.decode(errors="replace"))
                 self._handle.expect_open()
-            _expect(error, why.value.replace(b"admission_wait_ns", b"admission_wait"))
+            reason, advice, _ = why.value.partition(b". To wait longer for the other members")
+            if advice:
+                reason += advice + b", set the option admission_wait"
+            _expect(error, reason)
 
     def _can_wait(self) -> bool:
         """False if closing would wait for the caller itself: for a call that a signal handler has
