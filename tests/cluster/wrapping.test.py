@@ -41,10 +41,16 @@ def ended(tool):
     return tool.returncode, out, err
 
 
+def state_and_parent(pid):
+    return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[:2]
+
+
 def leftover_of(tool):
-    """Waits for the end of a command DEAF."""
+    """Waits until a command DEAF has ended, and its guardian has noticed that and sleeps again."""
     command, leftover = tool.stdout.readline().split()
     assert wait_for(lambda: not is_alive(command))
+    _, guardian = state_and_parent(command)  # the command stays a zombie while leftovers run
+    assert wait_for(lambda: state_and_parent(guardian)[0] == "S")
     return leftover
 
 
