@@ -93,8 +93,9 @@ ROWS = {
     "lock": Row("bad lock $K -- echo held", "held"),
     "lock --wait": Row("bad lock --wait 8s $K -- echo held", "held"),
     "lock --detach": Row("bad lock --wait 8s --detach --ttl 1s $K"),
-    "lock beside a reader": Row("sound lock --shared --detach --ttl 60s $K\n"
-                                "bad lock --wait 0 $K -- true || echo status $?", "status 3"),
+    "lock beside a reader": Row("reader=$(sound lock --shared --detach --ttl 60s $K | first)\n"
+                                "bad lock --wait 0 $K -- true || echo status $?\n"
+                                "sound unlock $reader", "status 3"),
     "lock --durable": Row("bad lock --durable $K -- echo held", "held"),
     "unlock": Row("bad unlock $(hold)", "unlocked"),
     "unlock --durable": Row("bad unlock $(sound lock --durable --detach --ttl 60s $K | first)"),
@@ -117,7 +118,10 @@ ROWS = {
     "python lock": Row("python_lock lock", "held"),
     "python durable lock": Row("python_lock durable_lock", "held"),
     "compact": Row("bad compact", "is deleted", wave=2, line="store"),
-    "migrate": Row("tenure migrate --from $BAD --to $EMPTY", wave=2, line="store"),
+    # The source must not change meanwhile, so no row may leave a key that can expire.
+    "migrate": Row("sound get '' --prefix --json >$K.json\n"
+                   "if grep -o '\"lease\":\"[1-9][0-9]*' $K.json; then exit 1; fi\n"
+                   "tenure migrate --from $BAD --to $EMPTY", wave=2, line="store"),
     "leader move": Row("other=$(sound leader | grep -q 'a leads' && echo b || echo a)\n"
                        "bad leader move $other", "leads next", wave=2),
     "members add": Row("bad members add $K 10.0.0.99:2380; sound members remove $K", "announced",
