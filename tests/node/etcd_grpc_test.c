@@ -303,6 +303,16 @@ static void add_put(struct http2_client *client, uint8_t key)
                 sizeof(message));
 }
 
+static void connect_and_put(struct http2_client *client)
+{
+    http2_connect(client, client_port_of(0));
+    add_put(client, 'a');
+    assert_true(http2_flush(client));
+    while (client->overs == 0) {
+        assert_true(http2_receive(client, true));
+    }
+}
+
 /* The client's frames arrive after the GOAWAY is queued, and before it is sent. A second reason to
  * leave follows. */
 static int receive_behind_goaway(struct tn_node *node, void *context)
@@ -327,12 +337,7 @@ static void a_call_that_a_goaway_disowns_is_not_executed(void **state)
 {
     (void)state;
     struct http2_client client;
-    http2_connect(&client, client_port_of(0));
-    add_put(&client, 'a');
-    assert_true(http2_flush(&client));
-    while (client.overs == 0) {
-        assert_true(http2_receive(&client, true));
-    }
+    connect_and_put(&client);
     add_put(&client, 'b');
     struct tn_node *node = client_port_cluster.nodes[0].node;
     assert_int_equal(tn__node_call(node, receive_behind_goaway, &client, true), 1);
@@ -352,12 +357,7 @@ static void a_client_may_still_send_after_the_last_goaway(void **state)
 {
     (void)state;
     struct http2_client client;
-    http2_connect(&client, client_port_of(0));
-    add_put(&client, 'a');
-    assert_true(http2_flush(&client));
-    while (client.overs == 0) {
-        assert_true(http2_receive(&client, true));
-    }
+    connect_and_put(&client);
     struct tn_node *node = client_port_cluster.nodes[0].node;
     tn_time open_until = tn__clock_now() + TN_API_LINGER_MS * TN_MILLISECOND;
     assert_int_equal(tn__node_call(node, receive_behind_goaway, &client, true), 1);
