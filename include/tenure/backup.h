@@ -68,9 +68,11 @@ TN_EXPORT int tn_backup_from_files(const char *path, uint32_t group, uint32_t ma
  * cluster has given out since are not used again. Two clusters from the same backup do use the same
  * leader versions, and below feature level 6 the same ids.
  *
- * Errors: TN_ERROR_NOT_EMPTY (the directory has a member's data, and nothing was read or changed: a
- * program that restores at each start goes on); TN_ERROR_DAMAGED; TN_ERROR_VERSION;
- * TN_ERROR_INVALID; TN_ERROR_FULL (too few slots or fencing tokens are left); those of files. */
+ * Errors: TN_ERROR_NOT_EMPTY (the directory has a member's data, which stays as it is. This is
+ * checked before a backup is read, so a program that restores at each start goes on);
+ * TN_ERROR_LOCKED (a starting node or another restore uses the directory); TN_ERROR_DAMAGED;
+ * TN_ERROR_VERSION; TN_ERROR_INVALID; TN_ERROR_FULL (too few slots or fencing tokens are left);
+ * those of files. */
 TN_EXPORT int tn_backup_restore(const char *const *paths, uint32_t paths_count,
                                 const char *data_dir, const char *name, const char *cluster,
                                 char *why, size_t why_size);

@@ -239,7 +239,7 @@ static void move_checkpoints(struct move *move, tn__file from)
     move->error = move->error == TN_OK ? error : move->error;
 }
 
-int tn__restore_move(tn__file opened)
+static int move_staged_files(tn__file opened)
 {
     struct move move = {.directory = (int)opened, .from = UNFINISHED "/", .to = ""};
     int staging = openat(move.directory, UNFINISHED, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -251,10 +251,16 @@ int tn__restore_move(tn__file opened)
     move_name(&move, "words.1");
     move_name(&move, "words.0");
     close(staging);
-    if (move.error == TN_OK) {
+    return move.error;
+}
+
+int tn__restore_move(tn__file opened)
+{
+    int error = move_staged_files(opened);
+    if (error == TN_OK) {
         tn__restore_clean_up(opened);
     }
-    return move.error;
+    return error;
 }
 
 /* Take back the checkpoints of an interrupted move, which may be those of other backups. */
@@ -265,13 +271,61 @@ static int undo_move(tn__file opened)
     return move.error;
 }
 
+/* ---- Other processes in the directory -------------------------------------------------------- */
+
 /* A read lock on the directory itself shows a starting node that the staged files are not abandoned
- * (node/node_start.c). The holder of the file "lock" would count as a running member, and a program
- * may use flock() itself. On a file system without such locks, the restore goes on. */
+ * (node/node_start.c). The file "lock" would not tell a restore from a running member, and a
+ * program may use flock() itself. On a file system without such locks, the restore goes on. */
 static void set_restore_lock(tn__file directory, short type)
 {
     const struct flock lock = {.l_type = type, .l_whence = SEEK_SET};
     (void)fcntl((int)directory, F_OFD_SETLK, &lock);
+}
+
+/* Two restores would share the staging directory. Each sets its lock before it looks for another,
+ * so at most one goes on. */
+static int check_only_restore(const char *data_dir, tn__file directory, char *why, size_t why_size)
+{
+    struct flock other = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    if (fcntl((int)directory, F_OFD_GETLK, &other) != 0 || other.l_type == F_UNLCK) {
+        return TN_OK;
+    }
+    snprintf(why, why_size, "data directory %s is in use by another restore. Wait for its end",
+             data_dir);
+    return TN_ERROR_LOCKED;
+}
+
+/* A node that started just before the restore may have begun a cluster meanwhile. So the directory
+ * is checked again, under the lock that a node takes. A restore that may not open the file "lock",
+ * because a waiting server of another user has made it, still checks the contents. */
+static int move_unless_used(const char *data_dir, tn__file directory, char *why, size_t why_size)
+{
+    const struct tn__files files = tn__file_posix();
+    tn__file lock;
+    bool is_open = files.operations->open(files.context, directory, "lock",
+                                          TN_FILE_WRITE | TN_FILE_CREATE, &lock) == TN_OK;
+    int error = TN_ERROR_LOCKED;
+    if (is_open && files.operations->lock(files.context, lock) == TN_ERROR_LOCKED) {
+        snprintf(why, why_size,
+                 "data directory %s is in use by a member. Stop it, and restore into an empty "
+                 "directory",
+                 data_dir);
+    } else {
+        error = tn__restore_check_unused(data_dir, why, why_size);
+    }
+    bool is_refused = error != TN_OK;
+    if (!is_refused) {
+        tn__restore_give(directory, directory);
+        error = move_staged_files(directory);
+    }
+    if (is_open) {
+        files.operations->close(files.context, lock);
+    }
+    /* A waiting node goes on when the staging directory is gone, so the lock ends first. */
+    if (is_refused || error == TN_OK) {
+        tn__restore_clean_up(directory);
+    }
+    return error;
 }
 
 int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *fill, void *context,
@@ -286,7 +340,8 @@ int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *f
         return explain_unusable(restore->data_dir, error, why, why_size);
     }
     set_restore_lock(directory, F_RDLCK);
-    error = tn__restore_check_unused(restore->data_dir, why, why_size);
+    error = check_only_restore(restore->data_dir, directory, why, why_size);
+    error = error == TN_OK ? tn__restore_check_unused(restore->data_dir, why, why_size) : error;
     error = error == TN_OK ? undo_move(directory) : error;
     if (error == TN_OK) {
         error = tn__restore_prepare(restore, directory, fill, context, why, why_size);
@@ -294,7 +349,7 @@ int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *f
             tn__restore_clean_up(directory);
         }
     }
-    error = error == TN_OK ? tn__restore_move(directory) : error;
+    error = error == TN_OK ? move_unless_used(restore->data_dir, directory, why, why_size) : error;
     set_restore_lock(directory, F_UNLCK); /* a child of fork() may share the descriptor */
     files.operations->close(files.context, directory);
     return error;

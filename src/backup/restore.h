@@ -47,7 +47,7 @@ typedef int tn__restore_fill(const struct tn__node_file *file, void *context);
 int tn__restore_check_unused(const char *data_dir, char *why, size_t why_size);
 
 /* Create a data directory with what `fill` writes. `why` may stay empty on an error. Errors:
- * TN_ERROR_NOT_EMPTY, TN_ERROR_INVALID, file system errors. */
+ * TN_ERROR_NOT_EMPTY, TN_ERROR_LOCKED, TN_ERROR_INVALID, file system errors. */
 int tn__restore_directory(const struct tn__restore *restore, tn__restore_fill *fill, void *context,
                           char *why, size_t why_size);
 

@@ -154,8 +154,9 @@ def restores(old):
     status, out, err = run(command)
     suite.check("a_directory_is_made_of_it", status == 0 and "102 keys" in out, out + err)
     suite.check("nothing_else_is_left_there",
-                sorted(p.name for p in into.iterdir()) == ["0000fffe.checkpoint", "words.0",
-                                                           "words.1"], list(into.iterdir()))
+                sorted(p.name for p in into.iterdir()) == ["0000fffe.checkpoint", "lock",
+                                                           "words.0", "words.1"],
+                list(into.iterdir()))
     owner = into.stat().st_uid
     suite.check("the_files_have_the_owner_of_the_directory",
                 all(p.stat().st_uid == owner for p in into.iterdir()))

@@ -21,13 +21,15 @@ from cluster import TENURE, TENURED, last_object, run, wait_for  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="restore-"))
 suite = tap.Suite()
 members = cluster.Cluster(3, scratch=SCRATCH)
+RESTORE_FIRST = [TENURE, "restore", str(SCRATCH / "raised"), "--name", members.names[0],
+                 "--data-dir", str(SCRATCH / members.names[0])]
 
 
 def tenure(index, *words):
     return run([TENURE, *map(str, words), "--endpoints", members.endpoint(index)])
 
 
-def start(index, state="new", alone=False):
+def start(index, state="new", alone=False, **options):
     name = members.names[index]
     listed = ",".join(f"{other}=http://127.0.0.1:{port}"
                       for other, port in zip(members.names, members.peer_ports)
@@ -37,7 +39,7 @@ def start(index, state="new", alone=False):
             [TENURED, "--name", name, "--data-dir", str(SCRATCH / name), "--lease", "1s",
              "--listen-client", members.endpoint(index), "--initial-cluster", listed,
              "--listen-peer-urls", f"http://127.0.0.1:{members.peer_ports[index]}",
-             "--initial-cluster-state", state], stdout=log, stderr=log)
+             "--initial-cluster-state", state], stdout=log, stderr=log, **options)
 
 
 def stop(index):
@@ -195,17 +197,21 @@ def revisions_rise_from_cluster_to_cluster():
     suite.check("a_recovery_raises_a_store_beyond_the_floor", revision_at(0) > before + 10**9)
 
 
-def paused_restore():
-    """A restore for the first member, which has stopped before it moves the node file."""
-    name = members.names[0]
-    process = cluster.start(
-        [TENURE, "restore", str(SCRATCH / "raised"), "--name", name, "--data-dir",
-         str(SCRATCH / name)], stdout=sys.stderr, env=cluster.environment(
-             LD_PRELOAD=str(cluster.BUILD / "tests" / "kill_at_rename.so"),
-             TN_STOP_AT="restored.new/words.1",
-             ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"))
+def pausing_at(file):
+    """The environment of a process that stops before it renames that file."""
+    return cluster.environment(
+        LD_PRELOAD=str(cluster.BUILD / "tests" / "kill_at_rename.so"), TN_STOP_AT=file,
+        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+
+
+def await_pause(process):
     assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
     return process
+
+
+def paused_restore(file="restored.new/words.1"):
+    """By default it stops before it moves the node file."""
+    return await_pause(cluster.start(RESTORE_FIRST, stdout=sys.stderr, env=pausing_at(file)))
 
 
 def waits_for_restore():
@@ -233,6 +239,40 @@ def a_member_waits_for_a_running_restore():
                 and wait_for(lambda: tenure(0, "get", "key")[1].strip()), logs())
 
 
+def a_second_restore_is_refused():
+    empty(0)
+    first = paused_restore()
+    status, out, err = run(RESTORE_FIRST)
+    suite.check("a_second_restore_is_refused", status == 1 and "another restore" in err, out + err)
+    first.send_signal(signal.SIGCONT)
+    assert first.wait() == 0
+    start(0, alone=True)
+    suite.check("the_first_one_is_whole", wait_for(lambda: tenure(0, "get", "key")[1].strip()),
+                logs())
+
+
+def a_restore_spares_a_member_that_came_first():
+    """The member has found its directory empty, but has no node file yet."""
+    empty(0)
+    start(0, alone=True, env=pausing_at("words.0.new"))
+    await_pause(members.members[0])
+    status, out, err = run(RESTORE_FIRST)
+    suite.check("a_restore_refuses_the_directory_of_a_starting_member",
+                status == 1 and "in use" in err, out + err)
+
+    empty(0)
+    start(0, alone=True, env=pausing_at("words.0.new"))
+    founder = await_pause(members.members[0])
+    restoring = paused_restore(".checkpoint")
+    founder.send_signal(signal.SIGCONT)
+    assert puts(0, "acknowledged"), logs()
+    stop(0)
+    restoring.send_signal(signal.SIGCONT)
+    suite.check("a_restore_refuses_data_that_was_written_meanwhile", restoring.wait() == 1)
+    start(0, alone=True)
+    suite.check("that_data_stays", have("acknowledged"), logs())
+
+
 def main():
     make_backups()
     a_store_that_needs_its_floor_has_another_identity()
@@ -243,6 +283,8 @@ def main():
     a_directory_that_has_served_alone_warns_of_the_list()
     revisions_rise_from_cluster_to_cluster()
     a_member_waits_for_a_running_restore()
+    a_second_restore_is_refused()
+    a_restore_spares_a_member_that_came_first()
 
 
 if __name__ == "__main__":
