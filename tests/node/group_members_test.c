@@ -138,6 +138,7 @@ static void Z6_only_a_node_with_a_current_list_calls_a_member_unknown(void **sta
         assert_true(cluster_patience(&since));
     }
     assert_int_equal(tn_node_member_remove(node(A), "z", 0, 0), TN_ERROR_NO_QUORUM);
+    group_cluster_end(&cluster);
 }
 
 static void G8_a_node_outside_gets_no_values_and_knows_who_leads(void **state)
