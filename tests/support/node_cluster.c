@@ -41,6 +41,20 @@ __attribute__((visibility("default"))) long syscall(long number, ...)
                ? close((int)words[0])
                : next(number, words[0], words[1], words[2], words[3], words[4], words[5]);
 }
+
+#if __has_include(<liburing.h>)
+#include <liburing.h>
+
+/* liburing closes by a system call of its own, which the sanitizer does not see either. */
+void io_uring_queue_exit(struct io_uring *ring)
+{
+    void (*next)(struct io_uring *);
+    *(void **)&next = dlsym(RTLD_NEXT, "io_uring_queue_exit");
+    close(ring->ring_fd);
+    ring->ring_fd = -1;
+    next(ring);
+}
+#endif
 #endif
 
 static void on_log(enum tn_level level, const char *text, void *data)
