@@ -295,30 +295,42 @@ static int check_only_restore(const char *data_dir, tn__file directory, char *wh
     return TN_ERROR_LOCKED;
 }
 
-/* A node that started just before the restore may have begun a cluster meanwhile. So the directory
- * is checked again, under the lock that a node takes. A restore that may not open the file "lock",
- * because a waiting server of another user has made it, still checks the contents. */
-static int move_unless_used(const char *data_dir, tn__file directory, char *why, size_t why_size)
+/* The caller closes `*lock` if it was opened, also after an error. */
+static int take_member_lock(const char *data_dir, tn__file directory, tn__file *lock, char *why,
+                            size_t why_size)
 {
     const struct tn__files files = tn__file_posix();
-    tn__file lock;
-    bool is_open = files.operations->open(files.context, directory, "lock",
-                                          TN_FILE_WRITE | TN_FILE_CREATE, &lock) == TN_OK;
-    int error = TN_ERROR_LOCKED;
-    if (is_open && files.operations->lock(files.context, lock) == TN_ERROR_LOCKED) {
+    int error = files.operations->open(files.context, directory, "lock",
+                                       TN_FILE_WRITE | TN_FILE_CREATE, lock);
+    error = error == TN_OK ? files.operations->lock(files.context, *lock) : error;
+    if (error == TN_ERROR_LOCKED) {
         snprintf(why, why_size,
                  "data directory %s is in use by a member. Stop it, and restore into an empty "
                  "directory",
                  data_dir);
-    } else {
-        error = tn__restore_check_unused(data_dir, why, why_size);
+    } else if (error != TN_OK) {
+        snprintf(why, why_size,
+                 "%s/lock can't be locked: %s. Restore as the server's user, or into an empty "
+                 "directory",
+                 data_dir, tn__backup_file_error(error));
     }
+    return error;
+}
+
+/* A node that started just before the restore may have begun a cluster meanwhile. So the directory
+ * is checked again, under the lock that a node takes. */
+static int move_unless_used(const char *data_dir, tn__file directory, char *why, size_t why_size)
+{
+    const struct tn__files files = tn__file_posix();
+    tn__file lock = TN_FILE_NONE;
+    int error = take_member_lock(data_dir, directory, &lock, why, why_size);
+    error = error == TN_OK ? tn__restore_check_unused(data_dir, why, why_size) : error;
     bool is_refused = error != TN_OK;
     if (!is_refused) {
         tn__restore_give(directory, directory);
         error = move_staged_files(directory);
     }
-    if (is_open) {
+    if (lock != TN_FILE_NONE) {
         files.operations->close(files.context, lock);
     }
     /* A waiting node goes on when the staging directory is gone, so the lock ends first. */

@@ -273,6 +273,17 @@ def a_restore_spares_a_member_that_came_first():
     suite.check("that_data_stays", have("acknowledged"), logs())
 
 
+def a_restore_needs_the_lock():
+    """Not even root can open a folder as that file."""
+    empty(0)
+    directory = SCRATCH / members.names[0]
+    (directory / "lock").mkdir(parents=True)
+    status, out, err = run(RESTORE_FIRST)
+    suite.check("a_restore_that_cannot_take_the_lock_changes_nothing",
+                status == 1 and "can't be locked" in err and os.listdir(directory) == ["lock"],
+                out + err)
+
+
 def main():
     make_backups()
     a_store_that_needs_its_floor_has_another_identity()
@@ -285,6 +296,7 @@ def main():
     a_member_waits_for_a_running_restore()
     a_second_restore_is_refused()
     a_restore_spares_a_member_that_came_first()
+    a_restore_needs_the_lock()
 
 
 if __name__ == "__main__":
