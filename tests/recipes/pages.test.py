@@ -22,7 +22,7 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "export",  # tests/install/tutorial.test.py
     "patroni",  # make patroni
     "kubernetes",  # make kubernetes
-    "embedding", "cpp", "cmake", "event_loop",  # tests/install
+    "embedding", "cpp", "event_loop",  # tests/install
     "state_in_files", "sqlite", "group_backup", "shards",  # the library's tests
 )}
 BLOCKS_WITHOUT_RECIPE = {
