@@ -19,7 +19,7 @@ A program gets TN_SOURCE_DIR, TN_BUILD_DIR (both absolute), a TMPDIR of its own 
 afterwards, no stdin, and a process group of its own. Where namespaces are allowed it also gets a
 network of its own, with only a loopback. Its working directory is the source tree. The output of a
 program that fails is kept in the build directory, below failed/. test_plan.py has the sets and the
-order.
+order, and test_disturb.py the ways to provoke races.
 
 The last line is `N passed, N failed, N skipped`; status 1 if any failed or none ran.
 """
@@ -32,6 +32,7 @@ import pathlib
 import queue
 import re
 import resource
+import shlex
 import shutil
 import signal
 import subprocess
@@ -42,11 +43,15 @@ import time
 
 import changes
 import contention
+import test_disturb
 import test_plan
+import test_report
 
+ROOT = pathlib.Path(__file__).resolve().parent.parent
 TIMEOUT_SECONDS = 300
 REPEATED_COMMENTS_MAX = 8
 SANITIZED_SLOWNESS = 4  # at most: for timeouts
+DISTURBED_SLOWNESS = 3  # likewise
 SANITIZED_COST = 2  # on average, since a script and the kernel compute no slower: for the order
 THREAD_SANITIZED_COST = 8  # with less, so many programs run at once that their leases run out
 PROCESSORS = len(os.sched_getaffinity(0))
@@ -56,7 +61,7 @@ MARKED_LINES = 80
 SHOWN_BYTES_MAX = 400_000
 LEFT_BEHIND_GRACE_SECONDS = 2.0
 # Of the make that called us: a test that builds something is no part of that build.
-MAKE_VARIABLES = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "DESTDIR")
+MAKE_VARIABLES = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "DESTDIR", "REPEAT", "DISTURB", "VERBOSE")
 
 SCRIPT_TARGETS = ("bin/tenured", "bin/tenure")
 
@@ -78,6 +83,7 @@ class Program:
     timeout: int = TIMEOUT_SECONDS
     targets: tuple = SCRIPT_TARGETS
     cost: test_plan.Cost = test_plan.Cost()
+    command: str = ""  # repeats this run of the program
 
     def read_marks(self, text_path):
         with open(text_path, errors="replace") as text:
@@ -190,17 +196,8 @@ def cost_factor_of(build: pathlib.Path) -> int:
 
 def alive_in_group(group):
     """The commands of the processes of a group that still run; zombies do not."""
-    found = []
-    for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
-        try:
-            text = stat.read_text(errors="replace")
-        except OSError:
-            continue
-        command = text[text.index("(") + 1:text.rindex(")")]
-        state, _, pgrp = text[text.rindex(")") + 2:].split()[:3]
-        if int(pgrp) == group and state not in "ZX":
-            found.append(command)
-    return found
+    return [process.command for process in test_disturb.all_processes()
+            if process.group == group and process.state not in "ZX"]
 
 
 def kill_group(group):
@@ -260,7 +257,8 @@ def end_of(process):
 class Runner:
     """Runs programs on a few threads and keeps the totals; all printing is under one lock."""
 
-    def __init__(self, source, build, until_failure=False, patience=math.inf):
+    def __init__(self, source, build, until_failure=False, patience=math.inf, verbose=True):
+        self.verbose = verbose
         self.until_failure = until_failure
         self.patience = patience
         self.source = source
@@ -276,6 +274,9 @@ class Runner:
         self.slowness = SANITIZED_SLOWNESS if sanitizers_of(self.build) else 1
         self.passed = self.failed = self.skipped = 0
         self.failures = []  # lines that are repeated at the end of the run
+        self.commands = set()  # that repeat the failed programs
+        self.layers = test_report.Layers()
+        self.progress = test_report.Progress(0)
 
     def run(self, program):
         scratch = tempfile.mkdtemp(prefix="tn-")
@@ -330,16 +331,19 @@ class Runner:
             self.skipped += skips
             self.stopping |= self.until_failure and verdict.failed > 0
             word = "FAILED" if verdict.failed else "ok"
-            counts = f"{verdict.passed} passed"
-            counts += f", {verdict.failed} failed" if verdict.failed else ""
-            counts += f", {skips} skipped" if skips else ""
-            print(f"{word:6} {program.name:44} {seconds:7.2f} s  {counts}")
+            counts = test_report.Counts(verdict.passed, verdict.failed, skips)
+            self.layers.add(program.name, counts)
+            self.progress.erase()
+            if self.verbose or verdict.failed or skips:
+                print(f"{word:6} {program.name:44} {seconds:7.2f} s  {counts}")
             for reason in verdict.skips:
                 print(f"       skipped: {reason}")
             if verdict.failed:
                 self.show(program, verdict.problem, text)
                 self.failures += [f"{program.name}: {line}"
                                   for line in failures_in(text) or [verdict.problem]]
+                self.commands.add(program.command)
+            self.progress.advance(1)
             sys.stdout.flush()
 
     def show(self, program, problem, text):
@@ -362,6 +366,7 @@ class Runner:
             for group in self.running:
                 kill_group(group)
         self.wait(10)  # they end what they tell of the tests
+        self.progress.erase()
 
     def wait(self, seconds=None):
         """For the threads. An interrupted join() would take a thread for ended that is not."""
@@ -374,15 +379,29 @@ class Runner:
     def skip(self, program, reason):
         with self.lock:
             self.skipped += 1
+            self.layers.add(program.name, test_report.Counts(skipped=1))
             print(f"{'skip':6} {program.name:44} {reason}")
 
     def run_all(self, programs, jobs):
         """The ordinary programs, then the quiet ones, then the serial ones."""
+        processors = len(os.sched_getaffinity(0))
+        self.progress = test_report.Progress(len(programs))
+        self.progress.advance(0)
         self.run_together([p for p in programs if not p.quiet and not p.serial], jobs,
-                          PROCESSORS * LOAD_OF_PROCESSOR)
+                          processors * LOAD_OF_PROCESSOR)
         self.run_together([p for p in programs if p.quiet and not p.serial], jobs,
-                          max(1, PROCESSORS * QUIET_LOAD_OF_PROCESSOR))
+                          max(1, processors * QUIET_LOAD_OF_PROCESSOR))
         self.run_together([p for p in programs if p.serial], 1, 0)
+        self.progress.erase()
+
+    def summarize(self) -> None:
+        if self.passed + self.failed == 0:
+            print("no test ran")
+        for line in self.layers.lines() + self.failures:
+            print(line)
+        for command in sorted(self.commands):
+            print(f"to repeat: {command}")
+        print(f"{self.passed} passed, {self.failed} failed, {self.skipped} skipped", flush=True)
 
     def run_together(self, programs: list[Program], jobs: int, capacity: float) -> None:
         """At most `jobs` at a time, the longest first, so that none is left for the end."""
@@ -461,11 +480,23 @@ def store_times(programs: list[Program], source: pathlib.Path, builds: list[path
     return 0
 
 
+def command_for(program: Program, arguments: argparse.Namespace) -> str:
+    """Runs only this program, in the same way and from the same working directory."""
+    words = ["python3", os.path.relpath(__file__), "--only", program.name]
+    for name, default in (("source", ROOT), ("build", ROOT / "build")):
+        path = getattr(arguments, name)
+        words += [f"--{name}", str(path)] if path.resolve() != default else []
+    words += ["--compile"] if arguments.compile else []
+    words += ["--repeat", str(arguments.repeat)] if arguments.repeat > 1 else []
+    words += ["--patience", str(arguments.patience)] if arguments.patience < math.inf else []
+    words += ["--disturb", *arguments.disturb] if arguments.disturb else []
+    return shlex.join(words)
+
+
 def parse_arguments():
-    here = pathlib.Path(__file__).resolve().parent.parent
     parser = argparse.ArgumentParser(description="Run the tests of tenure.")
-    parser.add_argument("--build", type=pathlib.Path, default=here / "build", metavar="DIR")
-    parser.add_argument("--source", type=pathlib.Path, default=here, metavar="DIR")
+    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build", metavar="DIR")
+    parser.add_argument("--source", type=pathlib.Path, default=ROOT, metavar="DIR")
     parser.add_argument("--only", metavar="PATTERN",
                         help="part of a program's name, or a pattern with *; or several. One "
                         "that begins with ^ takes programs out again")
@@ -478,7 +509,12 @@ def parse_arguments():
                         help="run nothing, and print the chosen programs with their sets")
     parser.add_argument("--compile", action="store_true",
                         help="first build what the chosen programs need")
-    parser.add_argument("--repeat", type=int, default=1, metavar="N")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N",
+                        help="run each program N times; each run must pass")
+    parser.add_argument("--disturb", choices=test_disturb.KINDS, nargs="+", action="extend",
+                        default=[], help="provoke races: keep a processor busy, use only one, or "
+                        "stop the programs at random times for up to 300 ms")
+    parser.add_argument("--verbose", action="store_true", help="print a line for each program")
     parser.add_argument("--jobs", type=int, default=6 * PROCESSORS, metavar="N",
                         help="most programs at a time; their loads may allow fewer")
     parser.add_argument("--until-failure", action="store_true",
@@ -496,7 +532,8 @@ def main():
     arguments = parse_arguments()
     signal.signal(signal.SIGTERM, interrupt)
     runner = Runner(arguments.source.resolve(), arguments.build.resolve(),
-                    arguments.until_failure, arguments.patience)
+                    arguments.until_failure, arguments.patience, arguments.verbose)
+    runner.slowness *= DISTURBED_SLOWNESS if arguments.disturb else 1
     resource.setrlimit(resource.RLIMIT_CORE, (0, resource.getrlimit(resource.RLIMIT_CORE)[1]))
     programs, stale = discover(runner.source, runner.build)
     for path in stale:
@@ -513,6 +550,7 @@ def main():
     factor = cost_factor_of(runner.build)
     for program in programs:
         program.cost = costs.get(program.name, program.cost).slowed(factor)
+        program.command = command_for(program, arguments)
     programs = [p for p in programs if selected(p.name, arguments.only) and sets[p.name] in wanted]
     if arguments.list:
         print("".join(f"{sets[p.name]:8}{p.name}\n" for p in programs), end="")
@@ -531,18 +569,15 @@ def main():
         print("the build has failed\n0 passed, 1 failed, 0 skipped")
         return 1
     try:
-        runner.run_all(programs * arguments.repeat, max(1, arguments.jobs))
+        with test_disturb.disturbed(arguments.disturb, runner.running.copy):
+            runner.run_all(programs * arguments.repeat, max(1, arguments.jobs))
     except KeyboardInterrupt:
         runner.stop()
         print("interrupted")
         runner.failed += 1
-    if runner.build.is_dir():
+    if runner.build.is_dir() and not arguments.disturb:
         test_plan.add_measured(runner.build, runner.costs)
-    if runner.passed + runner.failed == 0:
-        print("no test ran")
-    for line in runner.failures:
-        print(line)
-    print(f"{runner.passed} passed, {runner.failed} failed, {runner.skipped} skipped", flush=True)
+    runner.summarize()
     return 1 if runner.failed or runner.passed == 0 else 0
 
 

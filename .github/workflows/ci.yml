@@ -1,4 +1,5 @@
-# .ci/run for each change, on Debian 12 and 13, and each step of `make long` each night.
+# .ci/run for each change, on Debian 12 and 13. Each night: the tests of .ci/run ten times with each
+# disturbance of tools/test_disturb.py, and each step of `make long`.
 #
 # The containers are privileged, because the tests make namespaces, mounts and Debian roots. --init
 # collects orphaned processes. The whole history is fetched, because tests build former releases.
@@ -38,6 +39,30 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: .ci/run
+
+  races:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        tests: [test, test SETS=ci, asan-clusters]
+        disturb: [busy-core, one-core, pauses]
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - name: Install git and make
+        run: |
+          apt-get update -q
+          apt-get install -y -q --no-install-recommends ca-certificates git make
+          git config --system --add safe.directory '*'
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: make ${{ matrix.tests }} REPEAT=10 DISTURB=${{ matrix.disturb }}
 
   long-steps:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -7,6 +7,7 @@ text that must appear.
 """
 import os
 import pathlib
+import pty
 import subprocess
 import sys
 import tempfile
@@ -21,12 +22,18 @@ GOOD = "echo 1..2; echo 'ok 1 - a'; echo 'ok 2 - b'"
 NINJA = "rule touch\n  command = touch $out\n" + "\n".join(
     f"build {target}: touch" for target in ("bin/tenure", "bin/tenured", "more", "other"))
 CMOCKA_SKIP = "echo 1..2; echo 'ok 1 - a'; echo 'no loop devices'; echo 'not ok 2 # SKIP b'"
+# Ends after two pauses. It is in another session than the program that has started it.
+AWAIT_PAUSES = ("setsid --wait sh -c 'n=0; trap \"n=\\$((n + 1))\" CONT; for i in $(seq 300); do "
+                "test $n -ge 2 && exit; sleep 0.05; done; exit 1'")
+# Finds the runner's child that spins.
+SPINNER = ("grep -l 'getppi[d]' $(grep -ls \"^PPid:.$PPID$\" /proc/[0-9]*/status | "
+           "sed s/status/cmdline/)")
 
 # name, {file: body}, runner's arguments, last line, status, text that must appear
 CASES = [
-    ("counts_every_line_of_a_good_program", {"a.test.sh": GOOD}, [],
+    ("counts_every_line_of_a_good_program", {"a.test.sh": GOOD}, ["--verbose"],
      "2 passed, 0 failed, 0 skipped", 0, "unit/a.test.sh"),
-    ("counts_built_programs_too", {"good_test": GOOD, "b.test.sh": GOOD}, [],
+    ("counts_built_programs_too", {"good_test": GOOD, "b.test.sh": GOOD}, ["--verbose"],
      "4 passed, 0 failed, 0 skipped", 0, "unit/good_test"),
     ("counts_each_failing_line_and_shows_the_output",
      {"a.test.sh": "echo 1..2; echo 'not ok 1 - a'; echo '# seen 7'; echo 'not ok 2 - b'; exit 2"},
@@ -99,12 +106,22 @@ CASES = [
     ("repeats_each_failure_at_the_end",
      {"a.test.sh": "echo 'not ok 1 - a'; echo '# why'; echo 'ok 2 - b'; echo '# no reason'"}, [],
      "1 passed, 1 failed, 0 skipped", 1,
-     "unit/a.test.sh: not ok 1 - a\nunit/a.test.sh: # why\n1 passed"),
+     "unit/a.test.sh: not ok 1 - a\nunit/a.test.sh: # why\nto repeat: "),
     ("gives_a_network_namespace_where_that_is_allowed",
      {"a.test.sh": f"test $(readlink /proc/self/ns/net) != '{os.readlink('/proc/self/ns/net')}' || "
                    "! { unshare --net ip link || unshare -r --net ip link; } && " + GOOD},
      [], "2 passed, 0 failed, 0 skipped", 0, ""),
     ("repeats", {"a.test.sh": GOOD}, ["--repeat", "3"], "6 passed, 0 failed, 0 skipped", 0, ""),
+    ("fails_if_one_of_the_repeated_runs_fails", {"a.test.sh": "mkdir {root}/a && exit; " + GOOD},
+     ["--repeat", "3"], "4 passed, 1 failed, 0 skipped", 1, "--repeat 3"),
+    ("gives_one_core", {"a.test.sh": "test $(nproc) = 1 && " + GOOD}, ["--disturb", "one-core"],
+     "2 passed, 0 failed, 0 skipped", 0, ""),
+    ("keeps_a_core_busy", {"a.test.sh": f"{SPINNER} && {GOOD}"}, ["--disturb", "busy-core"],
+     "2 passed, 0 failed, 0 skipped", 0, ""),
+    ("pauses_all_descendants_but_continues_none_that_the_test_has_stopped",
+     {"a.test.sh": f"sleep 60 & kill -STOP $!; {AWAIT_PAUSES} && grep 'State:.T' /proc/$!/status "
+                   f"&& {{ {GOOD}; }}; kill -KILL $!"},
+     ["--disturb", "pauses"], "2 passed, 0 failed, 0 skipped", 0, ""),
     ("ends_a_program_that_takes_too_long", {"a.test.sh": "# timeout: 1\necho 'ok 1 - a'; sleep 60"},
      [], "1 passed, 1 failed, 0 skipped", 1, "took longer than 1 s"),
     ("finds_processes_left_behind", {"a.test.sh": GOOD + "; sleep 60 &"}, [],
@@ -197,11 +214,46 @@ def check_interruption(suite):
                 and said[-1].endswith("failed, 0 skipped"), f"{pids} {alive} {said}")
 
 
+def check_output(suite, root):
+    plant(root, {"a.test.sh": GOOD, "b.test.sh": GOOD, "c.test.sh": GOOD, "bad.test.sh": "exit 3"})
+    (root / "tests/node").mkdir()
+    (root / "tests/unit/c.test.sh").rename(root / "tests/node/c.test.sh")
+    command = [sys.executable, RUNNER, "--source", root, "--build", root / "build"]
+
+    def lines_of(words, **options):
+        done = subprocess.run(words, stdout=subprocess.PIPE, text=True, check=False, **options)
+        return [line for line in done.stdout.splitlines() if "namespaces" not in line]
+
+    again = lines_of([*command, "--disturb", "one-core"])[-2].removeprefix("to repeat: ")
+    lines = lines_of(again, shell=True)
+    suite.check("runner_prints_the_command_that_repeats_a_failure", "--disturb one-core" in again
+                and lines[-2:] == [f"to repeat: {again}", "0 passed, 1 failed, 0 skipped"], lines)
+    suite.check("runner_keeps_no_times_of_a_disturbed_run", not (root / "build/times.txt").exists())
+    command += ["--only", "* ^bad"]
+    summary = ["tests/node         2 passed", "tests/unit         4 passed",
+               "6 passed, 0 failed, 0 skipped"]
+    lines = lines_of(command)
+    suite.check("runner_prints_only_progress_layers_and_total",
+                lines[0].startswith("0 of 3 test programs") and lines[1:] == summary, lines)
+    screen, terminal = pty.openpty()
+    subprocess.run(command, stdout=terminal, check=True)
+    os.close(terminal)
+    text = ""
+    while summary[-1] not in text:
+        text += os.read(screen, 4096).decode()
+    os.close(screen)
+    progress, _, rest = text.rpartition("\r\033[K")
+    suite.check("runner_overwrites_its_progress_at_a_terminal",
+                "\033[K2 of 3" in progress and rest.splitlines() == summary, repr(text))
+
+
 def main():
     suite = tap.Suite()
     for case in CASES:
         run_case(suite, case)
     check_interruption(suite)
+    with tempfile.TemporaryDirectory() as directory:
+        check_output(suite, pathlib.Path(directory))
     return suite.finish()
 
 
