@@ -449,7 +449,9 @@ def left_out_of(build: pathlib.Path) -> dict[str, str]:
 def compile_for(programs: list[Program], build: pathlib.Path) -> bool:
     """Builds what these programs need, and nothing else."""
     targets = sorted({target for program in programs for target in program.targets})
-    return not targets or subprocess.call(["ninja", "-C", str(build), *targets]) == 0
+    jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL")
+    command = ["ninja", "-C", str(build), *(["-j", jobs] if jobs else []), *targets]
+    return not targets or subprocess.call(command) == 0
 
 
 def sets_of(programs: list[Program], source: pathlib.Path, wanted: list[str]) -> dict[str, str]:
