@@ -135,6 +135,3 @@ LARGE_LINES = (
     Line("size/start_us", "restart, until the first linearizable read"),
     Line("size/takeover_us", "the same on the data directory of Debian 13's etcd", SIDES[:1]),
 )
-# The README's rows.
-HEADLINES = ("put-1/median_us", "put-256-shared/per_second")
-PAUSES = ("failover/pause_us", "lost-machine/pause_us")

@@ -13,8 +13,7 @@ from collections.abc import Callable, Mapping
 
 import rows
 
-PAGES = {"README.md": ("ratios", "headlines", "pauses"),
-         "docs/reference/performance.md": ("etcd", "sizing")}
+PAGES = {"README.md": ("ratios",), "docs/reference/performance.md": ("etcd", "sizing")}
 
 
 class Refused(Exception):
@@ -146,21 +145,6 @@ def ratios(_origin: Origin, figures: rows.Figures) -> str:
             f"and the worst is {worst}.")
 
 
-def headlines(origin: Origin, figures: rows.Figures) -> str:
-    sides = names_of_sides(origin)
-    return "\n\n".join((
-        table(["operations per second, 3 members", *sides, "tenure ÷ the faster etcd"],
-              [[load_of(line), *rates(figures, line)]
-               for line in rows.CLUSTER_LINES if line.key in rows.HEADLINES]),
-        source(origin)))
-
-
-def pauses(origin: Origin, figures: rows.Figures) -> str:
-    return table(["time without writes", *names_of_sides(origin)], [
-        [line.label, *(cell(figures, line.key, side, with_range=False) for side in rows.SIDES)]
-        for line in rows.CLUSTER_LINES if line.key in rows.PAUSES])
-
-
 def etcd(origin: Origin, figures: rows.Figures) -> str:
     plan = origin.plan
     return "\n\n".join((
@@ -199,7 +183,7 @@ def sizing(origin: Origin, figures: rows.Figures) -> str:
 
 def texts(origin: Origin, figures: rows.Figures) -> dict[str, str]:
     """The text of each name. Refuses if a figure is missing."""
-    return {one.__name__: one(origin, figures) for one in (ratios, headlines, pauses, etcd, sizing)}
+    return {one.__name__: one(origin, figures) for one in (ratios, etcd, sizing)}
 
 
 BESIDE_ETCD = Report(PAGES, rows.Plan(), texts)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes the README's picture of the console, of three members that it starts."""
+"""Makes the manual's picture of the console, of three members that it starts."""
 import pathlib
 import sys
 import tempfile

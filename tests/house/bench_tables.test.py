@@ -77,8 +77,7 @@ def differences(root, name, headlines, lines, report):
 
 
 def not_in_the_page(root):
-    return differences(root, "etcd", rows.HEADLINES + rows.PAUSES, rows.CLUSTER_LINES,
-                       tables.BESIDE_ETCD)
+    return differences(root, "etcd", (), rows.CLUSTER_LINES, tables.BESIDE_ETCD)
 
 
 def peers_not_in_the_page(root):
@@ -128,24 +127,18 @@ def check_writing(root, origin, figures):
     suite.check("only_marked_text_is_replaced", all(
         "stale" not in text and text.startswith("before\n") and text.endswith("after\n")
         for text in written) and page.count("before\n") == 2, written)
-    suite.check("both_pages_name_commit_machine_and_versions", all(
-        word in text for text in written
+    suite.check("the_page_names_commit_machine_and_versions", all(
+        word in page
         for word in (origin.commit, "a machine", "etcd 1.2 (Debian 12) | etcd 1.3 (Debian 13)")))
     suite.check("a_row_has_its_method_median_and_range", (
         "| put, 256 clients over 16 connections: requests | 1,200/s (1,100–1,300) | "
         "2,400/s (2,200–2,600) | 3,600/s (3,300–3,900) | 0.33 | `put-256-shared` |") in page, page)
     suite.check("less_time_is_an_advantage", "(3.30–3.90) | 2.0 | `put-1` |" in page, page)
-    suite.check("a_headline_has_rates_and_their_ratio",
-                "| put, 1 client | 833 | 417 | 278 | 2.0 |" in readme, readme)
-    suite.check("the_readme_has_the_pause_after_a_lost_machine",
-                "machine until a put succeeds | 1.20 ms | 2.40 ms | 3.60 ms |" in readme, readme)
     suite.check("sizing_has_its_units", "| 10,000 |" + " 3.00 MiB |" * 4 in page and
                 "| put | 25.0/s | 25.0 % | 3.00 MiB |" in page, page)
     tables.write(root, origin, figures, tables.BESIDE_ETCD)
     suite.check("writing_again_changes_nothing", pages_of(root) == written)
     suite.check("written_pages_agree", not not_in_the_page(root), not_in_the_page(root))
-    (root / "README.md").write_text(readme.replace("2.40 ms", "2.41 ms", 1), encoding="utf-8")
-    suite.check("an_edited_headline_is_noticed", len(not_in_the_page(root)) == 1)
     (root / "README.md").write_text(readme.replace("**2.0 times", "**2.1 times"), encoding="utf-8")
     suite.check("an_edited_typical_ratio_is_noticed", len(not_in_the_page(root)) == 1, readme)
 

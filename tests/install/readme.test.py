@@ -5,13 +5,14 @@ Each line of each block of code needs a row in STEPS, so a new command fails unt
 
     shell commands   typed as printed, in the page's order, into one bash. It has a network and
                      process ids of its own, and an empty folder with a link to the built programs
-    the crontab line of cron_job.md, to which the page links: typed without its five times, with
+    the crontab line of cron_job.md: typed without its five times, with
                      the built tenure and a job that prints
+    the first block  of write_keys.md: typed after those, so that they also try the store
     the C program    compiled and run by election.test.py
+    tenure-sim       run by tests/scenarios/origins.test.py
     make TARGET      not run, as it would build, run this test again or install into the machine.
                      The Makefile must have each target that the page names, also outside the
-                     blocks. programs.test.py runs the script of `make run`, install.test.sh the
-                     installation below a prefix, and `make fresh` the table of the four forms
+                     blocks. programs.test.py runs the script of `make run`
 
 Usage: readme.test.py [SERVER]. SERVER is a program that takes the place of build/bin/tenured.
 """
@@ -32,7 +33,6 @@ from terminal import PATIENCE, cluster, tap
 class Step:
     line: str  # a pattern for the beginning of the line
     prints: str = ""  # a pattern for its output, which may come later
-    status: int = 0
     until: str = ""  # a command that succeeds when a reader would type the next line
 
 
@@ -42,7 +42,7 @@ STEPS = [
     Step(r"tenure lock nightly .*&", r"^token [1-9]"),
     Step(r"sleep "),
     Step(r"tenure who ", r"nightly.*token [1-9]"),
-    Step(r"tenure lock --wait 0 ", r"is locked", status=3),
+    Step(r"tenure lock nightly -- echo ", r"^my turn"),
     Step(r"0 3 \* \* \* ", r"\Athe job runs\nthe second one: 3\n\Z"),
     Step(r"tenure put "),
     Step(r"tenure get ", r"\A100\n?\Z"),
@@ -59,7 +59,7 @@ suite = tap.Suite()
 def check_line(shell, line, step):
     shell.clear()
     status = shell.type(as_cron_jobs(line) if line[0].isdigit() else line)
-    holds = status == step.status and cluster.wait_for(
+    holds = status == 0 and cluster.wait_for(
         lambda: re.search(step.prints, SERVER_MESSAGE.sub("", shell.printed()), re.M), PATIENCE)
     if holds and step.until:
         holds = shell.wait_until(step.until)
@@ -91,10 +91,11 @@ def check_blocks(page, folder):
     (folder / "build/bin/tenured").symlink_to(os.path.abspath([cluster.TENURED, *sys.argv[1:]][-1]))
     examples = terminal.EXAMPLE.findall(re.sub(r"(?s)## Elect a leader in C.*?\n## ", "", page))
     lines = [line for commands, _ in examples for line in commands.splitlines()
-             if not line.startswith("make ")]
+             if not line.startswith(("make ", "tenure-sim "))]
     guide = (cluster.SOURCE / "docs/guides/cron_job.md").read_text()
-    lines.insert(next(i for i, line in enumerate(lines) if line.startswith("tenure put ")),
-                 re.search(r"(?m)^0 3 \* \* \* .*", guide)[0])
+    lines.append(re.search(r"(?m)^0 3 \* \* \* .*", guide)[0])
+    guide = (cluster.SOURCE / "docs/guides/write_keys.md").read_text()
+    lines += terminal.EXAMPLE.search(guide)[1].splitlines()
     shown = {commands.splitlines()[-1]: output for commands, output in examples if output}
     shell = terminal.Shell(folder)
     shell.type(re.search(r"(?m)^make && (PATH=.*)", page)[1])

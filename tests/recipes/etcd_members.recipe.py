@@ -10,7 +10,7 @@ from world import PATIENCE, eventually, expect, play, store
 COMPATIBILITY = page("reference/etcd_compatibility.md")
 ETCD_MEMBERS = page("guides/add_remove_members.md#the-same-with-etcdctl")
 FULL_STORE = page("guides/full_store.md")
-README = page("../README.md")
+WRITE_KEYS = page("guides/write_keys.md")
 QUOTA = 96 * 2**20  # the default would take 2 GiB of memory at each member
 
 
@@ -46,9 +46,9 @@ def the_first_commands_put_get_and_watch(world):
     expect(out == "world", "tenure get prints the value", out)
 
 
-@README.tests("A key-value store with etcd's API")
-def the_commands_of_the_readme_work_with_a_cluster(world):
-    out = world.sh(world.members[0], README.block("tenure put /limit 100"))
+@WRITE_KEYS.tests()
+def the_basic_commands_work_with_a_cluster(world):
+    out = world.sh(world.members[0], WRITE_KEYS.block("tenure put /limit 100"))
     expect(out.startswith("100"), "the value is printed", out)
     owner = world.call(world.members[1], "kv/range", key=store.encoded("/owner"))["kvs"][0]
     expect(owner["value"] == store.encoded("me") and owner["lease"], "the key has a lease", owner)
@@ -157,7 +157,7 @@ def a_script_manages_users_without_a_terminal(world):
 play(EtcdWorld,
      three_hosts_start,
      the_first_commands_put_get_and_watch,
-     the_commands_of_the_readme_work_with_a_cluster,
+     the_basic_commands_work_with_a_cluster,
      a_member_is_added,
      the_leader_is_removed,
      a_full_store_gets_room_again,

@@ -26,8 +26,6 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "state_in_files", "sqlite", "group_backup", "shards",  # the library's tests
 )}
 BLOCKS_WITHOUT_RECIPE = {
-    "../README.md": ["make && ", "tenured --lease 1s",  # one machine: readme.test.py
-                     "int main(", "cc elect.c"],  # tests/install/election.test.py
     "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
     "guides/javascript.md": ["new Etcd3"],  # Debian does not have the package
@@ -35,12 +33,6 @@ BLOCKS_WITHOUT_RECIPE = {
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
 TITLES_WITHOUT_RECIPE = {
-    "../README.md": [
-        "Try it", "Elect a leader in C", "Install it",  # readme.test.py, tests/install
-        "Play with Paxos",  # make playground
-        "Why choose it over etcd", "Speed", "Failover", "Limits",  # no procedure
-        "Documentation", "Licence",
-    ],
     "concepts/lease_times.md": [
         "The order matters",  # tests/cluster/lock.test.py
         "Distant members",  # tests/cluster/short_lease.test.py
@@ -83,7 +75,7 @@ TITLES_WITHOUT_RECIPE = {
     "guides/restart.md": ['"Written by a later version"'],  # tests/cluster/later_version.test.py
     "start/install.md": [  # tests/install
         "The Debian package", "The static programs", "The wheel for Python", "Publish a release",
-        "What is tested",
+        "What is tested", "Build only one form",
     ],
     "recovery.md": ["Never delete a data directory during an outage"],  # no procedure
     "reference/etcd_compatibility.md": [

@@ -120,6 +120,10 @@ text = (SOURCE / "docs/internals/origins.md").read_text()
 sections = re.split(r"(?m)^## \d+\. ", text)[1:]
 suite.check("origins_has_a_command_for_each_document", len(sections) == DOCUMENTS and
             all(f"\n    {PLAY}" in section for section in sections))
+words, shown = re.findall(r"(?s)```\ntenure-sim (.*?)\n```\n```text\n\.{3}\n(.+?)\.{3}\n",
+                          (SOURCE / "README.md").read_text())[0]
+played = subprocess.check_output([BUILD / "bin/tenure-sim", *words.split()], cwd=SOURCE, text=True)
+suite.check("the_readme_quotes_its_story", shown in played, played)
 found = list(faults_of(text))
 suite.check("origins_names_what_exists_and_its_runs_show_it", not found, "\n".join(found))
 sys.exit(suite.finish())
