@@ -74,8 +74,7 @@ TITLES_WITHOUT_RECIPE = {
     "guides/three_machines.md": ["Install"],  # tests/install
     "guides/restart.md": ['"Written by a later version"'],  # tests/cluster/later_version.test.py
     "start/install.md": [  # tests/install
-        "The Debian package", "The static programs", "The wheel for Python", "Publish a release",
-        "What is tested", "Build only one form",
+        "The Debian package", "The static programs", "The wheel for Python", "Build only one form",
     ],
     "recovery.md": ["Never delete a data directory during an outage"],  # no procedure
     "reference/etcd_compatibility.md": [
