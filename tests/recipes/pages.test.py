@@ -33,6 +33,11 @@ BLOCKS_WITHOUT_RECIPE = {
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
 TITLES_WITHOUT_RECIPE = {
+    "../SECURITY.md": [  # no procedure
+        "What is open by default", "What each option closes", "Derived certificates",
+        "Ids of locks", "Files that root writes", "Whom a member trusts",
+        "Reporting a vulnerability",
+    ],
     "concepts/lease_times.md": [
         "The order matters",  # tests/cluster/lock.test.py
         "Distant members",  # tests/cluster/short_lease.test.py

@@ -17,7 +17,7 @@ OPTIONS = page("reference/configuration.md")
 PLAIN_KEY = page("guides/three_machines.md#with-a-plain-key-without-tls")
 PROMETHEUS = page("guides/prometheus.md#collect-metrics-with-prometheus")
 SOCKET = page("guides/connect_client.md#serve-local-clients-on-a-unix-socket")
-WITHOUT_TLS = page("concepts/without_tls.md")
+WITHOUT_TLS = page("../SECURITY.md#what-is-not-promised-without-tls")
 CONFIGURATION = "/etc/tenure/tenured.yml"
 
 
