@@ -66,14 +66,12 @@ TITLES_WITHOUT_RECIPE = {
         "Move a lock to another member",  # tests/cluster/access.test.py
         "Durable locks",  # tests/cluster/durable.test.py
     ],
-    "guides/java.md": ["With a library"],  # no procedure
     "guides/javascript.md": ["With the package etcd3"],  # Debian does not have the package
     "guides/python.md": [
         "A lost lock", "A server that is stopped", "TLS",  # tests/cluster/python.test.py
     ],
     "guides/sites.md": [
         "What a request costs",  # bench/sites.py
-        "An example of the latency with unequal distances",  # no procedure
     ],
     "guides/state_machine.md": ["Test it in the simulator"],  # the library's tests
     "guides/three_machines.md": ["Install"],  # tests/install
@@ -82,7 +80,9 @@ TITLES_WITHOUT_RECIPE = {
         "The Debian package", "The static programs", "The wheel for Python", "Build only one form",
     ],
     "recovery.md": ["Never delete a data directory during an outage"],  # no procedure
+    "reference/configuration.md": ["Scheduled backups"],  # no procedure
     "reference/etcd_compatibility.md": [
+        "What tenure migrate copies",  # no procedure
         "Certificates as users",  # tests/cluster/certificate_users.test.py
         "What is served", "Differences", "Limits", "Hostile clients",  # no procedure
     ],
