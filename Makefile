@@ -9,6 +9,9 @@ DURATION ?=
 SERVER ?= build/bin/tenured
 ONLY ?=
 SETS ?= $(if $(ONLY),test ci ci-asan long,test)
+REPEAT ?=
+DISTURB ?=
+VERBOSE ?=
 OLD ?=
 SUITE ?= bookworm
 BUILD :=
@@ -30,7 +33,12 @@ configure = grep -qsx 'TN_ACROSS_FILES:BOOL=$1' build/CMakeCache.txt && test -f 
 SEARCH_AGAIN := test ! -s build/left_out.txt || cmake -S . -B build >/dev/null
 FOR_TESTS := $(call configure,OFF)
 FOR_RELEASE := $(call configure,ON)
-TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
+RUNNER := CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) python3 tools/test.py --compile \
+    $(REPEAT:%=--repeat %) $(DISTURB:%=--disturb %) $(if $(VERBOSE),--verbose)
+TEST := $(RUNNER) $(if $(ONLY),--only '$(ONLY)')
+OTHER_SETS := $(filter-out test,$(SETS))
+# The runner builds what its programs need. A whole set other than the quick one builds everything.
+BEFORE_TEST := $(if $(ONLY),test-setup,$(if $(OTHER_SETS),tests,test-setup))
 # Without the longest clusters and unit tests. `make asan` runs those unit tests.
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test \
@@ -84,11 +92,15 @@ tests: test-setup ## build the product, the examples, the tests and the benchmar
 	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS) --target all examples tests benchmarks
 
-test: $(if $(ONLY),test-setup,tests) ## the quick set of tests; ONLY=pattern: some of any set
+test: $(BEFORE_TEST) ## the quick tests; ONLY=pattern: some of any set; REPEAT=n, VERBOSE=1
 	@$(FOR_TESTS)
-	@$(if $(filter-out test,$(SETS)),tools/setup.sh ci || true)
+ifeq ($(OTHER_SETS),)
+	@! grep '^tests: left out' build/left_out.txt || cmake --build build --target needs_cmocka
+else
+	@tools/setup.sh ci || true
 	@tools/unpack.sh etcd || true
 	@tools/unpack.sh nginx || true
+endif
 	@$(TEST) --build build $(SETS:%=--set %)
 
 times: ## write tests/times.txt from the last runs of .ci/run or make test; runs no test
@@ -208,7 +220,7 @@ asan-runtime: setup ## the same without the simulator and the long tests
 	@tools/unpack.sh etcd
 	@cmake --preset asan --log-level=WARNING
 	@python3 tools/coverage.py --build build-asan --reset
-	@python3 tools/test.py --compile --build build-asan --set test --set ci --set ci-asan \
+	@$(RUNNER) --build build-asan --set test --set ci --set ci-asan \
 		--set long --only '$(RUNTIME_TESTS)'
 	@python3 tools/coverage.py --build build-asan --runtime
 
@@ -226,7 +238,7 @@ recipes: build ## each procedure of the manual on three hosts; SERVER=etcd tries
 hosts: test-setup build ## as root: the recipes under systemd, Podman, Docker and kubelet; ONLY=name
 	@tools/setup.sh test hosts
 	@for name in kubernetes hosts dockerd emulators; do tools/unpack.sh $$name || true; done
-	@python3 tools/test.py --compile --build build --set long --only 'hosts/$(ONLY)*'
+	@$(RUNNER) --build build --set long --only 'hosts/$(ONLY)*'
 
 upgrade: setup ## upgrade three hosts under load, from the last release or from OLD=commit or build
 	@$(FOR_TESTS)
@@ -272,9 +284,9 @@ format: ## format every C file with clang-format
 	@find include src tests bench examples \( -name '*.[ch]' -o -name '*.[ch]pp' \) -print0 | \
 		xargs -0 clang-format -i
 
-lint: ## clang-tidy, clang-format, flake8, mypy and shellcheck on the files that are not exempt
+lint: ## the house rules for sources, clang-tidy, clang-format, flake8, mypy and shellcheck
 	@tools/setup.sh lint
-	@python3 tools/lint.py
+	@python3 tools/tidy.py; status=$$?; python3 tools/lint.py && exit $$status
 
 docs: ## build/reference/index.html: the reference of the headers, by Doxygen
 	@tools/setup.sh docs
@@ -284,7 +296,7 @@ site: ## build/site/index.html: the manual with search, man pages, headers and p
 	@tools/setup.sh site playground docs
 	@tools/site/build.py build
 
-tidy: build ## check the rules of the house
+tidy: build ## check all rules of the house, also those for the built objects
 	@tools/setup.sh python
 	@python3 tools/tidy.py --build build
 

@@ -28,6 +28,7 @@ list(FILTER test_support EXCLUDE REGEX "_test\\.c$")
 if(test_support)
     add_library(test_support STATIC ${test_support})
     target_include_directories(test_support PRIVATE ${CMAKE_SOURCE_DIR}/tests)
+    target_compile_options(test_support PRIVATE $<$<CONFIG:RelWithDebInfo>:-g1>)
     target_link_libraries(test_support PUBLIC tenure_judges tn::cmocka)
 endif()
 
@@ -78,7 +79,12 @@ foreach(program IN LISTS test_programs)
     configure_file(support/test_main.c.in ${program}.c @ONLY)
     target_include_directories(${program} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
     # The test's own lines run once, so they are compiled quickly. The preset "debug" has all of -g.
-    target_compile_options(${program} PRIVATE "$<$<CONFIG:RelWithDebInfo>:-O1;-g1>"
+    # Searches have their inner loops in the tests, so they stay optimised.
+    set(level -O0 -Wp,-U_FORTIFY_SOURCE)
+    if(TN_SANITIZE OR program MATCHES "^(explore|model)_tests$")
+        set(level -O1)
+    endif()
+    target_compile_options(${program} PRIVATE "$<$<CONFIG:RelWithDebInfo>:${level};-g1>"
         "$<$<CONFIG:Release>:-O0;-Wp,-U_FORTIFY_SOURCE>")
     target_compile_definitions(${program} PRIVATE TN_SOURCE_DIR="${CMAKE_SOURCE_DIR}"
         TN_BINARY_DIR="${CMAKE_BINARY_DIR}")
