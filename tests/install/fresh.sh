@@ -10,6 +10,8 @@
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 [ "$(id -u)" -eq 0 ] || { echo "run it as root: it makes systems by debootstrap" >&2; exit 2; }
+# shellcheck source=/dev/null
+. tests/install/page_examples.sh
 folder=$(mktemp -d)
 trap 'rm -rf --one-file-system "$folder"' EXIT
 built=$folder/builder/root/tenure
@@ -48,10 +50,7 @@ offline() { # offline SYSTEM COMMAND: with a loopback of its own. The output is 
 }
 
 printed() { # printed PATTERN...
-    local pattern
-    for pattern; do
-        grep -q -E "$pattern" "$folder/output" || { echo "not printed: $pattern"; return 1; }
-    done
+    has_lines "$folder/output" "$@"
 }
 
 system() { # system NAME PACKAGE...: a fresh one, with these packages
@@ -59,15 +58,8 @@ system() { # system NAME PACKAGE...: a fresh one, with these packages
         inside "$1" "apt-get install -y -q --no-install-recommends ${*:2}"
 }
 
-block() { # block PAGE TITLE N: the Nth block of code behind this title
-    awk -v title="$2" -v n="$3" '$0 == title { on = 1 } on && /^```/ { fences++; next }
-                                 fences == 2 * n - 1
-                                 END { if (!on) print "no title " title > "/dev/stderr" }' "$1"
-}
-
 first_example() { # first_example SYSTEM: README.md, "Try it", with the programs in the PATH
-    offline "$1" "$(block README.md '## Try it' 2)" &&
-        printed '^token [1-9]' 'nightly.*token [1-9]' && ! printed '^twice'
+    offline "$1" "$(shell_example)" && shell_example_has_worked "$folder/output"
 }
 
 system_is_made() {
@@ -88,6 +80,11 @@ make_test_and_make_lint_pass() {
     local status=$?
     grep -v -E '^(ok |\[)' "$folder/output"
     return $status
+}
+
+all_is_built_and_the_slower_tests_of_the_library_pass() {
+    inside builder 'cd tenure && make tests &&
+        tools/test.py --set ci --only "unit/* node/* sim/* engines/* fuzz/* releases/* house/tidy."'
 }
 
 load_of_kubernetes_is_served() {
@@ -116,12 +113,11 @@ one_package_runs_the_first_example() {
 }
 
 library_of_the_packages_is_embedded() {
-    block docs/guides/embedding.md '# Elect a leader in a C program' 1 \
-        >"$folder/package/root/embed.c" &&
+    c_example >"$folder/package/root/embed.c" &&
         inside package 'apt-get install -y -q gcc pkg-config /tmp/lib*.deb' &&
         offline package 'cc embed.c $(pkg-config --cflags --libs tenure) &&
             timeout 60 ./a.out 2>&1 | grep -m 1 " leads, "' &&
-        printed 'leads, token [1-9]'
+        c_example_has_worked "$folder/output"
 }
 
 packages_are_removed() {
@@ -129,14 +125,10 @@ packages_are_removed() {
         ! find "$folder/package"/{usr,etc} -not -type d -iname '*tenure*' | grep .
 }
 
-python_locks() { # the page leaves three things to its reader: the servers, parts and store()
+python_locks() {
     system python python3 && cp python/*.py "$folder/python/root/" &&
-        cp "$built/build/static/tenured" "$folder/python/usr/local/bin/" && {
-        echo 'parts, store = [1], lambda part, token: print("token", token)'
-        block docs/guides/python.md '# Take a lock from Python' 1 | sed 's/db1:.*db3:/localhost:/'
-    } >"$folder/python/root/example.py" &&
-        offline python 'tenured --lease 1s & sleep 2; timeout 30 python3 example.py' &&
-        printed '^token [1-9]'
+        cp "$built/build/static/tenured" "$folder/python/usr/local/bin/" &&
+        offline python "$(python_example)" && python_example_has_worked "$folder/output"
 }
 
 python_replicates_a_counter() {
@@ -153,6 +145,7 @@ check system_is_made
 [ $failed -eq 0 ] && check make_run_shows_an_owner
 if [ $failed -eq 0 ]; then
     check make_test_and_make_lint_pass
+    check all_is_built_and_the_slower_tests_of_the_library_pass
     check load_of_kubernetes_is_served
     check forms_are_built
     check one_file_elects_an_owner

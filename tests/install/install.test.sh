@@ -5,6 +5,8 @@
 # build: plain
 # needs: tenure_shared tenure_sim_shared bin/tenure-sim
 set -u
+# shellcheck source=/dev/null
+. "${TN_SOURCE_DIR:?}/tests/install/page_examples.sh"
 count=0
 failed=0
 
@@ -144,15 +146,14 @@ pkg_config_static() {
 first_example() {
     local package=$1
     shift
-    awk '/^```c$/ { inside = 1; next } inside && /^```/ { exit } inside' \
-        "$TN_SOURCE_DIR/docs/guides/embedding.md" >"$TMPDIR/embed.c"
+    c_example >"$TMPDIR/embed.c"
     # shellcheck disable=SC2046
     cc "$TMPDIR/embed.c" -o "$TMPDIR/embed" "$@" $(pkg-config --static --cflags --libs "$package")
 }
 
 # leads PROGRAM: without peers that program leads by itself. SIGPIPE ends it after that line.
 leads() {
-    timeout 60 "$1" --data-dir "$(mktemp -d)" 2>&1 | grep -m 1 ' leads, token [1-9]'
+    timeout 60 "$1" --data-dir "$(mktemp -d)" 2>&1 | c_example_has_worked -
 }
 
 pkg_config_with_private_libraries() {

@@ -7,6 +7,8 @@
 # and is skipped without them. tests/hosts runs the image and the compose file.
 set -u -o pipefail
 here=$(realpath "$(dirname "$0")")
+# shellcheck source=/dev/null
+. "$here/page_examples.sh"
 release=$(realpath "${1:-$here/../../build/release}")
 [ -d "$release" ] || { echo "$release is missing: run make release" >&2; exit 2; }
 version=$(sed -n 's/.*TN_VERSION_TEXT "\(.*\)"/\1/p' "$here/../../include/tenure/version.h")
@@ -44,15 +46,6 @@ checksums_match_and_cover_each_file() {
 static_programs_run_the_readme() {
     tar -x -f "$release/$binary.tar.gz" &&
         runs_the_readme "$binary/bin/tenured" "$binary/bin/tenure"
-}
-
-has_the_named_files() { # has_the_named_files PREFIX FOLDER: those below PREFIX in the guides
-    local files file
-    files=$(grep -r -h -o -E "$1/(share/(doc/)?tenure[^ \`]*[a-z]|bin/tenure\b)" \
-        "$2/share/doc/tenure/docs/guides") || return 1
-    for file in $files; do
-        ls "$2${file#"$1"}" || return 1
-    done
 }
 
 static_archive_has_what_the_manual_needs() {

@@ -7,7 +7,7 @@
 # FOLDER keeps the downloads and the build for another run. The default is a temporary one. Parts:
 #   fetch    the packages
 #   copy     the sources, because an ordinary user may be unable to read those of root
-#   newest   build and install, use the installation, and run the quick tests
+#   newest   build and install, use the installation, run the quick tests and the library's others
 #   oldest   the same with nghttp2 1.43 and without liburing, and the tests that this can affect
 # Root runs the last two as the user nobody.
 set -euo pipefail
@@ -116,6 +116,8 @@ newest() {
     use_installation
     as_user cmake --build build -j "$(nproc)" --target examples tests benchmarks -- -k 0
     as_user python3 source/tools/test.py --compile --build build --set test
+    as_user python3 source/tools/test.py --compile --build build --set ci \
+        --only 'unit/* node/* sim/* fuzz/* releases/* house/tidy.'
 }
 
 oldest() {
