@@ -38,14 +38,6 @@ class UpgradeWorld(SecureWorld):
             add_disk(host, mount_point)
         self.sh(host, "chmod 700 /var/lib/private")
 
-    def setup_command(self):
-        """The old `tenure setup` lacks this option."""
-        return super().setup_command().replace(" --auto-compaction-retention 24h", "")
-
-    def billing_unit(self):
-        """The old `tenure lock` lacks this option."""
-        return super().billing_unit().replace(" --kill-mode mixed", "")
-
     def set_up(self, host, option=""):
         """With a disk, the old `tenure setup` needed the link before the first start."""
         if DISKS[host.short]:

@@ -66,6 +66,12 @@ class Members:
         for name in self.names:
             self.start(name, [program, name, name, *(peers if len(self.names) > 1 else [])])
 
+    def tenure(self, build, *words, **variables):
+        status, out, err = cluster.run([build / "bin/tenure", *words], PATIENCE, cwd=self.folder,
+                                       env=cluster.environment(**variables))
+        if status != 0:
+            raise Failed(f"tenure {words[0]}: {out}{err}")
+
     def ask(self, name, line):
         """Gives a command to a program (groups.c). Returns the words of its answer."""
         print(line, file=self.processes[name].stdin, flush=True)

@@ -17,6 +17,7 @@ LOCKS = (("names", "job"), ("names", "another/job"), ("leader", "office"))
 MEGABYTES_BEFORE_CHECKPOINT = 65
 GROUPS = (0, 1)
 PLACED_GROUP = 2
+REVISION_FLOOR_MIN = 1 << 44
 
 
 def encoded(text):
@@ -184,6 +185,9 @@ class Servers(Members):
                 store.cause_checkpoint()
             store.fill(2)
             stored["store"] = [Store(self, name).everything() for name in self.names][0]
+            if len(self.names) > 1:  # puts digests into the log
+                self.tenure(build, "compare", TENURE_ENDPOINTS=self.endpoint("a"),
+                            TENURE_USER=f"root:{PASSWORD}")
         end(self)
         return stored
 
@@ -248,12 +252,6 @@ class Witnessed(Members):
 class Backup(Members):
     """The file of `tenure backup`."""
 
-    def tenure(self, build, *words, **variables):
-        status, out, err = cluster.run([build / "bin/tenure", *words], PATIENCE, cwd=self.folder,
-                                       env=cluster.environment(**variables))
-        if status != 0:
-            raise Failed(f"tenure {words[0]}: {out}{err}")
-
     def make(self, build, _program):
         if "backup FILE" not in cluster.run([build / "bin/tenure", "--help"])[1]:
             return None
@@ -274,6 +272,58 @@ class Backup(Members):
         self.start_servers(build)
         store = Store(self, "a")
         compare(stored, {**store.content(), **store.history()}, "the restored store")
+
+
+class Restored(Backup):
+    """A restored directory that no member has opened, so it still needs the revision floor."""
+
+    def make(self, build, program):
+        stored = super().make(build, program)
+        self.tenure(build, "restore", "backup", "--name=a", "--data-dir=a")
+        (self.folder / "backup").unlink()
+        return {part: stored[part] for part in ("keys", "leases", "auth", "users", "roles")}
+
+    def check(self, build, _program, stored):
+        self.start_servers(build)
+        store = Store(self, "a")
+        compare(stored, store.content(), "the restored store")
+        if (revision := store.put("/later", "a new key")) < REVISION_FLOOR_MIN:
+            raise Failed(f"the revision {revision} is below the floor")
+
+
+class Recovered(Members):
+    """A server after `tenure recover`, with two client URLs and periodic compaction. Its log has
+    the revision floor, and a forced unlock under the alarm NOSPACE."""
+
+    def serve(self, build):
+        self.start_servers(build, "--auto-compaction-retention=200000h", "--advertise-client-urls",
+                           f"http://{self.endpoint('a')},http://localhost:2379")
+
+    def answers(self):
+        store = Store(self, "a")
+        return {**store.everything(),
+                "urls": store.call("cluster/member/list")["members"][0]["clientURLs"]}
+
+    def make(self, build, _program):
+        self.serve(build)
+        store = Store(self, "a")
+        store.fill(1)
+        self.stop()
+        self.tenure(build, "recover", "--yes", "a")
+        self.serve(build)
+        store.fill(2)
+        alarm = {"memberID": store.identity()["members"][0][1], "alarm": "NOSPACE"}
+        store.call("maintenance/alarm", action="ACTIVATE", **alarm)
+        self.tenure(build, "unlock", "--force", "/lock/2", TENURE_ENDPOINTS=self.endpoint("a"))
+        store.call("maintenance/alarm", action="DEACTIVATE", **alarm)
+        store.close_to_strangers()
+        stored = self.answers()
+        self.stop()
+        return stored
+
+    def check(self, build, _program, stored):
+        self.serve(build)
+        compare(stored, self.answers(), "a")
 
 
 class Access(Members):
@@ -362,6 +412,18 @@ class Groups(Members):
             compare([*one["state"], added], self.ask("a", f"read {group}"), f"group {group}")
 
 
+class RecoveredGroups(Groups):
+    """The same after `tenure recover`, so once-only ids and leader versions have a cluster tag."""
+
+    def make(self, build, program):
+        self.start_programs(program)
+        for group in GROUPS:
+            self.ask("a", f"propose {group} first 0 0")
+        self.stop()
+        self.tenure(build, "recover", "--yes", "a")
+        return super().make(build, program)
+
+
 class Placed(Members):
     """A group on a and b only, with its state in a file (groups.c), a checkpoint, and later
     values."""
@@ -399,7 +461,9 @@ class Placed(Members):
 
 KINDS = {"one_server": (Servers, "a"), "three_servers": (Servers, "abc"), "backup": (Backup, "a"),
          "one_program": (Groups, "a"), "three_programs": (Groups, "abc"),
-         "witness": (Witnessed, "abc"), "placed_group": (Placed, "abc"), "access": (Access, "a")}
+         "witness": (Witnessed, "abc"), "placed_group": (Placed, "abc"), "access": (Access, "a"),
+         "restored": (Restored, "a"), "recovered": (Recovered, "a"),
+         "recovered_program": (RecoveredGroups, "a")}
 
 
 def members_of(kind, folder, release_number):
