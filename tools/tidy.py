@@ -5,7 +5,7 @@ Every rule is a function from the tree to complaints (path, line, what to do), e
 under a name; what a rule needs to know stands as data at the top of this file. The output is TAP:
 one line a rule, its complaints below it as `# path:line: what to do`. Status 1 if any complained.
 
-    tools/tidy.py [--build DIR] [--root DIR] [--only RULE] [--list]
+    tools/tidy.py [--build DIR] [--root DIR] [--only RULE]... [--list]
 
 Without --build the rules that look at built objects are left out.
 tests/house/tidy_canary.test.py shows each rule a tree that breaks it.
@@ -330,7 +330,7 @@ def check_leftovers(tree):
 def calls(tree, path, banned):
     pattern = re.compile(r"(?<![\w.>])(" + "|".join(banned) + r")\s*\(")
     for number, line in tree.bare_lines(path):
-        for match in pattern.finditer(line):
+        for match in pattern.finditer(line) if "(" in line else ():
             yield path, number, f"{match[1]}(): {banned[match[1]]}"
 
 
@@ -369,7 +369,7 @@ def check_purity(tree):
             return
         unwanted = {s for s in undefined_symbols(linked) if not ALLOWED_UNDEFINED.fullmatch(s)}
     for path, built in objects.items():
-        for symbol in sorted(undefined_symbols(str(built)) & unwanted):
+        for symbol in sorted(undefined_symbols(str(built)) & unwanted) if unwanted else ():
             yield path, 1, f"needs {symbol}, which is not on the list of a pure folder"
         for symbol, section in writable_symbols(str(built)):
             yield path, 1, f"{symbol} is writable static data ({section}): make it const or a value"
@@ -396,7 +396,7 @@ def writable_symbols(built):
 
 def mentions(tree, paths, rule):
     pattern = re.compile(rf"(?<![A-Za-z0-9]){rule}(?![A-Za-z0-9])")
-    return any(pattern.search(tree.text(path)) for path in paths)
+    return any(rule in text and pattern.search(text) for text in map(tree.text, paths))
 
 
 def check_rule_mention(tree):
@@ -448,6 +448,14 @@ def check_documents(tree):
                 yield path, 1, "link it from docs/README.md"
 
 
+def is_included_first(tree: Tree, header: pathlib.Path) -> bool:
+    """Whether the header's own source begins with it. The build then compiles it alone."""
+    source = header.with_suffix(".c")
+    lines = tree.bare_lines(source) if (tree.root / source).exists() else ()
+    first = next((n for n, line in lines if line.strip() not in ("", "#define _GNU_SOURCE")), 0)
+    return first > 0 and (first, '"', "/".join(header.parts[1:])) in includes(tree, source)
+
+
 def check_headers_alone(tree):
     """Every header compiles alone as C17, the public ones as C++ too."""
     flags = ["-fsyntax-only", "-Wall", "-Wextra", "-Wpedantic", "-Werror", f"-I{tree.root}/include",
@@ -458,6 +466,8 @@ def check_headers_alone(tree):
             ("src", ["gcc", "-std=c17", "-D_GNU_SOURCE"], "c")]
     for folder, compiler, language in ways:
         for path in tree.below(folder, suffixes=(".h",)):
+            if is_included_first(tree, path):
+                continue
             with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
                 file.write(f'#include "{tree.root / path}"\nextern int tidy_is_not_empty;\n')
                 file.flush()
@@ -537,14 +547,14 @@ def main():
     parser = argparse.ArgumentParser(description="Check the rules of the house.")
     parser.add_argument("--root", type=pathlib.Path, default=here, metavar="DIR")
     parser.add_argument("--build", type=pathlib.Path, metavar="DIR")
-    parser.add_argument("--only", choices=sorted(RULES), metavar="RULE")
+    parser.add_argument("--only", choices=sorted(RULES), metavar="RULE", action="append")
     parser.add_argument("--list", action="store_true", help="print the names of the rules")
     arguments = parser.parse_args()
     if arguments.list:
         print("\n".join(RULES))
         return 0
     tree = Tree(arguments.root.resolve(), arguments.build and arguments.build.resolve())
-    names = [arguments.only] if arguments.only else list(RULES)
+    names = arguments.only or list(RULES)
     failed = 0
     for number, name in enumerate(names, 1):
         check, sentence = RULES[name]
