@@ -184,6 +184,8 @@ set(tn_symbols ${PROJECT_SOURCE_DIR}/packaging/libtenure.map)
 # The library calls its own functions, also in a process that has another copy, such as the wheel's.
 target_link_options(tenure_shared PRIVATE LINKER:--version-script=${tn_symbols}
     LINKER:-Bsymbolic-functions)
+# The thread of a name lookup may outlive its node, so dlclose() must not unmap the library.
+target_link_options(tenure_shared PRIVATE LINKER:-z,nodelete)
 set_target_properties(tenure_shared PROPERTIES LINK_DEPENDS ${tn_symbols})
 if(NOT TN_SANITIZE)
     target_link_options(tenure_shared PRIVATE -Wl,-z,relro,-z,now,-z,defs)
