@@ -20,11 +20,11 @@ has_lines() { # has_lines FILE PATTERN...
 }
 
 shell_example() { # shell_example [1]: its commands, or with 1 the output that the page shows
-    block README.md 'tenure lock --wait 0 nightly -- echo twice' "${1:-0}"
+    block README.md 'tenure who nightly' "${1:-0}"
 }
 
 shell_example_has_worked() { # shell_example_has_worked OUTPUT
-    has_lines "$1" '^token [1-9]' 'nightly.*token [1-9]' && ! grep '^twice' "$1"
+    has_lines "$1" '^token [1-9]' 'nightly.*token [1-9]' '^done' '^my turn'
 }
 
 c_example() {
