@@ -55,6 +55,7 @@ STEPS = {
        for workload in ("lease", "log", "store", "jobs")},
     "seeds-recovery": f"{SEEDS} --seeds 2000 --workload recovery",
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
+    "seeds-calm": f"{SEEDS} --seeds 5000 --workload calm",
     "seeds-slow": f"{SEEDS} --seeds 2000 --slow",
     "seeds-slow-members": f"{SEEDS} --seeds 1000 --slow --workload members",
     "seeds-start": f"make tests && TN_FIRST_SEED={SEED} TN_START_SEEDS=20000 "
