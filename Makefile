@@ -188,7 +188,7 @@ kubernetes: test-setup build ## its API server on three; also SERVER=etcd, WITNE
 	@tools/unpack.sh prometheus || true
 	@tests/cluster/kubernetes.py $(SERVER) $(if $(WITNESS),--witness) $(if $(DERIVED),--derived)
 
-console: build ## the status page with a million keys; makes its picture for the README
+console: build ## the status page with a million keys; makes its picture for the manual
 	@tools/setup.sh test ci
 	@tests/cluster/console_million.py
 	@tests/cluster/console_picture.py
