@@ -41,8 +41,8 @@ from typing import Any, Callable, Iterator, NamedTuple, Sequence
 from tenure import (_WAIT_MAX, Error, Holding, LockTaken, _check_seconds, _Claim, _ended, _exiting,
                     _Latch, _Thread, now)
 
-__all__ = ["Comparison", "Group", "GroupMembers", "Member", "Node", "NodeLock", "Obstacle",
-           "RolledBack", "backup_from_files", "restore_backups"]
+__all__ = ["Comparison", "Group", "GroupMembers", "Leadership", "Member", "Node", "NodeLock",
+           "Obstacle", "RolledBack", "backup_from_files", "restore_backups"]
 
 _log = logging.getLogger("tenure")
 
@@ -121,7 +121,7 @@ _GroupOptions = _struct("tn_group_options", id=_u32, mode=_u32, lease_table=_tex
                         value_bytes_max=_u64, waiting_max=_u32, priority=_u32, log_keep_slots=_u64,
                         accept_loss=_u32, on_notice=_pointer, on_leader=_pointer, data=_pointer,
                         wait_for_machines=_u64, members=_text, on_members=_pointer,
-                        on_comparison=_pointer)
+                        on_comparison=_pointer, on_leadership=_pointer)
 _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u32,
                           timeout_ns=_u64, client=_u64, sequence=_u64, leader_version=_u64,
                           context=_pointer, skip_preparation=_u64)
@@ -505,6 +505,12 @@ class Comparison(NamedTuple):
     differs_here: bool
 
 
+class Leadership(NamedTuple):
+    """This member has become the leader of a group, or is no longer its leader."""
+    leads: bool
+    version: int  # of the leadership that has begun or ended: see Group.leader_version()
+
+
 class Obstacle(NamedTuple):
     """What a change of members waits for: see struct tn_obstacle in tenure/changes.h."""
     name: str
@@ -678,12 +684,17 @@ class Node:
         wait while the name has a durable lock."""
         return self.lock(name, wait=wait, table="leader")
 
-    def group(self, machine, number=0, *, members=None, on_members=None, on_comparison=None):
+    def group(self, machine, number=0, *, members=None, on_members=None, on_comparison=None,
+              on_leadership=None):
         """Open a replicated log with a state machine: see Group. If the group is new, it is founded
         on the `members` of these names, and else on all. A thread calls on_members(GroupMembers)
         when they are known, and after each change. It calls on_comparison(Comparison) when
-        Group.comparison() has changed."""
-        return Group(self, machine, number, members, on_members, on_comparison)
+        Group.comparison() has changed.
+
+        The same thread calls on_leadership(Leadership) when Group.leads() has changed. Gains and
+        losses alternate, and closing waits for the last loss. A call can come late, so it is no
+        fence: see `on_leadership` in tenure/group.h."""
+        return Group(self, machine, number, members, on_members, on_comparison, on_leadership)
 
     def _call(self, function: Callable[..., int], *arguments: Any) -> int:
         """Call a function of the library that waits, with the node as its first argument."""
@@ -738,9 +749,10 @@ class Node:
 
     def _can_wait(self) -> bool:
         """False if closing would wait for the caller itself: for a call that a signal handler has
-        interrupted, for a state machine, or for the function of a read."""
+        interrupted, for a state machine, for the function of a read, or for on_leadership."""
         return not (_main_call._is_owned() or self._is_executing() or
-                    any(group._mutex._is_owned() for group in list(self._groups)))
+                    any(group._mutex._is_owned() or group._reporting._is_owned()
+                        for group in list(self._groups)))
 
     def _is_executing(self) -> bool:
         return getattr(_executing, "node", None) is self
@@ -840,7 +852,9 @@ class _NodeClaim(_Claim):
         node = self._uses.enter_context(self._node._handle.use())
         self._uses.enter_context(self._node._handle.closed.calling(self.released.set))
         self._open_lease(node)
-        while not (view := self._node.who(self.name, self._table)).owned:
+        # During a callback of the loop, who() can show a lease a moment before its handle does.
+        while not ((view := self._node.who(self.name, self._table)).owned and
+                   _library().tn_node_lease_owned(self._lease.pointer, None, None)):
             error = _library().tn_node_lease_wait(self._lease.pointer, 100_000_000)
             _expect(0 if error == _TIMEOUT else error)
             if error == _TIMEOUT:
@@ -1352,7 +1366,8 @@ class Group:
     data, or a hash of it. The order of dicts and sets does not matter.
     """
 
-    def __init__(self, node, machine, number, members=None, on_members=None, on_comparison=None):
+    def __init__(self, node, machine, number, members=None, on_members=None, on_comparison=None,
+                 on_leadership=None):
         node._handle.expect_open()
         self._node = node
         self._callbacks = _machine_struct(machine, lambda _data: self._adapter)  # used until close
@@ -1364,12 +1379,15 @@ class Group:
         self._number = _group_number(number)
         self._founders = None if members is None else _names(members)
         self._on_members, self._on_comparison = on_members, on_comparison
+        self._on_leadership = on_leadership
+        self._leadership = Leadership(False, 0)  # the last call of it
+        self._reporting = threading.RLock()  # held while on_leadership may still be called
         self._changed = _Semaphore()
         self._expect_not_executing()
         try:
             _in_thread(self._open)
-            if on_members is not None or on_comparison is not None:
-                _Thread(self._follow_changes).start()
+            if (on_members, on_comparison, on_leadership) != (None, None, None):
+                _Thread(self._run_callbacks).start()
         except BaseException:
             self.close()
             raise
@@ -1510,19 +1528,43 @@ class Group:
                 raise
             return None
 
+    def _call_back(self, name: str, callback: Callable[[Any], Any], argument: Any) -> None:
+        try:
+            callback(argument)
+        except Exception:  # pylint: disable=broad-exception-caught
+            _log.exception("%s of group %d has failed", name, self._number)
+
+    def _report_loss(self) -> None:
+        if self._leadership.leads:
+            self._leadership = self._leadership._replace(leads=False)
+            self._call_back("on_leadership", self._on_leadership, self._leadership)
+
+    def _report_leadership(self) -> None:
+        if self._ask(self.leader_version) != self._leadership.version:
+            self._report_loss()
+        if not self._leadership.leads and (version := self._ask(self.leader_version)):
+            self._leadership = Leadership(True, version)
+            self._call_back("on_leadership", self._on_leadership, self._leadership)
+
+    def _run_callbacks(self) -> None:
+        with contextlib.nullcontext() if self._on_leadership is None else self._reporting:
+            try:
+                self._follow_changes()
+            finally:
+                self._report_loss()
+
     def _follow_changes(self) -> None:
         reported: dict[str, Any] = {}
 
         def report(name: str, callback: Callable[[Any], Any], found: Any, state: Any) -> None:
             if state != reported.get(name):
                 reported[name] = state
-                try:
-                    callback(found)
-                except Exception:  # pylint: disable=broad-exception-caught
-                    _log.exception("%s of group %d has failed", name, self._number)
+                self._call_back(name, callback, found)
 
         members = functools.partial(self._node.group_members, self._number)
         while self._await_change():
+            if self._on_leadership is not None:
+                self._report_leadership()
             if self._on_members is not None and (found := self._ask(members)):
                 report("on_members", self._on_members, found,
                        ([(one.id, one.role, one.leaving) for one in found.members], found[2:]))
@@ -1535,6 +1577,7 @@ class Group:
         post = ctypes.cast(_library().tn_group_members_post, _pointer)  # it reads only `data`
         options.on_members = None if self._on_members is None else post
         options.on_comparison = None if self._on_comparison is None else post
+        options.on_leadership = None if self._on_leadership is None else post
         options.data = ctypes.addressof(self._changed.memory)
         why = ctypes.create_string_buffer(512)
         with self._node._changing:
@@ -1573,7 +1616,8 @@ class Group:
 
     def _free(self) -> None:
         self._handle.drain()
-        self._pool.shutdown(wait=False)
+        with self._reporting:  # the leader's work ends before the lead passes on
+            self._pool.shutdown(wait=False)
         with self._node._changing:
             _library().tn_group_close(self._handle.take())
             if self in self._node._groups:

@@ -20,7 +20,7 @@ struct tn_group;
  * Report that each state machine of `group` (one replicated log) has durably stored the effects of
  * all log slots up to `slot`: see covered() in state_machine.h. The group may then delete its log
  * up to there, except for the last `log_keep_slots` slots. While the group is open, it keeps all
- * slots above the highest reported one. Any thread may call this function, and it does not wait.
+ * slots above the highest reported one. The function does not wait for the disk [any; waits].
  *
  * Before it deletes slots, the group writes a checkpoint (snapshot). A machine without save() is
  * not in the checkpoint, and relies on its own storage. If such a machine has executed slots above

@@ -5,7 +5,7 @@
  * the disks of a majority. Then the value is *committed*: every member executes it, in the order of
  * the slots. A group can also be on some members only: see group_members.h.
  *
- * Threads. [any] and [not callback] have the same meaning as in node.h. State machines run on
+ * Threads. The marks, such as [any], have the same meaning as in node.h. State machines run on
  * *applier* threads, so a slow machine delays only its own group: after about 10 ms another thread
  * takes over the other groups (see `appliers_count` in node.h). So machines of different groups may
  * run at the same time, and a group may move to another thread between two executions. Callbacks of
@@ -72,6 +72,13 @@ struct tn_leader_change {
     struct tn_leader former;
     struct tn_leader leader;
     uint32_t is_made; /* 0: the change comes now. 1: it is made */
+    uint32_t reserved;
+};
+
+/* This member has become the leader, or is no longer the leader: see `on_leadership`. */
+struct tn_leadership {
+    uint64_t version; /* of the leadership that has begun or ended, as in struct tn_leader */
+    uint32_t leads;   /* 1: it has begun. 0: it has ended */
     uint32_t reserved;
 };
 
@@ -155,6 +162,16 @@ struct tn_group_options {
     /* Called on the loop when `comparison` in the status has changed. [none] */
     void (*on_comparison)(struct tn_group *group, const struct tn_comparison *comparison,
                           void *data);
+    /* LEASED: called on the loop when the result of tn_group_is_leader() has changed. Use it to
+     * start and stop the leader's work. Gains and losses alternate, and the first call is a gain.
+     *
+     * A gain comes when the machines have executed all values of earlier leaders. A loss needs no
+     * message from another member, and does not wait for execute(). It comes when the lease ends,
+     * at a hand-over, after tn_node_stop(), and before the group or the node has been closed.
+     *
+     * A call can come late, for example after a pause of the process, so it is no fence. Call
+     * tn_group_is_leader() before each action, or propose with `leader_version`. [none] */
+    void (*on_leadership)(struct tn_group *group, const struct tn_leadership *change, void *data);
 };
 
 /* Open a group at a running node [not callback]. The group reads its log. Its machines execute all
@@ -326,14 +343,14 @@ TN_EXPORT void tn_group_leader(const struct tn_group *group, struct tn_leader *l
 TN_EXPORT bool tn_group_is_leader(const struct tn_group *group, uint64_t *version,
                                   tn_time *deadline);
 
-/* Let another member lead [any]. Call it at the member that leads. `member` is the name of the next
- * leader; NULL: any other member. The others wait a twentieth of the lease time for it (H1). If it
- * cannot win a majority in that time, for example because it is down or has not opened the group,
- * another member leads. A member that is trying to lead at that moment can win, too, mostly within
- * one lease time after an election or its restart wait. This member does not lead again for two
- * lease times, if another one can. Then it is a candidate as before. Errors: TN_ERROR_NOT_LEADER
- * (this member does not lead), TN_ERROR_NOT_FOUND (no other member votes, or none of this name),
- * TN_ERROR_INVALID (the group is free), TN_ERROR_CLOSED. */
+/* Let another member lead [any; waits]. Call it at the member that leads. `member` is the name of
+ * the next leader; NULL: any other member. The others wait a twentieth of the lease time for it
+ * (H1). If it cannot win a majority in that time, for example because it is down or has not opened
+ * the group, another member leads. A member that is trying to lead at that moment can win, too,
+ * mostly within one lease time after an election or its restart wait. This member does not lead
+ * again for two lease times, if another one can. Then it is a candidate as before. Errors:
+ * TN_ERROR_NOT_LEADER (this member does not lead), TN_ERROR_NOT_FOUND (no other member votes, or
+ * none of this name), TN_ERROR_INVALID (the group is free), TN_ERROR_CLOSED. */
 TN_EXPORT int tn_group_hand_over(struct tn_group *group, const char *member);
 
 /* ---- Reading --------------------------------------------------------------------------------- */
@@ -444,7 +461,7 @@ TN_SIZED int tn_group_status(struct tn_group *group, struct tn_group_status *sta
 TN_EXPORT int tn_group_value(struct tn_group *group, uint64_t slot, void *bytes, size_t capacity,
                              size_t *count, uint32_t *machine);
 
-/* Have the members compare their states soon [any]. They also do so by themselves: see
+/* Have the members compare their states soon [any; waits]. They also do so by themselves: see
  * `compare_every_ns` in node.h. Each member calls digest() of its machines at the same slot. A
  * member that is down or far behind gives no digest, which is no difference. The result goes to
  * `on_comparison` and into the status. A difference stops nothing: the node warns, and your program
@@ -474,13 +491,13 @@ TN_EXPORT int tn_group_checkpoint(struct tn_group *group, tn_time timeout_ns);
 TN_EXPORT int tn_group_checkpoint_why(struct tn_group *group, tn_time timeout_ns, char *why,
                                       size_t why_size);
 
-/* Keep the log from `slot` on, also when a checkpoint is made [any]. This lasts until the next
- * call, or until the group is closed. 0: keep only what the group needs. A program that reads the
- * log with tn_group_value() needs this. It holds the log of this member only. A member that lacks
- * slots which the others have deleted copies a checkpoint, and its log goes on after that one. The
- * held slots that it had stay readable while they are held, but it never gets those in between. So
- * hold the log at all members. Errors: TN_ERROR_NOT_FOUND (the log begins later already, and
- * nothing has changed), TN_ERROR_CLOSED. */
+/* Keep the log from `slot` on, also when a checkpoint is made [any; waits]. This lasts until the
+ * next call, or until the group is closed. 0: keep only what the group needs. A program that reads
+ * the log with tn_group_value() needs this. It holds the log of this member only. A member that
+ * lacks slots which the others have deleted copies a checkpoint, and its log goes on after that
+ * one. The held slots that it had stay readable while they are held, but it never gets those in
+ * between. So hold the log at all members. Errors: TN_ERROR_NOT_FOUND (the log begins later
+ * already, and nothing has changed), TN_ERROR_CLOSED. */
 TN_EXPORT int tn_group_hold(struct tn_group *group, uint64_t slot);
 
 /* Return the id of the group [any]. */

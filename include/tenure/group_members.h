@@ -43,7 +43,8 @@ struct tn_group_members {
 /* Get the members and the leader of a group [any]. It need not be open at this node. This sends no
  * message, so a change that another node has just made may be missing. After a start the node first
  * has to read the members of all groups. The function waits up to 10 s for that, unless a callback
- * calls it. A node that has left the cluster lists the other members as it last knew them.
+ * calls it, or blocks the loop for 0.1 s. A node that has left the cluster lists the other members
+ * as it last knew them.
  *
  * Errors: TN_ERROR_NOT_FOUND (the group is not founded); TN_ERROR_BUSY (try again);
  * TN_ERROR_WRONG_CONFIGURATION (a cluster without data directories); TN_ERROR_CLOSED. */

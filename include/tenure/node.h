@@ -6,9 +6,13 @@
  * call tn_node_lease_owned().
  *
  * Threads. The comment of each function says which threads may call it:
- *   [any]           Any thread may call it, also from a callback.
+ *   [any]           Any thread may call it, also from a callback. It never waits for a callback,
+ *                   so the caller may hold a mutex that its callbacks take.
+ *   [any; waits]    Any thread may call it, also from a callback. On another thread than the loop,
+ *                   it waits until the loop's running callback has returned.
  *   [not callback]  The function waits for the threads that run callbacks and state machines. If
  *                   one of these calls it, it returns TN_ERROR_WRONG_THREAD and does nothing.
+ * Before a call with one of the last two marks, unlock each mutex that your callbacks take.
  * If a program has several nodes, callbacks of one of them must not call functions of another one.
  * Most of them return TN_ERROR_WRONG_THREAD then.
  *
@@ -18,6 +22,9 @@
  * when the callback has returned. A callback may call tn_node_stop(): the node then starts nothing
  * new and releases its leases. on_log() is different: it runs on any thread that has something to
  * say, and several calls can run at once.
+ *
+ * If a callback blocks for about the shortest lease time, another thread logs a warning with the
+ * callback's name. Give on_log() a mutex of its own, so that you get this warning in a deadlock.
  *
  * Child processes. A child of fork() must not use its parent's nodes, leases and groups, not even
  * to close them. It keeps neither the lock of the data directory nor the node's ports, so the
@@ -426,10 +433,11 @@ struct tn_node_lease_options {
     void *data;
 };
 
-/* Take part in the election for a name [any]. The node tries to own `name` in the table, renews the
- * lease, and tries again after a loss. It continues until you release or close the lease. `name`
- * has 1 to TN_NAME_BYTES_MAX bytes. `options` may be NULL. On success, the caller owns `*lease`
- * until tn_node_lease_close(). Only a voter owns names: a follower or a learner waits.
+/* Take part in the election for a name [any; waits]. The node tries to own `name` in the table,
+ * renews the lease, and tries again after a loss. It continues until you release or close the
+ * lease. `name` has 1 to TN_NAME_BYTES_MAX bytes. `options` may be NULL. On success, the caller
+ * owns `*lease` until tn_node_lease_close(). Only a voter owns names: a follower or a learner
+ * waits.
  *
  * Errors: TN_ERROR_INVALID; TN_ERROR_NOT_FOUND (no such table); TN_ERROR_BUSY (this node already
  * has an open lease for the name, or clients of this node use the name, or too many requests wait);
@@ -453,17 +461,17 @@ TN_EXPORT bool tn_node_lease_owned(const struct tn_node_lease *lease, uint64_t *
  * TN_ERROR_WRONG_THREAD. */
 TN_EXPORT int tn_node_lease_wait(struct tn_node_lease *lease, uint64_t timeout_ns);
 
-/* Try to own the name again, after this program has released it or handed it over [any]. Errors:
- * TN_ERROR_BUSY, TN_ERROR_CLOSED. */
+/* Try to own the name again, after this program has released it or handed it over [any; waits].
+ * Errors: TN_ERROR_BUSY, TN_ERROR_CLOSED. */
 TN_EXPORT int tn_node_lease_acquire(struct tn_node_lease *lease);
 
-/* Renew the lease and get a new fencing token, without a release [any]. When this is done,
+/* Renew the lease and get a new fencing token, without a release [any; waits]. When this is done,
  * on_change() gets TN_NOTICE_REOPENED with the token. Errors: TN_ERROR_BUSY, TN_ERROR_CLOSED;
  * TN_ERROR_NOT_OWNER (this node does not own the name; not reported inside a callback). */
 TN_EXPORT int tn_node_lease_reopen(struct tn_node_lease *lease);
 
-/* Release the name, and do not try to own it again [any]. First finish all work that needs the
- * lease, because the next owner may start at once. When this function returns,
+/* Release the name, and do not try to own it again [any; waits]. First finish all work that needs
+ * the lease, because the next owner may start at once. When this function returns,
  * tn_node_lease_owned() returns false. Only inside a callback it stays true until the callback has
  * returned.
  *
@@ -474,18 +482,18 @@ TN_EXPORT int tn_node_lease_reopen(struct tn_node_lease *lease);
 TN_EXPORT int tn_node_lease_release(struct tn_node_lease *lease);
 
 /* Release the name, wait for two lease times so that another node can own it, then try to own it
- * again [any] (H2). Errors: as tn_node_lease_release(); TN_ERROR_NOT_OWNER (this node does not own
- * the name, and nothing has changed; not reported inside a callback). */
+ * again [any; waits] (H2). Errors: as tn_node_lease_release(); TN_ERROR_NOT_OWNER (this node does
+ * not own the name, and nothing has changed; not reported inside a callback). */
 TN_EXPORT int tn_node_lease_drop(struct tn_node_lease *lease);
 
-/* Release the name for another member, and do not try to own it again [any]. The other nodes wait a
- * short time, so that `member` can own it first (H1). Errors: TN_ERROR_NOT_FOUND (no such member);
- * TN_ERROR_WITNESS; TN_ERROR_NOT_OWNER (this node does not own the name, and nothing has changed;
- * not reported inside a callback); those of tn_node_lease_release(). */
+/* Release the name for another member, and do not try to own it again [any; waits]. The other nodes
+ * wait a short time, so that `member` can own it first (H1). Errors: TN_ERROR_NOT_FOUND (no such
+ * member); TN_ERROR_WITNESS; TN_ERROR_NOT_OWNER (this node does not own the name, and nothing has
+ * changed; not reported inside a callback); those of tn_node_lease_release(). */
 TN_EXPORT int tn_node_lease_hand_over(struct tn_node_lease *lease, const char *member);
 
-/* Release the name if this node owns it, and free `lease` [any]. No callback of the lease runs
- * after this has returned. A callback may close its own lease. NULL is allowed. */
+/* Release the name if this node owns it, and free `lease` [any; waits]. No callback of the lease
+ * runs after this has returned. A callback may close its own lease. NULL is allowed. */
 TN_EXPORT void tn_node_lease_close(struct tn_node_lease *lease);
 
 /* ---- Members -------------------------------------------------------------------------------- */
@@ -534,6 +542,13 @@ TN_EXPORT int tn_node_member_remove(struct tn_node *node, const char *name, uint
  * TN_ERROR_BUSY; TN_ERROR_CLOSED. */
 TN_SIZED int tn_node_who(struct tn_node *node, const char *table, const char *name,
                          struct tn_lease_view *view);
+
+/* Return true if this member is ready to serve [any]. Use it for your program's readiness probe. A
+ * ready member is connected to a majority, its restart wait is over, and each open group has
+ * replayed its log: the machines have executed what was committed when the group was opened. A
+ * member is not ready while it stops, or while a group is halted, stuck or damaged. After a start
+ * it also waits up to 60 s for your program to open the groups that it has stored. */
+TN_EXPORT bool tn_node_is_ready(struct tn_node *node);
 
 enum tn_member_state {
     TN_MEMBER_SELF = 1,   /* this node */

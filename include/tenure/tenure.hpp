@@ -574,6 +574,11 @@ class Node
         int error = tn_node_members(get(), &list);
         return error != TN_OK ? Result<tn_members>(Error(error)) : list;
     }
+    /* As tn_node_is_ready(). */
+    bool is_ready() const noexcept
+    {
+        return tn_node_is_ready(get());
+    }
     /* As tn_node_member_add_why(). */
     Error add_member(const std::string &name, const std::string &peer_address,
                      Timeout timeout = std::chrono::seconds(10)) const
@@ -709,9 +714,13 @@ struct Reply {
 class Group
 {
   public:
-    /* As tn_group_open(). The group keeps the machines until it is closed. */
+    using OnLeadership = std::function<void(const tn_leadership &change)>;
+
+    /* As tn_group_open(). The group keeps the machines until it is closed. `on_leadership` replaces
+     * the option of that name. It may run before open() returns, and while the group closes. It
+     * must not own a copy of the group, which would then never be closed. */
     static Result<Group> open(const Node &node, std::vector<std::shared_ptr<Machine>> machines,
-                              tn_group_options options = {})
+                              tn_group_options options = {}, OnLeadership on_leadership = nullptr)
     {
         char why[1024] = "";
         std::vector<tn_state_machine> list;
@@ -731,6 +740,9 @@ class Group
         options.machines = list.data();
         options.machines_count = static_cast<uint32_t>(list.size());
         auto state = std::make_shared<State>(node, std::move(machines));
+        if (on_leadership) {
+            state->install(std::move(on_leadership), options);
+        }
         if (int error = tn_group_open(node.get(), &options, &state->group, why, sizeof(why))) {
             return Error(error, why);
         }
@@ -743,32 +755,15 @@ class Group
     template <class F, class = std::enable_if_t<std::is_invocable_v<F, Result<Reply>>>>
     void propose(std::string_view value, F done, tn_propose_options options = {}) const
     {
-        if (options.machine == TN_MACHINE_NONE && !options.register_client &&
-            !state_->machines.empty()) {
-            options.machine = state_->machines.front()->id();
-        }
-        struct Call {
-            F done;
-            detail::Refusals *refusals; /* nullptr: the machine prepares no values */
-            detail::Refusals::Entry entry;
-        };
-        tn_propose_callback end = [](void *data, const tn_proposal_result *result) noexcept {
-            std::unique_ptr<Call> call(static_cast<Call *>(data));
-            detail::guard("the callback of a proposal", 0, [&] {
-                call->done(
-                    reply_of(*result, call->refusals ? call->refusals->take(call->entry) : ""));
-                return 0;
-            });
-        };
-        detail::Refusals *refusals = find_refusals(options.machine);
-        auto *call = new Call{std::move(done), refusals,
-                              refusals ? refusals->add(value) : detail::Refusals::Entry()};
-        tn_proposal_result refusal{};
-        refusal.error =
-            tn_group_propose(get(), value.data(), value.size(), &options, end, call, nullptr);
-        if (refusal.error != TN_OK) {
-            end(call, &refusal);
-        }
+        (void)begin_proposal(value, std::move(done), options, true); /* `done` has the error */
+    }
+
+    /* The same, but a refusal is returned, and `done` is not called then. Use this while you hold a
+     * mutex that `done` takes. */
+    template <class F>
+    Error try_propose(std::string_view value, F done, tn_propose_options options = {}) const
+    {
+        return begin_proposal(value, std::move(done), options, false);
     }
 
     /* The same with a future. Do not wait for it in a callback or a machine. */
@@ -790,20 +785,13 @@ class Group
      * were committed before this call, and execute none until `done` returns. */
     template <class F> void read_then(F done, Timeout timeout = std::chrono::seconds(10)) const
     {
-        tn_read_callback call = [](void *data, const tn_read_result *result) noexcept {
-            std::unique_ptr<F> function(static_cast<F *>(data));
-            detail::guard("the callback of a read", 0, [&] {
-                (*function)(Error(result->error));
-                return 0;
-            });
-        };
-        F *function = new F(std::move(done));
-        tn_read_result refusal{};
-        refusal.error =
-            tn_group_read(get(), TN_READ_LATEST, detail::nanoseconds(timeout), call, function);
-        if (refusal.error != TN_OK) {
-            call(function, &refusal);
-        }
+        (void)begin_read(std::move(done), timeout, true); /* `done` has the error */
+    }
+
+    /* The same, but a refusal is returned, as by try_propose(). */
+    template <class F> Error try_read_then(F done, Timeout timeout = std::chrono::seconds(10)) const
+    {
+        return begin_read(std::move(done), timeout, false);
     }
 
     /* A linearizable read. The future gets the result of `query`, or its exception. */
@@ -888,6 +876,34 @@ class Group
                 std::terminate();
             }
         }
+        /* All callbacks share `data`. So it becomes this object, which forwards the others. */
+        void install(OnLeadership function, tn_group_options &options)
+        {
+            on_leadership = std::move(function);
+            given = options;
+            options.data = this;
+            options.on_leadership = [](tn_group *, const tn_leadership *change, void *data) {
+                detail::guard("on_leadership", 0, [&] {
+                    static_cast<State *>(data)->on_leadership(*change);
+                    return 0;
+                });
+            };
+            forward<&tn_group_options::on_notice>(options);
+            forward<&tn_group_options::on_leader>(options);
+            forward<&tn_group_options::on_members>(options);
+            forward<&tn_group_options::on_comparison>(options);
+        }
+        template <auto callback> static void forward(tn_group_options &options)
+        {
+            if (options.*callback != nullptr) {
+                options.*callback = [](tn_group *its_group, const auto *event, void *data) {
+                    const tn_group_options &own = static_cast<State *>(data)->given;
+                    (own.*callback)(its_group, event, own.data);
+                };
+            }
+        }
+        OnLeadership on_leadership;
+        tn_group_options given{}; /* the program's C callbacks, and their `data` */
         Node node;
         std::vector<std::shared_ptr<Machine>> machines;
         tn_group *group = nullptr;
@@ -895,6 +911,64 @@ class Group
 
     explicit Group(std::shared_ptr<State> state) : state_(std::move(state))
     {
+    }
+    /* `reports_refusal`: call `done` also for an error that is returned. */
+    template <class F>
+    int begin_proposal(std::string_view value, F done, tn_propose_options options,
+                       bool reports_refusal) const
+    {
+        if (options.machine == TN_MACHINE_NONE && !options.register_client &&
+            !state_->machines.empty()) {
+            options.machine = state_->machines.front()->id();
+        }
+        struct Call {
+            F done;
+            detail::Refusals *refusals; /* nullptr: the machine prepares no values */
+            detail::Refusals::Entry entry;
+        };
+        tn_propose_callback end = [](void *data, const tn_proposal_result *result) noexcept {
+            std::unique_ptr<Call> call(static_cast<Call *>(data));
+            detail::guard("the callback of a proposal", 0, [&] {
+                call->done(
+                    reply_of(*result, call->refusals ? call->refusals->take(call->entry) : ""));
+                return 0;
+            });
+        };
+        detail::Refusals *refusals = find_refusals(options.machine);
+        auto *call = new Call{std::move(done), refusals,
+                              refusals ? refusals->add(value) : detail::Refusals::Entry()};
+        tn_proposal_result refusal{};
+        refusal.error =
+            tn_group_propose(get(), value.data(), value.size(), &options, end, call, nullptr);
+        if (refusal.error != TN_OK && reports_refusal) {
+            end(call, &refusal);
+        } else if (refusal.error != TN_OK) {
+            if (refusals) {
+                refusals->take(call->entry);
+            }
+            delete call;
+        }
+        return refusal.error;
+    }
+    template <class F> int begin_read(F done, Timeout timeout, bool reports_refusal) const
+    {
+        tn_read_callback call = [](void *data, const tn_read_result *result) noexcept {
+            std::unique_ptr<F> function(static_cast<F *>(data));
+            detail::guard("the callback of a read", 0, [&] {
+                (*function)(Error(result->error));
+                return 0;
+            });
+        };
+        F *function = new F(std::move(done));
+        tn_read_result refusal{};
+        refusal.error =
+            tn_group_read(get(), TN_READ_LATEST, detail::nanoseconds(timeout), call, function);
+        if (refusal.error != TN_OK && reports_refusal) {
+            call(function, &refusal);
+        } else if (refusal.error != TN_OK) {
+            delete function;
+        }
+        return refusal.error;
     }
     detail::Refusals *find_refusals(uint32_t id) const
     {

@@ -354,6 +354,7 @@ static tn_time tend(struct tn__backup_schedule *schedule)
 
 static void *run(void *argument)
 {
+    tn__thread_name("tn-backup");
     struct tn__backup_schedule *schedule = argument;
     struct tn__worker *worker = &schedule->worker;
     tn_time due_at = 0;

@@ -57,7 +57,9 @@ void tn__node_log(const struct tn_node *node, enum tn_level level, const char *f
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     tn__plain_escape(text, strlen(text), shown, sizeof(shown));
+    const struct tn__callback callback = tn__callback_begin(node, TN_CALLBACK_LOG);
     node->config.on_log(level, shown, node->config.data);
+    tn__callback_end(callback);
 }
 
 /* ---- Stop ---------------------------------------------------------------------------------- */
@@ -187,6 +189,7 @@ void tn_node_stop(struct tn_node *node)
 
 static void *run_loop(void *argument)
 {
+    tn__thread_name("tn-loop");
     struct tn_node *node = argument;
     tn__thread_hurry();
     tn__node_calls_enter(node);
@@ -421,6 +424,9 @@ static int open_rest(struct tn_node *node, char *why, size_t why_size)
 {
     tn__node_members_begin(node);
     int error = open_machine(node, why, why_size);
+    if (error == 0) {
+        error = tn__callback_monitor_start(node);
+    }
     if (error == 0) { /* before the peers, which are told its URL */
         error = open_client_port(node, why, why_size);
     }
@@ -448,6 +454,7 @@ static void discard(struct tn_node *node)
 {
     tn__node_calls_close(node); /* the opener may wait for a loop that never ran */
     tn__node_opener_stop(node);
+    tn__worker_stop(&node->monitor.worker);
     if (node->loop_open && !node->stopping) {
         node->stopping = true; /* an opening that failed: the handles are still there */
         if (node->front.context != NULL) {

@@ -2,7 +2,17 @@
  *
  * A call lies on its caller's stack and is linked into a list under a mutex; the loop takes the
  * whole list, carries it out in order and tells each caller. So nothing is allocated, and what is
- * bounded is the number of callers that wait. On the loop itself a call is carried out directly. */
+ * bounded is the number of callers that wait. On the loop itself a call is carried out directly.
+ *
+ * A query is a call that only reads. Its caller may hold a mutex for which a callback waits, so it
+ * must not wait for that callback. Before each callback the loop answers the waiting queries, and
+ * lends its state: further callers run their queries themselves, under the mutex.
+ *
+ *   the loop's own --a callback begins, or its call has returned--> lent
+ *   lent --the callback ends, or calls tn__node_call()--> the loop's own
+ *
+ * To reclaim its state, the loop clears `is_lent`, then locks the mutex. A caller locks the mutex,
+ * then reads `is_lent`. So the loop waits for one query at most, however many threads poll. */
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 
@@ -11,12 +21,12 @@
 #include "base/assert.h"
 
 /* Which node's loop this thread is; every other thread has NULL here. */
-static _Thread_local const struct tn_node *this_loop;
+static _Thread_local struct tn_node *this_loop;
 
 /* The node whose callbacks and state machines run on this thread. */
 static _Thread_local const struct tn_node *serves;
 
-void tn__node_calls_enter(const struct tn_node *node)
+void tn__node_calls_enter(struct tn_node *node)
 {
     tn_assert(this_loop == NULL);
     this_loop = node;
@@ -39,7 +49,9 @@ bool tn__node_on_loop(const struct tn_node *node)
     return this_loop == node;
 }
 
-static int enqueue(struct tn__node_calls *calls, struct tn__node_call *call, bool must)
+/* Under the mutex: queue the call, and wait for its result. */
+static int await_loop(struct tn__node_calls *calls, struct tn__node_call *call, bool is_query,
+                      bool must)
 {
     if (calls->closed) {
         return TN_ERROR_CLOSED;
@@ -48,42 +60,104 @@ static int enqueue(struct tn__node_calls *calls, struct tn__node_call *call, boo
         calls->refused += 1;
         return TN_ERROR_BUSY;
     }
-    if (calls->last != NULL) {
-        calls->last->next = call;
-    } else {
-        calls->first = call;
+    if (pthread_cond_init(&call->finished, NULL) != 0) {
+        return TN_ERROR_NO_MEMORY;
     }
-    calls->last = call;
+    if (is_query) {
+        call->next = calls->queries;
+        calls->queries = call;
+    } else {
+        *(calls->last != NULL ? &calls->last->next : &calls->first) = call;
+        calls->last = call;
+    }
     calls->count += 1;
     uv_async_send(&calls->wake); /* under the mutex: the handle is there while not closed */
-    return 0;
+    while (!call->done) {
+        pthread_cond_wait(&call->finished, &calls->mutex);
+    }
+    pthread_cond_destroy(&call->finished);
+    return call->result;
 }
 
 int tn__node_call(struct tn_node *node, int (*function)(struct tn_node *node, void *argument),
                   void *argument, bool must)
 {
     if (tn__node_on_loop(node)) {
-        return function(node, argument);
+        bool was_lent = tn__node_reclaim();
+        int result = function(node, argument);
+        if (was_lent) {
+            (void)tn__node_lend();
+        }
+        return result;
     }
     if (this_loop != NULL && !must) {
         return TN_ERROR_WRONG_THREAD; /* two loops would wait for each other */
     }
+    struct tn__node_call call = {.function = function, .argument = argument};
+    pthread_mutex_lock(&node->calls.mutex);
+    int result = await_loop(&node->calls, &call, false, must);
+    pthread_mutex_unlock(&node->calls.mutex);
+    return result;
+}
+
+int tn__node_query(struct tn_node *node, int (*function)(struct tn_node *node, void *argument),
+                   void *argument)
+{
+    if (this_loop != NULL) {
+        return tn__node_call(node, function, argument, false);
+    }
     struct tn__node_calls *calls = &node->calls;
     struct tn__node_call call = {.function = function, .argument = argument};
-    if (pthread_cond_init(&call.finished, NULL) != 0) {
-        return TN_ERROR_NO_MEMORY;
+    pthread_mutex_lock(&calls->mutex);
+    int result = atomic_load(&calls->is_lent) && !calls->closed
+                     ? function(node, argument)
+                     : await_loop(calls, &call, true, false);
+    pthread_mutex_unlock(&calls->mutex);
+    return result;
+}
+
+/* Under the mutex. */
+static void finish(struct tn__node_calls *calls, struct tn__node_call *call, int result)
+{
+    calls->count -= 1;
+    call->result = result;
+    call->done = true;
+    pthread_cond_signal(&call->finished);
+}
+
+/* Under the mutex. */
+static void answer_queries(struct tn_node *node)
+{
+    struct tn__node_calls *calls = &node->calls;
+    while (calls->queries != NULL) {
+        struct tn__node_call *call = calls->queries;
+        calls->queries = call->next;
+        finish(calls, call, calls->closed ? TN_ERROR_CLOSED : call->function(node, call->argument));
+    }
+}
+
+bool tn__node_lend(void)
+{
+    struct tn__node_calls *calls = &this_loop->calls;
+    if (atomic_load(&calls->is_lent)) {
+        return false;
     }
     pthread_mutex_lock(&calls->mutex);
-    int error = enqueue(calls, &call, must);
-    if (error == 0) {
-        while (!call.done) {
-            pthread_cond_wait(&call.finished, &calls->mutex);
-        }
-        error = call.result;
-    }
+    answer_queries(this_loop);
+    atomic_store(&calls->is_lent, true);
     pthread_mutex_unlock(&calls->mutex);
-    pthread_cond_destroy(&call.finished);
-    return error;
+    return true;
+}
+
+bool tn__node_reclaim(void)
+{
+    struct tn__node_calls *calls = &this_loop->calls;
+    if (!atomic_exchange(&calls->is_lent, false)) {
+        return false;
+    }
+    pthread_mutex_lock(&calls->mutex); /* wait for the query that runs */
+    pthread_mutex_unlock(&calls->mutex);
+    return true;
 }
 
 /* Take the list, and answer each: by its function, or with CLOSED. */
@@ -95,6 +169,7 @@ static void answer_all(struct tn_node *node, bool carry_out)
     calls->first = NULL;
     calls->last = NULL;
     node->counters.requests_refused = calls->refused;
+    answer_queries(node);
     while (call != NULL) {
         struct tn__node_call *next = call->next; /* the call is its caller's once it is done */
         int result = TN_ERROR_CLOSED;
@@ -103,10 +178,7 @@ static void answer_all(struct tn_node *node, bool carry_out)
             result = call->function(node, call->argument);
             pthread_mutex_lock(&calls->mutex);
         }
-        calls->count -= 1;
-        call->result = result;
-        call->done = true;
-        pthread_cond_signal(&call->finished);
+        finish(calls, call, result);
         call = next;
     }
     pthread_mutex_unlock(&calls->mutex);
@@ -133,6 +205,6 @@ int tn__node_calls_init(struct tn_node *node)
 
 void tn__node_calls_free(struct tn_node *node)
 {
-    tn_assert(node->calls.first == NULL);
+    tn_assert(node->calls.first == NULL && node->calls.queries == NULL);
     pthread_mutex_destroy(&node->calls.mutex);
 }

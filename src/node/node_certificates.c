@@ -261,6 +261,7 @@ static void look_at_files(struct tn_node *node, const struct port *port)
 
 static void *watch_files(void *argument)
 {
+    tn__thread_name("tn-certificates");
     struct tn_node *node = argument;
     struct tn__worker *watcher = &node->file_watcher;
     struct port ports[2];

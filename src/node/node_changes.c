@@ -22,6 +22,9 @@
 /* The poll interval while the node waits for a quorum, or opens and applies the cluster log. */
 #define POLL_NS 2000000L
 
+/* A query gives up when so many polls in a row have found the loop in the same callback. */
+#define BLOCKED_POLLS_MAX 50U
+
 struct request {
     struct tn__member_change change; /* must be the first field */
     struct tn_node *node;
@@ -258,7 +261,8 @@ int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns
 
 /* ---- Queries --------------------------------------------------------------------------------- */
 
-/* Repeat `query` while this node reads the placements of the groups. */
+/* Repeat `query` while this node reads the placements of the groups. That needs the loop, whose
+ * callback may wait for the caller. */
 static int query_group(struct tn_node *node, uint32_t id,
                        int (*query)(struct tn_node *node, void *argument), void *argument)
 {
@@ -266,9 +270,15 @@ static int query_group(struct tn_node *node, uint32_t id,
     if (id >= TN_CLUSTER_GROUP) {
         return TN_ERROR_NOT_FOUND;
     }
-    int error = tn__node_call(node, query, argument, false);
-    while (error == TN_ERROR_BUSY && !tn__node_is_served_here(node) && pause_before(deadline)) {
-        error = tn__node_call(node, query, argument, false);
+    int error = tn__node_query(node, query, argument);
+    uint64_t seen = 0;
+    uint32_t blocked_polls = 0;
+    while (error == TN_ERROR_BUSY && !tn__node_is_served_here(node) &&
+           blocked_polls < BLOCKED_POLLS_MAX && pause_before(deadline)) {
+        uint64_t running = atomic_load(&node->monitor.loop.running);
+        blocked_polls = running != 0 && running == seen ? blocked_polls + 1 : 0;
+        seen = running;
+        error = tn__node_query(node, query, argument);
     }
     return error;
 }
@@ -346,6 +356,5 @@ int tn_node_member_obstacle(struct tn_node *node, const char *name, struct tn_ob
 {
     struct obstacle_query query = {.name = name, .obstacle = obstacle};
     *obstacle = (struct tn_obstacle){.group = -1};
-    return name != NULL ? tn__node_call(node, member_obstacle_on_loop, &query, false)
-                        : TN_ERROR_INVALID;
+    return name != NULL ? tn__node_query(node, member_obstacle_on_loop, &query) : TN_ERROR_INVALID;
 }

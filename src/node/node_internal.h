@@ -8,6 +8,7 @@
  *   node_derived.c        the keys and hosts of derived certificates
  *   node_certificates.c   TLS files of both ports, read at the start and anew
  *   node_calls.c    calls of other threads, carried out on the loop
+ *   node_callbacks.c      what surrounds each callback of the program
  *   node_members.c  the members: names, addresses, changes; node_start.c  how a node becomes one
  *   node_lease.c    handles of names, and the words that any thread may read
  *   node_status.c   who, status; node_events.c  what has happened
@@ -22,6 +23,7 @@
 
 /* First: it defines _GNU_SOURCE. */
 #include "node/group/node_witness.h"
+#include "node/node_callbacks.h"
 #include "node/node_derived.h"
 #include "node/node_front.h"
 
@@ -58,14 +60,26 @@ struct tn__node_calls {
     pthread_mutex_t mutex;
     struct tn__node_call *first;
     struct tn__node_call *last;
-    uint32_t count;
-    bool closed; /* the loop takes no more */
+    struct tn__node_call *queries; /* of tn__node_query(); empty while `is_lent` */
+    _Atomic bool is_lent;          /* the holder of the mutex may read the loop's state */
+    uint32_t count;                /* of waiting calls and queries */
+    bool closed;                   /* the loop takes no more */
     uint64_t refused;
     uv_async_t wake;
 };
 
 /* From now on this thread is the loop of `node`. */
-void tn__node_calls_enter(const struct tn_node *node);
+void tn__node_calls_enter(struct tn_node *node);
+
+/* As tn__node_call(), but it never waits for a callback of the program. `function` may run on the
+ * caller's thread, and under the mutex of the calls. So it must give the replica no event, and must
+ * neither log nor use libuv's handles. */
+int tn__node_query(struct tn_node *node, int (*function)(struct tn_node *node, void *argument),
+                   void *argument);
+
+/* The calling loop lends its state to queries, or takes it back. False: nothing has changed. */
+bool tn__node_lend(void);
+bool tn__node_reclaim(void);
 
 /* Is this thread the node's loop? [any] */
 bool tn__node_on_loop(const struct tn_node *node);
@@ -335,6 +349,7 @@ struct tn_node {
     struct tn__node_failure failure;
     struct tn__node_health health;
     struct tn__node_calls calls;
+    struct tn__callback_monitor monitor;
     struct tn__node_leases leases;
     tn__node_front_open *open_front;
     struct tn__node_front front;

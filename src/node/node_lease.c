@@ -260,8 +260,10 @@ void tn__node_leases_notice(struct tn_node *node, const struct tn_notice *notice
     }
     /* While the node stops, tn_node_lease_close() returns without waiting for the loop. */
     if (lease->on_change != NULL && !node->stopping) {
+        const struct tn__callback callback = tn__callback_begin(node, TN_CALLBACK_CHANGE);
         lease->on_change(lease, notice,
                          lease->data); /* may close the lease: it is not used after */
+        tn__callback_end(callback);
     }
 }
 

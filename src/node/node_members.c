@@ -143,12 +143,12 @@ void tn__node_members_change(void *context, const struct tn__roster *roster)
 {
     struct tn_node *node = context;
     const struct tn__roster former = node->config.roster;
-    log_change(node, &former, roster);
     if (node->front.context != NULL) {
         node->front.on_roster(node->front.context, &former, roster);
     }
     tn__greeting_learn(&node->greeting, roster);
     if (node->greeting.removed) {
+        log_change(node, &former, roster);
         tn__node_members_end(node);
         return;
     }
@@ -157,6 +157,7 @@ void tn__node_members_change(void *context, const struct tn__roster *roster)
     pthread_mutex_lock(&node->members.mutex);
     take_roster(&node->config, roster);
     pthread_mutex_unlock(&node->members.mutex);
+    log_change(node, &former, roster); /* a query during on_log() sees the new members */
     uint32_t self = node->config.self;
     if (strcmp(former.addresses[self], roster->addresses[self]) != 0) {
         tn__node_address_report(node, self);
@@ -193,7 +194,9 @@ void tn__node_members_turn_end(struct tn_node *node)
     if (node->config.on_members != NULL) {
         struct tn_members shown;
         tn__node_members_fill(node, &shown);
+        const struct tn__callback callback = tn__callback_begin(node, TN_CALLBACK_MEMBERS);
         node->config.on_members(node, &shown, node->config.data);
+        tn__callback_end(callback);
     }
 }
 
@@ -250,7 +253,7 @@ static int members_on_loop(struct tn_node *node, void *argument)
 
 int tn__own_node_members(struct tn_node *node, struct tn_members *members)
 {
-    return tn__node_call(node, members_on_loop, members, false);
+    return tn__node_query(node, members_on_loop, members);
 }
 
 void tn__node_begin_change(struct tn_node *node, struct tn__member_change *change)

@@ -34,7 +34,7 @@ int tn__own_node_who(struct tn_node *node, const char *table, const char *name,
     if (error != 0) {
         return error;
     }
-    error = tn__node_call(node, who_on_loop, &call, false);
+    error = tn__node_query(node, who_on_loop, &call);
     return error == 0 && view->node == 0 ? TN_ERROR_NOT_FOUND : error;
 }
 
@@ -84,5 +84,5 @@ static int status_on_loop(struct tn_node *node, void *argument)
 
 int tn__own_node_status(struct tn_node *node, struct tn_node_status *status)
 {
-    return tn__node_call(node, status_on_loop, status, false);
+    return tn__node_query(node, status_on_loop, status);
 }

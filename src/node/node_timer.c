@@ -76,6 +76,7 @@ void tn__node_timer_pace(struct tn_node *node)
     for (uint32_t i = 0; i < node->config.lease.tables_count; i++) {
         shortest = tn__smaller(shortest, node->replica->lease_ns[i]);
     }
+    atomic_store(&node->monitor.lease_ns, shortest);
     node->slack = shortest / TN_NODE_SLACK_DIVISOR;
     if (node->slack > TN_NODE_SLACK_NS_MAX) {
         node->slack = TN_NODE_SLACK_NS_MAX;

@@ -213,7 +213,9 @@ static void world_notify(void *context, const struct tn_notice *notice)
         node->front.on_notice(node->front.context, notice, tn__clock_now());
     }
     if (node->config.on_notice != NULL) {
+        const struct tn__callback callback = tn__callback_begin(node, TN_CALLBACK_NOTICE);
         node->config.on_notice(node, notice, node->config.data);
+        tn__callback_end(callback);
     }
 }
 

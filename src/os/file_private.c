@@ -60,6 +60,7 @@ static void await_post(sem_t *semaphore)
 
 static void *run_holder(void *argument)
 {
+    tn__thread_name("tn-pinned-files");
     struct holder *holder = argument;
     /* Get an empty table. If the kernel refuses that, it closes nothing. */
     (void)syscall(SYS_close_range, 0U, ~0U, CLOSE_RANGE_UNSHARE);

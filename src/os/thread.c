@@ -30,6 +30,11 @@ int tn__thread_start(pthread_t *thread, void *(*run)(void *), void *argument)
     return status == 0 ? 0 : TN_ERROR_NO_MEMORY;
 }
 
+void tn__thread_name(const char *name)
+{
+    (void)pthread_setname_np(pthread_self(), name); /* else it keeps the name of its parent */
+}
+
 /* As the kernel has it: struct sched_attr. The C library has no function for it yet. */
 struct attributes {
     uint32_t bytes;

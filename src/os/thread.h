@@ -19,6 +19,9 @@
 /* As pthread_create(), without attributes. Returns 0 or TN_ERROR_NO_MEMORY. */
 int tn__thread_start(pthread_t *thread, void *(*run)(void *), void *argument);
 
+/* Name the calling thread, for top(1) and debuggers: "tn-" and its job, at most 15 bytes. */
+void tn__thread_name(const char *name);
+
 /* Have the kernel run the calling thread soon after each wake-up, also while other programs use all
  * processors. The thread gets no more time than before, but in shorter slices. So do the threads
  * that it starts, also those of the kernel that write for its ring. This needs Linux 6.12, and does

@@ -206,6 +206,48 @@ void futures_and_callbacks_get_each_outcome(void **)
     assert_int_equal(group.propose(huge).get().error().code(), TN_ERROR_TOO_LARGE);
 }
 
+void leadership_is_reported_and_other_callbacks_keep_their_data(void **)
+{
+    std::vector<tn_leadership> changes;
+    std::promise<void> gained;
+    int leader_calls = 0;
+    {
+        tn_group_options options{};
+        options.data = &leader_calls;
+        options.on_leader = [](tn_group *, const tn_leader_change *, void *data) {
+            ++*static_cast<int *>(data);
+        };
+        auto record = [&](const tn_leadership &change) {
+            changes.push_back(change);
+            if (changes.size() == 1) {
+                gained.set_value();
+                throw std::runtime_error("no scheduler");
+            }
+        };
+        tenure::Group group = *tenure::Group::open(*open_node(), {}, options, record);
+        assert_true(gained.get_future().wait_for(patience) == std::future_status::ready);
+    }
+    assert_true(leader_calls >= 2 && changes.size() % 2 == 0);
+    assert_true(changes[0].leads && !changes[1].leads);
+    assert_int_equal(changes[0].version, changes[1].version);
+}
+
+void a_refusal_can_be_returned_in_place_of_a_callback(void **)
+{
+    tenure::Group group = *tenure::Group::open(*open_node(), {std::make_shared<Text>()});
+    std::promise<int> read, halted;
+    auto on_read = [&](tenure::Error error) { read.set_value(error.code()); };
+    assert_int_equal(group.try_read_then(on_read, patience).code(), TN_OK);
+    assert_int_equal(read.get_future().get(), TN_OK);
+    auto on_reply = [&](auto reply) { halted.set_value(reply.error().code()); };
+    assert_int_equal(group.try_propose("later", on_reply).code(), TN_OK);
+    assert_int_not_equal(halted.get_future().get(), TN_OK);
+    auto calls = std::make_shared<int>(0);
+    assert_int_equal(group.try_propose("a", [calls](auto) { ++*calls; }).code(), TN_ERROR_VERSION);
+    assert_int_equal(group.try_read_then([calls](auto) { ++*calls; }).code(), TN_ERROR_VERSION);
+    assert_true(*calls == 0 && calls.use_count() == 1);
+}
+
 void no_exception_reaches_the_library(void **)
 {
     auto machine = std::make_shared<Text>();
@@ -512,6 +554,8 @@ int main()
     const CMUnitTest tests[] = {
         TEST(owners_close_in_any_order_and_errors_are_values),
         TEST(futures_and_callbacks_get_each_outcome),
+        TEST(leadership_is_reported_and_other_callbacks_keep_their_data),
+        TEST(a_refusal_can_be_returned_in_place_of_a_callback),
         TEST(no_exception_reaches_the_library),
         TEST(a_machine_with_files_rolls_back_and_restarts),
         TEST(the_longest_timeouts_do_not_expire),

@@ -127,6 +127,7 @@ static void sync_written(struct tn__audit_file *file)
 
 static void *run_syncer(void *argument)
 {
+    tn__thread_name("tn-audit-sync");
     struct tn__audit_file *file = argument;
     pthread_mutex_lock(&file->syncer.mutex);
     while (!file->syncer.stop) {
@@ -251,6 +252,7 @@ static void free_file(struct tn__audit_file *file)
 
 static void *run_writer(void *argument)
 {
+    tn__thread_name("tn-audit-write");
     struct tn__audit_file *file = argument;
     pthread_mutex_lock(&file->worker.mutex);
     for (bool is_last = false; !is_last;) {

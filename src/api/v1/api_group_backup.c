@@ -72,6 +72,7 @@ static int send_bytes(void *context, struct tn__span bytes)
 
 static void *run(void *argument)
 {
+    tn__thread_name("tn-backup");
     struct tn__api_backup *job = argument;
     const struct tn__backup_output output = {job, send_bytes};
     struct tn__text why;

@@ -70,6 +70,7 @@ static void work(const struct tn__passwords *passwords, struct tn__password_cach
 
 static void *serve(void *argument)
 {
+    tn__thread_name("tn-passwords");
     struct tn__passwords *passwords = argument;
     struct tn__password_cache *cache = tn__password_cache_new();
     struct tn__worker *worker = &passwords->worker;

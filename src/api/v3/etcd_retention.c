@@ -41,6 +41,7 @@ static int write_record(int directory, const uint8_t record[TN_KV_HISTORY_RECORD
 
 static void *run(void *argument)
 {
+    tn__thread_name("tn-retention");
     struct tn__etcd_retention *retention = argument;
     struct tn__worker *worker = &retention->worker;
     tn_time period = tn__node_config_of(retention->node)->store_history_ns / TN_KV_HISTORY_LOOKS;

@@ -165,6 +165,7 @@ static void measure_space(struct tn__node_file_writer *writer, uint64_t *last)
 /* The thread: wait, write, tell. */
 static void *write_words(void *argument)
 {
+    tn__thread_name("tn-node-file");
     struct tn__node_file_writer *writer = argument;
     tn_time measure_at = 0;
     uint64_t measured = 0;

@@ -147,6 +147,7 @@ static struct tn__reading *take_first(struct tn__readings *readings, bool paced)
 
 static void *run_readings(void *argument)
 {
+    tn__thread_name("tn-wal-read");
     struct tn__readings *readings = argument;
     struct tn__worker *worker = &readings->worker;
     pthread_mutex_lock(&worker->mutex);

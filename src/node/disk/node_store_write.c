@@ -146,6 +146,7 @@ static void move_records(struct tn__store *store)
 
 static void *run_writer(void *argument)
 {
+    tn__thread_name("tn-wal-write");
     struct tn__store *store = argument;
     struct tn__worker *worker = &store->worker;
     tn__thread_hurry();

@@ -153,6 +153,8 @@ static tn_time run_group(struct tn_group *group, tn_time now)
     uint64_t executed = tn__executor_executed(group->executor);
     uint32_t failures = group->executor->run.failures;
     bool was_stuck = tn__executor_is_stuck(group->executor);
+    tn_node_id leader;
+    uint64_t version = tn__executor_leader(group->executor, &leader);
     tn_time begun_at = tn__clock_now();
     tn_time due = tn__executor_run(group->executor, now, ENTRIES_AT_ONCE);
     executed = tn__executor_executed(group->executor) - executed;
@@ -166,7 +168,9 @@ static tn_time run_group(struct tn_group *group, tn_time now)
     tn__group_record_stall(group, was_stuck);
     tn__group_report_covered(group);
     tn__group_report_halt(group);
-    if (tn__executor_tells(group->executor) && !atomic_exchange(&group->told, true)) {
+    bool may_lead =
+        group->on_leadership != NULL && tn__executor_leader(group->executor, &leader) != version;
+    if ((tn__executor_tells(group->executor) || may_lead) && !atomic_exchange(&group->told, true)) {
         (void)tn__groups_leave(group->groups, &group->executed, &group->executed);
     }
     return due;

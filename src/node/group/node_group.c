@@ -130,12 +130,14 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     group->on_leader = options->on_leader;
     group->on_members = options->on_members;
     group->on_comparison = options->on_comparison;
+    group->on_leadership = options->on_leadership;
     group->data = options->data;
     group->executed.kind = TN_OP_EXECUTED;
     group->saved.kind = TN_OP_SAVED;
     (void)sem_init(&group->ended, 0, 0);                 /* this does not fail on Linux */
     (void)pthread_mutex_init(&group->stall_mutex, NULL); /* nor does this */
     tn__block_list_init(&group->held);
+    tn__callback_monitor_add(group);
     return group;
 }
 
@@ -343,6 +345,17 @@ int tn__node_group_open(struct tn_node *node, const struct tn_group_options *opt
 
 /* ---- Close ----------------------------------------------------------------------------------- */
 
+/* The replica would do this, too, but within an event, while no query can be answered. */
+static void unpin_machines(struct tn_group *group)
+{
+    const struct tn__callback callback = tn__group_callback_begin(group, TN_CALLBACK_UNPIN);
+    tn__executor_cancel_digest(group->executor);
+    tn__checkpoints_close(&group->executor->checkpoints);
+    tn__executor_unpin_backup(group->executor);
+    tn__executor_unpin_files(group->executor);
+    tn__callback_end(callback);
+}
+
 static int close_on_loop(struct tn_node *node, void *argument)
 {
     struct tn_group *group = argument;
@@ -352,10 +365,12 @@ static int close_on_loop(struct tn_node *node, void *argument)
     }
     tn__node_turn_begin(node);
     tn__groups_run_ops(groups); /* what was asked before */
+    unpin_machines(group);
     tn__replica_close(node->replica, &groups->store.recovery, group->key, tn__node_enter(node),
                       tn__random_next(&node->random));
     tn__node_leave(node);
     group->here = false;
+    tn__group_check_leadership(group);
     tn__groups_run_ops(groups); /* the last that was asked is told that it is closed */
     tn__groups_forget(groups, group);
     return 0;
@@ -383,6 +398,7 @@ void tn__group_free(struct tn_group *group)
         tn__executor_close(group->executor); /* what was committed while the group was closed */
         tn__executor_free(group->executor);
     }
+    tn__callback_monitor_remove(group);
     tn__block_list_drop(&group->held);
     if (group->log_memory != NULL) {
         munmap(group->log_memory, group->log_bytes);
@@ -439,7 +455,7 @@ static int status_on_loop(struct tn_node *node, void *argument)
 int tn__own_group_status(struct tn_group *group, struct tn_group_status *status)
 {
     struct look look = {.group = group, .status = status};
-    return tn__node_call(group->node, status_on_loop, &look, false);
+    return tn__node_query(group->node, status_on_loop, &look);
 }
 
 uint32_t tn_group_id(const struct tn_group *group)

@@ -108,7 +108,9 @@ void tn__group_save(struct tn_group *group, struct tn__checkpoints *checkpoints)
     tn_assert(group->saving == NULL);
     if (tn__group_is_closing(group)) { /* the closing thread does not wait for the saver any more */
         pthread_mutex_unlock(&saver->worker.mutex);
+        const struct tn__callback callback = tn__group_callback_begin(group, TN_CALLBACK_UNPIN);
         tn__checkpoints_cancel(checkpoints);
+        tn__callback_end(callback);
         return;
     }
     group->saving = checkpoints;
@@ -154,6 +156,7 @@ static void save_first(struct tn__saver *saver)
 
 static void *run_saver(void *argument)
 {
+    tn__thread_name("tn-checkpoint");
     struct tn__saver *saver = argument;
     struct tn__worker *worker = &saver->worker;
     tn__node_serve(saver->node);

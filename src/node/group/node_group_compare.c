@@ -41,7 +41,10 @@ void tn__group_compared(void *context, const struct tn_comparison *comparison)
                      tn_strerror(comparison->error));
     }
     if (group->on_comparison != NULL && !atomic_load(&group->closed)) {
+        const struct tn__callback callback =
+            tn__group_callback_begin(group, TN_CALLBACK_COMPARISON);
         group->on_comparison(group, comparison, group->data);
+        tn__callback_end(callback);
     }
 }
 

@@ -15,6 +15,7 @@
 #include "node/group/group_name.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
+#include "replica/apply/leadership.h"
 
 static void name_leader(const struct tn_group *group, struct tn_leader *leader)
 {
@@ -62,7 +63,9 @@ void tn__group_leader_changes(void *context, const struct tn__leader_record *for
     if (group->on_leader != NULL) {
         name_leader(group, &change.former);
         name_leader(group, &change.leader);
+        const struct tn__callback callback = tn__group_callback_begin(group, TN_CALLBACK_LEADER);
         group->on_leader(group, &change, group->data);
+        tn__callback_end(callback);
     }
 }
 
@@ -71,6 +74,46 @@ void tn__node_groups_forsake(struct tn_node *node)
     struct tn_group *group = node->groups != NULL ? node->groups->first : NULL;
     for (; group != NULL; group = group->next) {
         tn__lease_words_write(&group->tenure, 0, 0);
+        tn__group_check_leadership(group);
+    }
+}
+
+/* ---- on_leadership() ------------------------------------------------------------------------- */
+
+void tn__group_check_leadership(struct tn_group *group)
+{
+    if (group->on_leadership != NULL && !group->is_leadership_due) {
+        group->is_leadership_due = true;
+        group->leadership_next = group->groups->leadership_due;
+        group->groups->leadership_due = group;
+    }
+}
+
+static uint64_t leading_version(const struct tn_group *group)
+{
+    uint64_t version = 0;
+    return group->here && !group->node->stopping && tn_group_is_leader(group, &version, NULL)
+               ? version
+               : 0;
+}
+
+void tn__groups_report_leadership(struct tn__groups *groups)
+{
+    if (atomic_load(&groups->node->stop_wanted)) {
+        for (struct tn_group *group = groups->first; group != NULL; group = group->next) {
+            tn__group_check_leadership(group);
+        }
+    }
+    while (groups->leadership_due != NULL) {
+        struct tn_group *group = groups->leadership_due;
+        groups->leadership_due = group->leadership_next;
+        group->is_leadership_due = false;
+        while (tn__leadership_next(&group->leadership, leading_version(group))) {
+            const struct tn__callback callback =
+                tn__group_callback_begin(group, TN_CALLBACK_LEADERSHIP);
+            group->on_leadership(group, &group->leadership, group->data);
+            tn__callback_end(callback);
+        }
     }
 }
 

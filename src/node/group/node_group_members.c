@@ -317,7 +317,9 @@ static void report_members(struct tn_group *group, const struct tn__seen *seen)
         return;
     }
     (void)fill_from(group->node, list_cluster(group->node, seen), seen, &placement, &members);
+    const struct tn__callback callback = tn__group_callback_begin(group, TN_CALLBACK_MEMBERS);
     group->on_members(group, &members, group->data);
+    tn__callback_end(callback);
 }
 
 void tn_group_members_post(struct tn_group *group, const struct tn_group_members *members,

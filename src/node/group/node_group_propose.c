@@ -123,7 +123,9 @@ static void on_call_ended(struct tn__call *ended, const struct tn_proposal_resul
         result = &explained;
     }
     if (call->done != NULL) {
+        const struct tn__callback callback = tn__group_callback_begin(group, TN_CALLBACK_PROPOSAL);
         call->done(call->data, result);
+        tn__callback_end(callback);
     }
 }
 
@@ -336,7 +338,9 @@ static void on_read_ended(struct tn__read *ended, const struct tn_read_result *r
         tn__histogram_add(&read->group->node->replica->latencies.read,
                           tn__clock_now() - read->begun_at, 1);
     }
+    const struct tn__callback callback = tn__group_callback_begin(read->group, TN_CALLBACK_READ);
     read->done(read->data, result);
+    tn__callback_end(callback);
 }
 
 static int begin_read(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,

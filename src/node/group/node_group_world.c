@@ -41,6 +41,7 @@ static void world_tenure(void *context, uint32_t id, uint64_t token, tn_time dea
     struct tn_group *group = tn__groups_find(groups_of(context), id);
     if (group != NULL) {
         tn__lease_words_write(&group->tenure, token, deadline);
+        tn__group_check_leadership(group);
     }
 }
 

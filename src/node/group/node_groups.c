@@ -140,6 +140,7 @@ static void carry_out(struct tn__groups *groups, struct tn__op *op)
         atomic_store(&group->told, false);
         tn__replica_executed(replica, group->key, groups->node->now, random);
         tn__group_look_at_copy(group);
+        tn__group_check_leadership(group);
         break;
     }
     case TN_OP_WRITTEN:
@@ -187,7 +188,10 @@ static void tell_notices(struct tn__groups *groups)
      * by its index. */
     for (uint32_t i = 0; i < groups->notices_count; i++) {
         struct tn__groups_notice told = groups->notices[i];
+        const struct tn__callback callback =
+            tn__group_callback_begin(told.group, TN_CALLBACK_NOTICE);
         told.group->on_notice(told.group, &told.notice, told.group->data);
+        tn__callback_end(callback);
     }
     groups->notices_count = 0;
 }
@@ -199,7 +203,10 @@ static void run_ops(struct tn__groups *groups, struct tn__op *leave)
     bool waits = tn__crowd_waits(&groups->crowd, groups->node->now);
     groups->crowd.flushed = waits ? groups->crowd.flushed : groups->crowd.taken;
     groups->crowd.given += tn__replica_turn_end(groups->node->replica, waits, groups->node->now);
-    tell_notices(groups);
+    do { /* each kind of callback may cause the other */
+        tell_notices(groups);
+        tn__groups_report_leadership(groups);
+    } while (groups->notices_count > 0);
 }
 
 void tn__groups_run_ops(struct tn__groups *groups)
@@ -272,7 +279,7 @@ struct tn_group *tn__groups_find(const struct tn__groups *groups, uint32_t key)
 
 void tn__groups_forget(struct tn__groups *groups, struct tn_group *group)
 {
-    tn_assert(!group->here);
+    tn_assert(!group->here && !group->is_leadership_due);
     struct tn_group **link = &groups->first;
     while (*link != NULL && *link != group) {
         link = &(*link)->next;
@@ -335,7 +342,7 @@ tn_time tn__node_groups_deadline(const struct tn_node *node)
     if (groups == NULL || groups->stopped) {
         return TN_TIME_NEVER;
     }
-    tn_time due = machines_due(groups);
+    tn_time due = groups->leadership_due != NULL ? 0 : machines_due(groups);
     due = groups->appliers_due < due ? groups->appliers_due : due;
     tn_time store_due = tn__log_writer_due(&groups->store.writer);
     due = store_due < due ? store_due : due;

@@ -310,6 +310,7 @@ struct tn_group {
     void (*on_leader)(struct tn_group *group, const struct tn_leader_change *change, void *data);
     void (*on_members)(struct tn_group *group, const struct tn_group_members *members, void *data);
     void (*on_comparison)(struct tn_group *group, const struct tn_comparison *found, void *data);
+    void (*on_leadership)(struct tn_group *group, const struct tn_leadership *change, void *data);
     char *founders;            /* the option `members`; NULL: none */
     _Atomic tn_time led_since; /* when the applier executed the last leader record; 0: never */
     void *data;
@@ -343,6 +344,7 @@ struct tn_group {
     bool too_large_told;
     bool chosen_id_told;
     struct tn_group *back_next;
+    struct tn__callback_slot callback_slot;
 
     pthread_mutex_t stall_mutex;
     char stall[TN_WHY_BYTES_MAX + 1]; /* why a machine is being retried; "": none is */
@@ -371,6 +373,10 @@ struct tn_group {
     bool unreadable_told;  /* the log could not be read back */
     bool unloadable_told;  /* a machine can't load the checkpoint of another member */
     bool untruncated_told; /* tn_group_truncate() has kept the log */
+
+    struct tn_leadership leadership; /* the last call of on_leadership() */
+    bool is_leadership_due;          /* the group is in groups->leadership_due */
+    struct tn_group *leadership_next;
 };
 
 #define TN_CALLS_ONE (1ULL << 40)
@@ -400,6 +406,8 @@ struct tn__groups {
     struct tn__groups_notice *notices; /* for programs, at the end of the turn */
     uint32_t notices_count;
     uint32_t notices_capacity;
+    /* Groups for which the result of tn_group_is_leader() may have changed. */
+    struct tn_group *leadership_due;
     tn_time appliers_due; /* commits wait for a turn, to be told to an applier */
     tn_time timers_ran_at;
     bool timers_more;
@@ -435,6 +443,11 @@ void tn__groups_disk(struct tn__groups *groups, enum tn__log_disk disk);
 /* For the executor: tell the program of another leader. `group` is the group. */
 void tn__group_leader_changes(void *group, const struct tn__leader_record *former,
                               const struct tn__leader_record *leader, bool is_made);
+
+/* The result of tn_group_is_leader() may have changed [loop]. */
+void tn__group_check_leadership(struct tn_group *group);
+/* Call on_leadership() of these groups, if it has [loop; between two events of the replica]. */
+void tn__groups_report_leadership(struct tn__groups *groups);
 
 /* Wait until the closed group may be opened or deleted (replica/durable/recovery.h) [not loop].
  * *was_deleted: a deletion has ended. Errors: as tn__recovery_settle(); TN_ERROR_BUSY: the disk

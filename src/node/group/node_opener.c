@@ -19,6 +19,7 @@ static struct tn__opener_job *find_next_job(const struct tn__node_opener *opener
 
 static void *run_jobs(void *argument)
 {
+    tn__thread_name("tn-opener");
     struct tn__node_opener *opener = argument;
     struct tn__worker *worker = &opener->worker;
     pthread_mutex_lock(&worker->mutex);

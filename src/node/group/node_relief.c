@@ -141,6 +141,7 @@ static void serve_as_watchdog(struct tn__relief *watchdog)
 
 static void *run_spare(void *argument)
 {
+    tn__thread_name("tn-applier");
     struct tn__relief *watchdog = argument;
     tn__thread_hurry();
     tn__node_serve(watchdog->options.node);
@@ -150,6 +151,7 @@ static void *run_spare(void *argument)
 
 static void *run_first_leader(void *argument)
 {
+    tn__thread_name("tn-applier");
     struct tn__relief *watchdog = argument;
     tn__thread_hurry();
     tn__node_serve(watchdog->options.node);
