@@ -26,7 +26,7 @@ file(GLOB log_sources CONFIGURE_DEPENDS load.c floor.c slow_sync.c log_cluster.c
 target_sources(log_bench PRIVATE ${log_sources})
 tn_across_files(log_bench)
 tn_across_files(log_core_bench)
-# Linking these two takes a minute. `make bench` does it, and `make test` only compiles them.
+# Linking these two takes a minute. `make bench` does it, and `make tests` only compiles them.
 add_library(log_bench_sources OBJECT log_bench.c log_core_bench.c ${log_sources})
 target_link_libraries(log_bench_sources PRIVATE tn_bench)
 set_target_properties(log_bench log_core_bench PROPERTIES EXCLUDE_FROM_ALL ON)
