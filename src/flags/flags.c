@@ -526,9 +526,8 @@ static bool shown(struct tn__flags *options, int argc, char **argv)
             tn__flags_help(stdout, program, command);
             return true;
         }
-        if (program->others != NULL && strcmp(argv[at], "--help-all") == 0) {
-            tn__flags_help(stdout, program, command);
-            tn__flags_help_unused(stdout, program);
+        if (program->usual_options != NULL && strcmp(argv[at], "--help-all") == 0) {
+            tn__flags_help_all(stdout, program);
             return true;
         }
         if (strcmp(argv[at], "--version") == 0) {

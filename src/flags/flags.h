@@ -84,10 +84,13 @@ struct tn__flags_program {
     const char *name;
     const char *summary;     /* what it is, one line */
     const char *environment; /* "TENURED_": the prefix of its variables */
-    const char *others;      /* heading in --help for options with another prefix */
+    const char *others;      /* heading in --help-all for options with another prefix */
     const char *examples;    /* lines behind the usage in --help, or NULL */
     const struct tn__flag *options;
     size_t options_count;
+    /* The names of the options that --help shows, NULL at the end. --help-all shows all options.
+     * NULL: --help shows all, and there is no --help-all. */
+    const char *const *usual_options;
     const struct tn__flags_command *commands; /* NULL: the program has none */
     size_t commands_count;
     const char *const *groups; /* headings of the commands in --help, NULL at the end; or NULL */

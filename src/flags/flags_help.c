@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/assert.h"
+
 #define NAME_COLUMNS 28
 
 static bool belongs(const struct tn__flags_program *program, const struct tn__flag *option,
@@ -60,7 +62,7 @@ static void show_others(FILE *out, const struct tn__flags_program *program)
     }
 }
 
-void tn__flags_help_unused(FILE *out, const struct tn__flags_program *program)
+static void show_unused(FILE *out, const struct tn__flags_program *program)
 {
     fprintf(out, "\nThese options are accepted and have no effect, for the reason given:\n");
     for (size_t i = 0; i < program->options_count; i++) {
@@ -87,6 +89,18 @@ static size_t show_options(FILE *out, const struct tn__flags_program *program,
     return count;
 }
 
+static void show_usual_options(FILE *out, const struct tn__flags_program *program)
+{
+    for (const char *const *name = program->usual_options; *name != NULL; name++) {
+        size_t i = 0;
+        while (strcmp(program->options[i].name, *name) != 0) {
+            i++;
+            tn_assert(i < program->options_count);
+        }
+        show_option(out, &program->options[i]);
+    }
+}
+
 static void show_group(FILE *out, const struct tn__flags_program *program, uint32_t group)
 {
     for (size_t i = 0; i < program->commands_count; i++) {
@@ -111,20 +125,15 @@ static void show_commands(FILE *out, const struct tn__flags_program *program)
     }
 }
 
-void tn__flags_help_options(FILE *out, const struct tn__flags_program *program,
-                            const struct tn__flags_command *command)
+/* Print the options that are in no table, and how the environment sets options. */
+static void end_options(FILE *out, const struct tn__flags_program *program)
 {
-    if (show_options(out, program, command, false) > 0) {
-        fprintf(out, "\nCommon options:\n");
-    }
-    (void)show_options(out, program, command, true);
     if (!program->shares) {
         fprintf(out, "%-*sshow this help\n%-*sshow the version\n", NAME_COLUMNS, "  --help",
                 NAME_COLUMNS, "  --version");
     }
-    if (program->others != NULL) {
-        fprintf(out, "%-*sshow this help, and the options that have no effect\n", NAME_COLUMNS,
-                "  --help-all");
+    if (program->usual_options != NULL) {
+        fprintf(out, "%-*sshow all options, also those of etcd\n", NAME_COLUMNS, "  --help-all");
     }
     if (program->environment != NULL) {
         fprintf(out,
@@ -132,13 +141,21 @@ void tn__flags_help_options(FILE *out, const struct tn__flags_program *program,
                 "the\noption in capitals, with _ for -.\n",
                 program->environment);
     }
-    if (program->others != NULL) {
-        show_others(out, program);
-    }
 }
 
-void tn__flags_help(FILE *out, const struct tn__flags_program *program,
-                    const struct tn__flags_command *command)
+void tn__flags_help_options(FILE *out, const struct tn__flags_program *program,
+                            const struct tn__flags_command *command)
+{
+    if (show_options(out, program, command, false) > 0) {
+        fprintf(out, "\nCommon options:\n");
+    }
+    (void)show_options(out, program, command, true);
+    end_options(out, program);
+}
+
+/* Print all that comes before the list of options. */
+static void show_introduction(FILE *out, const struct tn__flags_program *program,
+                              const struct tn__flags_command *command)
 {
     fprintf(out, "%s: %s\n\nUsage: %s", program->name,
             command == NULL ? program->summary : command->help, program->name);
@@ -158,10 +175,36 @@ void tn__flags_help(FILE *out, const struct tn__flags_program *program,
         fprintf(out, "\nExample:\n  %s\n", command->example);
     }
     fprintf(out, "\nOptions:\n");
-    tn__flags_help_options(out, program, command);
+}
+
+static void show_epilogue(FILE *out, const struct tn__flags_program *program,
+                          const struct tn__flags_command *command)
+{
     const char *epilogue =
         command != NULL && command->epilogue != NULL ? command->epilogue : program->epilogue;
     if (epilogue != NULL) {
         fprintf(out, "\n%s", epilogue);
     }
+}
+
+void tn__flags_help(FILE *out, const struct tn__flags_program *program,
+                    const struct tn__flags_command *command)
+{
+    show_introduction(out, program, command);
+    if (program->usual_options != NULL) {
+        show_usual_options(out, program);
+        end_options(out, program);
+    } else {
+        tn__flags_help_options(out, program, command);
+    }
+    show_epilogue(out, program, command);
+}
+
+void tn__flags_help_all(FILE *out, const struct tn__flags_program *program)
+{
+    show_introduction(out, program, NULL);
+    tn__flags_help_options(out, program, NULL);
+    show_others(out, program);
+    show_epilogue(out, program, NULL);
+    show_unused(out, program);
 }

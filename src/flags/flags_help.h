@@ -14,7 +14,7 @@ void tn__flags_help(FILE *out, const struct tn__flags_program *program,
 void tn__flags_help_options(FILE *out, const struct tn__flags_program *program,
                             const struct tn__flags_command *command);
 
-/* Print the options that are accepted and have no effect. --help-all adds them to the help. */
-void tn__flags_help_unused(FILE *out, const struct tn__flags_program *program);
+/* Print --help-all: the help with the rare options, and with those of the other program. */
+void tn__flags_help_all(FILE *out, const struct tn__flags_program *program);
 
 #endif

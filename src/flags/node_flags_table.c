@@ -358,6 +358,28 @@ static const struct tn__flag option_table[] = {
 /* Number of options before --want in option_table. Programs that embed a node have these, too. */
 #define SHARED_COUNT 32
 
+static const char *const usual_options[] = {
+    "name",
+    "data-dir",
+    "listen-client",
+    "listen-peer",
+    "peers",
+    "join",
+    "bootstrap",
+    "witness",
+    "lease",
+    "table",
+    "auto-compaction-retention",
+    "quota-backend-bytes",
+    "backup-to",
+    "cluster-key-file",
+    "derived-tls",
+    "insecure",
+    "config-file",
+    "log-level",
+    NULL,
+};
+
 const struct tn__flags_program tn__daemon_program = {
     .name = "tenured",
     .summary = "server for distributed locks, leader election and a key-value store",
@@ -374,9 +396,10 @@ const struct tn__flags_program tn__daemon_program = {
     .others =
         "tenured can be started in the place of etcd. It knows these options of etcd, also as\n"
         "environment variables: ETCD_INITIAL_CLUSTER or TENURED_INITIAL_CLUSTER for\n"
-        "--initial-cluster. --help-all also lists those that it accepts and ignores.\n",
+        "--initial-cluster.\n",
     .options = option_table,
     .options_count = FLAGS_COUNT,
+    .usual_options = usual_options,
     .epilogue =
         "Flags override environment variables. Both override the configuration file.\nSIGTERM and "
         "SIGINT stop the server. A client that has a lock can use it until the\ntime that it was "

@@ -298,7 +298,7 @@ def restart_witness(*flags):
 
 
 def it_starts_with_the_options_of_all_members():
-    text = run([TENURED, "--help"])[1]
+    text = run([TENURED, "--help-all"])[1]
     own = set(re.findall(r"^  --([a-z-]+)", text[:text.index("tenured can be started")],
                          re.MULTILINE))
     missing = own - set(SHARED_OPTIONS) - OTHER_OPTIONS
