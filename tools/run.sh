@@ -109,6 +109,7 @@ if [ -n "$duration" ]; then
 fi
 if ! [ -t 0 ] || ! [ -t 1 ]; then
     echo "three members on 127.0.0.1, clients at $endpoints; lease $lease; data and logs in $folder"
+    echo "status page: http://127.0.0.1:${ports[3]}/"
     if [ -z "$duration" ]; then
         echo "kill one of them and see who is next: ${pids[*]}"
     fi

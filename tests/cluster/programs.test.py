@@ -49,7 +49,11 @@ def helps_and_versions():
     short = expect("help_of_the_server_has_examples", [TENURED, "--help"], 0, out="\n  tenured\n")
     whole = expect("help_all", [TENURED, "--help-all"], 0, out="\n  --snapshot-count ")
     suite.check("only_help_all_has_the_ignored_options",
-                whole.startswith(short) and "--snapshot-count" not in short, short)
+                "--snapshot-count" not in short, short)
+    usual, every = (set(re.findall(r"(?m)^  --(\S+)", text)) for text in (short, whole))
+    suite.check("help_leaves_aliases_and_rare_options_to_help_all",
+                {"peers", "auto-compaction-retention", "help-all"} < usual < every
+                and {"initial-cluster", "bcrypt-cost", "drift-ppm"} < every - usual, short)
     for command in COMMANDS:
         expect(f"help_of_{command}", [TENURE, command, "--help"], 0,
                out=f"Usage: tenure {command} [OPTION...]")
@@ -409,6 +413,7 @@ def make_run():
     suite.check("run_shows_an_owner_a_kill_and_the_next_owner",
                 status == 0 and has_moved, f"status {status}\n{out}{err}")
     suite.check("and_its_tokens_rise", tokens == sorted(set(tokens)), tokens)
+    suite.check("run_names_the_status_page", "status page: http://127.0.0.1:" in out, out)
 
 
 def main():

@@ -86,6 +86,13 @@ def main():
     suite.check("keys_are_not_echoed", not termios.tcgetattr(terminal)[3] & termios.ECHO)
     members.members[2].terminate()
     suite.check("it_draws_a_member_that_has_gone", shows(b"gone") and shows(b"2 of 3 up"), screen)
+    suite.check("it_names_the_status_page",
+                shows(f"status page: http://{members.endpoint(0)}/".encode()), screen)
+    members.members[0].kill()
+    suite.check("it_says_why_there_is_no_owner", shows(b"no owner\x1b[0m: no quorum")
+                and shows(b"job: no quorum"), screen[-500:])
+    suite.check("the_status_page_is_that_of_a_running_member",
+                shows(f"status page: http://{members.endpoint(1)}/".encode()), screen[-500:])
     os.write(keyboard, b"q")
     suite.check("q_ends_it_and_puts_the_terminal_back",
                 shows(b"\x1b[?1049l") and top.wait(cluster.PATIENCE) == 0

@@ -163,6 +163,9 @@ static void draw_title(const struct tn__top *top, FILE *out)
                 strlen(top->name) > TN_NAME_BYTES_MAX ? "..." : "", PLAIN);
         if (top->owner[0] == '\0') {
             fprintf(out, "%sno owner%s", YELLOW, PLAIN);
+            if (top->no_owner_reason != NULL) {
+                fprintf(out, ": %s", top->no_owner_reason);
+            }
         } else {
             fprintf(out, "owned by %s%s%s, fencing token %llu", BOLD_GREEN, top->owner, PLAIN,
                     (unsigned long long)top->token);
@@ -171,10 +174,25 @@ static void draw_title(const struct tn__top *top, FILE *out)
     fputs(top->sizes != NULL ? "\n" : "\n\n", out);
 }
 
+/* Any member serves the page, so this names the first one that answers at a TCP port. */
+static void draw_status_page(const struct tn__top *top, FILE *out)
+{
+    for (uint32_t i = 0; i < top->tool->nodes_count; i++) {
+        const struct tn__http *http = &top->tool->nodes[i];
+        if (top->nodes[i].reachable && http->address.port != 0) {
+            bool is_ipv6 = strchr(http->address.host, ':') != NULL;
+            fprintf(out,
+                    is_ipv6 ? "  status page: %s://[%s]:%u/\n" : "  status page: %s://%s:%u/\n",
+                    http->secure ? "https" : "http", http->address.host, http->address.port);
+            return;
+        }
+    }
+}
+
 /* The report and the events share the lines that the members leave. */
 static void draw_all(const struct tn__top *top, uint32_t width, uint32_t height, FILE *out)
 {
-    uint32_t used = 4 + top->tool->nodes_count + (top->sizes != NULL ? REPORT_FRAME_LINES : 2);
+    uint32_t used = 4 + top->tool->nodes_count + (top->sizes != NULL ? REPORT_FRAME_LINES : 3);
     used += tn__tool_report_limit_lines(top->sizes);
     uint32_t left = height > used ? height - used : 0;
     uint32_t rows = top->sizes == NULL ? 0 : left / 5 > 2 ? left / 5 : 2;
@@ -197,6 +215,8 @@ static void draw_all(const struct tn__top *top, uint32_t width, uint32_t height,
         tn__tool_report_write(top->sizes, top->activity, rows, width, out);
     } else if (top->no_report[0] != '\0') {
         tn__cmd_print(out, "  %s\n", top->no_report);
+    } else {
+        draw_status_page(top, out);
     }
 }
 

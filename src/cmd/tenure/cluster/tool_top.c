@@ -18,6 +18,7 @@
 #include "cmd/tenure/calls/tool_caller.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_report.h"
+#include "cmd/tenure/cluster/tool_show.h"
 #include "node/node_front.h"
 #include "os/clock.h"
 
@@ -62,6 +63,7 @@ static void read_status(struct tn__top *top, struct tn__top_node *node, const js
         tn__cmd_visible(node->name, sizeof(node->name), name);
     }
     node->named = true;
+    node->has_quorum = tn__tool_condition(status, TN_CONDITION_NO_MAJORITY) == NULL;
     node->silent_ms = tn__tool_number(status, "restart_wait_ms", 0);
     node->members = node->connected = 0;
     json_array_foreach(json_object_get(status, "members"), i, item)
@@ -141,6 +143,34 @@ static void ask_node(struct tn__top *top, uint32_t index, const char *who)
     }
 }
 
+/* Why does no member that answers own the lock? NULL: no obstacle is known. */
+static const char *find_no_owner_reason(const struct tn__top *top)
+{
+    bool has_answer = false;
+    bool has_quorum = false;
+    bool has_lease = false;
+    bool has_restart_wait = false;
+    for (uint32_t i = 0; i < top->tool->nodes_count; i++) {
+        const struct tn__top_node *node = &top->nodes[i];
+        if (node->reachable) {
+            has_answer = true;
+            has_quorum |= node->has_quorum;
+            has_lease |= node->hint[0] != '\0';
+            has_restart_wait |= node->silent_ms > 0;
+        }
+    }
+    if (!has_answer) {
+        return "no member answers";
+    }
+    if (!has_quorum) {
+        return "no quorum, too few members are connected";
+    }
+    if (has_lease) {
+        return "the last known lease has not expired yet";
+    }
+    return has_restart_wait ? "a member has just started, and can't vote yet" : NULL;
+}
+
 static void tell_owner(struct tn__top *top)
 {
     const struct tn__top_node *owner = NULL;
@@ -162,8 +192,14 @@ static void tell_owner(struct tn__top *top)
             top->owner[0] = '\0';
             top->lost_at = now;
         }
+        const char *reason = find_no_owner_reason(top);
+        if (reason != NULL && reason != top->no_owner_reason) {
+            tell(top, "%s: %s", top->name, reason);
+        }
+        top->no_owner_reason = reason;
         return;
     }
+    top->no_owner_reason = NULL;
     if (strcmp(owner->name, top->owner) == 0 && owner->token == top->token) {
         return;
     }

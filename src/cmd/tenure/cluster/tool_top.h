@@ -15,6 +15,7 @@ struct tn__top_node {
     bool missed;                             /* an event has shown `why` */
     char why[TN_HTTP_WHY_BYTES];             /* of the last time that it did not answer */
     bool reachable;
+    bool has_quorum; /* it is connected to a majority; valid while it is reachable */
     bool owns;
     int64_t silent_ms; /* A4: does not vote for so long */
     int64_t remaining_ms;
@@ -38,6 +39,7 @@ struct tn__top {
     uint32_t events_count;
     uint64_t events_total;
     char owner[TN_MEMBER_NAME_BYTES_MAX + 1]; /* as shown last; "": none */
+    const char *no_owner_reason; /* as shown last; NULL: there is an owner, or the lock is free */
     uint64_t token;
     tn_time lost_at;  /* when an owner was seen last, while there is none */
     int64_t lease_ms; /* of the table, for the bar */
