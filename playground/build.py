@@ -24,12 +24,15 @@ ROOT = HERE.parent
 BYTES_MAX = 1_500_000
 PIECE_BYTES = 16384
 
+# A title names the source if the story is the one that docs/internals/origins.md plays for it.
 STORIES = {
-    "lease_split_2_3": "A split network",
+    "lease_five_nodes": "Two nodes compete (Keyspace)",
+    "lease_split_2_3": "A split network (PaxosLease-go)",
+    "cluster_forward_after_hand_over": "A leader hands over (PhxPaxos)",
+    "log_recovery_uncommitted": "A new leader finds a value (Ceph)",
+    "log_equal_ballots_suggest": "The same ballot twice (basic Paxos)",
     "lease_lost_master": "A dead owner",
     "lease_dynamic_deadlock_four": "Four nodes outbid each other",
-    "log_equal_ballots_suggest": "The same ballot twice",
-    "log_recovery_uncommitted": "A new leader finds a value",
     "log_reconfiguration_prepare": "Members join",
 }
 BREAKS = ("break_restart_wait", "break_one_grant", "break_repeated_answer", "break_reports_ignored")

@@ -10,6 +10,7 @@ import functools
 import os
 import pathlib
 import re
+import runpy
 import subprocess
 import sys
 
@@ -120,6 +121,9 @@ text = (SOURCE / "docs/internals/origins.md").read_text()
 sections = re.split(r"(?m)^## \d+\. ", text)[1:]
 suite.check("origins_has_a_command_for_each_document", len(sections) == DOCUMENTS and
             all(f"\n    {PLAY}" in section for section in sections))
+offered = runpy.run_path(str(SOURCE / "playground/build.py"))["STORIES"]
+lacking = set(re.findall(rf"{PLAY}tests/scenarios/(\w+)", text)) - set(offered)
+suite.check("the_playground_has_the_story_of_each_document", not lacking, lacking)
 words, shown = re.findall(r"(?s)```\ntenure-sim (.*?)\n```\n```text\n\.{3}\n(.+?)\.{3}\n",
                           (SOURCE / "README.md").read_text())[0]
 played = subprocess.check_output([BUILD / "bin/tenure-sim", *words.split()], cwd=SOURCE, text=True)
