@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""docs/reference/all_metrics.md lists what a member serves at /metrics.
+"""docs/reference/metrics.md lists what a member serves at /metrics.
 
     metrics_page.test.py            fails if the page is stale
-    metrics_page.test.py --write    writes the page anew
+    metrics_page.test.py --write    writes the page's list anew
 
 Only a sample shows a metric's labels. So the member has a peer, TLS, a user and quotas, and the
 test fails if a metric has no sample.
@@ -21,14 +21,14 @@ import cluster  # noqa: E402
 import tap  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="metrics-page-"))
-PAGE = cluster.SOURCE / "docs/reference/all_metrics.md"
+PAGE = cluster.SOURCE / "docs/reference/metrics.md"
 COMMAND = "python3 tests/cluster/metrics_page.test.py --write"
-INTRODUCTION = f"""# All metrics
-
-<!-- Do not edit this page. Change the program's help texts, and run: {COMMAND} -->
+HEADING = "## All metrics\n"
+INTRODUCTION = f"""{HEADING}\
+<!-- Do not edit below this line. Change the program's help texts, and run: {COMMAND} -->
 
 These are the metrics that a member serves at `/metrics`, with their help texts.
-[Metrics](metrics.md) explains the most useful ones, and the [glossary](glossary.md) has the terms.
+The [glossary](glossary.md) has the terms.
 Other pages list the [conditions](troubleshooting.md#health-conditions) and [errors](api.md#errors).
 The metrics of the key-value store appear when the store is first used.
 A histogram has the series `_bucket`, `_sum` and `_count`.
@@ -72,9 +72,9 @@ def scrape(url):
 
 
 def page_of(metrics):
-    page = INTRODUCTION
+    page = PAGE.read_text().partition(HEADING)[0] + INTRODUCTION
     for title in SECTIONS:
-        page += f"\n## {title}\n| metric | type | labels | meaning |\n|---|---|---|---|\n"
+        page += f"\n### {title}\n| metric | type | labels | meaning |\n|---|---|---|---|\n"
         page += "".join(one.row() for one in metrics if one.section() == title)
     return page
 

@@ -89,6 +89,10 @@ TITLES_WITHOUT_RECIPE = {
     "reference/metrics.md": [
         "Free space",  # tests/cluster/health.test.py
         "Round trips and write times",  # tests/cluster/reasons.test.py
+        # tests/cluster/metrics_page.test.py:
+        "All metrics", "The member and its cluster", "Clients and their locks",
+        "The key-value store", "Groups and their logs", "The lease protocol", "With etcd's names",
+        "The process",
     ],
 }
 
