@@ -88,9 +88,10 @@ def send(pid: int, number: signal.Signals) -> None:
 
 
 def pause(sessions: set[int], seconds: float) -> None:
+    tree = list(generations(sessions))
     end = time.monotonic() + seconds
     with contextlib.ExitStack() as stopped:
-        for generation in generations(sessions):
+        for generation in tree:
             for pid in generation:
                 if not has_stop_pending(pid) and is_running(pid):
                     send(pid, signal.SIGSTOP)

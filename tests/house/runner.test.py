@@ -18,7 +18,7 @@ import tap
 SOURCE = pathlib.Path(__file__).resolve().parent.parent.parent
 RUNNER = SOURCE / "tools" / "test.py"
 
-GOOD = "echo 1..2; echo 'ok 1 - a'; echo 'ok 2 - b'"
+GOOD = "{ echo 1..2; echo 'ok 1 - a'; echo 'ok 2 - b'; }"  # one command, as it follows &&
 NINJA = "rule touch\n  command = touch $out\n" + "\n".join(
     f"build {target}: touch" for target in ("bin/tenure", "bin/tenured", "more", "other"))
 CMOCKA_SKIP = "echo 1..2; echo 'ok 1 - a'; echo 'no loop devices'; echo 'not ok 2 # SKIP b'"
@@ -120,7 +120,7 @@ CASES = [
      "2 passed, 0 failed, 0 skipped", 0, ""),
     ("pauses_all_descendants_but_continues_none_that_the_test_has_stopped",
      {"a.test.sh": f"sleep 60 & kill -STOP $!; {AWAIT_PAUSES} && grep 'State:.T' /proc/$!/status "
-                   f"&& {{ {GOOD}; }}; kill -KILL $!"},
+                   f"&& {GOOD}; kill -KILL $!"},
      ["--disturb", "pauses"], "2 passed, 0 failed, 0 skipped", 0, ""),
     ("ends_a_program_that_takes_too_long", {"a.test.sh": "# timeout: 1\necho 'ok 1 - a'; sleep 60"},
      [], "1 passed, 1 failed, 0 skipped", 1, "took longer than 1 s"),
