@@ -609,8 +609,8 @@ static void W3_a_damaged_log_votes_again_once_all_is_fetched(void **state)
     uint64_t sum = 0;
     for (uint32_t i = 0; i < 100; i++) {
         sum = group_cluster_add(&cluster, 0, 'w', 1);
+        group_cluster_await_equal(&cluster, sum); /* a member that lags writes too few batches */
     }
-    group_cluster_await_equal(&cluster, 100);
     group_cluster_stop(&cluster, 2);
     assert_true(with_segments(2, damage_file) >= 1);
     group_cluster_start(&cluster, 2);

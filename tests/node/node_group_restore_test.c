@@ -14,6 +14,7 @@
 
 #include "node/group/node_groups.h"
 #include "support/group_cluster.h"
+#include "support/rot.h"
 
 static struct group_cluster cluster; /* too large for a stack */
 
@@ -35,19 +36,59 @@ static void await_voting(uint32_t index)
     assert_int_not_equal(status.log.state, TN_LOG_STATE_DAMAGED);
 }
 
-/* Damage a batch of a stopped node's log: of this segment the one with this number, from 1 on. */
-static void damage_batch(uint32_t index, uint32_t segment, uint32_t number)
+/* Add 1 so many times, and return the counter's value. The fifth is followed by a marker.
+ *
+ * A member that lags writes many values in one batch. So a test finds a value by its bytes, and
+ * the members keep in step: damage in a log's last batch would count as a torn write. */
+static uint64_t add_with_marker(char key, uint32_t count)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 1; i <= count; i++) {
+        sum = group_cluster_add(&cluster, 0, key, 1);
+        if (i == 5) {
+            (void)group_cluster_add(&cluster, 0, 'x', 1);
+        }
+        group_cluster_await_equal(&cluster, sum);
+    }
+    return sum;
+}
+
+static void damage_marker(uint32_t index)
+{
+    assert_true(rot_log(cluster.cluster.nodes[index].data_dir, "add x 1", 7, UINT32_MAX) > 0);
+}
+
+static int open_second_segment(uint32_t index)
 {
     char path[512];
-    snprintf(path, sizeof(path), "%s/%08u.wal", cluster.cluster.nodes[index].data_dir, segment);
-    int file = open(path, O_RDWR | O_CLOEXEC);
-    assert_true(file >= 0);
-    char magic[4] = "";
-    off_t at = 0;
-    for (uint32_t count = 0; count < number; count += memcmp(magic, "tnB1", 4) == 0) {
-        at += 512;
-        assert_int_equal(pread(file, magic, 4, at), 4);
+    snprintf(path, sizeof(path), "%s/00000002.wal", cluster.cluster.nodes[index].data_dir);
+    return open(path, O_RDWR | O_CLOEXEC);
+}
+
+/* The offset of a batch in a node's second segment, counted from 1. 0: it is not written yet. */
+static off_t find_in_second_segment(uint32_t index, uint32_t number)
+{
+    int file = open_second_segment(index);
+    if (file < 0) {
+        return 0;
     }
+    char magic[4];
+    off_t at = 0;
+    uint32_t count = 0;
+    while (count < number && pread(file, magic, 4, at + 512) == 4) {
+        at += 512;
+        count += memcmp(magic, "tnB1", 4) == 0;
+    }
+    close(file);
+    return count == number ? at : 0;
+}
+
+/* A segment's first batch restates the promises, and has no slots. */
+static void damage_restated_promise(uint32_t index)
+{
+    off_t at = find_in_second_segment(index, 1);
+    assert_true(at > 0);
+    int file = open_second_segment(index);
     char byte = 0;
     assert_int_equal(pread(file, &byte, 1, at + 100), 1);
     byte = (char)(byte ^ 0x40);
@@ -60,20 +101,21 @@ static void W3_damage_that_grows_after_a_healing_is_fetched_again(void **state)
     (void)state;
     group_cluster_make(&cluster, 3, TN_LOG_MODE_LEASED);
     group_cluster_start_all(&cluster);
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < 100; i++) {
+    uint64_t sum = add_with_marker('w', 20);
+    while (find_in_second_segment(2, 10) == 0) {
+        assert_true(sum < 100000);
         sum = group_cluster_add(&cluster, 0, 'w', 1);
     }
     group_cluster_await_equal(&cluster, sum);
     group_cluster_stop(&cluster, 2);
-    damage_batch(2, 2, 1); /* a promise that is restated: all slots are there */
+    damage_restated_promise(2);
     group_cluster_start(&cluster, 2);
     cluster_await_log(&cluster.cluster, 2, "the log is damaged");
     await_voting(2);
     sum = group_cluster_add(&cluster, 2, 'w', 1);
     cluster_await_log(&cluster.cluster, 2, "the damaged log is repaired");
     group_cluster_stop(&cluster, 2); /* waits for the healing */
-    damage_batch(2, 1, 10);          /* slots, and sound when the log was healed */
+    damage_marker(2);                /* a slot, and sound when the log was healed */
     group_cluster_start(&cluster, 2);
     assert_int_equal(cluster.cluster.nodes[2].node->groups->store.report.damaged, 0);
     assert_int_equal(cluster.cluster.nodes[2].node->groups->store.report.lost, 1);
@@ -102,13 +144,9 @@ static void N4_a_gap_that_machines_cover_is_fetched_for_the_clients(void **state
     group_cluster_make(&cluster, 3, TN_LOG_MODE_LEASED);
     cluster.keeps = true;
     group_cluster_start_all(&cluster);
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < 60; i++) {
-        sum = group_cluster_add(&cluster, 0, 'n', 1); /* of one client */
-    }
-    group_cluster_await_equal(&cluster, sum);
+    uint64_t sum = add_with_marker('n', 60); /* of one client */
     group_cluster_stop(&cluster, 2);
-    damage_batch(2, 1, 10);
+    damage_marker(2);
     group_cluster_start(&cluster, 2);
     cluster_await_log(&cluster.cluster, 2, "the log is damaged");
     sum = group_cluster_add(&cluster, 0, 'n', 1);
@@ -124,11 +162,9 @@ static void W3_a_node_that_is_alone_goes_on_if_the_program_accepts_the_loss(void
         group_cluster_make(&cluster, 1, TN_LOG_MODE_LEASED);
         cluster.keeps = keeps == 1;
         group_cluster_start_all(&cluster);
-        for (uint32_t i = 0; i < 100; i++) {
-            (void)group_cluster_add(&cluster, 0, 'a', 1);
-        }
+        (void)add_with_marker('a', 100);
         group_cluster_stop(&cluster, 0);
-        damage_batch(0, 1, 10);
+        damage_marker(0);
         group_cluster_start(&cluster, 0);
         cluster_await_log(&cluster.cluster, 0, "a single node cannot get the lost data");
         struct tn_group_status status;
@@ -174,11 +210,9 @@ static void accept_loss_and_admit(bool has_checkpoint)
     (void)group_cluster_add(&cluster, 0, 'a', 1);
     assert_true(!has_checkpoint ||
                 tn_group_checkpoint(cluster.groups[0], CLUSTER_PATIENCE_NS) == 0);
-    for (uint32_t i = 0; i < 60; i++) {
-        (void)group_cluster_add(&cluster, 0, 'a', 1);
-    }
+    (void)add_with_marker('a', 60);
     group_cluster_stop(&cluster, 0);
-    damage_batch(0, 1, 40); /* a gap that the machine covers */
+    damage_marker(0); /* a gap that the machine covers */
     cluster.options.accept_loss = 1;
     group_cluster_start(&cluster, 0);
     cluster.options.accept_loss = 0;

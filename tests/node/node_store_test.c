@@ -17,6 +17,7 @@
 #include "os/memory.h"
 #include "store/wal_internal.h"
 #include "support/group_cluster.h"
+#include "support/rot.h"
 
 static struct group_cluster cluster;
 
@@ -134,12 +135,7 @@ static void a_value_that_the_disk_has_lost_is_no_empty_one(void **state)
     for (uint32_t i = 0; i < 100; i++) {
         (void)group_cluster_add(&cluster, 0, 'w', 1);
     }
-    char command[600];
-    snprintf(
-        command, sizeof(command),
-        "dd if=/dev/urandom of='%s/00000002.wal' seek=8 bs=1k count=90 conv=notrunc status=none",
-        cluster.cluster.nodes[0].data_dir);
-    assert_int_equal(system(command), 0);
+    assert_int_equal(rot_log(cluster.cluster.nodes[0].data_dir, "add w 1", 7, 20), 20);
     uint32_t lost = 0;
     for (uint64_t slot = 1; slot <= 100; slot++) {
         char text[64];
