@@ -26,6 +26,7 @@
 #include "api/port/api.h"
 #include "support/client_port.h"
 #include "support/slow_build.h"
+#include "support/socket_io.h"
 
 /* ---- Tools ------------------------------------------------------------------------------- */
 
@@ -67,7 +68,7 @@ static int status_of(int file, const char *target)
     if (!send_text(file, text)) {
         return 0;
     }
-    ssize_t length = recv(file, text, sizeof(text) - 1, 0);
+    ssize_t length = socket_receive(file, text, sizeof(text) - 1);
     if (length <= 0) {
         return 0;
     }
@@ -302,7 +303,7 @@ static void each_client_has_its_share_of_the_watchers_and_each_watcher_is_told(v
         char text[8192] = "";
         size_t length = 0;
         while (strstr(text, "\"opened\"") == NULL) {
-            ssize_t got = recv(files[i], text + length, sizeof(text) - 1 - length, 0);
+            ssize_t got = socket_receive(files[i], text + length, sizeof(text) - 1 - length);
             assert_true(got > 0);
             length += (size_t)got;
             text[length] = '\0';
@@ -353,17 +354,17 @@ static void a_watcher_that_does_not_keep_up_is_cut_and_the_others_are_told(void 
     ssize_t got = 0;
     size_t looked_at = 0;
     for (size_t read = 0; metric_at(&looker, read, &looked_at) == 0; read += (size_t)got) {
-        got = recv(reader.file, bytes, sizeof(bytes) - 1, 0); /* taken, and not looked at */
+        got = socket_receive(reader.file, bytes, sizeof(bytes) - 1); /* taken, and not looked at */
         assert_true(got > 0);
         assert_true(read < 1U << 26);
     }
     peak_expect(before, UNREAD_CONNECTION_BYTES_MAX + OTHER_BYTES_MAX);
     do { /* the end comes: what the kernel still held, and no more */
-        got = recv(slow, bytes, sizeof(bytes) - 1, 0);
+        got = socket_receive(slow, bytes, sizeof(bytes) - 1);
     } while (got > 0);
     assert_true(got == 0 || errno == ECONNRESET);
     close(slow);
-    got = recv(reader.file, bytes, sizeof(bytes) - 1, 0);
+    got = socket_receive(reader.file, bytes, sizeof(bytes) - 1);
     assert_true(got > 0);
     assert_int_equal(metric(&looker, "tenure_api_cut_total"), 1);
     http_close(&reader);

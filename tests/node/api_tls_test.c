@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <openssl/ssl.h>
 #include <signal.h>
@@ -22,6 +23,7 @@
 
 #include "node/node_internal.h"
 #include "support/node_cluster.h"
+#include "support/socket_io.h"
 #include "support/temporary.h"
 
 static struct cluster cluster;
@@ -181,6 +183,12 @@ static SSL_CTX *client_context(void)
     return context;
 }
 
+/* A stop of the process interrupts OpenSSL's read (socket_io.h). Then the call must go on. */
+static bool is_interrupted(const SSL *session, int result)
+{
+    return SSL_get_error(session, result) == SSL_ERROR_WANT_READ && errno == EINTR;
+}
+
 static bool is_healthy(SSL *session)
 {
     static const char ask[] = "GET /v1/who?name=n HTTP/1.1\r\n\r\n";
@@ -188,7 +196,10 @@ static bool is_healthy(SSL *session)
     if (SSL_write(session, ask, sizeof(ask) - 1) != (int)sizeof(ask) - 1) {
         return false;
     }
-    int length = SSL_read(session, answer, sizeof(answer) - 1);
+    int length;
+    do {
+        length = SSL_read(session, answer, sizeof(answer) - 1);
+    } while (is_interrupted(session, length));
     return length > 0 && strncmp(answer, "HTTP/1.1 200 ", 13) == 0;
 }
 
@@ -202,7 +213,11 @@ static void a_handshake_that_dawdles_ends_before_an_idle_connection(void **state
     SSL *idle = SSL_new(context);
     int idle_file = connect_bare();
     assert_int_equal(SSL_set_fd(idle, idle_file), 1);
-    assert_int_equal(SSL_connect(idle), 1);
+    int result;
+    do {
+        result = SSL_connect(idle);
+    } while (is_interrupted(idle, result));
+    assert_int_equal(result, 1);
     assert_true(is_healthy(idle));
     static const char *const beginnings[] = {"", "\x16\x03\x01\x02"}; /* silent; in a record */
     int dawdling[2];
@@ -213,7 +228,7 @@ static void a_handshake_that_dawdles_ends_before_an_idle_connection(void **state
     }
     for (size_t i = 0; i < 2; i++) {
         char byte;
-        assert_int_equal(recv(dawdling[i], &byte, 1, 0), 0); /* the end, after 10 s */
+        assert_int_equal(socket_receive(dawdling[i], &byte, 1), 0); /* the end, after 10 s */
         close(dawdling[i]);
     }
     assert_true(is_healthy(idle));

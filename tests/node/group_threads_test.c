@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include <errno.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -334,18 +335,33 @@ static void *stop_node_and_send(void *file)
     return send(*(int *)file, "x", 1, 0) == 1 ? file : NULL;
 }
 
+/* Returns recv()'s error, or 0. A stop of the whole process causes EINTR, too (signal(7)). It
+ * leaves SIGCONT pending if all threads block that. */
+static int receive_byte(int file, const sigset_t *continued)
+{
+    char byte;
+    int error;
+    do {
+        error = recv(file, &byte, 1, 0) == 1 ? 0 : errno;
+    } while (error == EINTR && sigtimedwait(continued, NULL, &(struct timespec){0}) == SIGCONT);
+    return error;
+}
+
 /* When an io_uring is destroyed, the kernel interrupts the thread that created it. */
 static void the_end_of_a_node_interrupts_no_system_call_of_the_program(void **state)
 {
     (void)state;
     int files[2];
     pthread_t stopper;
-    char byte;
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, files), 0);
     const struct timeval limit = {.tv_sec = 60}; /* with a timeout, recv() is not restarted */
     assert_int_equal(setsockopt(files[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)), 0);
+    sigset_t continued;
+    sigemptyset(&continued);
+    sigaddset(&continued, SIGCONT);
+    assert_int_equal(pthread_sigmask(SIG_BLOCK, &continued, NULL), 0);
     assert_int_equal(pthread_create(&stopper, NULL, stop_node_and_send, &files[1]), 0);
-    int error = recv(files[0], &byte, 1, 0) == 1 ? 0 : errno;
+    int error = receive_byte(files[0], &continued);
     assert_int_equal(pthread_join(stopper, NULL), 0);
     close(files[0]);
     close(files[1]);

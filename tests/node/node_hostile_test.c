@@ -25,6 +25,7 @@
 #include "net/peers.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"
+#include "support/socket_io.h"
 
 static struct cluster cluster;
 static struct tn_node_lease *lease;
@@ -64,7 +65,7 @@ static void expect_end(int file)
     char bytes[4096];
     ssize_t length = 0;
     do {
-        length = recv(file, bytes, sizeof(bytes), 0);
+        length = socket_receive(file, bytes, sizeof(bytes));
         assert_false(length < 0 && (errno == EAGAIN || errno == EWOULDBLOCK));
     } while (length > 0);
     close(file);
@@ -155,7 +156,7 @@ static void an_earlier_start_of_a_connected_member_is_refused(void **state)
     int file = cluster_connect(&cluster, 0);
     assert_true(send(file, bytes, length, MSG_NOSIGNAL) == (ssize_t)length);
     uint8_t answer[TN_FRAME_GREETING_BYTES_MAX];
-    ssize_t got = recv(file, answer, sizeof(answer), MSG_WAITALL);
+    ssize_t got = socket_receive_all(file, answer, sizeof(answer));
     assert_true(got > TN_FRAME_HEADER_BYTES);
     assert_int_equal(answer[5], TN_FRAME_REFUSAL);
     close(file);
@@ -292,7 +293,7 @@ static void whoever_greets_at_once_is_heard_in_a_crowd_too(void **state)
     sem_post(&may_go_on);
     for (uint32_t i = 0; i < MANY; i++) {
         uint8_t answer[TN_FRAME_HEADER_BYTES];
-        assert_int_equal(recv(files[i], answer, sizeof(answer), MSG_WAITALL), sizeof(answer));
+        assert_int_equal(socket_receive_all(files[i], answer, sizeof(answer)), sizeof(answer));
         assert_int_equal(answer[5], TN_FRAME_REFUSAL);
         close(files[i]);
     }
@@ -310,7 +311,7 @@ a_hello_in_single_bytes_is_understood_and_one_cut_short_is_not_awaited_for_ever(
         assert_true(send(file, bytes + i, 1, MSG_NOSIGNAL) == 1);
     }
     uint8_t answer[TN_FRAME_GREETING_BYTES_MAX];
-    assert_true(recv(file, answer, sizeof(answer), MSG_WAITALL) > TN_FRAME_HEADER_BYTES);
+    assert_true(socket_receive_all(file, answer, sizeof(answer)) > TN_FRAME_HEADER_BYTES);
     assert_int_equal(answer[5], TN_FRAME_REFUSAL);
     close(file);
     file = cluster_connect(&cluster, 0);
@@ -332,7 +333,7 @@ static void a_program_of_an_older_protocol_is_told_to_upgrade(void **state)
     tn__frame_seal(bytes, &header);
     int file = cluster_connect(&cluster, 0);
     assert_true(send(file, bytes, length, MSG_NOSIGNAL) == (ssize_t)length);
-    assert_true(recv(file, bytes, sizeof(bytes), MSG_WAITALL) > TN_FRAME_HEADER_BYTES);
+    assert_true(socket_receive_all(file, bytes, sizeof(bytes)) > TN_FRAME_HEADER_BYTES);
     assert_int_equal(bytes[5], TN_FRAME_REFUSAL);
     close(file);
     members_are_unharmed();
@@ -364,7 +365,7 @@ static int pose_as_c(uint8_t *bytes)
     int file = cluster_connect(&cluster, 0);
     assert_true(send(file, bytes, length, MSG_NOSIGNAL) == (ssize_t)length);
     uint8_t answer[TN_FRAME_HEADER_BYTES];
-    assert_int_equal(recv(file, answer, sizeof(answer), MSG_WAITALL), sizeof(answer));
+    assert_int_equal(socket_receive_all(file, answer, sizeof(answer)), sizeof(answer));
     assert_int_equal(answer[5], TN_FRAME_HELLO);
     struct tn__frame_header header;
     struct tn__frame_expected any = {0};

@@ -16,6 +16,7 @@
 #include "store/node_record.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"
+#include "support/socket_io.h"
 
 static struct cluster cluster;
 
@@ -59,10 +60,10 @@ static struct tn__frame_header receive(int file, uint8_t bytes[TN_FRAME_BYTES_MA
 {
     const struct tn__frame_expected anything = {0};
     struct tn__frame_header header;
-    assert_int_equal(recv(file, bytes, 12, MSG_WAITALL), 12);
+    assert_int_equal(socket_receive_all(file, bytes, 12), 12);
     uint32_t length = tn__get_u32(bytes + 8);
     assert_in_range(length, TN_FRAME_HEADER_BYTES, TN_FRAME_BYTES_MAX);
-    assert_int_equal(recv(file, bytes + 12, length - 12, MSG_WAITALL), length - 12);
+    assert_int_equal(socket_receive_all(file, bytes + 12, length - 12), length - 12);
     assert_int_equal(tn__frame_open(bytes, length, &anything, &header), TN_FRAME_FAULT_NONE);
     return header;
 }

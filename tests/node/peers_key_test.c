@@ -22,6 +22,7 @@
 #include "support/group_cluster.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"
+#include "support/socket_io.h"
 #include "support/temporary.h"
 
 static char directory[128];
@@ -184,13 +185,13 @@ static void send_all(int file, const uint8_t *bytes, size_t length)
 /* One whole frame; its length, or 0 when the other side has closed. */
 static uint32_t receive(int file, uint8_t *bytes)
 {
-    if (recv(file, bytes, TN_FRAME_HEADER_BYTES, MSG_WAITALL) != TN_FRAME_HEADER_BYTES) {
+    if (socket_receive_all(file, bytes, TN_FRAME_HEADER_BYTES) != TN_FRAME_HEADER_BYTES) {
         return 0;
     }
     uint32_t length = (uint32_t)bytes[8] | (uint32_t)bytes[9] << 8;
     assert_in_range(length, TN_FRAME_HEADER_BYTES, TN_FRAME_GREETING_BYTES_MAX);
     uint32_t rest = length - TN_FRAME_HEADER_BYTES;
-    assert_int_equal(recv(file, bytes + TN_FRAME_HEADER_BYTES, rest, MSG_WAITALL), rest);
+    assert_int_equal(socket_receive_all(file, bytes + TN_FRAME_HEADER_BYTES, rest), rest);
     return length;
 }
 
@@ -202,7 +203,7 @@ static void expect_nameless_refusal(int file)
     assert_true(receive(file, bytes) > 0);
     assert_int_equal(bytes[5], TN_FRAME_REFUSAL);
     assert_memory_equal(bytes + 16, zero, 32); /* cluster, restart word, counter, ids */
-    assert_int_equal(recv(file, bytes, 1, 0), 0);
+    assert_int_equal(socket_receive(file, bytes, 1), 0);
     close(file);
 }
 

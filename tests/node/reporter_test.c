@@ -23,6 +23,7 @@
 #include "node/node_internal.h"
 #include "support/hello.h"
 #include "support/node_cluster.h"
+#include "support/socket_io.h"
 #include "support/temporary.h"
 #include "wire/report.h"
 
@@ -154,7 +155,7 @@ static void expect_refusal(const struct cluster *cluster, const uint8_t *bytes, 
     int file = cluster_connect(cluster, 0);
     uint8_t answer[4096];
     assert_true(send(file, bytes, length, MSG_NOSIGNAL) == (ssize_t)length);
-    assert_true(recv(file, answer, sizeof(answer), 0) <= 0);
+    assert_true(socket_receive(file, answer, sizeof(answer)) <= 0);
     close(file);
 }
 
@@ -230,7 +231,7 @@ static void a_member_without_a_certificate_is_refused_by_a_sentence(void **state
     const struct tn__frame_expected anything = {0};
     struct tn__frame_header header;
     struct tn__refusal refusal;
-    ssize_t got = recv(file, bytes, sizeof(bytes), 0);
+    ssize_t got = socket_receive(file, bytes, sizeof(bytes));
     assert_true(got > TN_FRAME_HEADER_BYTES);
     assert_int_equal(tn__frame_open(bytes, (uint32_t)got, &anything, &header), 0);
     assert_int_equal(header.kind, TN_FRAME_REFUSAL);

@@ -20,6 +20,7 @@
 #include "etcd/protobuf.h"
 #include "http/grpc.h"
 #include "net/stream.h"
+#include "support/socket_io.h"
 
 #define WAIT_SECONDS 60
 
@@ -149,7 +150,7 @@ bool grpc_flush(struct grpc_client *client)
     const uint8_t *bytes;
     ssize_t length;
     while ((length = nghttp2_session_mem_send(client->session, &bytes)) > 0) {
-        if (send(client->file, bytes, (size_t)length, MSG_NOSIGNAL) != length) {
+        if (socket_send(client->file, bytes, (size_t)length) != length) {
             return false;
         }
     }
@@ -163,7 +164,7 @@ bool grpc_exchange(struct grpc_client *client)
     if (!grpc_flush(client)) {
         return false;
     }
-    ssize_t length = recv(client->file, bytes, sizeof(bytes), 0);
+    ssize_t length = socket_receive(client->file, bytes, sizeof(bytes));
     if (length < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
         fail_msg("the server has sent nothing for %d s", WAIT_SECONDS);
     }

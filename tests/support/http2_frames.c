@@ -15,6 +15,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "support/socket_io.h"
+
 #define WAIT_SECONDS 60
 #define HEAD_BYTES 9U
 
@@ -142,8 +144,7 @@ bool http2_flush(struct http2_client *client)
 {
     size_t sent = 0;
     while (sent < client->out_length) {
-        ssize_t count =
-            send(client->file, client->out + sent, client->out_length - sent, MSG_NOSIGNAL);
+        ssize_t count = socket_send(client->file, client->out + sent, client->out_length - sent);
         client->is_stuck = client->is_stuck || count <= 0;
         sent += client->is_stuck ? client->out_length - sent : (size_t)count;
     }
@@ -179,8 +180,10 @@ static void take_frame(struct http2_client *client, const uint8_t *frame)
 
 bool http2_receive(struct http2_client *client, bool waits)
 {
-    ssize_t count = recv(client->file, client->in + client->in_length,
-                         sizeof(client->in) - client->in_length, waits ? 0 : MSG_DONTWAIT);
+    uint8_t *to = client->in + client->in_length;
+    size_t capacity = sizeof(client->in) - client->in_length;
+    ssize_t count = waits ? socket_receive(client->file, to, capacity)
+                          : recv(client->file, to, capacity, MSG_DONTWAIT);
     bool is_late = count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
     if (is_late && waits) {
         fail_msg("the server has sent nothing for %d s", WAIT_SECONDS);

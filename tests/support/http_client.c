@@ -19,6 +19,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "support/socket_io.h"
+
 void http_connect(struct http_client *client, uint16_t port)
 {
     http_connect_from(client, "127.0.0.1", port);
@@ -55,7 +57,7 @@ void http_close(struct http_client *client)
 void http_send(struct http_client *client, const char *bytes, size_t length)
 {
     while (length > 0) {
-        ssize_t sent = send(client->file, bytes, length, MSG_NOSIGNAL);
+        ssize_t sent = socket_send(client->file, bytes, length);
         if (sent < 0 && (errno == EPIPE || errno == ECONNRESET)) {
             return; /* the answer, or its absence, says why */
         }
@@ -83,8 +85,8 @@ void http_ask(struct http_client *client, const char *method, const char *target
 static bool more(struct http_client *client)
 {
     assert_true(client->length < HTTP_CLIENT_BYTES);
-    ssize_t got =
-        recv(client->file, client->bytes + client->length, HTTP_CLIENT_BYTES - client->length, 0);
+    ssize_t got = socket_receive(client->file, client->bytes + client->length,
+                                 HTTP_CLIENT_BYTES - client->length);
     if (got < 0 && errno == ECONNRESET) {
         return false;
     }

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include <pthread.h>
+#include <sched.h>
 #include <stdlib.h>
 
 #include "os/memory.h"
@@ -118,7 +119,9 @@ static void *run(void *argument)
 {
     struct race *race = argument;
     while (tn__executor_executed(race->executor) < RACE_SLOTS) {
-        (void)tn__executor_run(race->executor, 0, 100);
+        if (tn__executor_run(race->executor, 0, 100) == TN_TIME_NEVER) {
+            sched_yield(); /* on one processor, the loop would wait for a whole time slice */
+        }
     }
     return NULL;
 }
@@ -182,6 +185,8 @@ static void loop_and_executor_share_the_queue_without_a_lock(void **state)
             race.reading = 0; /* the next slot may be asked for at once */
             tn__executor_loaded(race.executor, &entry, 1, 0);
             tn__block_release(tn__block_of(entry.value.handle));
+        } else if (slot == RACE_SLOTS) {
+            sched_yield();
         }
     }
     pthread_join(thread, NULL);
