@@ -155,6 +155,10 @@
  * slower client is disconnected, to free its connection. */
 #define TN_TLS_GREETING_NS_MAX 10000000000LL
 
+/* How long a stopping node or a closing group may take to finish its proposals and to hand over its
+ * lead. The time for the hand-over begins when the lead is free to pass (node.h). */
+#define TN_STOP_NS 1000000000ULL
+
 /* How long a stopping node tries to send its last messages. */
 #define TN_STOP_FLUSH_NS 1000000000LL
 

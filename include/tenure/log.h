@@ -157,7 +157,8 @@ enum tn_log_message_kind {
     TN_LOG_FORWARD,     /* N4: id: number of the first proposal; entries: values, slot 0; stamp:
                            rises with each forward of the sender, over its restarts too; ballot:
                            node and restart word of the receiver, so that it never accepts a copy
-                           again after a restart */
+                           again after a restart; slot: the number of the proposal that the
+                           receiver must have taken before these, or 0 (N8) */
     TN_LOG_ASSIGNED,    /* N4: id, count; slot: of the first one; ballot; stamp: of the forward */
     TN_LOG_REFUSED,     /* N4: id, count; reason: refused before proposing; stamp */
     TN_LOG_READ,        /* Reads 3: id of the round, fresh for each try */
@@ -178,6 +179,12 @@ enum tn_log_message_kind {
      * it has executed, or 0 if it can't lead */
     TN_LOG_STATUS_QUERY, /* the receiver answers with a STATUS */
     TN_LOG_STATUS,
+    /* N9, N10. Only the nodes of node.h begin these two exchanges */
+    TN_LOG_RECALL, /* stamp: take no forward up to this one any more; ballot: as in a FORWARD */
+    TN_LOG_RECALL_ANSWER, /* stamp: of the RECALL; checksum: the stamp of the newest forward of which
+                             a value may have been taken; id: of the first one that waits, or 0 */
+    TN_LOG_CLOSING,       /* the sender is about to close the group; id: comes back */
+    TN_LOG_CLOSING_ANSWER,
     TN_LOG_MESSAGE_KINDS_END,
 };
 
@@ -317,7 +324,8 @@ enum tn_log_event_kind {
     TN_LOG_EVENT_MEMBER,     /* the place `from` has another member: `number` is its id; 0: none */
     TN_LOG_EVENT_FOUND,      /* G5: another log has decided slot 1: `entries` has it */
     TN_LOG_EVENT_CRASHED,    /* R8: the process `restart_word` of the member `from` has ended */
-    TN_LOG_EVENT_LEFT, /* N4: `from` has released the group's lease, or its connection has ended */
+    TN_LOG_EVENT_LEFT,    /* N4: `from` has released the group's lease, or its connection has ended.
+                          `number` is 0 */
     TN_LOG_EVENT_RESOLVE, /* N4: a proposal waits for slot `number`: have the log filled so far */
     TN_LOG_EVENT_PROPOSE_FIRST, /* S1: as PROPOSE, for one value. If this node leads, the value gets
                                    a slot before all proposals that wait */

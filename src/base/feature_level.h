@@ -204,4 +204,8 @@
 /* From this feature level on, the alarm NOSPACE allows the forced unlock of a durable lock. */
 #define TN_FEATURE_UNLOCK_WHEN_FULL 6U
 
+/* From this feature level on, a member can recall its forwarded proposals (log/log_recall.c), and
+ * announces that it closes a group (replica/replica_stop.c). */
+#define TN_FEATURE_RECALLS 7U
+
 #endif

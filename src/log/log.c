@@ -183,6 +183,7 @@ struct tn_log *tn__own_log_init(void *memory, const struct tn_log_options *optio
         if (forwarded->node != 0 && forwarded->node == options->nodes[i] && i != options->self) {
             log->peers[i].restart_word = forwarded->restart_word;
             log->peers[i].forward_stamp = forwarded->stamp;
+            tn__log_forwarding_reset(log, i);
         }
     }
     log->shown_state = (uint32_t)tn__log_state(log);

@@ -91,6 +91,7 @@ static void note_candidate(struct tn__log_turn *turn, uint32_t from, struct tn_l
 {
     struct tn_log *log = turn->log;
     tn_assert(from != tn__log_self(log));
+    log->forwarding[from].is_closing = 0;
     if (tn_log_ballot_compare(ballot, log->leader_seen) > 0) {
         log->leader_seen = ballot;
         log->inherited = UINT64_MAX;
@@ -171,13 +172,14 @@ static void hear_leader(struct tn__log_turn *turn, const struct tn_log_message *
         log->peers[message->from].silent_at = 0; /* it was not sent before the member left */
     }
     log->leader_seen = message->ballot;
-    log->leader = message->from;
-    log->leader_until = tn__log_later(turn->now, log->options.election_ns);
+    if (log->forwarding[message->from].is_closing == 0) {
+        log->leader = message->from;
+        log->leader_until = tn__log_later(turn->now, log->options.election_ns);
+    }
     tn__log_said(log, message->ballot, message->committed);
     if (tn__log_is_witness(log)) {
         tn__log_witness_hears(turn, message);
     }
-    tn_assert(log->leader < log->options.nodes_count);
 }
 
 /* Reads 4: the leader gives back the time at which this node sent an answer to it. */
@@ -221,6 +223,7 @@ void tn__log_on_heartbeat(struct tn__log_turn *turn, const struct tn_log_message
         refuse_ballot(turn, TN_LOG_ABORT, message->from, message->ballot);
         return;
     }
+    log->forwarding[message->from].is_closing = 0; /* only an ACCEPT can arrive after CLOSING */
     hear_leader(turn, message);
     if ((message->flags & TN_LOG_FLAG_DIVERGED) != 0) {
         tn__log_stop(turn, TN_LOG_REASON_DIVERGED); /* C3: a majority's chain is another */

@@ -171,7 +171,11 @@ void tn__log_on_connected(struct tn__log_turn *turn)
     tn_assert(log->options.nodes_count <= TN_LOG_NODES_MAX);
     tn__log_peer_reset(turn, member);
     log->peers[member].lacks = 0;
-    tn__log_forwards_lost(turn, member); /* what was under way on the old one may be lost */
+    if (tn__log_recalls(log)) { /* what was sent before this connection may be lost */
+        tn__log_recall(log, member);
+    } else {
+        tn__log_forwards_lost(turn, member);
+    }
     if (log->prepare_at != TN_TIME_NEVER) {
         log->prepare_at = turn->now;
     }

@@ -95,6 +95,7 @@ void tn__log_on_member(struct tn__log_turn *turn)
         log->peers[member].restart_word = before->restart_word;
         log->peers[member].forward_stamp = before->stamp;
     }
+    tn__log_forwarding_reset(log, member);
     log->leader = log->leader == member ? TN__LOG_NOBODY : log->leader;
     if (log->fetch_from == member) {
         log->fetch_from = TN__LOG_NOBODY;

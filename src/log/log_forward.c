@@ -3,16 +3,21 @@
  *
  *   WAITING --FORWARD--> FORWARDED --ASSIGNED--> in a slot: its origin is told which
  *      ^                     |  |
- *      +------REFUSED--------+  +-- no answer, another connection, another incarnation --> LOST
+ *      +--REFUSED, recalled--+  +-- no answer, another incarnation --> LOST
  *
  * What was refused is in no slot and no forward: it waits again. If the leader's process has ended,
  * the next leader may find the forward in a slot. So it is LOST when that leader has committed all
  * that it has found. What is LOST may have arrived, so it is never forwarded a second time.
  *
+ * N8: values keep their order. A forward names the value before it, if that is under way to the
+ * same member. The leader refuses the forward unless it has taken that value. A value waits while
+ * the one before it is under way to another member.
+ *
  * A leader that has released its lease, or whose connection has ended, has *left*. It gets no
- * forward until it is heard as a leader again. Its answers get a moment to arrive. Then what it has
- * not answered is LOST, as after the end of its process. A leader that is frozen or cut off does
- * not leave. For its answers, that moment begins when another member leads.
+ * forward until it is heard as a leader again, and its forwards are recalled (log_recall.c). Its
+ * answers get a moment to arrive, or TN_STOP_NS if it has left on purpose. Then what it has not
+ * answered is LOST, as after the end of its process. A leader that is frozen or cut off does not
+ * leave. For its answers, that moment begins when another member leads.
  *
  * A forward names the incarnation that it is meant for and has a stamp that rises. A leader that
  * gets one twice, late, or after a restart drops it. It knows the newest stamp of each member also
@@ -42,11 +47,36 @@ static tn_time overdue_time(const struct tn_log *log, const struct tn__log_waiti
 }
 
 /* When the answers that the member has sent until now have arrived. */
-static tn_time arrival_time(const struct tn__log_turn *turn, uint32_t member)
+static tn_time arrival_time(const struct tn_log *log, uint32_t member, tn_time now)
 {
-    const struct tn_log *log = turn->log;
     tn_time least_ns = LEFT_PATIENCE * log->options.heartbeat_ns;
-    return tn__log_later(turn->now, tn__log_answer_ns(log, tn__log_bit(member), least_ns));
+    return tn__log_later(now, tn__log_answer_ns(log, tn__log_bit(member), least_ns));
+}
+
+/* From when on no answer of the member is expected. NEVER: it has not left, and is not replaced. */
+static tn_time silence_time(const struct tn_log *log, uint32_t member)
+{
+    const struct tn__log_peer *peer = &log->peers[member];
+    tn_time at = tn__smaller(peer->silent_at != 0 ? peer->silent_at : TN_TIME_NEVER,
+                             peer->answers_at != 0 ? peer->answers_at : TN_TIME_NEVER);
+    return peer->has_ended != 0 ? 0 : tn__larger(at, log->forwarding[member].answers_until);
+}
+
+const struct tn__log_waiting *tn__log_oldest_forward(const struct tn_log *log)
+{
+    for (uint64_t i = log->own.head; i < log->own.tail && log->own.count > log->own.waiting; i++) {
+        const struct tn__log_waiting *waiting = tn__log_waiting_at(log, &log->own, i);
+        if (waiting->state == TN__LOG_FORWARDED) {
+            return waiting;
+        }
+    }
+    return NULL;
+}
+
+void tn__log_forwards_keep(struct tn_log *log, tn_time from)
+{
+    log->forwards_kept_until =
+        tn__larger(log->forwards_kept_until, tn__log_later(from, patience(log)));
 }
 
 /* ---- At the leader --------------------------------------------------------------------------- */
@@ -60,11 +90,22 @@ static void refuse_forward(struct tn__log_turn *turn, uint32_t member, uint64_t 
     answer->count = count;
     answer->stamp = stamp;
     answer->reason = (uint8_t)reason;
+    struct tn__log_forwarding *forwarding = &turn->log->forwarding[member];
+    forwarding->taken_number = tn__smaller(forwarding->taken_number, number - 1);
+    forwarding->is_refused = 1;
     if (reason == TN_LOG_REASON_BUSY) {
         turn->log->counters.busy += count;
     } else {
         turn->log->counters.refused += count;
     }
+}
+
+/* N8. Without recalls a forward that is missing would hold up all later ones until it is LOST. */
+static bool is_in_order(const struct tn_log *log, const struct tn_log_message *forward)
+{
+    const struct tn__log_forwarding *forwarding = &log->forwarding[forward->from];
+    return forward->slot <= forwarding->taken_number ||
+           (!tn__log_recalls(log) && forwarding->is_refused == 0);
 }
 
 void tn__log_on_forward(struct tn__log_turn *turn, const struct tn_log_message *message)
@@ -87,13 +128,19 @@ void tn__log_on_forward(struct tn__log_turn *turn, const struct tn_log_message *
         reason = TN_LOG_REASON_NOT_LEADER;
     } else if (log->full != 0) {
         reason = TN_LOG_REASON_DISK_FULL; /* W4 */
-    } else {
+    } else if (is_in_order(log, message)) {
         while (taken < message->entries_count &&
                tn__log_queue_takes(log, &log->guests, entries[taken].value.bytes)) {
             tn__log_queue_put(log, &log->guests, message->from, message->id + taken, message->stamp,
                               &entries[taken].value);
             taken++;
         }
+    }
+    if (taken > 0) {
+        struct tn__log_forwarding *forwarding = &log->forwarding[message->from];
+        forwarding->taken_stamp = message->stamp;
+        forwarding->taken_number = message->id + taken - 1;
+        forwarding->is_refused = 0;
     }
     if (taken < message->entries_count) {
         tn__log_forget_entries(turn, taken);
@@ -177,6 +224,21 @@ void tn__log_on_assigned(struct tn__log_turn *turn, const struct tn_log_message 
     tn_assert(log->own.count >= log->own.waiting);
 }
 
+void tn__log_forward_returned(struct tn_log *log, uint64_t index)
+{
+    struct tn__log_waiting *waiting = tn__log_waiting_at(log, &log->own, index);
+    tn_assert(waiting->state == TN__LOG_FORWARDED);
+    if (waiting->stamp > log->forwarding[waiting->member].recalled_stamp) {
+        tn__log_recall(log, waiting->member); /* a forward before or after it may be missing */
+    }
+    waiting->state = TN__LOG_WAITING;
+    waiting->member = tn__log_self(log);
+    waiting->stamp = 0;
+    log->own.waiting++;
+    log->own.forwarded_bytes -= waiting->value.bytes;
+    log->own.next = tn__smaller(log->own.next, index);
+}
+
 void tn__log_on_refused(struct tn__log_turn *turn, const struct tn_log_message *message)
 {
     struct tn_log *log = turn->log;
@@ -187,15 +249,7 @@ void tn__log_on_refused(struct tn__log_turn *turn, const struct tn_log_message *
     }
     log->forwards_answered += answered.begin == log->own.head;
     for (uint64_t i = answered.begin; i < answered.end; i++) {
-        struct tn__log_waiting *waiting = tn__log_waiting_at(log, &log->own, i);
-        tn_assert(waiting->state == TN__LOG_FORWARDED);
-        waiting->state = TN__LOG_WAITING;
-        waiting->member = tn__log_self(log);
-        waiting->stamp = 0;
-        log->own.waiting++;
-    }
-    if (answered.begin < log->own.next) {
-        log->own.next = answered.begin;
+        tn__log_forward_returned(log, i);
     }
     log->forward_at = tn__log_later(turn->now, log->options.heartbeat_ns);
     bool leads_not =
@@ -263,7 +317,12 @@ void tn__log_on_left(struct tn__log_turn *turn)
         return;
     }
     log->peers[member].left_at = turn->now;
-    log->peers[member].silent_at = arrival_time(turn, member);
+    log->peers[member].silent_at = arrival_time(log, member, turn->now);
+    struct tn__log_forwarding *forwarding = &log->forwarding[member];
+    bool answers = turn->event->number != TN__LOG_LEFT_SILENT && tn__log_recalls(log);
+    forwarding->answers_until = answers ? tn__log_later(turn->now, TN_STOP_NS) : 0;
+    forwarding->is_closing |= turn->event->number == TN__LOG_LEFT_CLOSING;
+    tn__log_recall(log, member);
     tn__log_catch_up_left(turn, member);
     if (log->leader == member && !tn__log_is_leased(log)) { /* this member may lead at once */
         log->leader_until = tn__smaller(log->leader_until, turn->now);
@@ -277,7 +336,8 @@ void tn__log_forwards_new_leader(struct tn__log_turn *turn, uint32_t leader)
     log->peers[leader].answers_at = 0;
     for (uint32_t i = 0; i < log->options.nodes_count && log->own.count > log->own.waiting; i++) {
         if (i != leader && i != tn__log_self(log) && log->peers[i].answers_at == 0) {
-            log->peers[i].answers_at = arrival_time(turn, i);
+            log->peers[i].answers_at = arrival_time(log, i, turn->now);
+            tn__log_recall(log, i);
         }
     }
 }
@@ -297,12 +357,11 @@ static void lose_orphans(struct tn__log_turn *turn)
     for (uint32_t i = 0; i < log->options.nodes_count && log->own.count > log->own.waiting; i++) {
         const struct tn__log_peer *peer = &log->peers[i];
         bool is_silent = peer->silent_at != 0 && peer->silent_at <= turn->now;
-        bool is_late = peer->answers_at != 0 && peer->answers_at <= turn->now;
         bool is_replaced = (log->leader_seen.node != log->options.nodes[i] ||
                             log->leader_seen.restart_word != peer->restart_word) &&
                            tn__log_committed(log) >= log->inherited;
-        if (((peer->has_ended != 0 || is_silent || is_late) && is_replaced) ||
-            (is_silent && !tn__log_is_leased(log))) {
+        if (silence_time(log, i) <= turn->now &&
+            (is_replaced || (is_silent && !tn__log_is_leased(log)))) {
             tn__log_forwards_lost(turn, i);
         }
     }
@@ -318,31 +377,69 @@ uint32_t tn__log_forward_target(const struct tn_log *log, tn_time now)
     tn_assert(log->leader <= TN__LOG_NOBODY);
     if (known) {
         const struct tn__log_peer *peer = &log->peers[log->leader];
-        bool other =
-            log->leader != tn__log_self(log) && peer->restart_word != 0 && peer->silent_at == 0;
+        bool other = log->leader != tn__log_self(log) && peer->restart_word != 0 &&
+                     peer->silent_at == 0 && log->forwarding[log->leader].is_closing == 0;
         return other ? log->leader : TN__LOG_NOBODY;
     }
     bool may_lead = tn__log_is_voter(log) && tn__log_votes(log) && !tn__log_must_load_first(log);
     if (!free_group || may_lead) {
         return TN__LOG_NOBODY;
     }
+    uint32_t closed = TN__LOG_NOBODY;      /* the last choice: it may have opened the group again */
     for (uint32_t i = 0; i < count; i++) { /* it cannot lead: round about */
         uint32_t member = (uint32_t)((log->stamps + i) % count);
-        if ((tn__log_now(log)->voters & ~log->witnessing.never_lead & tn__log_bit(member)) != 0 &&
-            member != tn__log_self(log) && log->peers[member].restart_word != 0 &&
-            log->peers[member].silent_at == 0) {
+        const struct tn__log_peer *peer = &log->peers[member];
+        if ((tn__log_now(log)->voters & ~log->witnessing.never_lead & tn__log_bit(member)) == 0 ||
+            member == tn__log_self(log) || peer->restart_word == 0) {
+            continue;
+        }
+        if (log->forwarding[member].is_closing != 0) {
+            closed = silence_time(log, member) <= now ? member : closed;
+        } else if (peer->silent_at == 0) {
             return member;
         }
     }
     tn_assert(count >= 1);
-    return TN__LOG_NOBODY;
+    return closed;
 }
 
-static bool may_forward(const struct tn_log *log, tn_time now)
+/* The value before the first waiting one, if that is under way; else NULL. */
+static const struct tn__log_waiting *forward_before_next(const struct tn_log *log)
+{
+    for (uint64_t i = log->own.next; i > log->own.head; i--) {
+        const struct tn__log_waiting *waiting = tn__log_waiting_at(log, &log->own, i - 1);
+        if (waiting->state == TN__LOG_FORWARDED) {
+            return waiting;
+        }
+    }
+    return NULL;
+}
+
+tn_time tn__log_own_turn_at(const struct tn_log *log, uint32_t target)
+{
+    const struct tn__log_waiting *before = forward_before_next(log);
+    if (before == NULL || before->member == target || before->member == TN__LOG_NOBODY) {
+        return 0;
+    }
+    /* If the target is only a guess, no new leader may come to end the wait. */
+    return target == log->leader ? silence_time(log, before->member)
+                                 : arrival_time(log, before->member, before->since);
+}
+
+/* When the next run may be forwarded; NEVER: not as things are. */
+static tn_time forward_time(const struct tn_log *log, tn_time now)
 {
     tn_assert(log->own.waiting <= log->own.count);
-    return log->own.waiting > 0 && log->stopped == 0 && !tn__log_takes_guests(log, now) &&
-           tn__log_forward_target(log, now) != TN__LOG_NOBODY;
+    if (log->own.waiting == 0 || log->stopped != 0 || tn__log_takes_guests(log, now)) {
+        return TN_TIME_NEVER;
+    }
+    uint32_t target = tn__log_forward_target(log, now);
+    /* A bulk connection drops frames when too much waits on it. */
+    if (target == TN__LOG_NOBODY || log->own.forwarded_bytes >= log->options.peer_bytes) {
+        return TN_TIME_NEVER;
+    }
+    return tn__larger(tn__larger(log->forward_at, log->forwarding[target].recalled_until),
+                      tn__log_own_turn_at(log, target));
 }
 
 static void forward_run(struct tn__log_turn *turn)
@@ -355,6 +452,7 @@ static void forward_run(struct tn__log_turn *turn)
     uint64_t bytes = 0;
     uint32_t count = 0;
     tn_assert(queue->waiting > 0);
+    const struct tn__log_waiting *before = forward_before_next(log);
     log->stamps++;
     log->peers[target].answers_at = 0;
     for (uint64_t i = queue->next; i < queue->tail && count < TN_LOG_RUN_MAX; i++) {
@@ -370,6 +468,7 @@ static void forward_run(struct tn__log_turn *turn)
         waiting->stamp = log->stamps;
         waiting->since = turn->now;
         queue->waiting--;
+        queue->forwarded_bytes += waiting->value.bytes;
         count++;
     }
     tn_assert(count > 0);
@@ -377,6 +476,7 @@ static void forward_run(struct tn__log_turn *turn)
     struct tn_log_message *message = tn__log_send(turn, TN_LOG_FORWARD, tn__log_bit(target));
     tn__log_attach(turn, message, first);
     message->id = number;
+    message->slot = before != NULL && before->member == target ? before->number : 0;
     message->stamp = log->stamps;
     message->ballot = (struct tn_log_ballot){
         .node = log->options.nodes[target],
@@ -385,24 +485,12 @@ static void forward_run(struct tn__log_turn *turn)
     tn__log_queue_trim(log, queue);
 }
 
-/* The oldest place of `own`: a forward that is not answered, or NULL. */
-static const struct tn__log_waiting *oldest_forward(const struct tn_log *log)
-{
-    tn_assert(log->own.head <= log->own.tail);
-    if (log->own.head == log->own.tail) {
-        return NULL;
-    }
-    const struct tn__log_waiting *head = tn__log_waiting_at(log, &log->own, log->own.head);
-    tn_assert(head->state != TN__LOG_GONE);
-    return head->state == TN__LOG_FORWARDED ? head : NULL;
-}
-
 /* A lost forward may be proposed again. So a long one is not lost while it may still be on its way
  * to the leader (base/bulk_pings.h). */
 static bool is_oldest_overdue(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
-    const struct tn__log_waiting *oldest = oldest_forward(log);
+    const struct tn__log_waiting *oldest = tn__log_oldest_forward(log);
     if (oldest == NULL || overdue_time(log, oldest) > turn->now) {
         return false;
     }
@@ -416,18 +504,20 @@ static bool is_oldest_overdue(struct tn__log_turn *turn)
 void tn__log_forward_due(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
+    tn__log_recalls_due(turn);
     bool overdue = is_oldest_overdue(turn);
     lose_orphans(turn);
     if (log->losing != 0 || overdue) {
         report_lost(turn);
+        turn->left = turn->left || (log->own.waiting > 0 && tn__log_leads(log)); /* for the pump */
     }
-    if (may_forward(log, turn->now) && log->forward_at <= turn->now) {
+    if (forward_time(log, turn->now) <= turn->now) {
         if (tn__log_entries_room(turn) == 0 || !tn__log_messages_room(turn, 1)) {
             turn->left = true;
             return;
         }
         forward_run(turn);
-        turn->left = turn->left || may_forward(log, turn->now);
+        turn->left = turn->left || forward_time(log, turn->now) <= turn->now;
     }
     if (log->guests.waiting > 0 && !tn__log_takes_guests(log, turn->now)) {
         tn__log_refuse_guests(turn, TN_LOG_REASON_NO_LEADER);
@@ -437,15 +527,16 @@ void tn__log_forward_due(struct tn__log_turn *turn)
 
 tn_time tn__log_forward_deadline(const struct tn_log *log, tn_time now)
 {
-    tn_time deadline = may_forward(log, now) ? log->forward_at : TN_TIME_NEVER;
-    const struct tn__log_waiting *oldest = oldest_forward(log);
+    tn_time deadline = tn__smaller(forward_time(log, now), tn__log_recall_deadline(log));
+    const struct tn__log_waiting *oldest = tn__log_oldest_forward(log);
     if (oldest != NULL) {
         deadline = tn__smaller(deadline, overdue_time(log, oldest));
     }
-    if (oldest != NULL && oldest->member != TN__LOG_NOBODY) {
-        const struct tn__log_peer *peer = &log->peers[oldest->member];
-        deadline = peer->silent_at > now ? tn__smaller(deadline, peer->silent_at) : deadline;
-        deadline = peer->answers_at > now ? tn__smaller(deadline, peer->answers_at) : deadline;
+    for (uint32_t i = 0; i < log->options.nodes_count && oldest != NULL; i++) {
+        tn_time silent_at = log->peers[i].silent_at;
+        deadline = silent_at > now ? tn__smaller(deadline, silent_at) : deadline;
+        deadline =
+            silence_time(log, i) > now ? tn__smaller(deadline, silence_time(log, i)) : deadline;
     }
     tn_assert(log->losing <= 1);
     return deadline;

@@ -84,6 +84,30 @@ void tn__log_stop(struct tn__log_turn *turn, enum tn_log_reason reason)
     tn_assert(!tn__log_votes(log));
 }
 
+void tn__log_drain(struct tn_log *log)
+{
+    if (log->intake == TN__LOG_OPEN) {
+        log->intake = TN__LOG_DRAINING;
+        log->deadline = 0;
+    }
+}
+
+void tn__log_close(struct tn_log *log)
+{
+    log->intake = TN__LOG_CLOSED;
+    log->deadline = 0;
+}
+
+bool tn__log_is_draining(const struct tn_log *log)
+{
+    return log->intake == TN__LOG_DRAINING;
+}
+
+bool tn__log_has_slots_in_flight(const struct tn_log *log)
+{
+    return tn__log_leads(log) && log->proposer.next > tn__log_committed(log) + 1;
+}
+
 /* ---- Phase 1 --------------------------------------------------------------------------------- */
 
 /* A ballot above all that was seen, or none: a later tenure or mode is about. */
@@ -309,6 +333,9 @@ void tn__log_on_tenure(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
     const struct tn_log_event *event = turn->event;
+    if (log->intake == TN__LOG_DRAINING) {
+        log->intake = TN__LOG_OPEN;
+    }
     if (event->deadline == 0) {
         log->tenure_end = 0;
         return;
@@ -356,7 +383,8 @@ static bool has_tenure(const struct tn_log *log, tn_time now)
 bool tn__log_takes_guests(const struct tn_log *log, tn_time now)
 {
     tn_assert(log->retired <= 1);
-    if (!tn__log_votes(log) || log->retired != 0 || tn__log_must_load_first(log)) {
+    if (!tn__log_votes(log) || log->retired != 0 || log->intake != TN__LOG_OPEN ||
+        tn__log_must_load_first(log)) {
         return false;
     }
     if (log->proposer.phase != TN__LOG_IDLE) {

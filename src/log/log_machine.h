@@ -9,6 +9,7 @@
  *   log_followers.c   a leader and each of its followers: runs, resends           N3 C1
  *   log_proposals.c   proposals on their way to a slot: queues, the pump          N4-N6
  *   log_forward.c     proposals of a member that does not lead                    N4
+ *   log_recall.c      finding out which forwards the leader has taken             N9
  *   log_commit.c      committing in slot order, the window of memory              C1 P8
  *   log_catch_up.c    committed slots from members that have them                 C2
  *   log_checkpoint.c  the prefix of another member's checkpoint                   K2
@@ -38,10 +39,12 @@
 #include <tenure/log.h>
 
 #include "base/bulk_pings.h"
+#include "base/feature_level.h"
 #include "base/numbers.h"
 #include "log/log_acceptor.h"
 #include "log/log_configuration.h"
 #include "log/log_learner.h"
+#include "log/log_leave.h"
 #include "log/log_proposer.h"
 #include "log/log_read_lease.h"
 #include "log/log_round_trips.h"
@@ -93,8 +96,9 @@ struct tn__log_queue {
     uint64_t head;
     uint64_t next;
     uint64_t tail;
-    uint64_t bytes; /* of payload, of all that are not gone */
-    uint64_t at;    /* where the ring lies: an offset from struct tn_log */
+    uint64_t bytes;           /* of payload, of all that are not gone */
+    uint64_t forwarded_bytes; /* of those that are FORWARDED */
+    uint64_t at;              /* where the ring lies: an offset from struct tn_log */
     uint32_t capacity;
     uint32_t count;   /* not gone */
     uint32_t waiting; /* of them WAITING */
@@ -141,6 +145,19 @@ struct tn__log_peer {
     uint32_t awaited;     /* leader: a client waits for each commit there */
 };
 
+/* The forwards between this node and the present process of one other member. */
+struct tn__log_forwarding {
+    /* From the member. */
+    uint64_t taken_stamp;  /* N9: no value of a forward with a higher stamp was taken */
+    uint64_t taken_number; /* N8: of the value that was taken last, and not refused later */
+    /* To the member. */
+    uint64_t recalled_stamp; /* N9: of the last RECALL of all forwards */
+    tn_time recalled_until;  /* no forward before, unless that RECALL is answered */
+    tn_time answers_until;   /* N10: it has left on purpose, so no forward is lost before */
+    uint32_t is_closing;     /* N10, 1: it has sent CLOSING, and has not led since */
+    uint32_t is_refused;     /* N8, 1: the last forward from the member was not taken whole */
+};
+
 enum tn__log_round {
     TN__LOG_ROUND_NONE = 0,
     TN__LOG_ROUND_ASKING,    /* READ is out, answers come in */
@@ -181,13 +198,15 @@ struct tn_log {
     tn_time behind_since;      /* C2: others have committed more since; NEVER: not so */
     tn_time fetch_at;          /* C2: the answer is overdue then; NEVER: nothing was asked */
     uint32_t stopped;          /* enum tn_log_reason: neither votes nor learns; 0: it runs */
-    uint32_t damaged;       /* W3: 1 slots may be missing, 2 the promise too: never votes again */
-    uint32_t retired;       /* N1: leads no more, but slots of it may still be chosen */
-    uint32_t losing;        /* N4: forwards are lost that were not yet told */
-    uint32_t full;          /* W4 */
-    uint32_t awaited;       /* C1: somebody waits for each commit here */
-    uint32_t leader;        /* a member's index, or NOBODY */
-    uint32_t forgets_count; /* handles that are not needed any more and were not yet said so */
+    uint32_t damaged;        /* W3: 1 slots may be missing, 2 the promise too: never votes again */
+    uint32_t retired;        /* N1: leads no more, but slots of it may still be chosen */
+    uint32_t losing;         /* N4: forwards are lost that were not yet told */
+    uint32_t full;           /* W4 */
+    uint32_t intake;         /* enum tn__log_intake */
+    tn_member_set to_recall; /* N9: all forwards to these members are to be recalled */
+    uint32_t awaited;        /* C1: somebody waits for each commit here */
+    uint32_t leader;         /* a member's index, or NOBODY */
+    uint32_t forgets_count;  /* handles that are not needed any more and were not yet said so */
     uint32_t forgets_capacity;
     uint32_t was_read;     /* the latest state, since the last request for a read lease */
     tn_time renew_at;      /* the read lease is half over; NEVER: that was looked at */
@@ -272,6 +291,9 @@ struct tn_log {
     uint32_t resolve_polls; /* Reads 3: RESOLVE was sent so often for one slot */
     struct tn__bulk_pings *pings; /* borrowed; NULL: timeouts alone decide about repetitions */
     tn_time forwards_kept_until;  /* N4: no forward is overdue before, as it may be under way */
+    tn_time recall_at;            /* N9: the oldest forward is not recalled for its age before */
+    const uint32_t *level;        /* borrowed: the feature level in use; NULL: the first */
+    struct tn__log_forwarding forwarding[TN_LOG_NODES_MAX + 1];
     tn_time incident_at[16];
     struct tn__log_witnessing witnessing;
 };
@@ -357,11 +379,12 @@ static inline bool tn__log_rests(const struct tn_log *log)
     return (log->resting & tn__log_bit(log->options.self)) != 0 || tn__log_is_new_witness(log);
 }
 
-/* A full voter, which may lead (X1), unless it has given way (S4). */
+/* A full voter, which may lead (X1), unless it has given way (S4) or closes (N10). */
 static inline bool tn__log_is_voter(const struct tn_log *log)
 {
     const struct tn_log_configuration *now = tn__log_now(log);
     return now->version >= log->options.since && log->stands_aside == 0 &&
+           log->intake != TN__LOG_CLOSED &&
            (now->voters & ~log->witnessing.never_lead & tn__log_bit(log->options.self)) != 0;
 }
 
@@ -386,6 +409,11 @@ static inline bool tn__log_is_alone(const struct tn_log *log)
         }
     }
     return true;
+}
+
+static inline bool tn__log_recalls(const struct tn_log *log)
+{
+    return log->level != NULL && *log->level >= TN_FEATURE_RECALLS;
 }
 
 static inline tn_time tn__log_later(tn_time now, tn_time span)
@@ -507,6 +535,26 @@ uint32_t tn__log_forward_target(const struct tn_log *log, tn_time now);
 void tn__log_forwards_lost(struct tn__log_turn *turn, uint32_t member);
 void tn__log_refuse_guests(struct tn__log_turn *turn, enum tn_log_reason reason);
 tn_time tn__log_forward_deadline(const struct tn_log *log, tn_time now);
+/* The first value of `own` that is FORWARDED, or NULL. */
+const struct tn__log_waiting *tn__log_oldest_forward(const struct tn_log *log);
+/* The forward at this index of `own` is in no slot, and will get none: it waits again. */
+void tn__log_forward_returned(struct tn_log *log, uint64_t index);
+/* No forward is overdue until a whole timeout after `from`. */
+void tn__log_forwards_keep(struct tn_log *log, tn_time from);
+/* N8: when the first waiting value of `own` may go to `target`, which may be this node. Until then
+ * another member may return an earlier value. */
+tn_time tn__log_own_turn_at(const struct tn_log *log, uint32_t target);
+
+/* ---- log_recall.c ---------------------------------------------------------------------------- */
+
+void tn__log_on_recall(struct tn__log_turn *turn, const struct tn_log_message *message);
+void tn__log_on_recall_answer(struct tn__log_turn *turn, const struct tn_log_message *message);
+/* Recall all forwards to the member at the end of this step, if the feature level allows it. */
+void tn__log_recall(struct tn_log *log, uint32_t member);
+void tn__log_recalls_due(struct tn__log_turn *turn);
+tn_time tn__log_recall_deadline(const struct tn_log *log);
+/* The member's entry in `peers` is new. Its forward_stamp is all that is known of the past. */
+void tn__log_forwarding_reset(struct tn_log *log, uint32_t member);
 
 /* ---- log_commit.c ---------------------------------------------------------------------------- */
 

@@ -36,6 +36,12 @@ tn_member_set tn__log_others(const struct tn_log *log)
 
 /* ---- Shape ----------------------------------------------------------------------------------- */
 
+static bool is_for_machine(uint8_t kind)
+{
+    return (kind != 0 && kind < TN_LOG_CHECKPOINT_ASK) || kind == TN_LOG_RECALL ||
+           kind == TN_LOG_RECALL_ANSWER;
+}
+
 static bool value_is_sound(const struct tn_log_value *value)
 {
     switch (value->kind) {
@@ -162,6 +168,7 @@ static bool admit_incarnation(struct tn__log_turn *turn, uint32_t from)
                                       .acknowledged = peer->acknowledged,
                                       .resend_at = TN_TIME_NEVER};
         tn__log_peer_reset(turn, from);
+        tn__log_forwarding_reset(log, from);
         tn__log_forwards_lost(turn, from);
         if (is_later) {
             tn__log_read_grants_forget(&log->grants, from); /* R4: its read lease is gone */
@@ -248,6 +255,12 @@ static void dispatch_message(struct tn__log_turn *turn, const struct tn_log_mess
     case TN_LOG_REFUSED:
         tn__log_on_refused(turn, message);
         break;
+    case TN_LOG_RECALL:
+        tn__log_on_recall(turn, message);
+        break;
+    case TN_LOG_RECALL_ANSWER:
+        tn__log_on_recall_answer(turn, message);
+        break;
     case TN_LOG_READ:
         tn__log_on_read(turn, message);
         break;
@@ -279,9 +292,8 @@ void tn__log_on_message(struct tn__log_turn *turn)
     const struct tn_log_message *message = turn->event->message;
     tn_assert(message != NULL);
     tn_assert(message->entries_count <= TN_LOG_RUN_MAX);
-    if (message->from >= log->options.nodes_count || message->kind == 0 ||
-        message->kind >= TN_LOG_CHECKPOINT_ASK || !is_sound_message(turn, message) ||
-        !entries_are_sound(message, tn__log_entries_of(turn))) {
+    if (message->from >= log->options.nodes_count || !is_for_machine(message->kind) ||
+        !is_sound_message(turn, message) || !entries_are_sound(message, tn__log_entries_of(turn))) {
         log->counters.malformed++;
         tn__log_forget_entries(turn, 0);
         return;

@@ -50,6 +50,7 @@ uint64_t tn__log_queue_take(struct tn__log_queue *queue, struct tn__log_waiting 
     queue->count--;
     queue->waiting -= waiting->state == TN__LOG_WAITING ? 1 : 0;
     queue->bytes -= waiting->value.bytes;
+    queue->forwarded_bytes -= waiting->state == TN__LOG_FORWARDED ? waiting->value.bytes : 0;
     waiting->state = TN__LOG_GONE;
     waiting->value.handle = 0;
     return handle;
@@ -381,7 +382,13 @@ static void pump_queue(struct tn__log_turn *turn, struct tn__log_queue *queue, u
     struct tn_log *log = turn->log;
     struct assigned assigned = {0};
     tn__log_queue_trim(log, queue);
+    uint64_t successor = UINT64_MAX; /* the index after that of the last assigned value */
     while (queue->waiting > 0 && most > 0 && next_of(log) == TN__LOG_NEXT_FREE) {
+        if (queue->count > queue->waiting && queue->next != successor &&
+            tn__log_own_turn_at(log, tn__log_self(log)) > turn->now) {
+            break; /* N8 */
+        }
+        successor = queue->next + 1;
         struct tn__log_waiting *waiting = tn__log_waiting_at(log, queue, queue->next);
         if (!assign(turn, queue, waiting, first, start_sum, &assigned)) {
             break;
@@ -441,7 +448,8 @@ void tn__log_pump(struct tn__log_turn *turn)
     struct tn__log_queue *one = log->guests_turn != 0 ? &log->guests : &log->own;
     struct tn__log_queue *other = log->guests_turn != 0 ? &log->own : &log->guests;
     uint32_t half = other->waiting > 0 ? TN_LOG_RUN_MAX / 2 : TN_LOG_RUN_MAX;
-    if (log->first_number == 0 || pump_first(turn, first, start_sum)) {
+    if (log->intake == TN__LOG_OPEN &&
+        (log->first_number == 0 || pump_first(turn, first, start_sum))) {
         pump_queue(turn, one, first, start_sum, half);
         pump_queue(turn, other, first, start_sum, TN_LOG_RUN_MAX);
     }

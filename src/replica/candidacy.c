@@ -63,6 +63,9 @@ enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, b
     if (group->way.is_isolated && !leads) {
         return TN_UNFIT_ISOLATED;
     }
+    if (group->stop.phase != TN_STOP_NONE) {
+        return TN_UNFIT_CLOSES;
+    }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     if (tn__replica_is_witness(replica) || (status.voters >> tn__replica_self(replica) & 1U) == 0) {

@@ -13,6 +13,8 @@
 #include "replica/peers/replica_links.h"
 #include "replica/peers/replica_relay.h"
 #include "replica/replica_give_way.h"
+#include "replica/replica_release.h"
+#include "replica/replica_stop.h"
 #include "wire/codec.h"
 
 /* Messages of leases that wait for the node file, and of each group for its log. */
@@ -118,6 +120,7 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
     replica->notes = options->notes != NULL ? options->notes : &replica->notes_here;
     replica->lease = options->lease;
     replica->look_at = TN_TIME_NEVER;
+    replica->stops_due_at = TN_TIME_NEVER;
     replica->members.look_at = TN_TIME_NEVER;
     replica->members.group = TN_NO_GROUP;
     replica->members.places = options->places != 0 ? options->places : TN_MEMBERS_MAX;
@@ -326,6 +329,9 @@ void tn__replica_lease(struct tn__replica *replica, const struct tn_event *event
     }
     step_lease(replica, event);
     tn__replica_run(replica);
+    if (event->kind == TN_EVENT_TIMER && replica->stops_due_at <= event->now) {
+        tn__replica_poll_stops(replica);
+    }
     if (event->kind == TN_EVENT_TIMER && replica->look_at <= event->now) {
         tn__replica_look_at_leases(replica);
     }
@@ -338,6 +344,7 @@ tn_time tn__replica_lease_deadline(const struct tn__replica *replica)
 {
     tn_time deadline = tn_lease_deadline(replica->lease);
     deadline = replica->look_at < deadline ? replica->look_at : deadline;
+    deadline = replica->stops_due_at < deadline ? replica->stops_due_at : deadline;
     return replica->members.look_at < deadline ? replica->members.look_at : deadline;
 }
 

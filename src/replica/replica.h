@@ -224,6 +224,35 @@ enum tn__group_part {
     TN_GROUP_DELETED,
 };
 
+/* replica_release.h */
+enum tn__drain_phase {
+    TN_DRAIN_NONE = 0,
+    TN_DRAIN_PLANNED,
+    TN_DRAIN_DONE,
+};
+
+struct tn__drain {
+    enum tn__drain_phase phase;
+    tn_time begins_at; /* PLANNED */
+};
+
+/* replica_stop.c */
+enum tn__stop_phase {
+    TN_STOP_NONE = 0,
+    TN_STOP_KEEPS_LEAD, /* until the deadline that the program may have seen */
+    TN_STOP_HANDS_OVER,
+    TN_STOP_ANNOUNCED,
+};
+
+struct tn__group_stop {
+    enum tn__stop_phase phase;
+    tn_member_set unanswered; /* ANNOUNCED: these members may still need an answer */
+    tn_time begun_at;
+    tn_time calls_end_at;   /* then open proposals and reads are ended; NEVER: that is done */
+    tn_time answers_end_at; /* ANNOUNCED: from then on `unanswered` does not count */
+    tn_time ends_at;        /* then the group counts as stopped, whatever is left */
+};
+
 /* What the world makes for a group. It must outlive the group. */
 struct tn__replica_group_options {
     uint32_t id; /* the key */
@@ -267,7 +296,7 @@ struct tn__replica_group {
     int32_t table;       /* of its lease; -1: none */
     uint8_t priority;
     uint32_t configuration;      /* a version that governs the next slot, or a later one does */
-    struct tn_request releasing; /* R6: waits for the end of read leases; kind 0: none does */
+    struct tn_request releasing; /* waits for the drain and for read leases; kind 0: none does */
     tn_time holders_before;      /* R6: end of read leases that an earlier opening has granted */
     tn_time stand_back_until;    /* after a release the lease is not wanted before */
     /* This member has the lease, and is not ready to lead: when the former leader was heard last.
@@ -288,6 +317,8 @@ struct tn__replica_group {
     uint64_t due_in;                    /* the last poll of the members that is to visit it */
     const char *founders;               /* of the options, until the group is known to be founded */
     struct tn__way way;
+    struct tn__drain drain;
+    struct tn__group_stop stop;
 };
 
 struct tn__replica_members {
@@ -330,7 +361,9 @@ struct tn__replica {
 
     struct tn_lease *lease;
     struct tn__outbox_line node_file;
-    tn_time look_at; /* no group's is earlier */
+    tn_time look_at;      /* no group's is earlier */
+    tn_time stops_due_at; /* when tn__replica_poll_stops() is due; NEVER: not after a turn either */
+    bool is_stopping;
     struct tn__crash_notes *notes;
     struct tn__crash_notes notes_here;               /* if options.notes is NULL */
     tn_time lease_ns[TN_TABLES_MAX];                 /* D_P in use */
@@ -707,8 +740,14 @@ void tn__replica_step(struct tn__replica *replica, struct tn__replica_group *gro
                       const struct tn_log_event *event);
 /* Look at the lease of a group at `when` or earlier. */
 void tn__replica_look(struct tn__replica *replica, struct tn__replica_group *group, tn_time when);
-/* R6: if the request releases the lease of a group, let it wait for the end of read leases. */
-void tn__replica_hold_back(struct tn__replica *replica, struct tn_request *request);
+/* The group that this lease leads; NULL: none. */
+struct tn__replica_group *tn__replica_led_group(const struct tn__replica *replica, uint32_t table,
+                                                const char *lease, uint32_t lease_bytes);
+/* A request about the lease of the group, and what this node knows of that lease. */
+struct tn_lease_view tn__replica_view_lease(const struct tn__replica_group *group, tn_time now,
+                                            struct tn_request *request);
+/* Give a request to the lease machine, as an event of its own. */
+void tn__replica_ask_lease(struct tn__replica *replica, const struct tn_request *request);
 /* Acquire or release the leases of groups that are due. */
 void tn__replica_look_at_leases(struct tn__replica *replica);
 /* N1: a notice about the lease of a group becomes an event of its log. */

@@ -28,10 +28,7 @@
  * (health.h) or its state machines lag (lag.h). A leader yields to a preferred member (H3) only if
  * that is no poor leader (replica_delays.h).
  *
- * R6. While other members hold read leases, the lease of the group must not be released. Each
- * request for a release passes tn__replica_hold_back(). It makes the log machine end the read
- * leases, and the lease machine keep the lease until the last of them has run out. When all members
- * have answered sooner, the request is made once more.
+ * A release waits for the slots in flight, and for read leases (replica_release.h).
  *
  * Invariant: replica->look_at is not after the look_at of any group. */
 #include <string.h>
@@ -46,10 +43,12 @@
 #include "lease/quorum.h"
 #include "replica/apply/cluster_tag.h"
 #include "replica/candidacy.h"
+#include "log/log_leave.h"
 #include "log/log_round_trips.h"
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_status.h"
 #include "replica/replica_give_way.h"
+#include "replica/replica_release.h"
 
 /* A member that can't renew its lease stands back for so many lease times. */
 #define CONGESTED_LEASES 5U
@@ -90,9 +89,8 @@ static uint32_t read_number(const char *name, uint32_t length, uint32_t *at)
     return number;
 }
 
-/* The group that this lease leads; NULL: none. */
-static struct tn__replica_group *led_group(const struct tn__replica *replica, uint32_t table,
-                                           const char *lease, uint32_t lease_bytes)
+struct tn__replica_group *tn__replica_led_group(const struct tn__replica *replica, uint32_t table,
+                                                const char *lease, uint32_t lease_bytes)
 {
     uint32_t at = sizeof(TN_GROUP_LEASE_PREFIX) - 1;
     if (lease_bytes <= at || memcmp(lease, TN_GROUP_LEASE_PREFIX, at) != 0) {
@@ -134,16 +132,20 @@ void tn__replica_look(struct tn__replica *replica, struct tn__replica_group *gro
 bool tn__replica_may_yield(const void *context, uint32_t member, const struct tn_message *prepare)
 {
     const struct tn__replica *replica = context;
-    const struct tn__replica_group *group =
-        led_group(replica, prepare->table, prepare->name, prepare->name_bytes);
+    struct tn__replica_group *group =
+        tn__replica_led_group(replica, prepare->table, prepare->name, prepare->name_bytes);
     if (group == NULL) {
         return true;
     }
     tn_member_set poor = tn__replica_poor_leaders(replica) |
                          tn__replica_slow_links(replica, tn__replica_self(replica));
-    return (poor >> member & 1U) == 0 &&
-           (replica->frames.options.members[member] != group->way.predecessor ||
-            replica->now >= group->way.opened_at + one_lease(replica, group));
+    bool yields = (poor >> member & 1U) == 0 &&
+                  (replica->frames.options.members[member] != group->way.predecessor ||
+                   replica->now >= group->way.opened_at + one_lease(replica, group));
+    if (yields) { /* no request and no notice shows it, and a drain is to be planned */
+        tn__replica_look(group->replica, group, 0);
+    }
+    return yields;
 }
 
 /* E14: a new leader first fetches what it lacks, and nothing is committed meanwhile. If it lacks
@@ -193,7 +195,7 @@ static void report_stall(struct tn__replica_group *group, bool owns)
     }
 }
 
-static void ask_lease(struct tn__replica *replica, const struct tn_request *request)
+void tn__replica_ask_lease(struct tn__replica *replica, const struct tn_request *request)
 {
     struct tn_event event = {.kind = TN_EVENT_REQUEST,
                              .now = replica->now,
@@ -202,57 +204,8 @@ static void ask_lease(struct tn__replica *replica, const struct tn_request *requ
     tn__replica_lease(replica, &event);
 }
 
-/* R6: the group grants no more in this tenure. Returns when the last read lease is over; 0: none is
- * out. */
-static tn_time end_read_leases(struct tn__replica_group *group)
-{
-    struct tn_log_event event = {.kind = TN_LOG_EVENT_LET_GO};
-    struct tn_log_reads reads;
-    tn__replica_event(group->replica, group, &event);
-    tn_log_reads(group->log, group->replica->now, &reads);
-    tn_time before = group->holders_before > group->replica->now ? group->holders_before : 0;
-    return reads.holders_until > before ? reads.holders_until : before;
-}
-
-void tn__replica_hold_back(struct tn__replica *replica, struct tn_request *request)
-{
-    bool releases = request->kind == TN_REQUEST_RELEASE || request->kind == TN_REQUEST_DROP ||
-                    request->kind == TN_REQUEST_HAND_OVER;
-    struct tn__replica_group *group =
-        releases ? led_group(replica, request->table, request->name, request->name_bytes) : NULL;
-    if (group == NULL) {
-        return;
-    }
-    /* It ends the candidacy, and if the lease was not held, no notice says so. */
-    tn__replica_look(replica, group, replica->now + one_lease(replica, group));
-    group->releasing = *request;
-    if (replica->world.tenure != NULL) { /* P6: the program stops acting as the leader first */
-        replica->world.tenure(replica->world.context, group->id, 0, 0);
-    }
-    tn_time until = end_read_leases(group);
-    if (until > request->not_before) {
-        request->not_before = until;
-    } else {
-        group->releasing.kind = 0;
-    }
-}
-
-bool tn__replica_let_go(struct tn__replica *replica, tn_time now, uint64_t random)
-{
-    bool waits = false;
-    tn__replica_enter(replica, now, random);
-    for (uint32_t i = 0; i < replica->groups_count; i++) {
-        struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence == TN__GROUP_HERE && group->table >= 0) {
-            waits = end_read_leases(group) > replica->now || waits;
-        }
-    }
-    return waits;
-}
-
-/* A request about the lease of the group, and what this node knows of that lease. */
-static struct tn_lease_view view_lease(const struct tn__replica_group *group, tn_time now,
-                                       struct tn_request *request)
+struct tn_lease_view tn__replica_view_lease(const struct tn__replica_group *group, tn_time now,
+                                            struct tn_request *request)
 {
     struct tn_lease_view view;
     *request = (struct tn_request){.table = (uint8_t)group->table, .priority = group->priority};
@@ -262,34 +215,21 @@ static struct tn_lease_view view_lease(const struct tn__replica_group *group, tn
     return view;
 }
 
-void tn__replica_keep_deadline(const struct tn__replica *replica, uint32_t group, tn_time now,
-                               struct tn_request *request)
-{
-    const struct tn__replica_group *led = tn__replica_here(replica, group);
-    struct tn_request unused;
-    tn_assert(led != NULL && led->table >= 0);
-    if (led->latest == NULL || replica->world.tenure == NULL) {
-        return;
-    }
-    replica->world.tenure(replica->world.context, group, 0, 0); /* first: see latest.h */
-    const struct tn_lease_view view = view_lease(led, now, &unused);
-    if (view.owned != 0 && tn__latest_has_deadlines(led->latest)) {
-        request->not_before = view.deadline;
-    }
-}
-
 static void look_at_lease(struct tn__replica *replica, struct tn__replica_group *group)
 {
     tn_assert(group->presence == TN__GROUP_HERE && group->look_at <= replica->now);
     if (group->releasing.kind != 0) {
         struct tn_request again = group->releasing;
         group->look_at = TN_TIME_NEVER;
-        ask_lease(replica, &again);
+        tn__replica_ask_lease(replica, &again);
         return; /* its end is looked at, too */
     }
     struct tn_request request;
-    const struct tn_lease_view view = view_lease(group, replica->now, &request);
+    const struct tn_lease_view view = tn__replica_view_lease(group, replica->now, &request);
     report_stall(group, view.owned != 0);
+    if (view.leaving != 0) {
+        tn__replica_plan_drain(group, view.deadline);
+    }
     bool fit = tn__replica_why_not_lead(group, view.owned != 0) == TN_UNFIT_NONE;
     request.successor = fit && view.owned != 0 ? find_ahead(replica, group) : 0;
     if (view.owned != 0 && group->way.cause != 0) {
@@ -314,7 +254,7 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     if (request.kind != TN_REQUEST_ACQUIRE) {
         tn__replica_keep_deadline(replica, group->id, replica->now, &request);
     }
-    ask_lease(replica, &request);
+    tn__replica_ask_lease(replica, &request);
 }
 
 void tn__replica_look_at_leases(struct tn__replica *replica)
@@ -348,7 +288,7 @@ int tn__replica_hand_over(const struct tn__replica *replica, uint32_t group, tn_
     if (led == NULL || successor == options->members[options->self]) {
         return TN_ERROR_NOT_FOUND;
     }
-    if (view_lease(led, now, request).owned == 0) {
+    if (tn__replica_view_lease(led, now, request).owned == 0) {
         return TN_ERROR_NOT_LEADER;
     }
     struct tn_log_status status;
@@ -372,7 +312,7 @@ tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group,
 {
     const struct tn__replica_group *led = find_led(replica, group);
     struct tn_request request;
-    return led != NULL ? view_lease(led, now, &request).node : 0;
+    return led != NULL ? tn__replica_view_lease(led, now, &request).node : 0;
 }
 
 tn_node_id tn__replica_find_leader(const struct tn__replica *replica, uint32_t group)
@@ -395,7 +335,7 @@ void tn__replica_known_tenure(const struct tn__replica_group *group, tn_time now
 {
     struct tn_request request;
     if (group->table >= 0) {
-        const struct tn_lease_view view = view_lease(group, now, &request);
+        const struct tn_lease_view view = tn__replica_view_lease(group, now, &request);
         tn_time whole = one_lease(group->replica, group);
         standing->tenure = view.token != 0 ? view.token : view.node;
         standing->led_at = now - tn__smaller(now, whole - tn__smaller(whole, view.remaining));
@@ -417,14 +357,14 @@ uint32_t tn__replica_count_leaderless(const struct tn__replica *replica, uint32_
 uint64_t tn__replica_version(const struct tn__replica_group *group, tn_time now)
 {
     struct tn_request request;
-    bool owns = group->token != 0 && view_lease(group, now, &request).owned != 0;
+    bool owns = group->token != 0 && tn__replica_view_lease(group, now, &request).owned != 0;
     return owns ? tn__executor_version(group->executor, group->token) : 0;
 }
 
 void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recovery, uint32_t group,
                        tn_time now, uint64_t random)
 {
-    const struct tn__replica_group *closed = tn__replica_here(replica, group);
+    struct tn__replica_group *closed = tn__replica_here(replica, group);
     tn_assert(closed != NULL && closed->log != NULL);
     const struct tn_log *log = closed->log;
     uint32_t last_key = tn__foundings_last_key(replica->members.placements, group);
@@ -432,9 +372,10 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
     tn__replica_enter(replica, now, random);
     if (closed->table >= 0) { /* a lease that is not released runs out by itself */
         struct tn_request request;
-        (void)view_lease(closed, now, &request);
+        (void)tn__replica_view_lease(closed, now, &request);
         request.kind = TN_REQUEST_RELEASE;
-        ask_lease(replica, &request);
+        closed->drain.phase = TN_DRAIN_DONE; /* nothing can be committed any more */
+        tn__replica_ask_lease(replica, &request);
     }
     uint64_t unwritten = tn__replica_remove(replica, group, now, tn__random_next(&replica->random));
     tn__recovery_close(recovery, group & TN_GROUP_ID_MAX, log, unwritten, now);
@@ -570,7 +511,7 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
 {
     const struct tn__frames_options *options = &replica->frames.options;
     struct tn__replica_group *group =
-        led_group(replica, notice->table, notice->name, notice->name_bytes);
+        tn__replica_led_group(replica, notice->table, notice->name, notice->name_bytes);
     struct tn_log_event event = {.kind = TN_LOG_EVENT_TENURE, .now = replica->now};
     if (group == NULL) {
         return;
@@ -596,12 +537,13 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
             tn__replica_become_suspect(replica);
         }
         group->releasing = (struct tn_request){0};
+        group->drain.phase = TN_DRAIN_NONE;
         group->stand_back_until =
             notice->kind == TN_NOTICE_RELEASED ? replica->now + one_lease(replica, group) : 0;
         /* S4: the acceptors still hold the lease for this member, which would win and lose it
          * again and again. */
         if (notice->kind == TN_NOTICE_LOST && is_outpaced(group)) {
-            (void)view_lease(group, replica->now, &group->releasing);
+            (void)tn__replica_view_lease(group, replica->now, &group->releasing);
             group->releasing.kind = TN_REQUEST_RELEASE;
             group->stand_back_until = replica->now + CONGESTED_LEASES * one_lease(replica, group);
         }
@@ -619,6 +561,10 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
         }
         if (event.from == options->members_count) {
             return;
+        }
+        if (event.kind == TN_LOG_EVENT_LEFT &&
+            (replica->frames.connected[TN_CHANNEL_CONTROL] >> event.from & 1U) != 0) {
+            event.number = TN__LOG_LEFT_RELEASED;
         }
         break;
     default:

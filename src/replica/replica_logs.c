@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "log/log_leave.h"
 #include "log/log_round_trips.h"
 #include "replica/members/replica_placements.h"
 #include "replica/peers/replica_delays.h"
@@ -19,6 +20,7 @@
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/replica_give_way.h"
+#include "replica/replica_stop.h"
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
 
@@ -127,6 +129,7 @@ void tn__replica_show_connected(struct tn__replica_group *group, tn_member_set m
 /* Give a new group the state of the disk, the connections and its committed entries. */
 static void begin_group(struct tn__replica *replica, struct tn__replica_group *group)
 {
+    tn__log_follow_level(group->log, &replica->levels.used);
     tn__replica_begin_placement(group);
     tn__replica_show_roles(group);
     tn__replica_look(replica, group, 0);
@@ -137,6 +140,9 @@ static void begin_group(struct tn__replica *replica, struct tn__replica_group *g
     tn__replica_show_connected(group, group->peers);
     if (group->executor != NULL) {
         tn__replica_look_executed(group); /* what is committed is read back */
+    }
+    if (replica->is_stopping) {
+        tn__replica_stop_group(replica, group->id, replica->now, tn__random_next(&replica->random));
     }
     tn__replica_follow(replica, group);
 }

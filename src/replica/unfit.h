@@ -5,7 +5,7 @@
 #define TN_CHECK_MTU "Check that long packets pass to and from this member (MTU)"
 
 /* X(name, reason, advice). The first five are the causes of give_way.h, and apply until the member
- * has kept up. Those after NO_VOTER apply only to groups with a leader lease. */
+ * has kept up. SETTINGS to DISK apply only to groups with a leader lease. */
 #define TN_UNFIT_TABLE(X)                                                                          \
     X(OWN_DISK, "its own disk hangs", "Check the disk")                                            \
     X(NO_COMMIT, "it commits nothing, although the other members reach each other",                \
@@ -20,7 +20,8 @@
     X(SETTINGS, "its settings of the group differ from those of a majority", "")                   \
     X(LOG, "its log is damaged or needs a snapshot", "")                                           \
     X(MACHINES, "it applies the log too slowly, or not at all", "")                                \
-    X(DISK, "its disk is full or hangs", "")
+    X(DISK, "its disk is full or hangs", "")                                                       \
+    X(CLOSES, "it closes the group", "")
 
 #define TN_UNFIT_NAME(name, reason, advice) TN_UNFIT_##name,
 enum tn__unfit { TN_UNFIT_NONE = 0, TN_UNFIT_TABLE(TN_UNFIT_NAME) };

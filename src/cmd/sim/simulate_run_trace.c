@@ -58,11 +58,11 @@ static const char *const lease_names[] = {"",      "OPENED",   "RENEWED", "REOPE
 static const char *const lease_event_names[] = {
     "", "FRAME", "TIMER", "WRITTEN", "WRITE_FAILED", "REQUEST", "CONNECTED", "CRASHED"};
 static const char *const message_names[TN_LOG_MESSAGE_KINDS_END] = {
-    "-",           "PREPARE",  "PROMISE",   "ABORT",        "SUGGEST",
-    "ACCEPT",      "ACCEPTED", "HEARTBEAT", "HB_ANSWER",    "FETCH",
-    "FETCHED",     "FORWARD",  "ASSIGNED",  "REFUSED",      "READ",
-    "READ_ANSWER", "RESOLVE",  "LEASE_ASK", "LEASE_GRANT",  "LEASE_END",
-    "LEASE_ENDED", "COPY",     "PIECE",     "STATUS_QUERY", "STATUS"};
+    "-",           "PREPARE",   "PROMISE",     "ABORT",       "SUGGEST",       "ACCEPT",
+    "ACCEPTED",    "HEARTBEAT", "HB_ANSWER",   "FETCH",       "FETCHED",       "FORWARD",
+    "ASSIGNED",    "REFUSED",   "READ",        "READ_ANSWER", "RESOLVE",       "LEASE_ASK",
+    "LEASE_GRANT", "LEASE_END", "LEASE_ENDED", "COPY",        "PIECE",         "STATUS_QUERY",
+    "STATUS",      "RECALL",    "RECALLED",    "CLOSING",     "CLOSING_ANSWER"};
 static const char *const event_names[] = {
     "",           "MESSAGE", "TIMER",  "WRITTEN", "WRITE_FAILED",  "PROPOSE",
     "CANCEL",     "READ",    "TENURE", "LEADER",  "CONNECTED",     "APPLIED",

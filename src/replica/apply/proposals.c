@@ -214,6 +214,17 @@ void tn__proposals_cancel(struct tn__proposals *proposals, struct tn__call *call
 
 /* ---- Proposing ------------------------------------------------------------------------------- */
 
+/* N8: is a call for this machine PARKED that was never proposed, as it waits for the level? */
+static bool awaits_level(const struct tn__proposals *proposals, uint32_t machine)
+{
+    const struct tn__call *call = proposals->lists[TN_CALL_PARKED].last;
+    while (call != NULL && (call->number != 0 || call->prepared.block != NULL ||
+                            call->envelope.machine != machine)) {
+        call = call->previous;
+    }
+    return call != NULL;
+}
+
 void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call)
 {
     tn_assert(call->place == TN_CALL_OUT && call->number == 0 && call->ended != NULL);
@@ -221,9 +232,11 @@ void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call
     tn_assert(call->envelope.restart_word == proposals->options.restart_word);
     bool is_prepared = call->prepared_bytes_max != 0;
     bool is_reserved = tn__machine_turns_is_reserved(&proposals->turns, call->envelope.machine);
+    bool is_behind = awaits_level(proposals, call->envelope.machine);
     move_call(proposals, call,
               is_prepared   ? TN_CALL_WAITING
               : is_reserved ? TN_CALL_HELD
+              : is_behind   ? TN_CALL_PARKED
                             : TN_CALL_GATHERED);
     proposals->ready |= is_prepared ? (1U << call->machine) & ~proposals->busy : 0;
     if (proposals->refusal != TN_OK) {
@@ -237,13 +250,16 @@ void tn__proposals_submit(struct tn__proposals *proposals, struct tn__call *call
  * registered yet. */
 void tn__proposals_await_level(struct tn__proposals *proposals, tn_time now)
 {
+    bool has_parked = false;
     struct tn__call *call = proposals->lists[TN_CALL_GATHERED].first;
     while (call != NULL) {
         struct tn__call *next = call->next;
         if (call->envelope.sequence == 1 && call->waits_until == 0 && call->deadline > now) {
             call->waits_until = now + tn__smaller((call->deadline - now) / 2, LEVEL_PATIENCE_NS);
         }
-        if (now < call->waits_until) {
+        if (now < call->waits_until ||
+            (has_parked && awaits_level(proposals, call->envelope.machine))) {
+            has_parked = true;
             park(proposals, call, now);
         }
         call = next;
@@ -723,6 +739,34 @@ void tn__proposals_halt(struct tn__proposals *proposals, int error)
     tn_assert(error != TN_OK && error != TN_ERROR_CLOSED);
     proposals->refusal = error;
     proposals->deadline = 0;
+}
+
+bool tn__proposals_has_uncommitted(const struct tn__proposals *proposals)
+{
+    for (uint32_t place = 0; place < TN_CALL_PLACES; place++) {
+        if (place != TN_CALL_QUEUED && proposals->lists[place].count > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tn__proposals_has_unexecuted(const struct tn__proposals *proposals)
+{
+    const struct tn__call *call = proposals->lists[TN_CALL_QUEUED].last;
+    while (call != NULL && atomic_load(&call->state) == TN_CALL_ENDED) {
+        call = call->previous;
+    }
+    return call != NULL;
+}
+
+void tn__proposals_abort(struct tn__proposals *proposals, tn_time now)
+{
+    if (proposals->refusal == TN_OK) {
+        proposals->refusal = TN_ERROR_CLOSED;
+        end_all_due(proposals, now);
+        proposals->refusal = TN_OK;
+    }
 }
 
 void tn__proposals_close(struct tn__proposals *proposals)

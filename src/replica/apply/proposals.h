@@ -11,7 +11,7 @@
  *               second there, the leader is asked to fill that slot.
  *   PARKED      No leader took the call, or its one slot has another value. It is proposed again
  *               after 20 ms, or when the role of this member changes. A call that waits for the
- *               feature level is here, too.
+ *               feature level is here, too, and so are the later calls for its machine (N8).
  *   QUEUED      The executor has the call, and answers it (call.h).
  *   CANCELLING  The machine is asked to drop the call. If it does, the call was not chosen.
  *
@@ -173,6 +173,13 @@ void tn__proposals_timers(struct tn__proposals *proposals, tn_time now);
 /* The executor has halted: the next timers end all calls, and each later one ends at once. A call
  * that may be committed ends with TN_ERROR_UNKNOWN, each other one with `error`. */
 void tn__proposals_halt(struct tn__proposals *proposals, int error);
+
+/* Is a call not committed yet? Is one committed, and not executed yet? */
+bool tn__proposals_has_uncommitted(const struct tn__proposals *proposals);
+bool tn__proposals_has_unexecuted(const struct tn__proposals *proposals);
+
+/* End the present calls with TN_ERROR_CLOSED or TN_ERROR_UNKNOWN. Later ones are accepted. */
+void tn__proposals_abort(struct tn__proposals *proposals, tn_time now);
 
 /* End all calls, and each later one, with TN_ERROR_CLOSED or TN_ERROR_UNKNOWN. The executor was
  * closed before. */

@@ -202,6 +202,16 @@ void tn__reads_halt(struct tn__reads *reads, int error)
     reads->deadline = 0;
 }
 
+void tn__reads_abort(struct tn__reads *reads, tn_time now)
+{
+    if (reads->refusal == TN_OK) {
+        reads->refusal = TN_ERROR_CLOSED;
+        reads->deadline = 0;
+        tn__reads_timers(reads, now);
+        reads->refusal = TN_OK;
+    }
+}
+
 void tn__reads_close(struct tn__reads *reads)
 {
     tn_assert(reads->lists[TN_READ_QUEUED].first == NULL);

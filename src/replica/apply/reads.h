@@ -109,6 +109,9 @@ void tn__read_refuse(struct tn__read *read);
  * once. */
 void tn__reads_halt(struct tn__reads *reads, int error);
 
+/* End the present reads with TN_ERROR_CLOSED. Later ones are accepted. */
+void tn__reads_abort(struct tn__reads *reads, tn_time now);
+
 /* End all reads, and each later one, with TN_ERROR_CLOSED. The executor was closed before. */
 void tn__reads_close(struct tn__reads *reads);
 

@@ -31,6 +31,7 @@
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/replica_give_way.h"
+#include "replica/replica_stop.h"
 #include "replica/apply/cluster_tag.h"
 
 static void gather(struct tn__replica_group *group)
@@ -568,6 +569,9 @@ uint32_t tn__replica_turn_end(struct tn__replica *replica, bool waits, tn_time n
         }
         assigned += tn__proposals_flush(group->proposals);
         tn__replica_follow(replica, group);
+    }
+    if (replica->stops_due_at != TN_TIME_NEVER) {
+        tn__replica_poll_stops(replica);
     }
     while (replica->ended != NULL) {
         struct tn__call *call = replica->ended;

@@ -7,6 +7,7 @@
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_status.h"
 #include "replica/durable/replica_witness.h"
+#include "replica/replica_stop.h"
 #include "wire/log_codec.h"
 
 /* S4: the leader of a free group has no lease to lose. Heartbeats that trickle out of its saturated
@@ -86,6 +87,11 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             tn__bulk_links_arriving(&replica->links, member, header->length, true, replica->now);
             is_counted = true;
         }
+        if (message.kind == TN_LOG_CLOSING || message.kind == TN_LOG_CLOSING_ANSWER) {
+            tn__replica_take_closing(replica, member, &message);
+            counters->log_messages_in += 1;
+            continue;
+        }
         struct tn__replica_group *group = tn__replica_here(replica, message.group);
         if (group == NULL && replica->world.stray != NULL) {
             replica->world.stray(replica->world.context, member, message.group);
@@ -97,12 +103,14 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             group = NULL; /* G8: one of the two is outside the group */
         }
         message.from = (uint8_t)member;
-        if (group != NULL && message.kind >= TN_LOG_STATUS_QUERY) {
+        if (group != NULL &&
+            (message.kind == TN_LOG_STATUS_QUERY || message.kind == TN_LOG_STATUS)) {
             tn__replica_take_status(group, &message);
             counters->log_messages_in += 1;
             continue;
         }
-        if (group != NULL && message.kind >= TN_LOG_CHECKPOINT_ASK) {
+        if (group != NULL &&
+            (message.kind == TN_LOG_CHECKPOINT_ASK || message.kind == TN_LOG_CHECKPOINT_PIECE)) {
             tn__replica_transfer_message(group, &message, replica->payloads[0],
                                          message.entries_count > 0 ? replica->entries[0].value.bytes
                                                                    : 0);

@@ -182,6 +182,10 @@ static const struct {
     [TN_LOG_CHECKPOINT_PIECE] = {"piece", ""},
     [TN_LOG_STATUS_QUERY] = {"status-query", ""},
     [TN_LOG_STATUS] = {"status", ""},
+    [TN_LOG_RECALL] = {"recall", ""},
+    [TN_LOG_RECALL_ANSWER] = {"recalled", ""},
+    [TN_LOG_CLOSING] = {"closing", ""},
+    [TN_LOG_CLOSING_ANSWER] = {"closing-answer", ""},
 };
 
 const char *tn__story_kind(const struct tn__world_frame *frame)
