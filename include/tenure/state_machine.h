@@ -262,8 +262,8 @@ TN_EXPORT int tn_checkpoint_write(struct tn_checkpoint *to, const void *bytes, s
 
 /* Read the next bytes of the state that save() wrote, in the same order. *count is `capacity`, or
  * less where the state ends, and 0 after its end. Reads need not have the lengths of the writes.
- * Call it from load() only. Errors: TN_ERROR_IO, TN_ERROR_DAMAGED; TN_ERROR_INVALID: `capacity` is
- * 0, or this checkpoint is not being read. */
+ * With `capacity` 0 it reads nothing, and `bytes` may be NULL. Call it from load() only. Errors:
+ * TN_ERROR_IO, TN_ERROR_DAMAGED; TN_ERROR_INVALID: this checkpoint is not being read. */
 TN_EXPORT int tn_checkpoint_read(struct tn_checkpoint *from, void *bytes, size_t capacity,
                                  size_t *count);
 

@@ -702,7 +702,7 @@ static int continue_part(struct tn_checkpoint *from)
 int tn_checkpoint_read(struct tn_checkpoint *from, void *bytes, size_t capacity, size_t *count)
 {
     *count = 0;
-    if (from->state != READING_PART || capacity == 0) {
+    if (from->state != READING_PART) {
         return TN_ERROR_INVALID;
     }
     int error = continue_part(from);

@@ -436,7 +436,7 @@ void tn__files_remove_stale(const struct tn__checkpoint_place *place, uint32_t k
 static int read_exactly(struct tn_checkpoint *from, void *bytes, size_t wanted)
 {
     size_t count = 0;
-    int error = wanted > 0 ? tn_checkpoint_read(from, bytes, wanted, &count) : TN_OK;
+    int error = tn_checkpoint_read(from, bytes, wanted, &count);
     return error == TN_OK && count != wanted ? TN_ERROR_DAMAGED : error;
 }
 

@@ -188,8 +188,9 @@ static void a_part_that_is_not_wanted_is_passed_over(void **state)
             assert_int_equal(part, 10 * i);
             assert_int_equal(tn__checkpoint_part_is_read(from), part_bytes(slot, i) == 0);
             uint8_t byte;
-            size_t count;
-            assert_int_equal(tn_checkpoint_read(from, &byte, 0, &count), TN_ERROR_INVALID);
+            size_t count = 1;
+            assert_int_equal(tn_checkpoint_read(from, NULL, 0, &count), TN_OK);
+            assert_int_equal(count, 0);
             if (slot % 2 == 0) {
                 assert_int_equal(tn_checkpoint_read(from, &byte, 1, &count), 0);
                 assert_int_equal(count, part_bytes(slot, i) > 0);
