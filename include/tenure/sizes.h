@@ -14,8 +14,9 @@
  * Each header ends with a table of its structs that may grow. All other structs are frozen.
  *
  * The library also exports a symbol tn_f for programs of version 0.1.0, which takes the structs of
- * that version. A binding for another language calls tn_f_sized() with the sizes of its own
- * structs.
+ * that version, and ignores all later fields. A node or group that is opened by such a symbol logs
+ * a warning. A binding for another language calls tn_f_sized() with the sizes of its own structs:
+ * see docs/reference/library.md.
  */
 #ifndef TENURE_SIZES_H
 #define TENURE_SIZES_H

@@ -7,7 +7,8 @@
  *                               report (replica/peers/health.h).
  *
  * A released name or bit never changes. A new REPORTED row takes the next free bit. A former
- * release ignores the bits that it does not know: 0.3.0 those from 9 on, 0.4.0 those from 15 on.
+ * release ignores the bits that it does not know: 0.3.0 those from 9 on, 0.4.0 those from 15 on,
+ * 0.6.0 those from 16 on.
  *
  * To add a condition, add its row here and in docs/reference/troubleshooting.md, and detect it:
  *
@@ -153,6 +154,17 @@
         .message = "the key-value store is not open yet: {this node is replaying its WAL or "      \
                    "receiving a snapshot}",                                                        \
         .checks = TN_CHECK_STORE, .fails = TN_FAILS_CLIENTS | TN_FAILS_READS | TN_PROBE_ERRORS)    \
+    /* See replica/apply/replica_replay.h. */                                                      \
+    REPORTED(REPLAYING, 16, .name = "replaying",                                                   \
+        .message = "this member has not replayed the log of {a group} yet{}",                      \
+        .of_member = "has not replayed its log yet",                                               \
+        .checks = TN_CHECK_STORE, .fails = TN_FAILS_CLIENTS | TN_PROBE_NOT_READY,                  \
+        .effects = TN_EFFECT_ABSENT)                                                               \
+    REPORTED(STOPPING, 17, .name = "stopping",                                                     \
+        .message = "this member is stopping",                                                      \
+        .of_member = "is stopping",                                                                \
+        .checks = TN_CHECK_NODE, .fails = TN_FAILS_CLIENTS | TN_PROBE_NOT_READY,                   \
+        .effects = TN_EFFECT_ABSENT)                                                               \
     LOCAL(NO_LEADER, .name = "no_leader",                                                          \
         .message = "etcdserver: no leader",                                                        \
         .checks = TN_CHECK_STORE | TN_CHECK_LINEARIZABLE_READ,                                     \

@@ -12,6 +12,7 @@
 #include "node/node_internal.h"
 #include "node/node_obstacles.h"
 #include "replica/apply/executor.h"
+#include "replica/apply/replica_replay.h"
 #include "replica/members/replica_copies.h"
 #include "replica/peers/replica_health.h"
 #include "replica/replica_give_way.h"
@@ -62,6 +63,24 @@ static void note_stuck(const struct tn__replica *replica, struct tn__health_stat
     snprintf(time, sizeof(time), "%llu s", (unsigned long long)(TN_EXECUTOR_STUCK_NS / TN_SECOND));
     tn__conditions_note(conditions, TN_CONDITION_STUCK,
                         TN_FIGURES(tn__group_name(group->id & TN_GROUP_ID_MAX).text, index, time));
+}
+
+static void note_replay(const struct tn__replica *replica, struct tn__health_status *conditions)
+{
+    const struct tn__replica_group *group = tn__replica_replaying_group(replica);
+    char progress[96] = ": it waits for the commit index of the other members";
+    if (group == NULL) {
+        tn__conditions_note(conditions, TN_CONDITION_REPLAYING,
+                            TN_FIGURES(NULL, ": its program is still to open that group"));
+        return;
+    }
+    const unsigned long long executed = tn__executor_executed(group->executor);
+    const unsigned long long end = tn__replica_replay_end(group);
+    if (executed < end) {
+        snprintf(progress, sizeof(progress), ": it is at log index %llu of %llu", executed, end);
+    }
+    tn__conditions_note(conditions, TN_CONDITION_REPLAYING,
+                        TN_FIGURES(tn__group_name(group->id & TN_GROUP_ID_MAX).text, progress));
 }
 
 /* What is left on a disk that is full or nearly full, and what to free. */
@@ -134,6 +153,9 @@ static void note_reported(const struct tn_node *node, struct tn__health_status *
     note_space(node, own, conditions);
     note_stuck(node->replica, conditions);
     tn__node_note_difference(node, conditions);
+    if ((own & TN_TROUBLE_REPLAYING) != 0) {
+        note_replay(node->replica, conditions);
+    }
     if ((own & TN_TROUBLE_BAD_LINK) != 0) {
         note_cause(conditions, TN_CONDITION_BAD_LINK,
                    names_of(node, tn__replica_bad_links(node->replica), ", ").text);

@@ -73,6 +73,7 @@ void tn__node_health_report(struct tn_node *node)
                           (tn__node_halt_fault(node) != NULL ? TN_TROUBLE_HALTED : 0) |
                           (tn__node_disk_fault(node) != NULL ? TN_TROUBLE_DISK_FAULT : 0) |
                           (atomic_load(&node->health.backup_fails) ? TN_TROUBLE_BACKUP : 0) |
+                          (atomic_load(&node->health.openings) != 0 ? TN_TROUBLE_REPLAYING : 0) |
                           (expires ? TN_TROUBLE_CERTIFICATE : 0);
     tn_time now = tn__node_enter(node);
     uint64_t usable = tn__free_space_usable(atomic_load(&node->file_writer.free_bytes),
@@ -103,6 +104,15 @@ void tn__node_health_tick(void *owner)
 uint64_t tn__node_ticks(const struct tn_node *node)
 {
     return atomic_load(&node->health.ticks);
+}
+
+void tn__node_note_opening(struct tn_node *node, bool begins)
+{
+    if (begins) {
+        atomic_fetch_add(&node->health.openings, 1);
+    } else {
+        atomic_fetch_sub(&node->health.openings, 1);
+    }
 }
 
 void tn__node_note_backup(struct tn_node *node, bool has_failed)

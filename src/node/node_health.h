@@ -50,7 +50,8 @@ void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now);
 struct tn__node_health {
     _Atomic bool backup_fails; /* set by the thread that writes scheduled backups */
     _Atomic uint64_t ticks; /* liveness counter: rises twice a second while the event loop runs */
-    bool is_report_due;     /* a connection has ended: report that at the end of the turn */
+    _Atomic uint32_t openings; /* calls of tn_group_open() that are under way */
+    bool is_report_due;        /* a connection has ended: report that at the end of the turn */
     struct tn__condition_log log;
 };
 
@@ -65,6 +66,9 @@ void tn__node_health_report(struct tn_node *node);
 /* Record whether the last scheduled backup has failed, for the health report. Any thread may call
  * this. */
 void tn__node_note_backup(struct tn_node *node, bool has_failed);
+
+/* Record the beginning or the end of a call of tn_group_open(). Any thread may call this. */
+void tn__node_note_opening(struct tn_node *node, bool begins);
 
 /* Returns a counter that rises while the event loop runs. If it stays the same for some seconds, a
  * watchdog can conclude that the loop is stuck. Any thread may call this. */

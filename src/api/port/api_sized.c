@@ -7,6 +7,7 @@
 #include "base/sizes.h"
 #include "base/text.h"
 #include "flags/node_flags.h"
+#include "node/node_health.h"
 
 #define IS_LONGER(sizes, name) (tn__sizes_bytes(sizes, TN__STRUCT_##name) > sizeof(struct name))
 
@@ -193,7 +194,10 @@ int tn_group_open_sized(const struct tn_size *sizes, struct tn_node *node,
         *group = NULL;
         return tn__sizes_refuse(unknown, why, why_size);
     }
-    return tn__own_group_open(node, &own, group, why, why_size);
+    tn__node_note_opening(node, true);
+    int error = tn__own_group_open(node, &own, group, why, why_size);
+    tn__node_note_opening(node, false);
+    return error;
 }
 
 int tn_group_propose_sized(const struct tn_size *sizes, struct tn_group *group, const void *bytes,

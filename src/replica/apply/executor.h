@@ -83,6 +83,7 @@
 #include "replica/apply/log_envelope.h"
 #include "replica/apply/payload.h"
 #include "replica/apply/pending_writes.h"
+#include "replica/apply/replay.h"
 #include "replica/durable/positions.h"
 #include "replica/apply/system_state.h"
 #include "replica/durable/transfer.h"
@@ -273,6 +274,7 @@ struct tn__executor {
     uint64_t reading;                 /* first slot that is being read back; 0: none is */
     tn_time read_at;                  /* reading failed: try again then; 0: no */
     uint64_t readable;                /* the log's index has all slots up to here */
+    struct tn__replay replay;
     struct tn__pending_writes pending;
 
     struct tn__executor_reads reads;

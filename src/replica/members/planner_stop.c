@@ -30,8 +30,8 @@ static struct tn__obstacle explain_unfit(const struct tn__seen *seen, tn_member_
     enum tn__obstacle_kind kind =
         (row->effects & TN_EFFECT_RESTARTING) != 0    ? TN_OBSTACLE_RESTART_WAIT
         : (row->effects & TN_EFFECT_UNCONFIRMED) != 0 ? TN_OBSTACLE_UNCONFIRMED
-        : row->trouble == TN_TROUBLE_BEHIND           ? TN_OBSTACLE_CATCHING_UP
-                                                      : TN_OBSTACLE_UNHEALTHY;
+        : (row->trouble & (TN_TROUBLE_BEHIND | TN_TROUBLE_REPLAYING)) != 0 ? TN_OBSTACLE_CATCHING_UP
+                                                                           : TN_OBSTACLE_UNHEALTHY;
     struct tn__obstacle why = tn__obstacle_of(seen, kind, TN_NO_GROUP, unfit);
     why.condition = row->trouble;
     return why;

@@ -111,6 +111,7 @@ struct tn__health {
     /* This member's problems that are detected outside the replication code, such as a failed
      * backup. The I/O layer passes them to tn__replica_report_health(). */
     uint32_t of_world;
+    bool is_stopping; /* this member has begun its orderly stop */
     struct tn__free_space space;
     uint32_t own;                      /* all conditions in the last report of this member */
     tn_member_set have_reported;       /* members that sent a health report since they connected */

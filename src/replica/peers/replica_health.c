@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "lease/quorum.h"
 #include "log/log_stored.h"
+#include "replica/apply/replica_replay.h"
 #include "replica/durable/replica_witness.h"
 #include "replica/members/replica_deletions.h"
 #include "replica/members/replica_placements.h"
@@ -17,6 +18,9 @@
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_links.h"
 #include "replica/replica_give_way.h"
+
+/* Programs that know this feature level know the conditions REPLAYING and STOPPING. */
+#define LEVEL_OF_READINESS 7U
 
 static uint32_t find_conditions_of_logs(const struct tn__replica *replica)
 {
@@ -77,6 +81,12 @@ void tn__replica_free_space(struct tn__replica *replica, uint64_t free_bytes,
     tn__free_space_update(&replica->health.space, free_bytes, &needs, now);
 }
 
+static uint32_t update_replaying(const struct tn__replica *replica, uint32_t conditions)
+{
+    return (conditions & ~(uint32_t)TN_TROUBLE_REPLAYING) |
+           (tn__replica_is_replaying(replica) ? TN_TROUBLE_REPLAYING : 0);
+}
+
 static uint32_t find_own_conditions(const struct tn__replica *replica)
 {
     struct tn_lease_status lease = {0};
@@ -84,14 +94,29 @@ static uint32_t find_own_conditions(const struct tn__replica *replica)
         tn_lease_status(replica->lease, replica->now, &lease);
     }
     uint32_t slow = tn__replica_is_slow_itself(replica) ? TN_TROUBLE_SLOW : 0;
-    return replica->health.of_world | find_conditions_of_logs(replica) |
-           replica->health.space.condition |
+    return update_replaying(replica, replica->health.of_world) |
+           (replica->health.is_stopping ? TN_TROUBLE_STOPPING : 0) |
+           find_conditions_of_logs(replica) | replica->health.space.condition |
            (tn__replica_stuck_group(replica) != NULL ? TN_TROUBLE_STUCK : 0) |
            (tn__replica_bad_links(replica) != 0 ? TN_TROUBLE_BAD_LINK : 0) |
            (tn__replica_is_isolated(replica) ? TN_TROUBLE_ISOLATED : slow) |
            (tn__replica_drops_writes(replica) ? TN_TROUBLE_DROPS_WRITES : 0) |
            (lease.ceiling_failed != 0 ? TN_TROUBLE_DISK_FAULT : 0) |
            (lease.restart_wait_end > replica->now ? TN_TROUBLE_RESTART_WAIT : 0);
+}
+
+bool tn__replica_is_ready(const struct tn__replica *replica)
+{
+    uint32_t own = find_own_conditions(replica);
+    bool is_ready = tn__replica_has_quorum(replica) && (own & TN_TROUBLE_DAMAGED) == 0;
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END && is_ready; condition++) {
+        is_ready = (own & tn__condition_row(condition)->trouble) == 0 ||
+                   !tn__condition_fails(condition, TN_PROBE_READYZ, 0);
+    }
+    for (uint32_t i = 0; i < replica->groups_count && is_ready; i++) {
+        is_ready = tn__replica_has_replayed(&replica->groups[replica->order[i]]);
+    }
+    return is_ready;
 }
 
 bool tn__replica_is_mute(const struct tn__replica *replica)
@@ -188,6 +213,16 @@ static size_t write_group_report(struct tn__replica *replica, bool checks_all, u
     return tn__replica_report_deletions(replica, bytes, length);
 }
 
+/* An older program ignores the newer conditions. BEHIND has the same effect on its MAY STOP. */
+static uint32_t conditions_for(const struct tn__replica *replica, uint32_t member)
+{
+    uint32_t own = replica->health.own;
+    uint32_t known = replica->levels.peers[member].known;
+    bool is_missed = known != 0 && known < LEVEL_OF_READINESS &&
+                     (own & (TN_TROUBLE_REPLAYING | TN_TROUBLE_STOPPING)) != 0;
+    return own | (is_missed ? TN_TROUBLE_BEHIND : 0);
+}
+
 /* `repeats`: this is the periodic report, which checks all groups. Otherwise check only the groups
  * that the current poll visits, and send only if something has changed. */
 static void send_reports(struct tn__replica *replica, bool repeats)
@@ -204,7 +239,9 @@ static void send_reports(struct tn__replica *replica, bool repeats)
                               ~replica->frames.connected[TN_CHANNEL_CONTROL];
     unreached |= tn__replica_bad_links(replica);
     bool checks_all = repeats || tn__replica_are_all_due(replica);
-    replica->health.own = checks_all ? find_own_conditions(replica) : replica->health.own;
+    /* The report that first shows a group as open must also show its replay. */
+    replica->health.own =
+        checks_all ? find_own_conditions(replica) : update_replaying(replica, replica->health.own);
     size_t length = tn__health_note_write(note, replica->health.own, options->members, unreached);
     bool has_groups = tn__replica_level(replica) >= TN_FEATURE_GROUP_REPORTS;
     size_t groups_length = has_groups ? write_group_report(replica, checks_all, groups) : 0;
@@ -215,6 +252,8 @@ static void send_reports(struct tn__replica *replica, bool repeats)
     replica->health.sent = checksum;
     for (uint32_t member = 0; member < options->members_count; member++) {
         if (member != options->self) {
+            length = tn__health_note_write(note, conditions_for(replica, member), options->members,
+                                           unreached);
             tn__frames_send_note(&replica->frames, member, note, length);
         }
         if (member != options->self && has_groups) {
@@ -236,7 +275,16 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
     tn__replica_test_links(replica);
     tn__replica_report_delays(replica);
     tn__replica_seek_configurations(replica);
+    tn__replica_follow_replays(replica);
     send_reports(replica, true);
+}
+
+void tn__replica_report_stop(struct tn__replica *replica)
+{
+    if (!replica->health.is_stopping) {
+        replica->health.is_stopping = true;
+        send_reports(replica, true);
+    }
 }
 
 void tn__replica_report_news(struct tn__replica *replica)

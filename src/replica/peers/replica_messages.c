@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "replica/apply/replica_replay.h"
 #include "replica/candidacy.h"
 #include "replica/peers/replica_delays.h"
 #include "replica/peers/replica_status.h"
@@ -135,6 +136,7 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             .entries_count = message.entries_count,
         };
         tn__replica_event(replica, group, &event);
+        tn__replica_find_replay_end(group);
         counters->log_messages_in += 1;
     }
     return reader.fault;

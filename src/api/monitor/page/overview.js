@@ -51,6 +51,7 @@ function explain({name, verdict, reason, remedy}) {
             "voters, itself included. Locks can't be granted, and the store can't be written. " +
             asSentence(remedy)];
     case "restart_wait": case "restart_wait_unused": case "restart_wait_alone":
+    case "replaying": case "stopping":
         return ["warn", asSentence(reason)];
     case "no_leader":
         return ["bad", "No member leads the key-value store."];

@@ -1,0 +1,280 @@
+/* A member counts for MAY STOP, and is ready, only when it has replayed its log (replica_replay.h).
+ * The members are a, b and c, and b is the one that restarts. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include <tenure/error.h>
+
+#include "replica/apply/replica_replay.h"
+#include "replica/peers/replica_health.h"
+#include "support/cluster_story.h"
+
+enum { A, B, C, D };
+
+#define EXECUTION_NS (200 * TN_MILLISECOND)
+#define VALUES 40U
+
+static struct story story;
+static bool is_slow; /* b needs EXECUTION_NS for a value */
+
+static tn_time plan_job(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                        struct tn__sim_disk_plan *faults)
+{
+    (void)faults;
+    (void)context;
+    return due + (is_slow && process == B && job == TN_JOB_APPLY ? EXECUTION_NS : TN_MILLISECOND);
+}
+
+static struct tn__replica *replica_of(uint32_t process)
+{
+    return story.world->processes[process].replica;
+}
+
+static void propose(void)
+{
+    struct tn__log_command command = {.kind = TN_LOG_COMMAND_ADD, .name = ++story.writes};
+    tn__world_propose(story.world, A, 0, &command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = STORY_PATIENCE_NS});
+}
+
+static void write_values(void)
+{
+    for (uint32_t i = 0; i < VALUES; i++) {
+        propose();
+        story_pass(&story, 5 * STORY_STEP_NS);
+    }
+}
+
+static void make(uint32_t count)
+{
+    is_slow = false;
+    story_begin_unjudged(&story, count, 0);
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
+    }
+    story.world->hooks.when = plan_job;
+    story.world->options.apply_run = 1;
+}
+
+static void start(uint32_t count)
+{
+    story_start(&story, count);
+    story_await_voters(&story, count);
+    story_pass(&story, 5 * TN_SECOND);
+}
+
+/* Each member that runs gives this answer about a. */
+static void expect_a_may_stop(bool expected)
+{
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        if (tn__world_is_up(story.world, i)) {
+            assert_int_equal(tn__replica_may_stop(replica_of(i)) >> A & 1U, expected);
+        }
+    }
+}
+
+static void stop_b(void)
+{
+    expect_a_may_stop(true);
+    tn__world_crash(story.world, B, TN_SIM_DISK_PROCESS_ONLY, 0);
+    story_pass(&story, STORY_STEP_NS);
+}
+
+static void start_b(void)
+{
+    is_slow = true;
+    assert_int_equal(tn__world_start(story.world, B), TN_OK);
+}
+
+static uint64_t executed_at_b(void)
+{
+    return tn__executor_executed(tn__world_here(story.world, B, 0)->executor);
+}
+
+/* With `is_overloaded`, the log grows twice as fast as b executes. */
+static void expect_replay(bool is_overloaded)
+{
+    uint64_t end = tn__world_log_status(story.world, A, 0).committed;
+    uint32_t steps = 0;
+    for (uint32_t after = 0; after < 2 * TN_SECOND / STORY_STEP_NS; steps++) {
+        assert_true(steps < STORY_PATIENCE_NS / STORY_STEP_NS);
+        if (executed_at_b() < end) {
+            assert_false(tn__replica_is_ready(replica_of(B)));
+            expect_a_may_stop(false);
+        } else {
+            after++;
+        }
+        if (is_overloaded && steps % (EXECUTION_NS / STORY_STEP_NS / 2) == 0) {
+            propose();
+        }
+        story_pass(&story, STORY_STEP_NS);
+    }
+    assert_true(steps >= VALUES * EXECUTION_NS / STORY_STEP_NS);
+    assert_true(tn__replica_is_ready(replica_of(B)));
+    expect_a_may_stop(true);
+}
+
+static void expect_replay_after_restart(bool is_overloaded)
+{
+    write_values();
+    stop_b();
+    start_b();
+    expect_replay(is_overloaded);
+}
+
+static void Z5_a_member_counts_when_it_has_replayed_its_log(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    expect_replay_after_restart(false);
+    story_end(&story);
+}
+
+static void Z5_the_replay_includes_what_the_member_has_missed(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    stop_b();
+    write_values();
+    start_b();
+    expect_replay(false);
+    story_end(&story);
+}
+
+static void an_overloaded_member_becomes_ready(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    expect_replay_after_restart(true);
+    assert_true(executed_at_b() + VALUES < tn__world_log_status(story.world, A, 0).committed);
+    story_end(&story);
+}
+
+static void Z5_a_member_outside_the_group_knows_of_the_replay(void **state)
+{
+    (void)state;
+    make(5);
+    story.world->options.moves_groups = true;
+    memcpy(story.world->options.founders[0], "a,b,c", sizeof("a,b,c"));
+    start(5);
+    expect_replay_after_restart(false);
+    assert_true(tn__replica_is_ready(replica_of(D)));
+    story_end(&story);
+}
+
+static void Z5_a_witness_is_no_substitute_for_the_replay(void **state)
+{
+    (void)state;
+    make(2);
+    start(2);
+    assert_int_equal(story_join_witness(&story, "c"), C);
+    story_await_voters(&story, 3);
+    expect_replay_after_restart(false);
+    assert_true(tn__replica_is_ready(replica_of(C)));
+    story_end(&story);
+}
+
+static void Z5_a_group_that_is_opened_again_is_replayed(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    assert_true(tn__world_close_group(story.world, B, 0));
+    write_values();
+    assert_true(tn__replica_is_ready(replica_of(B)));
+    is_slow = true;
+    assert_true(tn__world_settle_group(story.world, B, 0, false));
+    expect_replay(false);
+    story_end(&story);
+}
+
+static void a_program_gets_a_minute_to_open_its_groups(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    write_values();
+    stop_b();
+    story.world->options.unopened = 1;
+    start_b();
+    story_pass(&story, 55 * TN_SECOND);
+    assert_null(tn__world_here(story.world, B, 0));
+    assert_false(tn__replica_is_ready(replica_of(B)));
+    story_pass(&story, 10 * TN_SECOND);
+    assert_true(tn__replica_is_ready(replica_of(B)));
+    expect_a_may_stop(false);
+    replica_of(B)->health.of_world = TN_TROUBLE_REPLAYING; /* it loads the checkpoint */
+    assert_false(tn__replica_is_ready(replica_of(B)));
+    story_end(&story);
+}
+
+static void the_founding_of_a_group_is_no_replay(void **state)
+{
+    (void)state;
+    make(3);
+    is_slow = true;
+    story_start(&story, 3);
+    for (tn_time passed = 0; passed < 5 * TN_SECOND; passed += STORY_STEP_NS) {
+        assert_false(tn__replica_is_replaying(replica_of(B)));
+        story_pass(&story, STORY_STEP_NS);
+    }
+    assert_true(tn__replica_is_ready(replica_of(B)));
+    story_end(&story);
+}
+
+static void Z5_an_older_program_gets_a_condition_that_it_knows(void **state)
+{
+    (void)state;
+    make(3);
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story.world->processes[i].level = 6;
+    }
+    story.world->processes[C].level_known = 6;
+    start(3);
+    write_values();
+    stop_b();
+    start_b();
+    story_pass(&story, 4 * TN_SECOND);
+    assert_int_equal(tn__replica_troubles(replica_of(A), B), TN_TROUBLE_REPLAYING);
+    assert_int_equal(tn__replica_troubles(replica_of(C), B) & 0xffff, TN_TROUBLE_BEHIND);
+    story_end(&story);
+}
+
+static void Z5_a_member_that_has_begun_to_stop_does_not_count(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    expect_a_may_stop(true);
+    tn__replica_report_stop(replica_of(B));
+    tn__replica_flush(replica_of(B));
+    story_pass(&story, STORY_STEP_NS);
+    expect_a_may_stop(false);
+    assert_false(tn__replica_is_ready(replica_of(B)));
+    story_end(&story);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(Z5_a_member_counts_when_it_has_replayed_its_log),
+        cmocka_unit_test(Z5_the_replay_includes_what_the_member_has_missed),
+        cmocka_unit_test(an_overloaded_member_becomes_ready),
+        cmocka_unit_test(Z5_a_member_outside_the_group_knows_of_the_replay),
+        cmocka_unit_test(Z5_a_witness_is_no_substitute_for_the_replay),
+        cmocka_unit_test(Z5_a_group_that_is_opened_again_is_replayed),
+        cmocka_unit_test(a_program_gets_a_minute_to_open_its_groups),
+        cmocka_unit_test(the_founding_of_a_group_is_no_replay),
+        cmocka_unit_test(Z5_an_older_program_gets_a_condition_that_it_knows),
+        cmocka_unit_test(Z5_a_member_that_has_begun_to_stop_does_not_count),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
