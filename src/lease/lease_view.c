@@ -203,3 +203,14 @@ void tn_lease_check(const struct tn_lease *lease, tn_time now)
         }
     }
 }
+
+bool tn__lease_keep_deadline(const struct tn_lease *lease, tn_time now, struct tn_request *release)
+{
+    struct tn_lease_view view;
+    if (tn__own_lease_who(lease, release->table, release->name, release->name_bytes, now, &view) ==
+            TN_OK &&
+        view.deadline > release->not_before) {
+        release->not_before = view.deadline;
+    }
+    return view.wanted != 0;
+}

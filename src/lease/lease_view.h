@@ -16,6 +16,10 @@ bool tn__lease_next_before(const struct tn_lease *lease, uint32_t table, uint32_
  * the successor? Without a successor: to all members that wait for the name. */
 bool tn__lease_would_return(const struct tn_lease *lease, const struct tn_request *request);
 
+/* P6: the node stops, but its program may act on a lease until the deadline. Delay `release` until
+ * then. Returns false if no request is needed, because the node has given the name up already. */
+bool tn__lease_keep_deadline(const struct tn_lease *lease, tn_time now, struct tn_request *release);
+
 /* A4: when this node begins to vote in a table. */
 tn_time tn__lease_restart_wait_end(const struct tn_lease *lease, uint32_t table);
 
