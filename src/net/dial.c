@@ -8,10 +8,9 @@
  *   candidate:  UNTRIED --> CONNECTING --> FAILED
  *                               '--> its socket goes to the stream
  *
- * A host that is written in digits is not resolved. It must not wait for names whose lookups hang,
- * because libuv has few threads for them.
+ * A host that is written in digits needs no lookup (lookup.h).
  *
- * Invariant: a dial is freed when its stream has let go of it, and no lookup or handle is left.
+ * Invariant: a dial is freed when its stream has let go of it, and no handle is left.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -27,6 +26,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
+#include "net/lookup.h"
 #include "net/stream_internal.h"
 
 #define ATTEMPT_DELAY_MS 200U
@@ -48,9 +48,8 @@ struct candidate {
 struct host {
     struct tn__dial *dial;
     struct tn__address address;
-    bool is_resolving;
     const char *lookup_failure; /* a static text; NULL: none */
-    uv_getaddrinfo_t lookup;
+    struct tn__lookup *lookup;  /* NULL: none is under way */
     uint32_t count;
     uint32_t started; /* candidates that are not UNTRIED */
     struct candidate candidates[HOST_CANDIDATES_MAX];
@@ -58,7 +57,7 @@ struct host {
 
 struct tn__dial {
     struct tn__stream *stream; /* NULL: it has let go */
-    uint32_t references;       /* the timer, each lookup, and each open handle */
+    uint32_t references;       /* the timer and each open handle */
     uint32_t rotation;         /* the order of a host's candidates starts at this index */
     uv_timer_t timer;
     uint32_t hosts_count;
@@ -102,8 +101,9 @@ void tn__dial_end(struct tn__stream *stream)
     stream->dial = NULL;
     dial->stream = NULL;
     for (struct host *host = dial->hosts; host < dial->hosts + dial->hosts_count; host++) {
-        if (host->is_resolving) {
-            uv_cancel((uv_req_t *)&host->lookup); /* one that has started ends by itself */
+        if (host->lookup != NULL) {
+            tn__lookup_cancel(host->lookup);
+            host->lookup = NULL;
         }
         for (uint32_t i = 0; i < host->count; i++) {
             if (host->candidates[i].state == CANDIDATE_CONNECTING) {
@@ -133,7 +133,7 @@ static void explain(const struct tn__dial *dial, const char *pending, char *why,
         if (host->count == 0) {
             add_reason(&text, is_single ? "" : host->address.host,
                        "the host name cannot be resolved: ",
-                       host->is_resolving ? pending : host->lookup_failure);
+                       host->lookup != NULL ? pending : host->lookup_failure);
         }
         for (uint32_t i = 0; i < host->count; i++) {
             const struct candidate *candidate = &host->candidates[i];
@@ -165,7 +165,7 @@ static bool has_lookup(const struct tn__dial *dial)
 {
     bool has = false;
     for (uint32_t i = 0; i < dial->hosts_count; i++) {
-        has |= dial->hosts[i].is_resolving;
+        has |= dial->hosts[i].lookup != NULL;
     }
     return has;
 }
@@ -345,29 +345,18 @@ static void add_candidates(struct host *host, const struct addrinfo *list)
     host->lookup_failure = host->count == 0 ? "it has no address" : NULL;
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *list)
+static void on_resolved(void *owner, const struct addrinfo *list, const char *failure)
 {
-    struct host *host = request->data;
+    struct host *host = owner;
     struct tn__dial *dial = host->dial;
-    host->is_resolving = false;
-    if (dial->stream != NULL) {
-        add_candidates(host, list);
-        host->lookup_failure = status != 0 ? uv_strerror(status) : host->lookup_failure;
-        /* While the timer runs, an earlier attempt or the first host has its head start. */
-        if (!uv_is_active((const uv_handle_t *)&dial->timer) ||
-            (host == dial->hosts && !has_attempt(dial))) {
-            advance(dial);
-        }
+    host->lookup = NULL;
+    add_candidates(host, list);
+    host->lookup_failure = failure != NULL ? failure : host->lookup_failure;
+    /* While the timer runs, an earlier attempt or the first host has its head start. */
+    if (!uv_is_active((const uv_handle_t *)&dial->timer) ||
+        (host == dial->hosts && !has_attempt(dial))) {
+        advance(dial);
     }
-    uv_freeaddrinfo(list);
-    release(dial);
-}
-
-static _Thread_local volatile bool starts_lookup;
-
-bool tn__net_starts_lookup(void)
-{
-    return starts_lookup;
 }
 
 static void resolve(struct host *host)
@@ -388,14 +377,8 @@ static void resolve(struct host *host)
         freeaddrinfo(list);
         return;
     }
-    host->lookup.data = host;
-    starts_lookup = true;
-    int status = uv_getaddrinfo(host->dial->stream->net->loop, &host->lookup, on_resolved,
-                                host->address.host, host->address.port, &hints);
-    starts_lookup = false;
-    host->is_resolving = status == 0;
-    host->lookup_failure = status != 0 ? uv_strerror(status) : NULL;
-    host->dial->references += host->is_resolving ? 1 : 0;
+    host->lookup = tn__lookup_start(host->dial->stream->net->loop, &host->address, &hints,
+                                    on_resolved, host, &host->lookup_failure);
 }
 
 /* ---- The start of a dial --------------------------------------------------------------------- */
@@ -446,7 +429,7 @@ struct tn__stream *tn__stream_dial(struct tn__net *net, const struct tn__stream_
             host->lookup_failure = "the address is not HOST:PORT";
         }
     }
-    if (dial->hosts[0].is_resolving) {
+    if (dial->hosts[0].lookup != NULL) {
         uv_timer_start(&dial->timer, on_delay_over, ATTEMPT_DELAY_MS, 0);
     } else {
         advance(dial);

@@ -130,7 +130,7 @@ struct tn__stream *tn__stream_accept(struct tn__net *net, const struct tn__strea
 bool tn__stream_is_open(const struct tn__stream *stream);
 
 /* Is the host name still being looked up? That ends by itself. A dial that is given up meanwhile
- * leaves its lookup behind, which delays those of others. */
+ * leaves the thread of its lookup behind. */
 bool tn__stream_is_resolving(const struct tn__stream *stream);
 
 /* Append bytes to what is to be sent. Before the stream is open they are kept. */
@@ -199,9 +199,5 @@ const struct tn__tls *tn__stream_tls(const struct tn__stream *stream);
 
 /* The enum tn_error of a libuv error. */
 int tn__net_error(int uv_error);
-
-/* Is this thread handing a name to libuv just now [also in a handler of a signal]? The first lookup
- * starts libuv's threads, and libuv calls abort() if one of them cannot start. */
-bool tn__net_starts_lookup(void);
 
 #endif

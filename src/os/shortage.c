@@ -21,8 +21,6 @@ _Noreturn void tn__shortage_end(enum tn__shortage shortage)
         [TN_SHORTAGE_DESCRIPTORS] =
             "tenure: this member ends, because it cannot open or watch another file or connection. "
             "Raise ulimit -n or fs.epoll.max_user_watches, and start it again\n",
-        [TN_SHORTAGE_THREADS] = "tenure: this member ends, because it cannot start a thread. Raise "
-                                "its limit of tasks or of memory, and start it again\n",
     };
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
     if (poll(&out, 1, WRITE_WAIT_MS) != 0) {

@@ -9,7 +9,6 @@
 enum tn__shortage {
     TN_SHORTAGE_MEMORY,
     TN_SHORTAGE_DESCRIPTORS,
-    TN_SHORTAGE_THREADS,
 };
 
 /* Report the exhausted resource on standard error, and exit with status 1 [any thread or signal

@@ -1,6 +1,5 @@
 /* One host name whose lookup hangs must not keep members with other names apart. This program has a
- * getaddrinfo() of its own, which libuv calls too. It does not answer for HANGS before the test is
- * over. */
+ * getaddrinfo() of its own. It does not answer for HANGS before the test is over. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,8 +11,11 @@
 #include <netdb.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include <uv.h>
 
 #include "net/peers.h"
 #include "support/node_cluster.h"
@@ -58,11 +60,37 @@ static void members_meet_though_the_name_of_another_hangs(void **state)
     cluster_await_log(&cluster, 2, "member b (");
     cluster_await_log(&cluster, 2, "): connected");
     assert_int_equal(lookups, 1);
-    over = true;
-    cluster_end(&cluster);
+    cluster_end(&cluster); /* it does not wait for the lookup */
 }
 
-/* Also after a failure: the process ends only when no lookup is under way. */
+static void occupy_pool(uv_work_t *work)
+{
+    (void)work;
+    while (!over) {
+        usleep(10000);
+    }
+}
+
+static void members_meet_while_the_program_occupies_the_pool_of_libuv(void **state)
+{
+    (void)state;
+    static uv_loop_t loop;
+    static uv_work_t work;
+    struct cluster cluster;
+    over = false;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_int_equal(uv_queue_work(&loop, &work, occupy_pool, NULL), 0);
+    cluster_make(&cluster, 2, "localhost");
+    cluster_start(&cluster, 0);
+    cluster_start(&cluster, 1);
+    cluster_await_log(&cluster, 1, "): connected");
+    cluster_end(&cluster);
+    over = true;
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
+/* Also after a failure: the process ends only when libuv's pool is idle. */
 static int end_lookups(void **state)
 {
     (void)state;
@@ -74,6 +102,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(members_meet_though_the_name_of_another_hangs, end_lookups),
+        cmocka_unit_test_teardown(members_meet_while_the_program_occupies_the_pool_of_libuv,
+                                  end_lookups),
     };
+    setenv("UV_THREADPOOL_SIZE", "1", 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

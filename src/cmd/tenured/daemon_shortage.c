@@ -11,7 +11,6 @@
 #include <openssl/crypto.h>
 #include <uv.h>
 
-#include "net/stream.h"
 #include "os/memory.h"
 #include "os/shortage.h"
 
@@ -54,9 +53,7 @@ static void on_abort(int number, siginfo_t *info, void *context)
 {
     (void)context;
     if (info->si_code == SI_TKILL && info->si_pid == getpid()) {
-        if (tn__net_starts_lookup()) {
-            tn__shortage_end(TN_SHORTAGE_THREADS);
-        } else if (errno == ENOMEM) {
+        if (errno == ENOMEM) {
             tn__shortage_end(TN_SHORTAGE_MEMORY);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOSPC) {
             tn__shortage_end(TN_SHORTAGE_DESCRIPTORS);

@@ -1,5 +1,5 @@
 /*
- * When one of its libraries runs out of memory, file descriptors or threads, tenured exits with a
+ * When one of its libraries runs out of memory or file descriptors, tenured exits with a
  * message and status 1. As after a kill, nothing that was acknowledged is lost.
  *
  * The libraries do not handle this well themselves. libuv calls abort(), OpenSSL dereferences a

@@ -321,9 +321,6 @@ static void prepare_opening(struct daemon *daemon)
 
 static int open_node(struct daemon *daemon)
 {
-    /* libuv looks up names on half of its threads: enough for a lookup of each member at once, so
-     * that names which a dead name service does not answer delay no other. */
-    setenv("UV_THREADPOOL_SIZE", "32", 0);
     char why[1024] = "";
     char logged[1024] = "";
     uint32_t wait_s = 1;
