@@ -10,7 +10,9 @@
  *   - a save() that leaves something out, and a load() that adds to the old state;
  *   - a covered() that is ahead of what a crash keeps, and a slot that is stored apart from
  *     its state;
- *   - files that change between pin_files() and unpin_files().
+ *   - files that change between pin_files() and unpin_files();
+ *   - a digest() of the machine that fails, differs for equal states, or reads outside its pinned
+ *     state.
  * It also fails if the digest never changes, or if covered() never rises.
  *
  * The same seed gives the same run, if the machine and its files are deterministic.
@@ -61,7 +63,8 @@ struct tn_sim_options {
     size_t (*draw)(void *context, uint64_t random, void *value, size_t capacity);
     /* Return a hash of the whole state, including values that are executed and not committed yet.
      * Equal states must have equal digests, whatever their layout in memory. See tn_sim_hash().
-     * [only with `data_bytes`: a hash of these bytes] */
+     * A machine with its own digest() does not need this. That one is always compared, too, but
+     * only after each commit() if the machine has commit(). [a hash of the `data_bytes`, if any] */
     uint64_t (*digest)(void *data);
     /* Check a rule of your own, whenever a digest is taken. Return NULL if it holds, else a
      * sentence for the report. [none] */

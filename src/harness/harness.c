@@ -240,9 +240,12 @@ static int take_options(struct tn__harness *harness, const struct tn_size *sizes
     }
     harness->machine = *(const struct tn_state_machine *)machine.own;
     options->machine = &harness->machine;
-    if ((options->open == NULL || options->digest == NULL) && harness->machine.data_bytes == 0) {
-        return refuse(harness, TN_ERROR_INVALID,
-                      "Set the options `open` and `digest`, or the machine's `data_bytes`.");
+    bool has_digest = options->digest != NULL || harness->machine.digest != NULL;
+    if ((options->open == NULL || !has_digest) && harness->machine.data_bytes == 0) {
+        return refuse(
+            harness, TN_ERROR_INVALID,
+            "Set the options `open` and `digest`, or the machine's `data_bytes`. A machine "
+            "with digest() needs only `open`.");
     }
     if (options->open != NULL) {
         harness->machine.data = harness; /* it is not used, and must not be NULL */
@@ -263,7 +266,10 @@ static void expect_evidence(struct tn__harness *harness)
     if (options->values_count < VALUES_DEFAULT) {
         return;
     }
-    if (!harness->has_changed) {
+    if (harness->machine.digest != NULL && harness->has_changed && !harness->has_own_changed) {
+        tn__harness_object(harness, 0,
+                           "no value has changed the machine's digest(). It must cover the state.");
+    } else if (!harness->has_changed && !harness->has_own_changed) {
         tn__harness_object(harness, 0,
                            "no value has changed the digest. It must cover the state, and draw() "
                            "must make values that change it.");

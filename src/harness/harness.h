@@ -28,18 +28,36 @@ struct tn__harness {
     struct tn_sim_report report;
     int error; /* the first one; the report has its text */
     uint64_t seed;
-    uint64_t last_digest;   /* of the replay */
-    bool has_last_digest;   /* the present pass of the replay has executed a value */
-    bool has_changed;       /* a value of the replay has changed the digest */
-    bool has_covered_risen; /* at any member, between two starts or loads */
-    bool has_skipped_child; /* the replay in a child process has not come to its end */
+    uint64_t last_digest;     /* of the replay */
+    uint64_t last_own_digest; /* likewise, by the machine's digest() */
+    bool has_last_digest;     /* the present pass of the replay has executed a value */
+    bool has_changed;         /* a value of the replay has changed the digest */
+    bool has_own_changed;     /* likewise, the machine's digest() */
+    bool has_covered_risen;   /* at any member, between two starts or loads */
+    bool has_skipped_child;   /* the replay in a child process has not come to its end */
     char root[TN_HARNESS_PATH_BYTES - 64]; /* of all directories */
+};
+
+/* The first result of the machine's own digest() at a slot. */
+struct tn__harness_own_digest {
+    bool is_taken;
+    uint32_t member;
+    uint64_t digest;
+};
+
+/* The calls of the machine's own digest() for one state. */
+struct tn__harness_steps {
+    void *pinned; /* NULL: no step is left */
+    uint64_t slot;
+    uint64_t digest;
+    uint32_t count;
 };
 
 /* The first execution of a slot. */
 struct tn__harness_record {
     uint64_t slot;
     uint64_t digest;
+    struct tn__harness_own_digest own_digest;
     uint64_t result; /* a hash */
     uint32_t member;
     bool was_proposer;
@@ -65,6 +83,8 @@ struct tn__harness_member {
     tn__file inboxes;        /* a real directory */
     struct tn_files *pinned; /* NULL: no files are */
     uint64_t pinned_hash;
+    struct tn__harness_steps steps; /* they go on after the next run */
+    uint64_t own_digest;            /* what `steps` must result in */
     /* Where its state comes from: the end of a sentence that begins with "Member a". */
     char origin[TN_HARNESS_ORIGIN_BYTES];
     char path[TN_HARNESS_PATH_BYTES];
@@ -79,8 +99,9 @@ struct tn__harness_cluster {
     uint32_t values_left; /* to propose */
     bool is_calm;         /* no further fault begins */
     bool has_first_digest;
-    uint64_t first_digest;              /* of a new state */
-    struct tn__harness_record *records; /* by rising slot */
+    uint64_t first_digest;                          /* of a new state */
+    struct tn__harness_own_digest first_own_digest; /* likewise */
+    struct tn__harness_record *records;             /* by rising slot */
     uint32_t records_count;
     struct tn__harness_member members[TN_PROCESSES_MAX];
 };
@@ -96,7 +117,7 @@ void tn__harness_io_failed(struct tn__harness *harness, const char *path);
 /* The program's functions, or their defaults. open() returns NULL after an objection. */
 void *tn__harness_open(struct tn__harness *harness, const char *directory, bool has_crashed);
 void tn__harness_close(const struct tn__harness *harness, void *data);
-/* It also checks the invariant. */
+/* It also checks the invariant. Constant if there is only the machine's own digest(). */
 uint64_t tn__harness_digest(struct tn__harness *harness, void *data, uint64_t slot);
 /* The result lies in `room`. It has passed before_propose() of the state `data`.
  * `skips_preparation` gets whether the program proposes it without prepare_value(). */
@@ -107,6 +128,17 @@ struct tn__span tn__harness_draw(struct tn__harness *harness, void *data, uint64
 uint64_t tn__harness_result(const struct tn_execution *execution);
 /* The beginning of a value, in quotes. */
 void tn__harness_show(char text[TN_HARNESS_SHOWN_BYTES], const void *bytes, size_t count);
+
+/* ---- harness_digest.c ------------------------------------------------------------------------ */
+
+/* The machine's own digest() of a state that has no open run. 0 if it has no such function. */
+uint64_t tn__harness_own_digest(struct tn__harness *harness, void *data, uint64_t slot);
+/* Compare the member's own digest() with the first one of its slot, unless a run is open. `advice`:
+ * where to look if the states may differ. */
+void tn__harness_judge_own_digest(struct tn__harness_member *member,
+                                  struct tn__harness_own_digest *first, const char *advice);
+/* Unpin the state of a digest() that has steps left. */
+void tn__harness_cancel_own_digest(struct tn__harness_member *member);
 
 /* ---- harness_cluster.c ----------------------------------------------------------------------- */
 

@@ -27,6 +27,10 @@
  * it may sync, so most crashes come without it. */
 #define COVERED_BEFORE_CRASH_ONE_IN 4U
 
+#define EXECUTION_ADVICE                                                                           \
+    "Look for a use of the clock, random numbers, addresses, global variables, threads or "        \
+    "`proposed_here` in execute(), and for a retry or rollback that does not undo its work."
+
 #define NAME(index) ((char)('a' + (index)))
 #define OBJECT(member, slot, ...) tn__harness_object((member)->cluster->harness, slot, __VA_ARGS__)
 
@@ -53,8 +57,8 @@ static void expect_success(const struct tn__harness_member *member, const char *
 /* ---- Digests --------------------------------------------------------------------------------- */
 
 /* The last record up to this slot. NULL: there is none. */
-static const struct tn__harness_record *record_at(const struct tn__harness_cluster *cluster,
-                                                  uint64_t slot)
+static struct tn__harness_record *record_at(const struct tn__harness_cluster *cluster,
+                                            uint64_t slot)
 {
     uint32_t count = cluster->records_count;
     while (count > 0 && cluster->records[count - 1].slot > slot) {
@@ -68,6 +72,13 @@ static const char *earlier(const struct tn__harness_member *member,
                            const struct tn__harness_record *record)
 {
     return record->member == member->index ? "Earlier, member" : "Member";
+}
+
+static void judge_own_digest(struct tn__harness_member *member, const char *advice)
+{
+    struct tn__harness_record *record = record_at(member->cluster, member->slot);
+    tn__harness_judge_own_digest(
+        member, record != NULL ? &record->own_digest : &member->cluster->first_own_digest, advice);
 }
 
 /* The member's state was replaced by that after `slot`. `advice`: where to look if it is not. */
@@ -91,6 +102,7 @@ static void expect_state(struct tn__harness_member *member, uint64_t slot, const
                record->slot, NAME(member->index), member->origin, earlier(member, record),
                NAME(record->member), record->origin, advice);
     }
+    judge_own_digest(member, advice);
 }
 
 static void report_execution(const struct tn__harness_member *member,
@@ -147,6 +159,7 @@ static void judge_execution(struct tn__harness_member *member, const struct tn_e
     } else if (own.digest != first->digest || own.result != first->result) {
         report_execution(member, execution, &own, first);
     }
+    judge_own_digest(member, EXECUTION_ADVICE);
 }
 
 /* ---- Files ----------------------------------------------------------------------------------- */
@@ -297,6 +310,7 @@ static int load_files(void *data, uint32_t group, const char *directory)
         expect_files_unchanged(&member->cluster->members[i], "execute()");
     }
     finish_unpin(member);
+    tn__harness_cancel_own_digest(member);
     int error = has_failed(member) ? TN_ERROR_CANCELLED
                                    : program_of(member)->load_files(member->data, group, directory);
     if (error != TN_OK) {
@@ -387,11 +401,12 @@ static int commit(void *data, uint32_t group, uint64_t slot)
                NAME(member->index), error == TN_ROLLED_BACK ? "it rolls back" : tn_strerror(error),
                member->origin);
     } else if (error == TN_OK) {
-        member->is_in_run = false;
         expect_state(
             member, slot,
             "The digest has changed in commit(). Either digest() misses values that are not "
             "committed yet, or it includes the stored slot, or commit() changes the state.");
+        member->is_in_run = false;
+        judge_own_digest(member, EXECUTION_ADVICE);
         expect_files_unchanged(member, "execute(), commit()");
     }
     return error;
@@ -436,6 +451,7 @@ static int load(void *data, uint32_t group, struct tn_checkpoint *from)
     if (has_failed(member)) {
         return TN_ERROR_CANCELLED;
     }
+    tn__harness_cancel_own_digest(member);
     int error = program->load != NULL
                     ? program->load(member->data, group, from)
                     : tn_checkpoint_read(from, member->data, program->data_bytes, &count);
@@ -548,6 +564,7 @@ void tn__harness_member_close(void *context, uint32_t process)
     }
     member->has_crashed_pinned = member->has_crashed_pinned || member->owes_unpin;
     finish_unpin(member);
+    tn__harness_cancel_own_digest(member);
     tn__harness_close(cluster->harness, member->data);
     member->data = NULL;
     member->is_in_run = member->has_failed_call = false;

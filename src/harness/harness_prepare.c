@@ -15,8 +15,10 @@ static int judge_preparation(struct tn__harness *harness, void *data, uint64_t s
         return TN_ERROR_CANCELLED;
     }
     uint64_t digest = tn__harness_digest(harness, data, slot);
+    uint64_t own = tn__harness_own_digest(harness, data, slot);
     int error = harness->machine.prepare_value(data, preparation);
-    if (tn__harness_digest(harness, data, slot) != digest) {
+    if (tn__harness_digest(harness, data, slot) != digest ||
+        tn__harness_own_digest(harness, data, slot) != own) {
         char shown[TN_HARNESS_SHOWN_BYTES];
         tn__harness_show(shown, preparation->bytes, preparation->bytes_count);
         tn__harness_object(harness, slot,
@@ -30,7 +32,8 @@ static int judge_preparation(struct tn__harness *harness, void *data, uint64_t s
 
 int tn__harness_member_prepare(void *data, const struct tn_preparation *preparation)
 {
-    const struct tn__harness_member *member = data;
+    struct tn__harness_member *member = data;
+    tn__harness_cancel_own_digest(member); /* a node has one digest under way at most */
     return judge_preparation(member->cluster->harness, member->data, member->slot, preparation);
 }
 

@@ -83,7 +83,11 @@ static uint64_t execute_value(struct tn__harness *harness, void *data,
     harness->has_changed =
         harness->has_changed || (harness->has_last_digest && digest != harness->last_digest);
     harness->last_digest = digest;
+    uint64_t own = tn__harness_own_digest(harness, data, slot);
+    harness->has_own_changed |= harness->has_last_digest && own != harness->last_own_digest;
+    harness->last_own_digest = own;
     harness->has_last_digest = true;
+    digest = tn_sim_hash(digest, &own, sizeof(own));
     return tn_sim_hash(tn__harness_result(&execution), &digest, sizeof(digest));
 }
 
