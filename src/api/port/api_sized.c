@@ -2,14 +2,27 @@
  * add fields. base/sizes.h converts these structs between the calling program's layout and the
  * library's. Structs passed to callbacks are not converted, so a program is refused if its
  * callbacks expect longer structs than the library has. */
+#define _GNU_SOURCE
 #include <stdlib.h>
 
 #include "base/sizes.h"
 #include "base/text.h"
 #include "flags/node_flags.h"
+#include "node/node_front.h"
 #include "node/node_health.h"
 
 #define IS_LONGER(sizes, name) (tn__sizes_bytes(sizes, TN__STRUCT_##name) > sizeof(struct name))
+
+/* The symbols of 0.1.0 pass no sizes (first_symbols.c). A binding may call them by mistake. */
+static void warn_of_first_symbol(const struct tn_node *node, const char *name)
+{
+    tn__node_log(node, TN_LEVEL_WARNING,
+                 "this program calls the symbol %s, which takes the structs of version 0.1.0, and "
+                 "ignores each option and callback that was added since. Compile the program with "
+                 "the current headers. A binding must call %s_sized() and the other _sized "
+                 "functions (docs/reference/library.md)",
+                 name, name);
+}
 
 /* ---- The options of a node ------------------------------------------------------------------- */
 
@@ -58,7 +71,11 @@ int tn_node_open_sized(const struct tn_size *sizes, struct tn_node **node,
     *node = NULL;
     struct node_options taken;
     int error = take_node_options(&taken, sizes, options, why, why_size);
-    return error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
+    error = error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
+    if (error == TN_OK && sizes == NULL) {
+        warn_of_first_symbol(*node, "tn_node_open");
+    }
+    return error;
 }
 
 /* After flag parsing, set `array->given` to the array (of members or of lease tables) to return to
@@ -193,6 +210,9 @@ int tn_group_open_sized(const struct tn_size *sizes, struct tn_node *node,
     if (unknown != 0) {
         *group = NULL;
         return tn__sizes_refuse(unknown, why, why_size);
+    }
+    if (sizes == NULL) {
+        warn_of_first_symbol(node, "tn_group_open");
     }
     tn__node_note_opening(node, true);
     int error = tn__own_group_open(node, &own, group, why, why_size);
