@@ -334,6 +334,7 @@ void tn__log_forwards_new_leader(struct tn__log_turn *turn, uint32_t leader)
     struct tn_log *log = turn->log;
     tn_assert(leader < log->options.nodes_count);
     log->peers[leader].answers_at = 0;
+    log->forward_at = turn->now; /* a refusal was that of its predecessor */
     for (uint32_t i = 0; i < log->options.nodes_count && log->own.count > log->own.waiting; i++) {
         if (i != leader && i != tn__log_self(log) && log->peers[i].answers_at == 0) {
             log->peers[i].answers_at = arrival_time(log, i, turn->now);

@@ -7,6 +7,7 @@
 #include "log/log_leave.h"
 #include "log/log_round_trips.h"
 #include "replica/peers/replica_health.h"
+#include "replica/peers/replica_links.h"
 #include "replica/replica_release.h"
 
 /* Below TN_FEATURE_RECALLS no member answers. Late forwards are then refused for so long, or for two
@@ -105,8 +106,7 @@ static void announce_closing(struct tn__replica_group *group)
     /* The last heartbeat of a free group's leader must precede CLOSING. */
     tn__replica_event(replica, group, &(struct tn_log_event){.kind = TN_LOG_EVENT_TIMER});
     stop->phase = TN_STOP_ANNOUNCED;
-    stop->unanswered = group->peers & replica->frames.connected[TN_CHANNEL_CONTROL] &
-                       ~tn__member_bit(tn__replica_self(replica));
+    stop->unanswered = group->peers & tn__replica_connected_peers(replica);
     stop->answers_end_at = TN_TIME_NEVER;
     if (tn__replica_level(replica) < TN_FEATURE_RECALLS) {
         stop->answers_end_at =

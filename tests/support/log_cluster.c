@@ -11,6 +11,7 @@
 
 #include "base/numbers.h"
 #include "base/random.h"
+#include "log/log_leave.h"
 #include "log/log_witness.h"
 #include "replica/durable/recovery.h"
 
@@ -585,6 +586,7 @@ void log_cluster_start(struct log_cluster *cluster, uint32_t index)
     memset(node->reads, 0, READS_MAX * sizeof(node->reads[0]));
     node->log = tn_log_init(memory, &node->options, &recovered, cluster->now);
     node->has_position = false;
+    tn__log_follow_level(node->log, &cluster->level);
     tn__log_set_roles(node->log,
                       &(struct tn__log_roles){cluster->witnesses, cluster->leaving, false});
     restore(node, &recovered);

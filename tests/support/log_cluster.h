@@ -116,6 +116,7 @@ struct log_cluster {
     uint32_t cut;         /* members that neither send nor receive */
     uint32_t witnesses;   /* of cluster_new_with_witnesses() */
     uint32_t leaving;     /* of cluster_set_leaving() */
+    uint32_t level;       /* the feature level of all members. [0] */
     uint32_t value_bytes; /* of each proposal. [100] */
     uint64_t contents;    /* given out so far */
     struct cluster_mail *mail;
