@@ -52,6 +52,7 @@ static void begin_stop(struct tn__replica_group *group, enum tn__stop_phase phas
 static void stop_all_groups(struct tn__replica *replica, enum tn__stop_phase phase)
 {
     replica->is_stopping = true;
+    tn__replica_report_stop(replica);
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         begin_stop(&replica->groups[replica->order[i]], phase);
     }
