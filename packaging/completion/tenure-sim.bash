@@ -13,7 +13,7 @@ _tenure_sim() {
         ;;
     *:run)
         options="--seed --seeds --seconds --events --nodes --threads --without --workload --slow
-            --trace --quiet --json --help --version"
+            --trace --verbose --quiet --json --help --version"
         ;;
     *:play)
         options="--rewrite --svg --explain --json --help --version"

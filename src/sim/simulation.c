@@ -406,7 +406,7 @@ static void heal(struct tn__simulation *simulation)
     tn__service_clients_rest(simulation->callers, true);
 }
 
-static void run_calm(struct tn__simulation *simulation)
+static void run_healed(struct tn__simulation *simulation)
 {
     await_members(simulation);
     if (simulation->swarm.faults.retimes != 0) {
@@ -458,7 +458,7 @@ static void run_after_faults(struct tn__simulation *simulation)
     if (simulation->swarm.has_calm_loss) {
         run_recovery(simulation);
     }
-    run_calm(simulation);
+    run_healed(simulation);
     tn__jobs_try_outages(simulation->jobs, simulation->faults,
                          tn__faults_round_trip_ns(&simulation->swarm.faults));
     if (!has_failed(simulation) && !simulation->swarm.spares_last_crash) {
@@ -481,6 +481,31 @@ static void fill_result(struct tn__simulation *simulation, struct tn__simulation
     result->faults_on = simulation->swarm.faults.faults;
     result->scopes = tn__swarm_scopes(&simulation->swarm);
     result->violations = simulation->world->violations;
+}
+
+static void free_parts(struct tn__simulation *simulation)
+{
+    tn__jobs_free(simulation->jobs);
+    tn__world_free(simulation->world);
+    free(simulation->digests);
+    free(simulation->leases);
+    free(simulation->members);
+    free(simulation->witnesses);
+    free(simulation->placements);
+    free(simulation->progress);
+    free(simulation->truth);
+    free(simulation->steps);
+    free(simulation->member_answers);
+    tn__log_judge_free(simulation->logs);
+    tn__faults_free(simulation->faults);
+    tn__lock_clients_free(simulation->locks);
+    free(simulation->lock_trials);
+    free(simulation->clients);
+    tn__service_judge_free(simulation->service);
+    free(simulation->callers);
+    free(simulation->calm_judge);
+    free(simulation->calm_programs);
+    free(simulation->calm_operator);
 }
 
 void tn__simulation_run(const struct tn__simulation_request *request,
@@ -515,12 +540,18 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.jobs = tn__jobs_new(simulation.locks, &simulation.swarm);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
-    tn__faults_operate(simulation.faults, simulation.truth);
+    bool is_calm = tn__swarm_is_calm(&simulation.swarm);
+    if (is_calm) {
+        tn__simulation_begin_calm(&simulation);
+        begin_phase(&simulation, TN_SIMULATION_CALM);
+    } else {
+        tn__faults_operate(simulation.faults, simulation.truth);
+    }
     run_episodes(&simulation, request);
     result->events_under_faults = world->events;
     result->counts_under_faults = world->counts;
     if (!has_failed(&simulation)) {
-        run_after_faults(&simulation);
+        (is_calm ? tn__simulation_end_calm : run_after_faults)(&simulation);
     }
     if (has_failed(&simulation) && world->violations.list[0].process == TN_WORLD_NONE) {
         tn__faults_explain(simulation.faults);
@@ -528,24 +559,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     tn__world_check(world);
     tn__log_judge_histories(simulation.logs);
     fill_result(&simulation, result);
-    tn__jobs_free(simulation.jobs);
-    tn__world_free(world);
-    free(simulation.digests);
-    free(simulation.leases);
-    free(simulation.members);
-    free(simulation.witnesses);
-    free(simulation.placements);
-    free(simulation.progress);
-    free(simulation.truth);
-    free(simulation.steps);
-    free(simulation.member_answers);
-    tn__log_judge_free(simulation.logs);
-    tn__faults_free(simulation.faults);
-    tn__lock_clients_free(simulation.locks);
-    free(simulation.lock_trials);
-    free(simulation.clients);
-    tn__service_judge_free(simulation.service);
-    free(simulation.callers);
+    free_parts(&simulation);
 }
 
 tn__fault_set tn__simulation_shrink(const struct tn__simulation_request *request)

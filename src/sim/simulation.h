@@ -12,6 +12,7 @@
  *     --> etcd's server: its clients are answered, then one trial (swarm.h), and all leases end
  *     --> machines get stuck, and their group has a leader that can work            (S4)
  *     --> crash all nodes, start again, and once more                             (restart)
+ * A calm world has no faults and no healing, and ends when its members have converged.
  * A minority may stay faulty throughout (faults/faults_lasting.c). The judges of leases and logs
  * watch every step, and the histories of the clients are judged at the end. A run is a function of
  * its request: two runs with the same hash over all events
@@ -29,6 +30,7 @@ enum tn__simulation_phase {
     TN_SIMULATION_STEADY,     /* everything has an owner, and shall keep it */
     TN_SIMULATION_RESTARTED,  /* all nodes have crashed and started again */
     TN_SIMULATION_RECOVERED,  /* the only member of a new cluster has started */
+    TN_SIMULATION_CALM,       /* a calm world is set up, and no node has started */
 };
 
 /* For canaries: a run that goes wrong on purpose. Called when a phase begins; may do anything. */

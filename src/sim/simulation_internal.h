@@ -1,4 +1,4 @@
-/* The state of a run, and the waits that simulation.c and simulation_store.c share. */
+/* The state of a run, and the waits that the files simulation*.c share. */
 #ifndef TN_SIM_SIMULATION_INTERNAL_H
 #define TN_SIM_SIMULATION_INTERNAL_H
 
@@ -25,6 +25,9 @@ struct tn__simulation {
     struct tn__log_clients *clients;
     struct tn__service_judge *service;
     struct tn__service_clients *callers;
+    struct tn__calm_judge *calm_judge; /* these three are NULL unless the world is calm */
+    struct tn__calm_programs *calm_programs;
+    struct tn__calm_operator *calm_operator;
     uint64_t answers;       /* that clients had when the wait for more of them began */
     uint64_t ended_tenures; /* in the steady phase */
     uint64_t hash[2];       /* of all that was seen so far */
@@ -107,5 +110,11 @@ void tn__simulation_await_callers(struct tn__simulation *simulation, const char 
 
 /* Stop etcd's clients, and compare the members' key-value stores when the logs have converged. */
 void tn__simulation_compare_stores(struct tn__simulation *simulation, const char *rule);
+
+/* Give a calm world its judge, its programs and its operator. */
+void tn__simulation_begin_calm(struct tn__simulation *simulation);
+
+/* Run until their calls and tasks have ended, and the members are equal. */
+void tn__simulation_end_calm(struct tn__simulation *simulation);
 
 #endif

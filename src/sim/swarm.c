@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
+#include "sim/swarm_internal.h"
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
 #define JOBS_TRIES_MAX 32
@@ -30,15 +31,6 @@
      BIT(SYNC_FAILED) | BIT(DISK_FULL) | BIT(FILE_LOST) | BIT(OVERLAP) | BIT(WRONG_LEADER) |       \
      BIT(OPERATED))
 #define LEASE_FAULTS (BIT(COPY) | TN_MEMBER_FAULTS)
-
-static uint64_t pick(uint64_t *random, const uint64_t *from, size_t count)
-{
-    return from[tn__random_below(random, count)];
-}
-
-#define PICK(random, ...)                                                                          \
-    pick(random, (const uint64_t[]){__VA_ARGS__},                                                  \
-         sizeof((const uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t))
 
 static bool is_about_members(const struct tn__swarm_request *request)
 {
@@ -735,12 +727,21 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
 
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
-    (request->workload == TN_WORKLOAD_JOBS ? draw_with_jobs : draw_options)(request, swarm);
+    if (request->workload == TN_WORKLOAD_CALM) {
+        tn__swarm_draw_calm(request, swarm);
+    } else if (request->workload == TN_WORKLOAD_JOBS) {
+        draw_with_jobs(request, swarm);
+    } else {
+        draw_options(request, swarm);
+    }
 }
 
 uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)
 {
     const struct tn__world_options *world = &swarm->world;
+    if (tn__swarm_is_calm(swarm)) {
+        return 0; /* the rare states need faults */
+    }
     uint32_t has_model = world->standby_count != 0 && world->changes == 0;
     uint32_t tries_slow = swarm->is_slow && swarm->clients.count > 0 && !swarm->spares_lease_trials;
     uint32_t recovers = swarm->losses_count > 0 || swarm->has_calm_loss;
@@ -762,7 +763,7 @@ static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)
                  callers->think_ns, swarm->trial);
 }
 
-void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
+static void print_options(const struct tn__swarm *swarm, struct tn__text *text)
 {
     const struct tn__world_options *world = &swarm->world;
     const struct tn_log_options *log = &world->log;
@@ -830,4 +831,9 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
         }
     }
     tn__text_add(text, "\n");
+}
+
+void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
+{
+    (tn__swarm_is_calm(swarm) ? tn__swarm_print_calm : print_options)(swarm, text);
 }

@@ -6,6 +6,7 @@
 #define TN_SIM_SWARM_H
 
 #include "base/text.h"
+#include "sim/calm/calm_programs.h"
 #include "sim/faults/faults.h"
 #include "sim/clients/lock_clients.h"
 #include "sim/clients/log_clients.h"
@@ -20,6 +21,7 @@ enum tn__workload {
     TN_WORKLOAD_MEMBERS,  /* logs or that server, with members that change, and witnesses */
     TN_WORKLOAD_RECOVERY, /* the same, and each seed loses a majority */
     TN_WORKLOAD_JOBS,     /* leases or etcd's server, with the client of `tenure lock` */
+    TN_WORKLOAD_CALM,     /* programs and an operator without faults (calm/calm_judge.h) */
 };
 
 /* What happens to a cluster with etcd's server after the faults, one thing alone. */
@@ -36,6 +38,7 @@ enum tn__trial {
 struct tn__swarm {
     struct tn__world_options world;
     struct tn__faults_options faults;
+    struct tn__calm_options calm;
     struct tn__lock_clients_options locks;      /* count 0: there are none */
     struct tn__log_clients_options clients;     /* count 0: there are none */
     struct tn__service_clients_options callers; /* with world.store */
@@ -57,7 +60,13 @@ struct tn__swarm_request {
     bool is_slow;   /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
     bool aims;      /* with AT_MARK, stress of the storage and comparisons; tenure-sim sets it */
     bool prepares;  /* the registers have prepare_value(), if the seed begins at its level (N7) */
+    tn_time write_ns; /* a calm world's mean time between two values; 0: by the seed */
 };
+
+static inline bool tn__swarm_is_calm(const struct tn__swarm *swarm)
+{
+    return swarm->calm.threads_count != 0;
+}
 
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm);
 

@@ -1,16 +1,21 @@
 /* The program `tenure-sim run` itself: its statuses, its last line, its refusals. */
 /* needs: bin/tenure-sim */
-#define _POSIX_C_SOURCE 200809L
+#define _XOPEN_SOURCE 700
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
+
+#include "sim/verdicts.h"
 
 #define OUTPUT_BYTES 65536U
 
@@ -31,6 +36,77 @@ static int run(const char *arguments)
     int status = pclose(pipe);
     assert_true(WIFEXITED(status));
     return WEXITSTATUS(status);
+}
+
+/* The same with a terminal as the standard output. */
+static int run_at_terminal(const char *arguments)
+{
+    int master = posix_openpt(O_RDWR | O_NOCTTY);
+    assert_true(master >= 0 && grantpt(master) == 0 && unlockpt(master) == 0);
+    char command[1024];
+    snprintf(command, sizeof(command), TN_BINARY_DIR "/bin/tenure-sim run %s >%s", arguments,
+             ptsname(master));
+    FILE *pipe = popen(command, "r");
+    assert_non_null(pipe);
+    size_t length = 0;
+    ssize_t count;
+    while ((count = read(master, output + length, sizeof(output) - 1 - length)) > 0) {
+        length += (size_t)count;
+    }
+    output[length] = '\0';
+    int status = pclose(pipe);
+    close(master);
+    assert_true(WIFEXITED(status));
+    return WEXITSTATUS(status);
+}
+
+static unsigned count_lines(void)
+{
+    unsigned count = 0;
+    for (const char *at = output; *at != '\0'; at++) {
+        count += *at == '\n';
+    }
+    return count;
+}
+
+static void A_terminal_gets_the_summary_and_a_pipe_the_details(void **state)
+{
+    (void)state;
+    assert_int_equal(run_at_terminal("--workload lease --nodes 3 --seed 5 --events 300"), 0);
+    assert_int_equal(count_lines(), 10);
+    assert_non_null(strstr(output, "seed 5: 3 members with leases\r\n"));
+    assert_non_null(strstr(output, "\nnetwork "));
+    assert_non_null(strstr(output, "\nsafety     ok"));
+    assert_non_null(strstr(output, "\nprogress   ok"));
+    assert_int_equal(run("--workload lease --seed 5 --events 300"), 0);
+    assert_null(strstr(output, "\nsafety "));
+    unsigned details = count_lines();
+    assert_true(details > 100);
+    assert_int_equal(run_at_terminal("--workload lease --seed 5 --events 300 --verbose"), 0);
+    assert_int_equal(count_lines(), details + 9);
+    assert_int_equal(run_at_terminal("--workload lease --seed 5 --events 300 --json"), 0);
+    assert_string_equal(output + strlen(output) - 3, "}\r\n");
+}
+
+static void add_run(struct tn__verdicts *verdicts, uint64_t seed, struct tn__violations violations)
+{
+    struct tn__text text;
+    tn__text_init(&text, output, sizeof(output));
+    tn__verdicts_add(verdicts, seed, &violations);
+    tn__verdicts_print(verdicts, &text);
+}
+
+static void Safety_and_progress_have_verdicts_of_their_own(void **state)
+{
+    (void)state;
+    struct tn__verdicts verdicts = {0};
+    add_run(&verdicts, 9, (struct tn__violations){1, {{.rule = "inv.P1"}}});
+    assert_non_null(strstr(output, "\nprogress   not judged"));
+    add_run(&verdicts, 8, (struct tn__violations){2, {{.rule = "members"}, {.rule = "obstacle"}}});
+    add_run(&verdicts, 7, (struct tn__violations){2, {{.rule = "S4"}, {.rule = "linear"}}});
+    add_run(&verdicts, 6, (struct tn__violations){0});
+    assert_string_equal(output, "safety     BROKEN in 2 of 4 runs; seed 7 breaks linear\n"
+                                "progress   BROKEN in 2 of 4 runs; seed 7 breaks S4\n");
 }
 
 static void A_seed_that_passes_ends_with_0_and_one_object(void **state)
@@ -119,6 +195,8 @@ static void Wrong_arguments_end_with_2_and_name_themselves(void **state)
                                         "--workload logs",
                                         "--workload log --without BUGS",
                                         "--workload log --nodes 9",
+                                        "--workload calm --nodes 2",
+                                        "--workload calm --slow",
                                         "--without BUGS",
                                         "--events -1",
                                         "--seconds 0",
@@ -135,6 +213,8 @@ static void Wrong_arguments_end_with_2_and_name_themselves(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(A_terminal_gets_the_summary_and_a_pipe_the_details),
+        cmocka_unit_test(Safety_and_progress_have_verdicts_of_their_own),
         cmocka_unit_test(A_seed_that_passes_ends_with_0_and_one_object),
         cmocka_unit_test(Seconds_and_nodes_bound_the_run_and_threads_do_not_change_it),
         cmocka_unit_test(The_trace_prints_what_happens),

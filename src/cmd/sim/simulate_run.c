@@ -2,12 +2,20 @@
 #include "cmd/sim/simulate.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "cmd/sim/simulate_run.h"
 #include "flags/flags.h"
 
 /* With --seconds alone, that many events: the seconds decide. */
 #define EVENTS_UNBOUNDED 100000000U
+
+const char *const tn__run_workloads[] = {
+    [TN_WORKLOAD_NODE] = "node",       [TN_WORKLOAD_LEASE] = "lease",
+    [TN_WORKLOAD_LOG] = "log",         [TN_WORKLOAD_STORE] = "store",
+    [TN_WORKLOAD_MEMBERS] = "members", [TN_WORKLOAD_RECOVERY] = "recovery",
+    [TN_WORKLOAD_JOBS] = "jobs",       [TN_WORKLOAD_CALM] = "calm",
+};
 
 static const struct tn__flag option_table[] = {
     TN_FLAG(NUMBER, "seed", "the first seed; the same seed gives the same run", .fallback = "1"),
@@ -25,12 +33,15 @@ static const struct tn__flag option_table[] = {
             .argument = "LIST"),
     TN_FLAG(CHOICE, "workload",
             "what is run: leases, logs, any of all,\netcd's server on a key-value store,\n"
-            "members with witnesses and moving groups,\nthe recovery of such a cluster, or\n"
-            "jobs under tenure lock",
-            .fallback = "node", .choices = "node|lease|log|store|members|recovery|jobs"),
+            "members with witnesses and moving groups,\nthe recovery of such a cluster,\n"
+            "jobs under tenure lock, or programs under\noverload and restarts, without faults",
+            .fallback = "node", .choices = "node|lease|log|store|members|recovery|jobs|calm"),
     TN_FLAG(SWITCH, "slow",
             "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),
+    TN_FLAG(SWITCH, "verbose",
+            "print options, tables and totals, then the\nsummary [a terminal gets only the "
+            "summary,\na pipe all but the summary]"),
     TN_FLAG(SWITCH, "quiet", "no tables of faults and allowances"),
     TN_FLAG(SWITCH, "json", "end with one JSON object"),
 };
@@ -70,13 +81,9 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
     const char *without = tn__flag_text(flags, "without");
     request->swarm.seed = tn__flag_number(flags, "seed");
     request->swarm.nodes = (uint32_t)tn__flag_number(flags, "nodes");
-    request->swarm.workload = strcmp(workload, "lease") == 0      ? TN_WORKLOAD_LEASE
-                              : strcmp(workload, "log") == 0      ? TN_WORKLOAD_LOG
-                              : strcmp(workload, "members") == 0  ? TN_WORKLOAD_MEMBERS
-                              : strcmp(workload, "recovery") == 0 ? TN_WORKLOAD_RECOVERY
-                              : strcmp(workload, "jobs") == 0     ? TN_WORKLOAD_JOBS
-                              : strcmp(workload, "store") == 0    ? TN_WORKLOAD_STORE
-                                                                  : TN_WORKLOAD_NODE;
+    while (strcmp(workload, tn__run_workloads[request->swarm.workload]) != 0) {
+        request->swarm.workload++; /* the flag accepts no other name */
+    }
     request->swarm.is_slow = tn__flag_switch(flags, "slow");
     request->swarm.aims = true;
     request->span_ns = tn__flag_number(flags, "seconds") * TN_SECOND;
@@ -87,17 +94,29 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
     campaign->events_given = tn__flag_given(flags, "events");
     campaign->quiet = tn__flag_switch(flags, "quiet");
     campaign->json = tn__flag_switch(flags, "json");
+    bool is_terminal = isatty(STDOUT_FILENO) != 0;
+    campaign->has_details = !is_terminal || tn__flag_switch(flags, "verbose");
+    campaign->has_summary = is_terminal || tn__flag_switch(flags, "verbose");
     bool traces = tn__flag_switch(flags, "trace");
     request->see = traces ? tn__run_trace : NULL;
     campaign->seeds = traces ? 1 : tn__flag_number(flags, "seeds");
     campaign->threads = traces ? 1 : (uint32_t)tn__flag_number(flags, "threads");
     if (without != NULL && !parse_faults(without, &request->swarm.without)) {
         return tn__flags_refuse(
-            flags, "--without: \"%.80s\" names no fault: see the table of a run", without);
+            flags, "--without: \"%.80s\" names no fault: a run with --verbose lists them", without);
     }
     if (request->swarm.workload >= TN_WORKLOAD_LOG && request->swarm.nodes > TN_WORLD_NODES_MAX) {
         return tn__flags_refuse(flags, "--nodes: at most %u with --workload %s", TN_WORLD_NODES_MAX,
                                 workload);
+    }
+    bool is_calm = request->swarm.workload == TN_WORKLOAD_CALM;
+    if (is_calm && request->swarm.nodes != 0 && request->swarm.nodes < TN_CALM_MEMBERS_MIN) {
+        return tn__flags_refuse(flags,
+                                "--nodes: at least %d with --workload calm, so that one may stop",
+                                TN_CALM_MEMBERS_MIN);
+    }
+    if (is_calm && request->swarm.is_slow) {
+        return tn__flags_refuse(flags, "--slow adds faults: leave it out with --workload calm");
     }
     return true;
 }

@@ -4,7 +4,8 @@
  * campaign of many prints one line for each fault: in how many seeds it happened; a fault that was
  * on and never happened in a long campaign fails it, because then nothing was shown about it. So
  * does a rare state that was reached too seldom (sim/coverage.h). The first violation is shrunk:
- * faults are left off for as long as some violation stays. */
+ * faults are left off for as long as some violation stays. A terminal gets only the failures and a
+ * summary, unless --verbose is given. */
 #define _POSIX_C_SOURCE 200809L
 
 #include <inttypes.h>
@@ -18,16 +19,12 @@
 
 #include "base/numbers.h"
 #include "cmd/sim/simulate_run.h"
-#include "sim/coverage.h"
-#include "sim/judges/allowances.h"
-
-#define FAILED_SEEDS_MAX 32U
 
 /* From so many seeds on, a fault that never happened is a failure of the campaign. */
 #define CAMPAIGN_SEEDS_MIN 500U
 
 /* The other totals, as text and as JSON. */
-#define COUNTS 5U
+#define COUNTS (TN_RUN_ANSWERS + 1U)
 static const char *const count_names[COUNTS][2] = {{"tenures", "tenures"},
                                                    {"locks of clients", "locks"},
                                                    {"slots", "committed"},
@@ -42,28 +39,6 @@ static const struct {
 #define ALLOWANCE_ROW(name, rule, reason) {#name, rule, reason},
     TN_ALLOWANCE_TABLE(ALLOWANCE_ROW)
 #undef ALLOWANCE_ROW
-};
-
-struct totals {
-    const struct tn__run_campaign *campaign;
-    atomic_uint_fast64_t next; /* offset of the next seed to run */
-    pthread_mutex_t lock;      /* of what follows */
-    uint64_t seeds;
-    uint64_t events;
-    uint64_t events_under_faults;
-    uint64_t counts[COUNTS];
-    uint64_t violations;
-    uint64_t hash[2]; /* of all runs together, whatever their order */
-    uint64_t on[TN_FAULTS_COUNT];
-    uint64_t hit_seeds[TN_FAULTS_COUNT];
-    uint64_t hits[TN_FAULTS_COUNT];
-    uint64_t allowed_seeds[TN_ALLOWANCES_COUNT];
-    uint64_t allowed[TN_ALLOWANCES_COUNT];
-    struct tn__coverage coverage;
-    struct tn__jobs_counts jobs; /* only the outages */
-    double simulated_seconds;
-    uint64_t failed[FAILED_SEEDS_MAX];
-    uint32_t failed_count;
 };
 
 /* ---- When an assertion ends the process ------------------------------------------------------ */
@@ -114,11 +89,13 @@ static void print_violations(uint64_t seed, const struct tn__simulation_result *
     fflush(stdout);
 }
 
-static void add_result(struct totals *totals, uint64_t seed,
+static void add_result(struct tn__run_totals *totals, uint64_t seed,
                        const struct tn__simulation_result *result)
 {
-    const uint64_t counts[COUNTS] = {result->tenures, result->counts.locks, result->committed,
-                                     result->counts.calls, result->counts.answers};
+    const uint64_t counts[TN_RUN_COUNTS] = {
+        result->tenures,           result->counts.locks,          result->committed,
+        result->counts.calls,      result->counts.answers,        result->counts.stops,
+        result->counts.hand_overs, result->counts.member_changes, result->counts.overloads};
     pthread_mutex_lock(&totals->lock);
     totals->seeds++;
     totals->events += result->events;
@@ -126,7 +103,7 @@ static void add_result(struct totals *totals, uint64_t seed,
     totals->simulated_seconds += (double)result->simulated_ns / 1e9;
     totals->hash[0] ^= result->hash[0] * (2 * seed + 1);
     totals->hash[1] ^= result->hash[1] * (2 * seed + 1);
-    for (uint32_t i = 0; i < COUNTS; i++) {
+    for (uint32_t i = 0; i < TN_RUN_COUNTS; i++) {
         totals->counts[i] += counts[i];
     }
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
@@ -143,10 +120,11 @@ static void add_result(struct totals *totals, uint64_t seed,
     }
     totals->jobs.outages_balanced += result->jobs.outages_balanced;
     totals->jobs.outages_witnessed += result->jobs.outages_witnessed;
+    tn__verdicts_add(&totals->verdicts, seed, &result->violations);
     tn__coverage_add(&totals->coverage, result);
     if (result->violations.count != 0) {
         totals->violations += result->violations.count;
-        if (totals->failed_count < FAILED_SEEDS_MAX) {
+        if (totals->failed_count < TN_RUN_FAILED_SEEDS_MAX) {
             totals->failed[totals->failed_count++] = seed;
         }
         print_violations(seed, result);
@@ -156,7 +134,7 @@ static void add_result(struct totals *totals, uint64_t seed,
 
 static void *run_seeds(void *context)
 {
-    struct totals *totals = context;
+    struct tn__run_totals *totals = context;
     const struct tn__run_campaign *campaign = totals->campaign;
     for (;;) {
         uint64_t offset = atomic_fetch_add(&totals->next, 1);
@@ -173,7 +151,7 @@ static void *run_seeds(void *context)
     return NULL;
 }
 
-static bool run_all(struct totals *totals)
+static bool run_all(struct tn__run_totals *totals)
 {
     pthread_t threads[TN_RUN_THREADS_MAX];
     uint32_t wanted = totals->campaign->threads;
@@ -205,7 +183,7 @@ static void print_meaning(const struct tn__swarm_request *request)
     printf("seed %" PRIu64 "\n%s", request->seed, bytes);
 }
 
-static void print_faults(const struct totals *totals)
+static void print_faults(const struct tn__run_totals *totals)
 {
     printf("%-18s %-4s %8s %8s %12s\n", "fault", "list", "on", "hit in", "times");
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
@@ -230,7 +208,7 @@ static void print_states(const struct tn__coverage *coverage)
     }
 }
 
-static void print_allowances(const struct totals *totals)
+static void print_allowances(const struct tn__run_totals *totals)
 {
     printf("%-18s %8s %12s  %s\n", "allowance", "used in", "times", "rule: reason");
     for (uint32_t i = 0; i < TN_ALLOWANCES_COUNT; i++) {
@@ -240,7 +218,7 @@ static void print_allowances(const struct totals *totals)
     }
 }
 
-static uint32_t faults_missed(const struct totals *totals)
+static uint32_t faults_missed(const struct tn__run_totals *totals)
 {
     uint32_t missed = 0;
     for (uint32_t i = 0; totals->seeds >= CAMPAIGN_SEEDS_MIN && i < TN_FAULTS_COUNT; i++) {
@@ -253,7 +231,7 @@ static uint32_t faults_missed(const struct totals *totals)
     return missed;
 }
 
-static uint32_t states_missed(const struct totals *totals)
+static uint32_t states_missed(const struct tn__run_totals *totals)
 {
     uint32_t missed = 0;
     for (uint32_t i = 0; i < tn__coverage_rows_count(); i++) {
@@ -283,17 +261,12 @@ static void print_set(tn__fault_set set, const char *first, const char *next)
 static void print_command(const struct tn__run_campaign *campaign, uint64_t seed,
                           tn__fault_set without)
 {
-    static const char *const workloads[] = {
-        [TN_WORKLOAD_NODE] = "",
-        [TN_WORKLOAD_LEASE] = " --workload lease",
-        [TN_WORKLOAD_LOG] = " --workload log",
-        [TN_WORKLOAD_STORE] = " --workload store",
-        [TN_WORKLOAD_MEMBERS] = " --workload members",
-        [TN_WORKLOAD_RECOVERY] = " --workload recovery",
-        [TN_WORKLOAD_JOBS] = " --workload jobs",
-    };
     const struct tn__simulation_request *request = &campaign->request;
-    printf("again: tenure-sim run%s --seed %" PRIu64, workloads[request->swarm.workload], seed);
+    printf("again: tenure-sim run");
+    if (request->swarm.workload != TN_WORKLOAD_NODE) {
+        printf(" --workload %s", tn__run_workloads[request->swarm.workload]);
+    }
+    printf(" --seed %" PRIu64, seed);
     if (request->swarm.is_slow) {
         printf(" --slow");
     }
@@ -309,7 +282,7 @@ static void print_command(const struct tn__run_campaign *campaign, uint64_t seed
     print_set(without, " --without ", ",");
 }
 
-static void explain_failure(const struct totals *totals)
+static void shrink_first_failure(const struct tn__run_totals *totals)
 {
     const struct tn__run_campaign *campaign = totals->campaign;
     struct tn__simulation_request request = campaign->request;
@@ -321,12 +294,20 @@ static void explain_failure(const struct totals *totals)
     printf("seed %" PRIu64 " needs:", request.swarm.seed);
     print_set(swarm.faults.faults, " ", " ");
     print_command(campaign, request.swarm.seed, without & ~campaign->request.swarm.without);
+}
+
+static void explain_failure(const struct tn__run_totals *totals)
+{
+    const struct tn__run_campaign *campaign = totals->campaign;
+    if (campaign->request.swarm.workload != TN_WORKLOAD_CALM) { /* which has no fault to omit */
+        shrink_first_failure(totals);
+    }
     for (uint32_t i = 0; i < totals->failed_count; i++) {
         print_command(campaign, totals->failed[i], campaign->request.swarm.without);
     }
 }
 
-static void print_json(const struct totals *totals)
+static void print_json(const struct tn__run_totals *totals)
 {
     printf("{\"hash\":\"%016" PRIx64 "%016" PRIx64 "\",\"seeds\":%" PRIu64 ",\"events\":%" PRIu64
            ",\"violations\":%" PRIu64,
@@ -359,7 +340,7 @@ static void print_outages(const struct tn__jobs_counts *jobs)
            jobs->outages_balanced, jobs->outages_witnessed);
 }
 
-static void print_totals(const struct totals *totals, double took)
+static void print_totals(const struct tn__run_totals *totals, double took)
 {
     if (totals->campaign->request.swarm.workload == TN_WORKLOAD_JOBS) {
         print_outages(&totals->jobs);
@@ -386,26 +367,39 @@ static double seconds_now(void)
 
 int tn__run_campaign(const struct tn__run_campaign *campaign)
 {
-    struct totals totals = {.campaign = campaign, .lock = PTHREAD_MUTEX_INITIALIZER};
+    struct tn__run_totals totals = {.campaign = campaign, .lock = PTHREAD_MUTEX_INITIALIZER};
     signal(SIGABRT, on_abort);
     signal(SIGINT, on_end);
     signal(SIGTERM, on_end);
-    print_meaning(&campaign->request.swarm);
+    if (campaign->has_details) {
+        print_meaning(&campaign->request.swarm);
+    }
     double began = seconds_now();
     if (!run_all(&totals)) {
         return TN_RUN_FAILED;
     }
     double took = seconds_now() - began;
-    if (!campaign->quiet) {
+    if (campaign->has_details && !campaign->quiet) {
         print_faults(&totals);
         print_states(&totals.coverage);
         print_allowances(&totals);
     }
     uint32_t missed = faults_missed(&totals) + states_missed(&totals);
-    print_totals(&totals, took);
+    if (campaign->has_details) {
+        print_totals(&totals, took);
+    }
     if (totals.violations != 0) {
         fflush(stdout); /* reducing the case takes a while */
         explain_failure(&totals);
+    }
+    if (campaign->has_summary) {
+        tn__run_print_summary(&totals, took);
+    }
+    if (campaign->has_summary && missed != 0) {
+        printf("coverage   TOO LOW: the runs have missed the faults or states above\n");
+    }
+    if (!campaign->has_details) {
+        printf("--verbose shows the options of a run, and explains each fault.\n");
     }
     if (campaign->json) {
         print_json(&totals);

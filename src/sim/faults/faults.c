@@ -181,6 +181,18 @@ void tn__faults_free(struct tn__faults *faults)
     free(faults);
 }
 
+static void end_connections(void *context, uint64_t stopped)
+{
+    struct tn__world *world = ((struct tn__faults *)context)->world;
+    for (uint32_t i = 0; i < world->nodes_count && !tn__world_is_up(world, (uint32_t)stopped);
+         i++) {
+        if (tn__world_runs(world, i)) {
+            tn_maybe(tn__world_end_connection(world, i, (uint32_t)stopped));
+        }
+    }
+}
+
+/* An orderly stop closes the connections after their last frames, and is not reported as a crash. */
 static void see_crashed(struct tn__faults *faults, const struct tn__sight *sight)
 {
     if (sight->process < faults->nodes_count) {
@@ -188,9 +200,15 @@ static void see_crashed(struct tn__faults *faults, const struct tn__sight *sight
         tn__faults_forget_pings(faults, sight->process);
         tn__faults_drop_unsent(faults, 1U << sight->process, UINT32_MAX);
         tn__faults_drop_unsent(faults, UINT32_MAX, 1U << sight->process);
-        tn__faults_reporter_begin(faults, sight->process, sight->word);
+        bool is_orderly = faults->world->processes[sight->process].stage == TN_STAGE_STOPPED;
+        tn__faults_reporter_begin(faults, sight->process, is_orderly ? 0 : sight->word);
         tn_time down = faults->is_calm ? faults->options.delay_ns
                                        : tn__faults_span(faults, faults->table->proposer_ns / 4);
+        if (is_orderly) {
+            tn_time one_way = tn__faults_round_trip_ns(&faults->options) / 2 + TN_MICROSECOND;
+            tn__faults_wake(faults, one_way, end_connections, sight->process);
+            down += 2 * one_way;
+        }
         tn__faults_wake(faults, down, tn__faults_start, sight->process);
     }
 }

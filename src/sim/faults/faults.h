@@ -183,6 +183,7 @@ struct tn__faults_options {
     uint32_t careless;     /* 1: changes of voters wait for nothing (J6): a canary */
     uint32_t harms_checkpoints; /* 1: checkpoints are damaged or lost; the log must have it all */
     bool stresses_storage;      /* more marks are picked */
+    bool has_two_channels;      /* control frames and bulk frames overtake each other */
 };
 
 /* How much longer than `delay_ns` a frame of a few kilobytes may take between sound members. */

@@ -58,6 +58,7 @@ struct tn__faults_ping {
 struct tn__faults_link {
     struct tn__faults_ping ping;
     bool is_sending[2]; /* a part of a frame is under way: on the control, on the bulk connection */
+    tn_time last_bulk_at; /* with has_two_channels: `last_at` of the bulk connection */
     tn_time free_at;    /* SLOW_LINK */
     tn_time last_at;    /* the last arrival, which others keep to */
     uint32_t frames;    /* in flight */

@@ -100,8 +100,10 @@ static tn_time arrival(struct tn__faults *faults, const struct tn__world_frame *
     if (tn__faults_strikes(faults, TN_FAULT_REORDER, 300000)) {
         return at;
     }
-    link->last_at = at <= link->last_at ? link->last_at + 1 : at;
-    return link->last_at;
+    tn_time *last_at =
+        frame->is_bulk && faults->options.has_two_channels ? &link->last_bulk_at : &link->last_at;
+    *last_at = at <= *last_at ? *last_at + 1 : at;
+    return *last_at;
 }
 
 static enum tn__fault link_loss_of(const struct tn__faults *faults,

@@ -58,7 +58,7 @@
 #define TN_WORLD_GROUPS_MAX 3U
 #define TN_WORLD_FRAMES_MAX 4096U /* in flight: what is sent beyond is lost */
 #define TN_WORLD_LOADS_MAX 16U
-#define TN_WORLD_OBSERVERS_MAX 16U
+#define TN_WORLD_OBSERVERS_MAX 20U
 #define TN_WORLD_NONE UINT32_MAX
 #define TN_WORLD_SOON_NS TN_MICROSECOND
 
@@ -110,6 +110,8 @@ struct tn__world_options {
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
     struct tn__world_service_options service; /* with `store` */
     tn_time compare_ns; /* C5: the period of comparisons; 0: the machines have no digest() */
+    tn_member_set slow_machines; /* the processes whose programs' machines are slow */
+    tn_time slow_run_ns;         /* what such a machine needs for up to `apply_run` entries */
 };
 
 /* Breaks of what safety rests on, made on purpose: the judge must see each. */
@@ -252,6 +254,8 @@ enum tn__sight_kind {
      * roster: that of the new cluster; origins: what the directory has, by group;
      * word: 1 after a restore. */
     TN_SIGHT_NEW_CLUSTER,
+    TN_SIGHT_STOPS,  /* its program calls tn_node_stop(). The end of the stop is a CRASHED */
+    TN_SIGHT_CLOSES, /* its program calls tn_node_close() */
     TN_SIGHT_KINDS_END,
 };
 
@@ -330,6 +334,10 @@ struct tn__world_counts {
     uint64_t calls;           /* of logs */
     uint64_t answers;         /* to them */
     uint64_t file_loads;      /* machines that were loaded from the files of another member */
+    uint64_t stops;           /* orderly ones that have ended */
+    uint64_t hand_overs;      /* in a calm world */
+    uint64_t member_changes;  /* likewise */
+    uint64_t overloads;       /* likewise: bursts that have reached the bound of open calls */
     uint64_t hits[128];       /* how often each fault has happened (enum tn__fault) */
     uint64_t changes[TN_CHANGES_COUNT];
     uint64_t marks[TN_MARKS_MAX]; /* by the index of tn__mark_at() */
@@ -430,12 +438,16 @@ enum tn__mistake {
     TN_MISTAKE_UNTOLD = 16,   /* HELLO states none of these, and no directory */
 };
 
+/* How far the orderly stop of a process has come (world_stop.c). */
+enum tn__world_stage { TN_STAGE_RUNS = 0, TN_STAGE_STOPS, TN_STAGE_CLOSES, TN_STAGE_STOPPED };
+
 struct tn__world_process {
     struct tn__world *world;
     uint32_t index;
     uint32_t member; /* the place that it runs in: its index, but for a copy */
     tn_node_id id;   /* of its member; 0: the place was never taken */
     bool has_left;   /* its member has, and it knows that */
+    enum tn__world_stage stage;
     bool is_paused;
     bool is_dying;           /* the crash armed has come: what is left of this turn is lost */
     bool is_misled;          /* reported: it counts one started wrongly */
@@ -651,6 +663,9 @@ int tn__world_start(struct tn__world *world, uint32_t process);
  * have been begun. */
 void tn__world_crash(struct tn__world *world, uint32_t process, enum tn__sim_disk_crash disk,
                      uint64_t operations);
+/* As tn_node_stop() and tn_node_close(), if the process runs. It ends at once, or later. */
+void tn__world_stop(struct tn__world *world, uint32_t process);
+void tn__world_close(struct tn__world *world, uint32_t process);
 void tn__world_pause(struct tn__world *world, uint32_t process);
 void tn__world_resume(struct tn__world *world, uint32_t process, bool frames_first);
 /* A job that is under way ends now, under these faults. */

@@ -425,6 +425,18 @@ bool tn__world_end_connection(struct tn__world *world, uint32_t index, uint32_t 
     return true;
 }
 
+/* After an orderly stop, a connection ends only when its last frame has arrived. */
+static bool has_hung_up(const struct tn__world *world, uint32_t peer, uint32_t process)
+{
+    bool has_stopped = world->processes[peer].stage == TN_STAGE_STOPPED;
+    for (uint32_t i = 0; has_stopped && i < world->frames_count; i++) {
+        if (world->frames[i]->from == peer && world->frames[i]->to == process) {
+            return false;
+        }
+    }
+    return !tn__world_is_up(world, peer);
+}
+
 void tn__world_keep_connections(struct tn__world *world)
 {
     for (uint32_t i = 0; i < world->nodes_count; i++) {
@@ -435,7 +447,7 @@ void tn__world_keep_connections(struct tn__world *world)
             }
             if (!is_connected(process, peer)) {
                 tn__world_connect(world, i, peer);
-            } else if (!tn__world_is_up(world, peer) || has_other_program(process, peer)) {
+            } else if (has_hung_up(world, peer, i) || has_other_program(process, peer)) {
                 tn__world_hang_up(process, peer);
                 tn__sim_turn_end(process);
             }

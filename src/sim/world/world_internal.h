@@ -2,6 +2,7 @@
  *
  *   world.c              the queue of events, the loop, observers, clocks, options
  *   world_process.c      starting, crashing, pausing, turns, jobs; what a replica asks for
+ *   world_stop.c         the orderly stop
  *   world_frames.c       frames; which processes accept each other
  *   world_members.c      members that come and go
  *   world_recovery.c     a new cluster after a lost majority
@@ -188,6 +189,9 @@ void tn__sim_save(void *context, uint32_t key, struct tn__checkpoints *checkpoin
 void tn__sim_save_finish(struct tn__world_group *group);
 /* The process crashes in the midst of it. */
 void tn__sim_save_crash(struct tn__world_group *group);
+
+/* world_stop.c: a turn has ended. */
+void tn__sim_end_if_stopped(struct tn__world_process *process);
 
 /* world_files.c: add the functions for files and commit() to the group's machine. */
 void tn__sim_give_files(struct tn__world_group *group);

@@ -122,6 +122,7 @@ void tn__sim_turn_end(struct tn__world_process *process)
     check_turn(process);
     TN__TELL(process, .kind = TN_SIGHT_TURN_ENDED, .word = process->lease_event);
     process->lease_event = 0;
+    tn__sim_end_if_stopped(process);
 }
 
 /* A timer does not fire for ever without time passing. A timer for a time that has passed fires
@@ -205,8 +206,12 @@ tn_time tn__sim_when(struct tn__world_process *process, enum tn__world_job kind,
 void tn__sim_begin(struct tn__world_process *process, enum tn__world_job kind, uint32_t which)
 {
     uint32_t job = (uint32_t)kind + which;
-    tn__sim_plan(process, job,
-                 tn__sim_when(process, kind, process->world->now, &process->faults[job]));
+    const struct tn__world_options *options = &process->world->options;
+    bool is_slow = kind == TN_JOB_APPLY && (options->slow_machines >> process->index & 1U) != 0 &&
+                   !tn__world_decides_members(options, which) &&
+                   !tn__world_is_witness(process->world, process->index);
+    tn_time due = process->world->now + (is_slow ? options->slow_run_ns : 0);
+    tn__sim_plan(process, job, tn__sim_when(process, kind, due, &process->faults[job]));
 }
 
 void tn__world_do(struct tn__world *world, uint32_t index, uint32_t job,
@@ -510,6 +515,7 @@ int tn__world_start(struct tn__world *world, uint32_t index)
     struct tn__world_process *process = &world->processes[index];
     tn_assert(process->replica == NULL && process->blocks == 0 && index <= world->nodes_count);
     char why[TN_WHY_BYTES_MAX + 1] = "";
+    process->stage = TN_STAGE_RUNS;
     int error = tn__sim_node_file_open(process, why, sizeof(why));
     if (error == TN_OK) {
         tn__sim_greetings_start(process);
