@@ -410,7 +410,7 @@ static void keep_id(void *id, const struct tn__sight *sight)
 static void N4_a_registration_waits_until_the_survivor_has_raised_its_level(void **state)
 {
     (void)state;
-    for (uint32_t known = TN_FEATURE_TAGGED_IDS - 1; known <= TN_FEATURE_TAGGED_IDS; known++) {
+    for (int is_upgraded = 0; is_upgraded <= 1; is_upgraded++) {
         struct story story;
         uint64_t id = 0;
         story_begin_unjudged(&story, 3, 0);
@@ -423,14 +423,14 @@ static void N4_a_registration_waits_until_the_survivor_has_raised_its_level(void
         tn__world_lose(story.world, 1);
         tn__world_lose(story.world, 2);
         tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
-        processes[0].level_known = known;
+        processes[0].level_known = is_upgraded ? TN_FEATURE_LEVEL : TN_FEATURE_TAGGED_IDS - 1;
         assert_int_equal(tn__world_recover(story.world, 0), TN_OK);
         assert_int_equal(tn__world_start(story.world, 0), TN_OK);
         tn__world_observe(story.world, keep_id, &id);
         tn__world_register(story.world, 0, 0, 1, 10 * TN_SECOND);
         story_pass(&story, 10 * TN_SECOND);
         assert_int_not_equal(id, 0);
-        assert_int_equal(tn__once_id_is_tagged(id), known == TN_FEATURE_TAGGED_IDS);
+        assert_int_equal(tn__once_id_is_tagged(id), is_upgraded);
         story_end(&story);
     }
 }
