@@ -18,11 +18,6 @@
 #include "base/assert.h"
 #include "log/log_machine.h"
 
-void tn__log_follow_level(struct tn_log *log, const uint32_t *level)
-{
-    log->level = level;
-}
-
 void tn__log_forwarding_reset(struct tn_log *log, uint32_t member)
 {
     log->forwarding[member] =

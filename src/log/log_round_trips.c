@@ -12,6 +12,11 @@ void tn__log_follow_round_trips(struct tn_log *log, const struct tn__round_trips
     log->round_trips = trips;
 }
 
+void tn__log_follow_level(struct tn_log *log, const uint32_t *level)
+{
+    log->level = level;
+}
+
 void tn__log_follow_bulk_pings(struct tn_log *log, struct tn__bulk_pings *pings)
 {
     log->pings = pings;

@@ -288,13 +288,14 @@ static void S4_slow_links_depose_each_member_at_most_once(void **state)
         uint64_t elections = count_elections();
         faults.byte_ns = 4 * LEASE / 200000;
         faults.slow_from = UINT32_MAX;
-        uint64_t name = 0; /* an earlier value may be lost when its leader gives way */
-        for (uint32_t i = 0; i < 4; i++) {
-            name = put(writer, i < 3 ? 200000 : 10);
-            rest_for(10 * LEASE);
+        for (uint32_t i = 0; i < 3; i++) { /* the rule holds for one period of suspicion */
+            (void)put(writer, 200000);
+            rest_for(TN_SUSPICION_LEASES_MIN * LEASE / 3);
         }
-        assert_int_not_equal(tn__log_judge_operation(judge, name)->slot, 0);
         assert_in_range(count_elections(), elections + 1, elections + 3);
+        uint64_t name = put(writer, 10);
+        rest_for(10 * LEASE);
+        assert_int_not_equal(tn__log_judge_operation(judge, name)->slot, 0);
         judged_end(state);
     }
 }
@@ -414,6 +415,10 @@ static void leave_followers_behind(const struct shape *shape, bool is_deleted)
     assert_int_equal(tn__world_start(world, 1), TN_OK);
     assert_int_equal(tn__world_start(world, 2), TN_OK);
     skip_link_tests();
+    for (uint32_t i = 1; i <= 2; i++) { /* the sick member is to win the election */
+        tn__replica_here(world->processes[i].replica, 0)->stand_back_until =
+            tn__world_local(world, i) + 2 * LEASE;
+    }
     rest_for(2 * LEASE);
     for (uint32_t i = 0; i < 24; i++) {
         (void)put(0, SHORT_BYTES / 2);

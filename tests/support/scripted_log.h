@@ -8,6 +8,7 @@
 
 #include "base/sizes.h"
 #include "log/log_enlarge.h"
+#include "log/log_leave.h"
 #include "log/log_prefetch.h"
 #include "log/log_round_trips.h"
 #include "replica/replica.h"
@@ -147,6 +148,12 @@ void tn__log_follow_round_trips(struct tn_log *log, const struct tn__round_trips
 {
     (void)log;
     (void)trips;
+}
+
+void tn__log_follow_level(struct tn_log *log, const uint32_t *level)
+{
+    (void)log;
+    (void)level;
 }
 
 void tn__log_follow_bulk_pings(struct tn_log *log, struct tn__bulk_pings *pings)

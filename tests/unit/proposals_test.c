@@ -510,6 +510,18 @@ static void N4_a_first_request_waits_for_the_level_for_a_limited_time(void **sta
     assert_int_equal(patient->envelope.level, TN_FEATURE_CHOSEN_IDS);
 }
 
+static void N4_a_call_with_an_id_is_repeated_after_its_second_slot(void **state)
+{
+    (void)state;
+    struct tn__call *call = give(100, 9);
+    notify(TN_LOG_NOTICE_ASSIGNED, 0, call->number, 4, 1);
+    notify(TN_LOG_NOTICE_ASSIGNED, 0, call->number, 6, 1);
+    tn__proposals_executed(&proposals, 6, 1);
+    assert_int_equal(call->place, TN_CALL_PARKED);
+    tn__proposals_timers(&proposals, 100);
+    expect(0, TN_ERROR_UNKNOWN);
+}
+
 static void N8_no_call_overtakes_one_that_waits_for_the_level(void **state)
 {
     (void)state;
@@ -579,6 +591,7 @@ int main(void)
         PROPOSALS_TEST(N4_a_refused_id_is_final_unless_a_copy_may_be_under_way),
         PROPOSALS_TEST(N4_a_first_request_waits_for_the_level_for_a_limited_time),
         PROPOSALS_TEST(N8_no_call_overtakes_one_that_waits_for_the_level),
+        PROPOSALS_TEST(N4_a_call_with_an_id_is_repeated_after_its_second_slot),
         PROPOSALS_TEST(N7_a_conflict_of_a_second_copy_is_certain_only_with_an_id),
         PROPOSALS_TEST(large_values_are_proposed_over_several_turns_in_their_order),
         PROPOSALS_TEST(a_closed_group_ends_each_call),

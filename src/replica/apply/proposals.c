@@ -602,7 +602,7 @@ void tn__proposals_executed(struct tn__proposals *proposals, uint64_t slot, tn_t
         struct tn__call *next = call->next;
         if (call->slot != 0 && call->slot <= slot) {
             if (call->again) {
-                end_proposal(proposals, call, TN_ERROR_UNKNOWN);
+                on_lost(proposals, call, now);
             } else {
                 park(proposals, call, now);
             }
