@@ -181,7 +181,7 @@ enum tn_log_message_kind {
     TN_LOG_STATUS,
     /* N9, N10. Only the nodes of node.h begin these two exchanges */
     TN_LOG_RECALL, /* stamp: take no forward up to this one any more; ballot: as in a FORWARD */
-    TN_LOG_RECALL_ANSWER, /* stamp: of the RECALL; checksum: the stamp of the newest forward of which
+    TN_LOG_RECALL_ANSWER, /* stamp: of the RECALL; checksum: that of the newest forward of which
                              a value may have been taken; id: of the first one that waits, or 0 */
     TN_LOG_CLOSING,       /* the sender is about to close the group; id: comes back */
     TN_LOG_CLOSING_ANSWER,

@@ -1,6 +1,6 @@
 /* A leader gives up its lead on purpose: for a stop, a hand-over, a preferred or a fitter member.
  *
- * Each request for a release passes tn__replica_hold_back(). The lease machine then keeps the lease,
+ * Each request for a release passes tn__replica_hold_back(). The lease machine keeps the lease,
  * without renewing it, until
  *   - the request's not_before, which protects a deadline of the program (P6),
  *   - the read leases of other members have ended (R6), and

@@ -10,7 +10,7 @@
 #include "replica/peers/replica_links.h"
 #include "replica/replica_release.h"
 
-/* Below TN_FEATURE_RECALLS no member answers. Late forwards are then refused for so long, or for two
+/* Below TN_FEATURE_RECALLS no member answers. Late forwards are refused for so long, or for two
  * round trips. */
 #define LINGER_NS (50 * TN_MILLISECOND)
 
