@@ -560,6 +560,7 @@ class Node:
         self._groups = []
         self._waiters = _Waiters()
         self._member_until = 0.0
+        self._is_stopping = False
         self._name = ""
         self._reporter = None if reporter is None else _c_string(os.fsdecode(reporter))
         self._changing = threading.RLock()  # while the node or one of its groups opens or closes
@@ -590,6 +591,14 @@ class Node:
         """The node for a call of the library."""
         self._handle.expect_open()
         return self._handle.pointer
+
+    def stop(self) -> None:
+        """Begin an orderly stop, from any thread or a signal handler. Waits end with an Error, and
+        check() raises LockLost. A lock passes to another member only when it is released, the node
+        is closed, or its time is over. So a step that check() has allowed may be finished."""
+        self._is_stopping = True
+        with contextlib.suppress(Error):  # a closed node has stopped
+            self._handle.call(_library().tn_node_stop)
 
     def close(self):
         """Release all locks, close all groups, and stop the node. Calls of other threads end with
@@ -912,6 +921,8 @@ class _NodeClaim(_Claim):
         return deadline.value / 1e9 if is_same else 0.0
 
     def _reason_of_loss(self) -> str:
+        if self._node._is_stopping:
+            return "the node is stopping"
         with contextlib.suppress(Error):  # the node has just been closed
             if self._node.removed():
                 return _REMOVED[1]

@@ -19,8 +19,8 @@
  * Callbacks. The loop runs the callbacks, one at a time. A callback must return quickly, because
  * the node renews no lease while it runs. A callback can run before the function that has
  * registered it returns. If a callback calls a function for a lease, the loop carries out the call
- * when the callback has returned. A callback may call tn_node_stop(): the node then starts nothing
- * new and releases its leases. on_log() is different: it runs on any thread that has something to
+ * when the callback has returned. A callback may call tn_node_stop().
+ * on_log() is different: it runs on any thread that has something to
  * say, and several calls can run at once.
  *
  * If a callback blocks for about the shortest lease time, another thread logs a warning with the
@@ -338,6 +338,11 @@ struct tn_node_options {
      * digest() (tn_group_compare() in group.h). It also does so when it has joined, and within an
      * hour after its start. TN_TIME_NEVER: only on request. [24 hours] */
     tn_time compare_every_ns;
+    /* A variable of your program, such as a `volatile sig_atomic_t`, that a signal handler or a
+     * thread sets to end tn_node_open(). If it is not 0, a wait for admission ends with
+     * TN_ERROR_CLOSED, and a node that opens nevertheless is stopped. The library reads it only
+     * during that call: see tn_node_stop(). [none] */
+    const volatile int *stop_flag;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,
@@ -383,6 +388,7 @@ TN_EXPORT const char *tn_node_options_help(void);
  *   TN_ERROR_IO              a file or socket operation failed
  *   TN_ERROR_NOT_FOUND       the parent of the data directory does not exist
  *   TN_ERROR_NOT_MEMBER      the data directory is empty, and no member has admitted this node yet
+ *   TN_ERROR_CLOSED          `stop_flag` was set while the node waited for that
  *   TN_ERROR_DAMAGED         the node file is damaged or missing: this member must not vote again
  *   TN_ERROR_LOCKED          another process uses the data directory
  *   TN_ERROR_NOT_EMPTY       the directory belongs to another cluster or node
@@ -399,16 +405,33 @@ TN_EXPORT const char *tn_node_options_help(void);
 TN_SIZED int tn_node_open(struct tn_node **node, const struct tn_node_options *options, char *why,
                           size_t why_size);
 
-/* Tell the node to stop, and return at once [any; also from a signal handler]. The node releases
- * its leases, tells the other members, and ends the loop. If a client of the client API was told
- * that a lock is valid until a later time, the node does not release that lease. It runs out by
- * itself. Call tn_node_close() afterwards. NULL is allowed: a signal may come before the node is
- * open. */
+/* Begin an orderly stop, and return at once [any; also from a signal handler]. Finish the step that
+ * your program is in, then call tn_node_close().
+ *
+ * From this call on, tn_node_lease_owned() and tn_group_is_leader() return false, and the node
+ * renews none of your leases and leads. Waits and new requests end with TN_ERROR_CLOSED. Proposals
+ * and reads that are under way get TN_STOP_NS to finish.
+ *
+ * Each deadline that your program has got stays true. A lease or a lead passes to another member
+ * only when you give it up, close the node, or its deadline is over. Until then the node goes on
+ * voting, and callbacks and state machines still run.
+ *
+ * NULL stops no node. So that a signal also ends tn_node_open(), let the handler first set the
+ * variable that the option `stop_flag` names. The handler must not use a node that is closed:
+ *
+ *     if (!stopping) {
+ *         stopping = 1;
+ *         tn_node_stop(node);
+ *     } */
 TN_EXPORT void tn_node_stop(struct tn_node *node);
 
-/* Stop the node, wait until the loop has ended, and free the node [not callback]. This also closes
- * and frees all its leases and groups. The node tries to send its last messages for at most
- * TN_STOP_FLUSH_NS. NULL is allowed. Errors: TN_ERROR_WRONG_THREAD. */
+/* Stop the node, give up its leases and leads, and free it [not callback]. This also closes and
+ * frees all its leases and groups. The next owner may start at once, so first finish all work that
+ * needs a lease. A lease that a client of the client API relies on runs out by itself.
+ *
+ * A leader first commits or hands over the values that it has taken, for at most TN_STOP_NS. Then
+ * the node tries to send its last messages for at most TN_STOP_FLUSH_NS. NULL is allowed. Errors:
+ * TN_ERROR_WRONG_THREAD. */
 TN_EXPORT int tn_node_close(struct tn_node *node);
 
 /* Read all files of `peer_tls` and `client_tls` and the permission file again [not callback]. New
@@ -477,8 +500,8 @@ TN_EXPORT int tn_node_lease_reopen(struct tn_node_lease *lease);
  *
  * If the client API has shown a client that this node owns the name until a later time, the name
  * becomes free for other nodes at that time, and TN_NOTICE_RELEASED comes then. This is also true
- * for the next two functions. Errors: TN_ERROR_BUSY, TN_ERROR_CLOSED (the node is stopping and
- * releases the name itself). */
+ * for the next two functions. Errors: TN_ERROR_BUSY, TN_ERROR_CLOSED (the node has stopped, and
+ * has released the name itself). */
 TN_EXPORT int tn_node_lease_release(struct tn_node_lease *lease);
 
 /* Release the name, wait for two lease times so that another node can own it, then try to own it

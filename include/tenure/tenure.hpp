@@ -567,6 +567,12 @@ class Node
         }
         return open(options);
     }
+    /* As tn_node_stop(). A Lease passes on when its last copy is destroyed, or at its deadline. So
+     * does the lead of a Group. */
+    void stop() const noexcept
+    {
+        tn_node_stop(get());
+    }
     /* As tn_node_members(). */
     Result<tn_members> members() const
     {

@@ -1,14 +1,10 @@
-/* A node's life: open, the loop's thread, stop, close.
+/* A node's life: open, the loop's thread, close.
  *
  * tn_node_open() builds everything on the caller's thread, in the order in which a mistake is best
  * told: options, certificates and data directory (node_start.h), memory, ports. Then the thread
  * starts and the loop belongs to it. The thread ends when a stop was wanted and every handle of the
  * loop is closed; what is left (memory, the thread itself) tn_node_close() takes down.
- *
- * A stop on the loop, in order: no more calls are taken; clients are told; every name that this
- * node holds or wants is released (P6), except names that a client was told are owned until a later
- * time: those leases run out by themselves; the messages about it are sent; connections end when
- * the other members have read their output, or after TN_STOP_FLUSH_NS. */
+ * node_stop.h describes the stop. */
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 #include "node/node_loop.h"
@@ -31,10 +27,6 @@
 #include "os/fork.h"
 #include "os/standard_streams.h"
 #include "os/thread.h"
-
-/* Names released in one go when the node stops: the walk starts anew after each, as a release may
- * change what is walked. */
-#define RELEASES_AT_ONCE 256U
 
 #define LOOP_DESCRIPTORS 16U
 
@@ -62,130 +54,16 @@ void tn__node_log(const struct tn_node *node, enum tn_level level, const char *f
     tn__callback_end(callback);
 }
 
-/* ---- Stop ---------------------------------------------------------------------------------- */
-
-/* Was a client told that the name is owned until a later time? It holds the name (C1), or it has
- * asked about the program's lease. Then the lease is not released, but runs out by itself. */
-static bool is_counted_on(struct tn_node *node, uint32_t table, const struct tn_lease_view *view,
-                          tn_time now)
-{
-    const struct tn_node_lease *lease =
-        tn__node_lease_find(node, table, view->name, view->name_bytes);
-    return view->leaving != 0 || (lease != NULL && lease->told > now) ||
-           (node->front.context != NULL &&
-            node->front.uses(node->front.context, table, view->name, view->name_bytes));
-}
-
-static uint32_t find_wanted(struct tn_node *node, uint32_t table, uint32_t *cursor,
-                            struct tn_request *requests)
-{
-    uint32_t count = 0;
-    struct tn_lease_view view;
-    tn_time now = tn__clock_now();
-    while (count < RELEASES_AT_ONCE && tn_lease_next(node->lease, table, cursor, now, &view)) {
-        if ((view.owned || view.wanted) && !is_counted_on(node, table, &view, now)) {
-            struct tn_request *request = &requests[count++];
-            memset(request, 0, sizeof(*request));
-            request->kind = TN_REQUEST_RELEASE;
-            request->table = (uint8_t)table;
-            request->name_bytes = view.name_bytes;
-            memcpy(request->name, view.name, view.name_bytes);
-        }
-    }
-    return count;
-}
-
-/* P6, for every name. The cursor only moves on, so this ends. */
-static void release_all(struct tn_node *node)
-{
-    struct tn_request *requests = calloc(RELEASES_AT_ONCE, sizeof(*requests));
-    if (requests == NULL) {
-        return; /* the leases run out by themselves */
-    }
-    for (uint32_t table = 0; table < node->config.lease.tables_count; table++) {
-        uint32_t cursor = 0;
-        uint32_t count = 0;
-        do {
-            count = find_wanted(node, table, &cursor, requests);
-            for (uint32_t i = 0; i < count; i++) {
-                struct tn_event event = {.kind = TN_EVENT_REQUEST, .request = &requests[i]};
-                tn__node_step(node, &event);
-            }
-        } while (count == RELEASES_AT_ONCE);
-    }
-    free(requests);
-}
-
-static void close_handles(struct tn_node *node)
-{
-    if (node->replica != NULL) {
-        tn__replica_end_changes(node->replica, TN_ERROR_CLOSED);
-        tn__replica_report_changes(node->replica);
-    }
-    tn__peers_close(node->peers, TN_STOP_FLUSH_NS / TN_MILLISECOND);
-    node->peers = NULL;
-    tn__node_timer_close(node);
-    if (node->handles_open) {
-        uv_close((uv_handle_t *)&node->prepare, NULL);
-        uv_close((uv_handle_t *)&node->check, NULL);
-        uv_close((uv_handle_t *)&node->calls.wake, NULL);
-    }
-    pthread_mutex_lock(&node->groups_mutex); /* another thread may open the first group */
-    tn__node_file_writer_stop(node);
-    pthread_mutex_unlock(&node->groups_mutex);
-}
-
-static void stop_on_loop(struct tn_node *node)
-{
-    if (node->stopping) {
-        return;
-    }
-    tn__node_log(node, TN_LEVEL_INFO,
-                 "stopping: this member's locks move to another member, or expire if a client "
-                 "still holds them");
-    tn__node_turn_begin(node);
-    tn__node_leases_forsake(node); /* P6: stop acting as owner first */
-    if (node->front.context != NULL) {
-        node->front.on_stop(node->front.context);
-    }
-    release_all(node);
-    tn__node_turn_end(node);
-    node->stopping = true;
-    tn__node_leases_close(node);
-    tn__node_calls_close(node);
-    tn__node_groups_stop(node);
-    close_handles(node);
-}
+/* ---- The loop's thread
+ * --------------------------------------------------------------------------- */
 
 static void on_wake(uv_async_t *wake)
 {
     struct tn_node *node = wake->data;
     tn__node_turn_begin(node);
+    tn__node_stop_begin(node);
     tn__node_calls_run(node);
-    if (!atomic_load(&node->stop_wanted) || node->stopping) {
-        return;
-    }
-    bool waits =
-        tn__replica_let_go(node->replica, tn__node_enter(node), tn__random_next(&node->random));
-    tn__node_leave(node);
-    if (waits) { /* one round trip, or a read lease if a member is silent */
-        uv_async_send(&node->calls.wake);
-    } else if (node->front.context == NULL || node->front.may_stop(node->front.context)) {
-        stop_on_loop(node);
-    }
 }
-
-void tn_node_stop(struct tn_node *node)
-{
-    if (node == NULL) {
-        return;
-    }
-    atomic_store(&node->stop_wanted, true);
-    uv_async_send(&node->calls.wake);
-}
-
-/* ---- The loop's thread
- * --------------------------------------------------------------------------- */
 
 static void *run_loop(void *argument)
 {
@@ -460,7 +338,7 @@ static void discard(struct tn_node *node)
         if (node->front.context != NULL) {
             node->front.on_stop(node->front.context);
         }
-        close_handles(node);
+        tn__node_close_handles(node);
         tn__loop_run(&node->loop);
     }
     if (node->front.context != NULL) {
@@ -572,8 +450,7 @@ int tn_node_close(struct tn_node *node)
     if (tn__node_is_served_here(node)) {
         return TN_ERROR_WRONG_THREAD;
     }
-    tn_node_stop(node);
-    tn__node_members_stop(node);
+    tn__node_stop_for_close(node);
     pthread_join(node->thread, NULL);
     discard(node);
     return 0;

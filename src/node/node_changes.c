@@ -77,7 +77,7 @@ static void end_request(struct tn__member_change *change, tn_time now)
 static int begin_on_loop(struct tn_node *node, void *argument)
 {
     struct request *request = argument;
-    if (node->stopping) {
+    if (tn__node_is_finishing(node)) {
         return TN_ERROR_CLOSED;
     }
     if (request->name != NULL && request->change.order.kind != TN_ORDER_ADD) {
@@ -101,7 +101,7 @@ static void end_reading(struct tn__member_change *change, tn_time now)
 static int read_on_loop(struct tn_node *node, void *argument)
 {
     struct request *request = argument;
-    if (node->stopping) {
+    if (tn__node_is_finishing(node)) {
         return TN_ERROR_CLOSED;
     }
     tn__node_begin_change(node, &request->change);
@@ -335,7 +335,7 @@ static int member_obstacle_on_loop(struct tn_node *node, void *argument)
     struct tn__obstacle obstacles[TN_MEMBERS_MAX];
     const struct tn__roster *roster = &node->config.roster;
     int error = TN_ERROR_NOT_FOUND;
-    if (node->stopping) {
+    if (tn__node_is_finishing(node)) {
         return TN_ERROR_CLOSED;
     }
     tn__node_member_obstacles(node, obstacles);

@@ -90,11 +90,6 @@ uint64_t tn__node_stored_ceiling(struct tn_node *node)
     return ceiling;
 }
 
-void tn__node_wake(struct tn_node *node)
-{
-    uv_async_send(&node->calls.wake);
-}
-
 uint64_t tn__node_random(struct tn_node *node)
 {
     return tn__random_next(&node->random);

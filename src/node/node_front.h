@@ -84,8 +84,9 @@ struct tn__node_front {
     int (*reload)(struct tn_node *node, char *why, size_t why_size);
     /* Open the audit log again, without waiting for its disk. Runs where `reload` does. */
     void (*reopen)(void *context);
-    /* May the node stop? Returns false while clients still wait for the results of their requests.
-     * After false, the client API calls tn__node_wake() to make the event loop ask again. */
+    /* The node begins to stop (node_stop.h): send the clients' new requests to other members. */
+    void (*on_finishing)(void *context);
+    /* May the node stop? False while clients still wait for the results of their commands. */
     bool (*may_stop)(void *context);
     /* The node stops: notify clients and close connections. The node then releases its leases. */
     void (*on_stop)(void *context);
@@ -184,8 +185,8 @@ bool tn__node_errand(struct tn_node *node, struct tn__errand *errand);
  * first. */
 void tn__node_turn_begin(struct tn_node *node);
 
-/* Wake the event loop, so that it calls the client API's may_stop() again. */
-void tn__node_wake(struct tn_node *node);
+/* Was tn_node_stop() called? The node then only finishes the work that it has [any]. */
+bool tn__node_is_finishing(const struct tn_node *node);
 
 uint64_t tn__node_random(struct tn_node *node);
 

@@ -1,7 +1,7 @@
 /* The inside of a node, shared by the files of this folder and its subfolders.
  *
  *   node_config.c   options checked and copied; ids, tables, cluster id
- *   node.c          open, the loop's thread, stop, close
+ *   node.c          open, the loop's thread, close; node_stop.c  the orderly stop
  *   node_turn.c     the turn: events into the replica, and what it asks for
  *   node_timer.c    the timer on CLOCK_BOOTTIME, and the self-check for suspends
  *   node_config_tls.c     the options of TLS
@@ -26,6 +26,7 @@
 #include "node/node_callbacks.h"
 #include "node/node_derived.h"
 #include "node/node_front.h"
+#include "node/node_stop.h"
 
 #include "base/pause.h"
 
@@ -175,7 +176,6 @@ struct tn__node_members {
 
 /* Take the members from the node file, if there is one. */
 void tn__node_members_begin(struct tn_node *node);
-void tn__node_members_stop(struct tn_node *node);
 /* The replica's world: the members have changed; the cluster log is wanted. */
 void tn__node_members_change(void *context, const struct tn__roster *roster);
 void tn__node_members_want_log(void *context);
@@ -261,6 +261,7 @@ struct tn__node_leases {
     struct tn_node_lease **buckets;
     uint32_t buckets_count; /* a power of two */
     uint32_t count;
+    uint32_t owned_count; /* leases whose words have a deadline */
     /* For tn_node_lease_wait(). */
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -279,7 +280,7 @@ bool tn__lease_words_read(const struct tn__lease_words *words, const struct tn_n
 int tn__node_lease_open(struct tn_node *node, const char *table, const char *name,
                         const struct tn_node_lease_options *options, struct tn_node_lease **lease);
 void tn__node_leases_notice(struct tn_node *node, const struct tn_notice *notice);
-/* No lease is owned any more: after a suspend, and when the node stops. */
+/* No lease is owned any more: after a suspend, and when the node is closed. */
 void tn__node_leases_forsake(struct tn_node *node);
 void tn__node_leases_close(struct tn_node *node);
 
@@ -296,6 +297,8 @@ tn_time tn__node_groups_deadline(const struct tn_node *node);
 void tn__node_groups_timers(struct tn_node *node, tn_time now);
 /* Wake the threads that execute: calls may wait for what is committed now. */
 void tn__node_groups_wake(struct tn_node *node);
+/* The node begins to stop: wake the threads that wait for a checkpoint. */
+void tn__node_groups_end_waits(struct tn_node *node);
 /* The node stops: all calls end, and the threads of groups. */
 void tn__node_groups_stop(struct tn_node *node);
 /* This node leads no group any more. */
@@ -322,7 +325,8 @@ struct tn_node {
     bool thread_running;
     pthread_t thread;
     _Atomic bool stop_wanted; /* [any] */
-    bool stopping;
+    struct tn__node_stop stop;
+    bool stopping; /* the stop is done, and the loop only closes its handles */
     struct tn__net *net;
     struct tn__peers *peers;
     struct tn__tls_context *peer_tls;   /* NULL: plain connections */

@@ -41,8 +41,10 @@ void tn__lease_words_write(struct tn__lease_words *words, uint64_t token, tn_tim
 
 static void publish(struct tn_node_lease *lease, uint64_t token, tn_time deadline)
 {
-    tn__lease_words_write(&lease->words, token, deadline);
     struct tn__node_leases *leases = &lease->node->leases;
+    leases->owned_count -= atomic_load(&lease->words.deadline) != 0;
+    leases->owned_count += deadline != 0;
+    tn__lease_words_write(&lease->words, token, deadline);
     if (deadline != 0 && atomic_load(&leases->waiters) > 0) {
         pthread_mutex_lock(&leases->mutex);
         pthread_cond_broadcast(&leases->changed);
@@ -78,7 +80,8 @@ bool tn__lease_words_read(const struct tn__lease_words *words, const struct tn_n
         deadline_read = atomic_load_explicit(&words->deadline, memory_order_acquire);
         after = atomic_load_explicit(&words->sequence, memory_order_relaxed);
     } while (before != after || before % 2 != 0);
-    bool owned = deadline_read != 0 && clock_is_before(node, deadline_read);
+    bool owned = deadline_read != 0 && !atomic_load(&node->stop_wanted) &&
+                 clock_is_before(node, deadline_read);
     if (token != NULL) {
         *token = owned ? token_read : 0;
     }
@@ -296,8 +299,12 @@ static int carry_out(struct tn_node *node, void *argument)
 {
     struct lease_request *wanted = argument;
     struct tn_node_lease *lease = wanted->lease;
-    if (node->stopping) {
+    bool acquires = wanted->kind == TN_REQUEST_ACQUIRE || wanted->kind == TN_REQUEST_REOPEN;
+    if (node->stopping || (acquires && tn__node_is_finishing(node))) {
         return TN_ERROR_CLOSED;
+    }
+    if (wanted->kind == TN_REQUEST_DROP && tn__node_is_finishing(node)) {
+        wanted->kind = TN_REQUEST_RELEASE;
     }
     bool needs_owner = wanted->kind == TN_REQUEST_HAND_OVER || wanted->kind == TN_REQUEST_DROP ||
                        wanted->kind == TN_REQUEST_REOPEN;
@@ -309,7 +316,7 @@ static int carry_out(struct tn_node *node, void *argument)
             return TN_ERROR_NOT_OWNER;
         }
     }
-    if (wanted->kind == TN_REQUEST_ACQUIRE || wanted->kind == TN_REQUEST_REOPEN) {
+    if (acquires) {
         return ask(lease, wanted->kind, 0);
     }
     publish(lease, 0, 0); /* P6: stop acting as owner first */
@@ -371,7 +378,7 @@ int tn_node_lease_hand_over(struct tn_node_lease *lease, const char *member)
 static int open_on_loop(struct tn_node *node, void *argument)
 {
     struct tn_node_lease *lease = argument;
-    if (node->stopping) {
+    if (tn__node_is_finishing(node)) {
         return TN_ERROR_CLOSED;
     }
     if (tn__node_lease_find(node, lease->table, lease->name, lease->name_bytes) != NULL ||

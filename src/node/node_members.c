@@ -309,10 +309,3 @@ void tn__node_members_want_log(void *context)
     struct tn_node *node = context;
     tn__node_opener_add(node, &node->members.opening);
 }
-
-void tn__node_members_stop(struct tn_node *node)
-{
-    tn__node_opener_stop(node);
-    (void)tn_group_close(node->members.log);
-    node->members.log = NULL;
-}

@@ -25,6 +25,11 @@ struct host {
     struct tn__peers_member members[TN_MEMBERS_MAX]; /* the peers to contact, and then this node */
 };
 
+bool tn__node_stop_flag_is_set(const struct tn_node_options *options)
+{
+    return options->stop_flag != NULL && __atomic_load_n(options->stop_flag, __ATOMIC_SEQ_CST) != 0;
+}
+
 static void log_text(void *context, const char *text)
 {
     const struct host *host = context;
@@ -171,7 +176,7 @@ static bool on_turn(void *owner, struct tn__text *waits_for)
         read_reply(host->startup.peers, i, start);
     }
     tn__start_explain(start, waits_for);
-    return tn__start_poll(start);
+    return tn__start_poll(start) || tn__node_stop_flag_is_set(host->options);
 }
 
 /* Contact the peers and answer clients, until `is_over` returns true or the time has passed. */
@@ -207,6 +212,10 @@ static int run_listener(struct host *host, bool (*is_over)(void *, struct tn__te
         error = tn__startup_wait(&host->startup, &wait, why);
         tn__startup_close(&host->startup);
     }
+    if (error == TN_OK && tn__node_stop_flag_is_set(host->options)) {
+        tn__text_add(why, "the node was stopped while it waited to become a member");
+        return TN_ERROR_CLOSED;
+    }
     return error;
 }
 
@@ -223,7 +232,7 @@ static bool explain_restore(void *owner, struct tn__text *waits_for)
     const struct host *host = owner;
     tn__text_add(waits_for, "a backup is being restored into data directory %s",
                  host->options->data_dir);
-    return false;
+    return tn__node_stop_flag_is_set(host->options);
 }
 
 /* End this attempt after a wait, in which the client port answers probes. The node contacts no

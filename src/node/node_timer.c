@@ -148,6 +148,7 @@ void tn__node_timer_arm(struct tn_node *node)
     tn_time due = machine_due(node);
     tn_time groups_due = tn__node_groups_deadline(node);
     due = groups_due < due ? groups_due : due;
+    due = tn__smaller(due, tn__node_stop_deadline(node));
     if (node->front.context != NULL) {
         tn_time front_due = node->front.deadline(node->front.context);
         due = front_due < due ? front_due : due;

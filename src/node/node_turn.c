@@ -506,11 +506,13 @@ static void on_check(uv_check_t *check)
         tn__node_turn_begin(check->data);
     }
     tn__node_turn_end(check->data);
+    tn__node_stop_poll(check->data);
 }
 
 static void on_prepare(uv_prepare_t *prepare)
 {
     tn__node_turn_end(prepare->data);
+    tn__node_stop_poll(prepare->data);
 }
 
 void tn__node_turn_init(struct tn_node *node)

@@ -569,10 +569,6 @@ static inline uint32_t tn__replica_awaits(const struct tn__replica *replica)
     return replica->notes->holders_until > replica->now ? TN_MEMBERS_MAX : voters / 2;
 }
 
-/* The node is about to stop: have other members end their read leases (R6). True: some of them have
- * not answered yet. Call this again until it returns false; then leases can be released. */
-bool tn__replica_let_go(struct tn__replica *replica, tn_time now, uint64_t random);
-
 /* The name of the lease whose owner leads the group (N1). Returns its length. */
 uint32_t tn__group_lease_name(uint32_t group, char name[TN_NAME_BYTES_MAX]);
 

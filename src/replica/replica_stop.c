@@ -70,12 +70,6 @@ void tn__replica_give_up_leads(struct tn__replica *replica, tn_time now, uint64_
     stop_all_groups(replica, TN_STOP_HANDS_OVER);
 }
 
-bool tn__replica_let_go(struct tn__replica *replica, tn_time now, uint64_t random)
-{
-    tn__replica_give_up_leads(replica, now, random);
-    return !tn__replica_has_stopped(replica, now);
-}
-
 void tn__replica_stop_group(struct tn__replica *replica, uint32_t group, tn_time now,
                             uint64_t random)
 {

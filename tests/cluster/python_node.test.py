@@ -250,8 +250,24 @@ def example():
                 all(status in (1, 130, -signal.SIGINT) for status in ended), f"{ended} {said}")
 
 
+def stop():
+    with tenure_node.Node(name="one", diskless=True, lease="3s") as node:
+        lock = node.lock("task")
+        lock.acquire()
+        node.stop()
+        try:
+            lock.check()
+            reason = ""
+        except tenure.LockLost as loss:
+            reason = str(loss)
+        suite.check("check_fails_after_a_stop", "the node is stopping" in reason, reason)
+        suite.check("a_stop_keeps_the_lease", node.who("task").leaving)
+    node.stop()  # as by a late signal
+
+
 def main():
     layouts()
+    stop()
     machines({"name": "one", "data_dir": str(SCRATCH / "one"), "lease": "300ms"})
     lost_lock()
     example()

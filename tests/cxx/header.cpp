@@ -186,6 +186,10 @@ void owners_close_in_any_order_and_errors_are_values(void **)
     assert_true(lease.owned().value_or(0) > 0);
     tenure::Client client(*tenure::Group::open(node, {std::make_shared<Text>()}));
     assert_string_equal(client.propose("b", patience)->bytes.c_str(), "ab");
+    node.stop();
+    assert_false(lease.owned().has_value());
+    assert_int_equal(lease.wait().code(), TN_ERROR_CLOSED);
+    assert_int_equal(client.propose("c").error().code(), TN_ERROR_CLOSED);
 }
 
 void futures_and_callbacks_get_each_outcome(void **)

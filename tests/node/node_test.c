@@ -423,6 +423,7 @@ static void P6_a_stop_inside_a_callback_releases_and_the_next_owner_follows(void
     struct tn_node_lease *next = want(&cluster, 1, "demo", NULL);
     assert_int_equal(tn_node_lease_wait(next, CLUSTER_PATIENCE_NS), 0);
     assert_int_equal(tn_node_lease_wait(lease, CLUSTER_PATIENCE_NS), TN_ERROR_CLOSED);
+    cluster_await_log(&cluster, 0, "stopping: this member's locks move");
     assert_int_equal(tn_node_lease_release(lease), TN_ERROR_CLOSED);
     assert_false(tn_node_lease_owned(lease, NULL, NULL));
     struct tn_lease_view view;
@@ -457,7 +458,7 @@ static void a_name_belongs_to_one_handle_and_bad_names_are_refused(void **state)
     assert_int_equal(tn_node_lease_wait(other, CLUSTER_PATIENCE_NS), 0);
     tn_node_lease_close(other);
     tn_node_lease_close(NULL);
-    tn_node_stop(NULL); /* a signal may come before the node is open */
+    tn_node_stop(NULL); /* stops no node */
     static struct tn_node_status status;
     cluster_status(&cluster, 0, &status);
     assert_int_equal(status.leases_count, 1);

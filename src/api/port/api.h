@@ -134,9 +134,6 @@
 /* The last bytes of a connection that is ended here may take this long to leave. */
 #define TN_API_LINGER_MS 2000U
 
-/* A node that is about to stop finishes commands of clients for so long. */
-#define TN_API_FINISH_NS TN_SECOND
-
 /* The longest name in a certificate that can be a client's: a DNS name. */
 #define TN_API_CLIENT_BYTES_MAX 255
 
@@ -338,7 +335,6 @@ struct tn__api {
     tn_time sweep_at;           /* TN_TIME_NEVER: no client is connected */
     uint32_t sweep_slot;        /* the sweep goes on there */
     tn_time limit_logged_until; /* no further message about a limit of connections before */
-    tn_time stop_at; /* the node stops then, or when no command is under way; 0: it does not */
     bool stopping;
     char successor_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* C9: where its clients may go on */
     json_t *permissions;                             /* NULL: every client may do everything */

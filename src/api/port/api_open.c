@@ -34,7 +34,6 @@ static tn_time front_deadline(void *context)
     tn_time forward_at = tn__forward_deadline(api->forward);
     due = forward_at < due ? forward_at : due;
     due = api->sweep_at < due ? api->sweep_at : due;
-    due = api->stop_at != 0 && api->stop_at < due ? api->stop_at : due;
     tn_time service_at =
         api->store != NULL ? tn__service_deadline(&api->store->service) : TN_TIME_NEVER;
     due = service_at < due ? service_at : due;
@@ -84,12 +83,6 @@ static void front_notice(void *context, const struct tn_notice *notice, tn_time 
     }
 }
 
-static bool has_finished(const struct tn__api *api)
-{
-    return api->store == NULL || tn__service_may_stop(&api->store->service) ||
-           tn__clock_now() >= api->stop_at;
-}
-
 static void front_turn_end(void *context)
 {
     struct tn__api *api = context;
@@ -104,9 +97,6 @@ static void front_turn_end(void *context)
     tn__etcd_queue_yielded(api);
     if (api->queued_count > 0) { /* the loop goes on without sleeping */
         tn__clock_update_processor_time();
-    }
-    if (api->stop_at != 0 && !api->stopping && has_finished(api)) {
-        tn__node_wake(api->node);
     }
 }
 
@@ -124,19 +114,21 @@ static uint16_t front_port(void *context)
     return tn__listener_port(api->listener);
 }
 
+static void front_finishing(void *context)
+{
+    const struct tn__api *api = context;
+    for (uint32_t i = 0; i < api->slots_count; i++) {
+        if (api->connections[i] != NULL && api->connections[i]->state == TN_API_GRPC) {
+            tn__grpc_leave(api->connections[i]);
+        }
+    }
+}
+
 /* A client whose command ends half-way would not know whether it was executed. */
 static bool front_may_stop(void *context)
 {
-    struct tn__api *api = context;
-    if (api->stop_at == 0) {
-        api->stop_at = tn__clock_now() + TN_API_FINISH_NS;
-        for (uint32_t i = 0; i < api->slots_count; i++) {
-            if (api->connections[i] != NULL && api->connections[i]->state == TN_API_GRPC) {
-                tn__grpc_leave(api->connections[i]);
-            }
-        }
-    }
-    return has_finished(api);
+    const struct tn__api *api = context;
+    return api->store == NULL || tn__service_may_stop(&api->store->service);
 }
 
 /* The connection is over; `waits`: if its client waits for a lock. */
@@ -457,6 +449,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .port = front_port,
         .reload = tn__api_permissions_reload,
         .reopen = front_reopen,
+        .on_finishing = front_finishing,
         .may_stop = front_may_stop,
         .on_stop = front_stop,
         .free = front_free,
@@ -500,6 +493,11 @@ int tn__own_node_open(struct tn_node **node, const struct tn_node_options *optio
         snprintf(reason + length, sizeof(reason) - length,
                  ". To wait longer for the other members, set admission_wait_ns in the program's "
                  "struct tn_node_options");
+    }
+    /* A handler sets the flag, then reads `*node`. This thread has set `*node`, and reads the flag
+     * now. So one of them stops the node. */
+    if (tn__node_stop_flag_is_set(options)) {
+        tn_node_stop(*node);
     }
     tn__node_why(why, why_size, reason);
     tn__ports_close(&opening.ports);

@@ -37,7 +37,7 @@ static void add_host_status(const struct tn__etcd_store *store, struct tn__group
     view->steps = atomic_load_explicit(&store->steps, memory_order_relaxed);
     view->was_recovered = store->was_recovered;
     view->has_left = tn__node_greeting_of(store->node)->removed;
-    view->is_stopping = store->api->stop_at != 0;
+    view->is_stopping = tn__node_is_finishing(store->api->node);
 }
 
 static void fill_view(void *context, struct tn__group_view *view)

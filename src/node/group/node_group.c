@@ -163,7 +163,7 @@ static int open_on_loop(struct tn_node *node, void *argument)
 {
     struct tn_group *group = argument;
     struct tn__groups *groups = group->groups;
-    if (node->stopping || groups->stopped) {
+    if (tn__node_is_finishing(node)) {
         return TN_ERROR_CLOSED;
     }
     if (groups->by_id[group->id] != NULL) {
@@ -385,6 +385,8 @@ int tn_group_close(struct tn_group *group)
     if (tn__node_is_served_here(node)) {
         return TN_ERROR_WRONG_THREAD;
     }
+    atomic_store(&group->closed, true);
+    tn__node_stop_group(node, group->key);
     end_machines(group); /* without the mutex: a slow machine holds up no other opening */
     pthread_mutex_lock(&node->groups_mutex);
     remove_group(group);

@@ -313,6 +313,16 @@ static int await_saved(struct wish *wish, tn_time end, char *why, size_t why_siz
     return error;
 }
 
+void tn__node_groups_end_waits(struct tn_node *node)
+{
+    if (node->groups != NULL) {
+        struct tn__saver *saver = &node->groups->saver;
+        pthread_mutex_lock(&saver->worker.mutex);
+        pthread_cond_broadcast(&saver->ended);
+        pthread_mutex_unlock(&saver->worker.mutex);
+    }
+}
+
 int tn_group_checkpoint(struct tn_group *group, tn_time timeout_ns)
 {
     return tn_group_checkpoint_why(group, timeout_ns, NULL, 0);

@@ -157,7 +157,7 @@ static int delete_group(struct tn_node *node, uint32_t id, char *why, size_t why
 static int has_left_on_loop(struct tn_node *node, void *argument)
 {
     const struct closed *closed = argument;
-    bool waits = !node->stopping && !node->greeting.removed &&
+    bool waits = !tn__node_is_finishing(node) && !node->greeting.removed &&
                  tn__replica_awaits_deletion(node->replica, closed->id);
     return waits ? TN_ERROR_BUSY : TN_OK;
 }
@@ -203,8 +203,9 @@ static int find_cluster_log_on_loop(struct tn_node *node, void *argument)
 static int has_read_on_loop(struct tn_node *node, void *argument)
 {
     (void)argument;
-    return node->stopping || tn__replica_has_read_cluster_log(node->replica) ? TN_OK
-                                                                             : TN_ERROR_BUSY;
+    return tn__node_is_finishing(node) || tn__replica_has_read_cluster_log(node->replica)
+               ? TN_OK
+               : TN_ERROR_BUSY;
 }
 
 /* After an error the group opens with what this node knows, and learns the rest later. */

@@ -36,6 +36,13 @@ static const struct tn_state_machine *find_machine(const struct tn_group *group,
     return NULL;
 }
 
+/* A node that stops still finishes the commands of the store's clients, which may need retries. */
+static bool refuses_calls(const struct tn_group *group)
+{
+    return atomic_load(&group->closed) ||
+           (group->id < TN_STORE_GROUP && atomic_load(&group->node->stop_wanted));
+}
+
 static int check_options(const struct tn_group *group, const struct tn_propose_options *options)
 {
     if ((options->client == 0) != (options->sequence == 0) ||
@@ -47,7 +54,7 @@ static int check_options(const struct tn_group *group, const struct tn_propose_o
     if (options->machine != TN_MACHINE_NONE && find_machine(group, options->machine) == NULL) {
         return TN_ERROR_NOT_FOUND;
     }
-    if (atomic_load(&group->closed)) {
+    if (refuses_calls(group)) {
         return TN_ERROR_CLOSED;
     }
     return tn__executor_error(group->executor);
@@ -349,7 +356,7 @@ static int begin_read(struct tn_group *group, enum tn_read_kind kind, tn_time ti
     if ((kind != TN_READ_LATEST && kind != TN_READ_STALE) || done == NULL) {
         return TN_ERROR_INVALID;
     }
-    if (atomic_load(&group->closed)) {
+    if (refuses_calls(group)) {
         return TN_ERROR_CLOSED;
     }
     int error = tn__executor_error(group->executor);

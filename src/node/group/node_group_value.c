@@ -39,7 +39,7 @@ static int query_on_loop(struct tn_node *node, void *argument)
 {
     struct value_query *query = argument;
     const struct tn_group *group = query->group;
-    if (node->stopping || !group->here) {
+    if (tn__node_is_finishing(node) || !group->here) {
         return TN_ERROR_CLOSED;
     }
     if (tn__replica_slot_effect(node->replica, group->key, query->slot) == TN_SLOT_UNDECIDED) {
