@@ -66,10 +66,15 @@ static void transfer_once(struct tn_group *group, int64_t *accounts)
     tn_group_read(group, TN_READ_LATEST, 0, audit, accounts);
 }
 
+static struct tn_node *node;
 static volatile sig_atomic_t stopping;
+
 static void on_signal(int number)
 {
-    stopping = number;
+    if (!stopping) {
+        stopping = number;
+        tn_node_stop(node); /* ends all waits */
+    }
 }
 
 static int usage(FILE *out, int status)
@@ -85,7 +90,7 @@ static int usage(FILE *out, int status)
 
 int main(int argc, char **argv)
 {
-    struct tn_node_options options = {.cluster = "bank"};
+    struct tn_node_options options = {.cluster = "bank", .stop_flag = &stopping};
     char why[512];
     if (tn_node_options_parse(&options, &argc, argv, why, sizeof(why)) != TN_OK) {
         fprintf(stderr, "bank: %s\n", why);
@@ -111,22 +116,19 @@ int main(int argc, char **argv)
     struct tn_state_machine machine = {
         .id = 1, .data = accounts, .data_bytes = sizeof(accounts), .execute = execute};
     struct tn_group_options group_options = {.machines = &machine, .machines_count = 1};
-    struct tn_node *node = NULL;
     struct tn_group *group = NULL;
     int error = tn_node_open(&node, &options, why, sizeof(why));
     if (error == TN_OK) {
         error = tn_group_open(node, &group_options, &group, why, sizeof(why));
     }
-    if (error != TN_OK) {
+    if (error != TN_OK && !stopping) {
         fprintf(stderr, "bank: %s\n", why);
-        tn_node_close(node);
         return 1;
     }
     while (!stopping) {
         transfer_once(group, accounts);
         usleep((useconds_t)(every_ms * 1000));
     }
-    tn_group_close(group);
-    tn_node_close(node);
+    tn_node_close(node); /* closes the group, too */
     return 0;
 }

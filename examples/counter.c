@@ -1,4 +1,6 @@
 /* A counter that several processes share. Each one adds 1 every second and prints the total. */
+#define _GNU_SOURCE
+#include <signal.h>
 #include <stdio.h>
 #include <tenure/tenure.h>
 #include <unistd.h>
@@ -12,6 +14,17 @@ static int add(void *data, const struct tn_execution *execution)
     return TN_EXECUTED;
 }
 
+static struct tn_node *node;
+static volatile sig_atomic_t stopping;
+
+static void on_signal(int number)
+{
+    if (!stopping) {
+        stopping = number;
+        tn_node_stop(node); /* ends all waits */
+    }
+}
+
 int main(int argc, char **argv)
 {
     long total = 0, reply = 0;
@@ -20,20 +33,30 @@ int main(int argc, char **argv)
     struct tn_group_options group_options = {.machines = &machine, .machines_count = 1};
     struct tn_propose_options addition = {.machine = 1};
     struct tn_node_options options = {.cluster = "counter"};
-    struct tn_node *node = NULL;
     struct tn_group *group = NULL;
     char why[512] = "Usage: counter [OPTION...]";
     if (tn_node_options_parse(&options, &argc, argv, why, sizeof(why)) != TN_OK || argc > 1) {
         fprintf(stderr, "%s\n%s", why, tn_node_options_help());
         return 2;
     }
-    if (tn_node_open(&node, &options, why, sizeof(why)) != TN_OK ||
-        tn_group_open(node, &group_options, &group, why, sizeof(why)) != TN_OK) {
+
+    options.stop_flag = &stopping;
+    signal(SIGINT, on_signal);
+    signal(SIGTERM, on_signal);
+    int error = tn_node_open(&node, &options, why, sizeof(why));
+    if (error == TN_OK) {
+        error = tn_group_open(node, &group_options, &group, why, sizeof(why));
+    }
+    if (error != TN_OK && !stopping) {
         fprintf(stderr, "counter: %s\n", why);
         return 1;
     }
-    for (;; sleep(1)) {
-        int error = tn_group_propose_wait(group, "", 0, &addition, &reply, sizeof(reply), NULL);
+
+    while (!stopping) {
+        error = tn_group_propose_wait(group, "", 0, &addition, &reply, sizeof(reply), NULL);
         printf("%s, total %ld\n", tn_strerror(error), reply);
+        sleep(1);
     }
+    tn_node_close(node); /* closes the group, too */
+    return 0;
 }

@@ -8,6 +8,7 @@ It needs libtenure.so: make install. For example, in three terminals, with a, b 
     PYTHONPATH=python examples/counter.py a a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103
 """
 import math
+import signal
 import sys
 import time
 
@@ -32,6 +33,7 @@ class Counter:
 
 if len(sys.argv) != 3:
     sys.exit(__doc__)
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # so that `with` closes the node
 with tenure_node.Node(name=sys.argv[1], peers=sys.argv[2], admission_wait=math.inf) as node:
     group = node.group(Counter())
     while True:

@@ -8,6 +8,7 @@ a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103 as PEERS.
 """
 import json
 import math
+import signal
 import sys
 
 import tenure_node
@@ -44,6 +45,7 @@ def main() -> None:
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     name, peers = sys.argv[1:]
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # so that `with` closes the node
     with tenure_node.Node(name=name, peers=peers, admission_wait=math.inf) as node:
         dictionary = Dictionary()
         group = node.group(dictionary)

@@ -7,6 +7,7 @@
  * Before each step, the task checks that this member still leads. It sends the fencing token with
  * each write. With a disk, each new leader has a higher token. Without a disk, all tokens are 0. */
 #define _GNU_SOURCE
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -14,6 +15,17 @@
 #include <tenure/tenure.h>
 
 #define ROUNDS 3
+
+static struct tn_node *node;
+static volatile sig_atomic_t stopping;
+
+static void on_signal(int number)
+{
+    if (!stopping) {
+        stopping = number;
+        tn_node_stop(node); /* the lease stays for the current step */
+    }
+}
 
 static void log_line(enum tn_level level, const char *text, void *data)
 {
@@ -31,7 +43,7 @@ static void act(unsigned round, uint64_t token)
     nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
 }
 
-static int run_task(struct tn_node *node)
+static int run_task(void)
 {
     struct tn_node_lease *lease = NULL;
     int error = tn_node_lease_open(node, "leader", "the-task", NULL, &lease);
@@ -49,7 +61,7 @@ static int run_task(struct tn_node *node)
 
 int main(int argc, char **argv)
 {
-    struct tn_node_options options = {.on_log = log_line};
+    struct tn_node_options options = {.on_log = log_line, .stop_flag = &stopping};
     char why[512];
     if (tn_node_options_parse(&options, &argc, argv, why, sizeof(why)) != TN_OK) {
         fprintf(stderr, "leader_task: %s\n", why);
@@ -65,16 +77,19 @@ int main(int argc, char **argv)
             tn_node_options_help());
         return help ? 0 : 2;
     }
-    struct tn_node *node = NULL;
+    signal(SIGINT, on_signal);
+    signal(SIGTERM, on_signal);
     int error = tn_node_open(&node, &options, why, sizeof(why));
     if (error != TN_OK) {
         fprintf(stderr, "leader_task: %s\n", why);
+        return stopping ? 0 : 1;
+    }
+    error = run_task();
+    stopping = 1; /* a later signal must not use the node */
+    tn_node_close(node);
+    if (error != TN_OK && error != TN_ERROR_CLOSED) {
+        fprintf(stderr, "leader_task: %s\n", tn_strerror(error));
         return 1;
     }
-    error = run_task(node);
-    if (error != TN_OK) {
-        fprintf(stderr, "leader_task: %s\n", tn_strerror(error));
-    }
-    tn_node_close(node);
-    return error == TN_OK ? 0 : 1;
+    return 0;
 }

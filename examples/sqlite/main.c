@@ -8,8 +8,12 @@
  *   sandbox.c, functions.c, vfs.c   make SQLite deterministic, and enforce the limits
  *   import.c, import_check.c        convert an existing database to a backup
  *   test.c                          tests the machine in the simulator */
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "import.h"
 #include "shell.h"
@@ -22,13 +26,25 @@ static const char usage[] =
     "       sqlite --import DATABASE BACKUP       convert a SQLite database to a backup\n"
     "The input line \".backup BACKUP\" writes a backup.\n";
 
+static struct tn_node *node;
+static volatile sig_atomic_t stopping;
+
+static void on_signal(int number)
+{
+    if (!stopping) {
+        stopping = number;
+        tn_node_stop(node);
+        dup2(open("/dev/null", O_RDONLY), STDIN_FILENO); /* ends a wait for input */
+    }
+}
+
 static int fail(int status, const char *reason)
 {
     fprintf(stderr, "sqlite: %s\n", reason);
     return status;
 }
 
-static int run_group(struct tn_node *node, struct database *db)
+static int run_group(struct database *db)
 {
     struct tn_state_machine machine = database_machine(db);
     struct tn_group_options options = {
@@ -39,21 +55,23 @@ static int run_group(struct tn_node *node, struct database *db)
     struct client client = {.db = db};
     char why[512];
     if (tn_group_open(node, &options, &client.group, why, sizeof(why)) != TN_OK) {
-        return fail(STATUS_ERROR, why);
+        return stopping ? STATUS_OK : fail(STATUS_ERROR, why);
     }
-    return shell_run(&client) ? STATUS_OK : STATUS_ERROR;
+    return shell_run(&client, &stopping) ? STATUS_OK : STATUS_ERROR;
 }
 
 static int run_member(struct tn_node_options *options)
 {
-    struct tn_node *node = NULL;
+    options->stop_flag = &stopping;
+    signal(SIGTERM, on_signal);
     char why[512];
     if (tn_node_open(&node, options, why, sizeof(why)) != TN_OK) {
-        return fail(STATUS_NOT_STARTED, why);
+        return stopping ? STATUS_OK : fail(STATUS_NOT_STARTED, why);
     }
     struct database db;
     bool is_open = database_open(&db, options->data_dir);
-    int status = is_open ? run_group(node, &db) : fail(STATUS_ERROR, db.failure);
+    int status = is_open ? run_group(&db) : fail(STATUS_ERROR, db.failure);
+    stopping = 1;                    /* a later signal must not use the node */
     int error = tn_node_close(node); /* closes the group, too */
     if (error != TN_OK) {
         status = fail(STATUS_ERROR, tn_strerror(error));

@@ -195,13 +195,13 @@ static bool handle_line(struct shell *shell, char *line, size_t length)
     return true;
 }
 
-/* Returns true if the whole input was read. */
-static bool read_lines(struct shell *shell)
+/* Returns true if the whole input was read, or the program stops. */
+static bool read_lines(struct shell *shell, const volatile sig_atomic_t *stopping)
 {
     char *line = NULL;
     size_t capacity = 0;
     ssize_t length = getline(&line, &capacity, stdin);
-    while (length > 0 && handle_line(shell, line, (size_t)length)) {
+    while (length > 0 && !*stopping && handle_line(shell, line, (size_t)length)) {
         fflush(stdout);
         length = getline(&line, &capacity, stdin);
     }
@@ -209,14 +209,14 @@ static bool read_lines(struct shell *shell)
     if (length < 0 && !feof(stdin)) {
         return client_refuse("the input can't be read");
     }
-    return length < 0;
+    return length < 0 || *stopping;
 }
 
-bool shell_run(struct client *client)
+bool shell_run(struct client *client, const volatile sig_atomic_t *stopping)
 {
     struct shell shell = {.client = client, .is_terminal = isatty(STDIN_FILENO)};
-    bool is_read = read_lines(&shell);
-    if (is_read && (shell.is_in_transaction || has_statement(&shell))) {
+    bool is_read = read_lines(&shell, stopping);
+    if (is_read && !*stopping && (shell.is_in_transaction || has_statement(&shell))) {
         check_statement(&shell, shell.text + shell.complete); /* it needs no semicolon */
         submit(&shell, shell.length);
     }

@@ -6,9 +6,12 @@
 #ifndef SHELL_H
 #define SHELL_H
 
+#include <signal.h>
+
 #include "client.h"
 
-/* Returns at the end of the input or script: false if there was any error. */
-bool shell_run(struct client *client);
+/* Returns at the end of the input or script, or when `stopping` is set: false if there was any
+ * error. After a stop, an unfinished statement is not executed. */
+bool shell_run(struct client *client, const volatile sig_atomic_t *stopping);
 
 #endif

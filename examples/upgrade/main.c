@@ -1,10 +1,14 @@
 /* One member of the counter. It proposes each line of its input, and prints the result. At the end
- * of the input it makes a checkpoint and stops. */
+ * of the input, or at SIGTERM, it makes a checkpoint and stops. */
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "counter.h"
 
-/* A restart of a member can lose a command on its way to the leader. If the command has a once-only
+/* A crash of a member can lose a command on its way to the leader. If the command has a once-only
  * id, the library sends it again, and still executes it only once. */
 static int propose(struct tn_group *group, const char *command, char *reply, size_t capacity)
 {
@@ -41,6 +45,14 @@ static void run_command(struct tn_group *group, const char *command)
     fflush(stdout);
 }
 
+static volatile sig_atomic_t stopping;
+
+static void on_signal(int number)
+{
+    stopping = number;
+    dup2(open("/dev/null", O_RDONLY), STDIN_FILENO); /* ends a wait for input */
+}
+
 int main(int argc, char **argv)
 {
     struct tn_node_options options = {.cluster = "counter", .admission_wait_ns = TN_TIME_NEVER};
@@ -52,18 +64,20 @@ int main(int argc, char **argv)
         fprintf(stderr, "%s\n%s", why, tn_node_options_help());
         return 2;
     }
+    options.stop_flag = &stopping;
+    signal(SIGTERM, on_signal);
     if (tn_node_open(&node, &options, why, sizeof(why)) != TN_OK) {
         fprintf(stderr, "counter: %s\n", why);
-        return 1;
+        return stopping ? 0 : 1;
     }
     if (tn_group_open(node, &group_options, &group, why, sizeof(why)) != TN_OK) {
         fprintf(stderr, "counter: %s\n", why);
         tn_node_close(node);
-        return 1;
+        return stopping ? 0 : 1;
     }
 
     char line[256];
-    while (fgets(line, sizeof(line), stdin) != NULL) {
+    while (fgets(line, sizeof(line), stdin) != NULL && !stopping) {
         line[strcspn(line, "\n")] = '\0';
         run_command(group, line);
     }
