@@ -19,6 +19,15 @@
  *   other errors      The value has no effect and never will have one. See
  *                     tn_proposal_error_is_final().
  *
+ * Without a fault. From feature level 7 on, these promises hold under any load, and through
+ * hand-overs, orderly stops and changes of members:
+ *   - At a member that stays, no proposal or read fails or ends as unknown before its own timeout.
+ *     A new one may be refused with TN_ERROR_BUSY. This ends if a process or a connection fails, or
+ *     if a stopping leader has not finished within TN_STOP_NS.
+ *   - The values that one thread proposes for one machine, and that succeed, are executed in that
+ *     order; but see `skip_preparation`. This ends at a change of the leader, and for a value with
+ *     a once-only id also when a connection fails.
+ *
  * Once-only ids. With them a program can safely repeat a request. The program first registers as a
  * client (`register_client`) and gets an id from the group, which no other client ever gets. It
  * numbers its requests 1, 2, 3 and so on. It starts the next request only when it knows the outcome
@@ -192,9 +201,9 @@ TN_SIZED int tn_group_open(struct tn_node *node, const struct tn_group_options *
                            struct tn_group **group, char *why, size_t why_size);
 
 /* Close the group at this node, and free it [not callback]. Its log stays on the disk.
- * Open proposals end with TN_ERROR_UNKNOWN or with a final error, and all callbacks have run when
- * this returns, also after tn_node_stop(). The function waits for a running execute(), but not for
- * the log's disk. NULL is allowed. */
+ * A leader first hands over, and open proposals may finish. That takes at most TN_STOP_NS. The rest
+ * end with TN_ERROR_UNKNOWN or with a final error, and all callbacks have run when this returns,
+ * also after tn_node_stop(). The function also waits for a running execute(). NULL is allowed. */
 TN_EXPORT int tn_group_close(struct tn_group *group);
 
 /* Delete the log of a closed group at this node, and free its disk space [not callback].
@@ -334,8 +343,9 @@ TN_EXPORT void tn_group_leader(const struct tn_group *group, struct tn_leader *l
 
 /* Return true if this node leads the group now [any]. This is fast: it takes no mutex. Until
  * `deadline`, on the clock CLOCK_BOOTTIME, no other node leads, and the version stays. This ends
- * when your program hands over, closes the group or stops the node. It also ends with the process:
- * if it is killed, another node may lead at once. So `deadline` is for this process alone. Once a
+ * when your program hands over, or closes the group or the node. After tn_node_stop() the function
+ * returns false, but an earlier `deadline` still holds. It ends with the process, though:
+ * if that is killed, another node may lead at once. So `deadline` is for this process alone. Once a
  * program has asked for a `deadline`, an operator's hand-over takes up to one lease time.
  * From feature level 3 on, a member whose machines are stuck or far behind those of another voter
  * gives up the lead within three lease times, and is no candidate until it has caught up.

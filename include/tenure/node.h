@@ -129,7 +129,8 @@ struct tn_member {
     uint16_t role; /* enum tn_member_role */
     uint8_t connected;
     /* 1: if it alone stops now, the others go on, also in its groups and during a change. From
-     * feature level 3 on, only those count that can vote, store and execute. */
+     * feature level 3 on, only those count that can vote, store and execute. A member that has not
+     * replayed its logs, or has begun to stop, does not count, unless it runs 0.6.0 or older. */
     uint8_t may_stop;
     uint8_t leaving; /* 1: it is to leave the cluster, and serves until it is not needed any more */
     uint8_t reserved;
