@@ -196,6 +196,7 @@ _FUNCTIONS = {
     "tn_node_close": (_int, _pointer),
     "tn_node_who_sized": (_int, _pointer, _text, _text, _pointer),
     "tn_node_members_sized": (_int, _pointer, _pointer),
+    "tn_node_is_ready": (ctypes.c_bool, _pointer),
     "tn_node_feature_level": (_u32, _pointer),
     "tn_node_member_remove_why": (_int, _pointer, _text, _u32, _u64, _pointer, _size),
     "tn_node_member_add_why": (_int, _pointer, _text, _text, _u64, _pointer, _size),
@@ -608,6 +609,14 @@ class Node:
     def removed(self) -> bool:
         """True: this member was removed from the cluster, and serves no lock or group any more."""
         return not self.members()
+
+    def is_ready(self) -> bool:
+        """Is this member connected to a majority, and has each group replayed its log? See
+        tn_node_is_ready() in tenure/node.h. A closed node is not ready."""
+        try:
+            return bool(self._handle.call(_library().tn_node_is_ready))
+        except Error:  # the node is closed
+            return False
 
     def members(self) -> list[Member]:
         """The members of the cluster, with this one."""

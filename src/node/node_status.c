@@ -10,6 +10,7 @@
 #include "lease/lease_times.h"
 #include "node/node_addresses.h"
 #include "os/clock.h"
+#include "replica/peers/replica_health.h"
 
 struct who_call {
     uint32_t table;
@@ -85,4 +86,17 @@ static int status_on_loop(struct tn_node *node, void *argument)
 int tn__own_node_status(struct tn_node *node, struct tn_node_status *status)
 {
     return tn__node_query(node, status_on_loop, status);
+}
+
+static int check_ready(struct tn_node *node, void *is_ready)
+{
+    *(bool *)is_ready = !atomic_load(&node->stop_wanted) && !node->greeting.removed &&
+                        !node->greeting.out_of_date && tn__replica_is_ready(node->replica);
+    return TN_OK;
+}
+
+bool tn_node_is_ready(struct tn_node *node)
+{
+    bool is_ready = false;
+    return tn__node_query(node, check_ready, &is_ready) == TN_OK && is_ready;
 }

@@ -83,9 +83,27 @@ def closing():
     node.close()
 
 
+def readiness():
+    node, = open_nodes("e")
+    machine = Machine()
+    group = node.group(machine)
+    group.propose(b"x", PATIENCE)
+    wait_for(node.is_ready)
+    group.close()
+    with machine.mutex:
+        group = node.group(machine)
+        suite.check("a_member_that_replays_is_not_ready", not node.is_ready())
+        suite.check("queries_do_not_wait_for_the_machine",
+                    len(node.members()) == 1 and not group.leads() and not group.comparison().slot)
+    suite.check("it_is_ready_after_the_replay", wait_for(node.is_ready))
+    node.close()
+    suite.check("a_closed_node_is_not_ready", not node.is_ready())
+
+
 def main():
     two_members()
     closing()
+    readiness()
 
 
 cluster.play(main, suite, SCRATCH)

@@ -252,6 +252,27 @@ void a_refusal_can_be_returned_in_place_of_a_callback(void **)
     assert_true(*calls == 0 && calls.use_count() == 1);
 }
 
+void a_node_is_ready_from_its_replay_until_its_stop(void **)
+{
+    assert_true(static_cast<bool>(
+        tenure::Client(*tenure::Group::open(*open_node(), {std::make_shared<Text>()}))
+            .propose("a", patience)));
+    auto machine = std::make_shared<Text>();
+    machine->throws = 1000000;
+    tenure::Node node = *open_node();
+    tenure::Group group = *tenure::Group::open(node, {machine});
+    assert_int_equal(tenure::Lease::open(node, "x")->wait(patience).code(), TN_OK);
+    assert_false(node.is_ready());
+    machine->throws = 0;
+    for (auto waited = 0ms; !node.is_ready(); waited += 5ms) {
+        assert_true(waited < patience);
+        std::this_thread::sleep_for(5ms);
+    }
+    assert_string_equal(machine->text.c_str(), "a");
+    tn_node_stop(node.get());
+    assert_false(node.is_ready());
+}
+
 void no_exception_reaches_the_library(void **)
 {
     auto machine = std::make_shared<Text>();
@@ -560,6 +581,7 @@ int main()
         TEST(futures_and_callbacks_get_each_outcome),
         TEST(leadership_is_reported_and_other_callbacks_keep_their_data),
         TEST(a_refusal_can_be_returned_in_place_of_a_callback),
+        TEST(a_node_is_ready_from_its_replay_until_its_stop),
         TEST(no_exception_reaches_the_library),
         TEST(a_machine_with_files_rolls_back_and_restarts),
         TEST(the_longest_timeouts_do_not_expire),

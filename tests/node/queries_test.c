@@ -174,6 +174,7 @@ static void query_during(const char *name)
     assert_string_equal(members.list[0].name, "a");
     assert_int_equal(tn_node_member_obstacle(node, "a", &obstacle), TN_OK);
     assert_int_equal(tn_group_status(plain, &group_status), TN_OK);
+    (void)tn_node_is_ready(node);
     int error = tn_node_group_members(node, 9, &group_members);
     assert_true(error == TN_ERROR_NOT_FOUND || error == TN_ERROR_BUSY);
     error = tn_node_group_obstacle(node, 9, &obstacle);
