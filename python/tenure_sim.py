@@ -96,11 +96,21 @@ def _execute(machine: Any, value: bytes, slot: int) -> Any:
     return result
 
 
+def _has_digest(machine: Any) -> bool:
+    return callable(getattr(machine, "digest", None))
+
+
 @dataclasses.dataclass
 class _Program:
     """The caller's functions that a child process needs, too."""
     make: Callable[[str], Any]
-    digest: Callable[[Any], Any]
+    digest: Callable[[Any], Any] | None
+
+    def state(self, machine: Any) -> Any:
+        """Returns what is compared in addition to the machine's own digest()."""
+        if self.digest is not None:
+            return self.digest(machine)
+        return None if _has_digest(machine) else _attributes(machine)
 
     def prepared(self, values: list[bytes], skips: Callable[[bytes], Any]) -> list[bytes]:
         """Returns the log that results if a new machine prepares and executes these values."""
@@ -124,7 +134,9 @@ class _Program:
             for slot, value in enumerate(values, 1):
                 result = _execute(machine, value, slot)
                 is_bytes = not isinstance(result, (str, type(None)))
-                found.append(_hash((bytes(result) if is_bytes else result, self.digest(machine))))
+                own = machine.digest() if _has_digest(machine) else None
+                found.append(
+                    _hash((bytes(result) if is_bytes else result, self.state(machine), own)))
             _close(machine)
         return found
 
@@ -171,6 +183,14 @@ class _Member(tenure_node._Adapter):
 
     def failed(self, message: str, fault: BaseException, is_first: bool = True) -> None:
         self._simulation.fail(message, fault)
+
+    def digest(self, _group: int, _pinned: None, result: Any) -> int:
+        try:
+            result[0] = _hash(self.machine.digest())
+            return 0
+        except BaseException as fault:
+            self._simulation.fail("the machine's digest() has raised an exception", fault)
+            return _MACHINE_FAULT
 
     def reply_failed(self, execution: Any, fault: Exception) -> None:
         self._simulation.fail(f"slot {execution.slot} has a bad result", fault)
@@ -227,7 +247,7 @@ class _Simulation:
         return len(value)
 
     def digest(self, data: int) -> int:
-        return _hash(self._program.digest(self.members[data].machine))
+        return _hash(self._program.state(self.members[data].machine))
 
     def invariant(self, data: int) -> int | None:
         """Checks the invariant. Also ends the run if any other function has raised an exception."""
@@ -273,14 +293,14 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
     keeps its files over a restart. The machine's close() is called at a crash, if it has one.
     draw(random) returns a value as bytes. It gets a random.Random.
     digest(machine) returns the whole state as plain data, also of values that are not committed
-    yet. Without it, all attributes of the machine are compared.
+    yet. The machine's own digest() is compared, too. Without either, all its attributes are.
     invariant(machine) raises an exception, or returns False, if the state is wrong.
     skip_preparation(value) returns True if the program proposes that value without preparation.
     """
     __tracebackhide__ = True  # pytest shows the caller's line
     if seed < 1 or seeds < 1 or values < 1:
         raise ValueError("seed, seeds and values must be at least 1")
-    program = _Program(make, digest or _attributes)
+    program = _Program(make, digest)
     simulation = _Simulation(program, draw, invariant)
     with tempfile.TemporaryDirectory() as directory:
         sample = make(directory)
@@ -288,7 +308,7 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
         _close(sample)
     if hasattr(sample, "covered") and not hasattr(sample, "pin_files"):
         raise TypeError("a machine with covered() also needs pin_files() and load_files()")
-    if digest is None and hasattr(sample, "covered"):
+    if digest is None and not _has_digest(sample) and hasattr(sample, "covered"):
         raise TypeError("a machine with files needs a digest: its attributes have its directory")
     options = _Options(
         machine=ctypes.addressof(machine), invariant=_INVARIANT(simulation.invariant),
@@ -299,6 +319,8 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
             "skip_preparation()",
             lambda _context, value, count: bool(skip_preparation(ctypes.string_at(value, count))))),
         seed=seed, seeds_count=seeds, values_count=values, no_fork=1)
+    if digest is None and _has_digest(sample):
+        options.digest = _DIGEST()
     report = _Report()
     error = _run_seeds()(ctypes.byref(options), ctypes.byref(report))
     if simulation.fault is not None and not isinstance(simulation.fault, Exception):

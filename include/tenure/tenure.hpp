@@ -1130,7 +1130,8 @@ template <class M> struct Simulation {
     std::function<std::unique_ptr<M>(const std::string &directory)> open;
     /* Return a value. Get random numbers from tn_sim_below(&random, bound). */
     std::function<std::string(uint64_t random)> draw;
-    /* Return the whole state as text, or a hash of it. Equal states must give equal texts. */
+    /* Return the whole state as text, or a hash of it. Equal states must give equal texts.
+     * Optional if M is a Digester, whose digest() is always compared. */
     std::function<std::string(M &machine)> digest;
     /* Return "" if the state is right, else a sentence. Optional. */
     std::function<std::string(M &machine)> invariant;
@@ -1204,13 +1205,15 @@ template <class M> struct SimulationRun {
 template <class M> Result<tn_sim_report> simulate(const Simulation<M> &simulation)
 {
     using Run = detail::SimulationRun<M>;
-    if (!simulation.open || !simulation.draw || !simulation.digest) {
+    constexpr bool is_digester = std::is_base_of_v<Digester, M>;
+    if (!simulation.open || !simulation.draw || (!simulation.digest && !is_digester)) {
         return Error(TN_ERROR_INVALID, "set `open`, `draw` and `digest` of the Simulation");
     }
     Run run{simulation, ""};
-    const tn_state_machine machine =
+    tn_state_machine machine =
         detail::functions(1, std::is_base_of_v<MemoryMachine, M>, std::is_base_of_v<FileMachine, M>,
                           std::is_base_of_v<ValuePreparer, M>);
+    machine.digest = is_digester ? detail::digest : nullptr;
     tn_sim_options options = simulation.options;
     tn_sim_report report{};
     options.machine = &machine;
@@ -1218,7 +1221,7 @@ template <class M> Result<tn_sim_report> simulate(const Simulation<M> &simulatio
     options.close = Run::close;
     options.draw = Run::draw;
     options.skip_preparation = Run::skip_preparation;
-    options.digest = Run::digest;
+    options.digest = simulation.digest ? Run::digest : nullptr;
     options.invariant = Run::invariant;
     Run::current = &run;
     detail::has_dropped_result = false;

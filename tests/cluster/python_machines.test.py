@@ -50,8 +50,41 @@ class Tips(Balance):
         return super().execute(b"=%d" % (self.balance + 1) if value == b"tip" else value)
 
 
+class FileWithoutDigest(CountsInFile):
+    digest = None
+
+
+class CountsWithoutDigest(Counts):
+    digest = None
+
+
+class DigestsItsAddress(Counts):
+    def digest(self):
+        return self.counts, id(self)
+
+
+class DigestsItsProcess(Counts):
+    def digest(self):
+        return self.counts, os.getpid()
+
+
+class DigestRaises(Counts):
+    def digest(self):
+        raise KeyError("lost")
+
+
+def own_digests():
+    report = tenure_sim.run(CountsInFile, draw, seeds=3)
+    suite.check("a_machine_with_digest_needs_no_second_one", report.executions > 0, report)
+    for kind, words in ((DigestsItsAddress, "the machine's digest()"),
+                        (DigestsItsProcess, "another process"), (DigestRaises, "KeyError")):
+        fault = raised(tenure_sim.Fault,
+                       lambda: tenure_sim.run(kind, draw, lambda machine: machine.counts, seeds=1))
+        suite.check(f"it_finds_{kind.__name__}", words in str(fault), fault)
+
+
 def simulator():
-    report = tenure_sim.run(Counts, draw, seeds=10)
+    report = tenure_sim.run(CountsWithoutDigest, draw, seeds=10)
     suite.check("a_sound_machine_passes", report.loads > 0 and report.newcomers > 0, report)
     report = tenure_sim.run(CountsInFile, draw, lambda machine: machine.counts, seeds=10)
     suite.check("so_does_one_with_files", report.loads > 0 and report.checkpoints == 0, report)
@@ -68,7 +101,7 @@ def simulator():
     fault = raised(AssertionError, lambda: tenure_sim.run(
         Counts, draw, invariant=lambda machine: len(machine.counts) < 3))
     suite.check("an_invariant_may_return_false", "invariant" in str(fault), fault)
-    error = raised(TypeError, lambda: tenure_sim.run(CountsInFile, draw))
+    error = raised(TypeError, lambda: tenure_sim.run(FileWithoutDigest, draw))
     suite.check("a_missing_digest_is_explained", "needs a digest" in str(error), error)
 
 
@@ -263,6 +296,7 @@ def dictionary():
 
 def main():
     simulator()
+    own_digests()
     three_nodes()
     options()
     dictionary()

@@ -555,6 +555,30 @@ void the_simulator_judges_both_kinds_of_machines(void **)
     assert_true(report.find("TN_RESULT_BYTES_MAX") != std::string::npos);
 }
 
+struct HashedText : Text, tenure::Digester {
+    uint64_t salt = 0;
+    uint64_t digest() override
+    {
+        return tn_sim_hash(salt, text.data(), text.size());
+    }
+};
+
+void the_simulator_checks_the_digest_of_a_digester(void **)
+{
+    tenure::Simulation<HashedText> test;
+    test.open = [](const std::string &) { return std::make_unique<HashedText>(); };
+    test.draw = draw;
+    test.options.seeds_count = 3;
+    assert_true(tenure::simulate(test)->executions > 0);
+    test.open = [](const std::string &directory) {
+        auto machine = std::make_unique<HashedText>();
+        machine->salt = tn_sim_hash(0, directory.data(), directory.size());
+        return machine;
+    };
+    test.digest = [](HashedText &machine) { return machine.text; };
+    assert_error(tenure::simulate(test).error(), TN_ERROR_MACHINE, "the machine's digest()");
+}
+
 void the_simulator_prepares_values(void **)
 {
     tenure::Simulation<Numbered> test;
@@ -597,6 +621,7 @@ int main()
         TEST(refused_changes_of_members_have_reasons),
         TEST(a_cluster_begins_with_a_backup_and_with_files),
         TEST(the_simulator_judges_both_kinds_of_machines),
+        TEST(the_simulator_checks_the_digest_of_a_digester),
         TEST(the_simulator_prepares_values),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
