@@ -8,6 +8,7 @@ The layouts of the structs are compared with the headers first: ctypes can't not
 import ctypes
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -236,8 +237,9 @@ def example():
         wait_for(lambda: "no member has admitted" in (SCRATCH / "a.out").read_text())
 
     def totals():
-        lines = "\n".join((SCRATCH / f"{name}.out").read_text() for name in "abc").splitlines()
-        return [int(line.split()[1]) for line in lines if line.startswith("total ")]
+        """Only of whole lines: unbuffered, print() writes each word separately."""
+        return [int(total) for name in "abc" for total in
+                re.findall(r"(?m)^total (\d+)\n", (SCRATCH / f"{name}.out").read_text())]
 
     wait_for(lambda: len(totals()) >= 6)
     for process in processes:

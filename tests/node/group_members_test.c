@@ -16,6 +16,7 @@
 #include "os/clock.h"
 #include "support/group_cluster.h"
 #include "support/show.h"
+#include "support/slow_build.h"
 
 enum { A, B, C, D };
 
@@ -69,6 +70,8 @@ static void await_level(uint32_t count)
 static void begin(uint32_t count, const char *members)
 {
     group_cluster_make(&cluster, count, TN_LOG_MODE_LEASED);
+    /* A delay of half the lease time makes a member slow, which changes how a removal goes (Z1). */
+    cluster.cluster.table.options.proposer_ns = TN_SLOW_BUILD ? CLUSTER_LASTING_NS : TN_SECOND;
     cluster.options.members = members;
     cluster.options.window_slots = 8;
     cluster.options.log_keep_slots = 1;

@@ -200,7 +200,9 @@ static void N4_a_once_only_id_has_its_effect_once(void **state)
 static void a_large_value_crosses_whole(void **state)
 {
     (void)state;
-    make(3, TN_LOG_MODE_LEASED);
+    group_cluster_make(&cluster, 3, TN_LOG_MODE_LEASED);
+    cluster_lengthen_leases(&cluster.cluster); /* each new leader would send the value again */
+    group_cluster_start_all(&cluster);
     (void)group_cluster_add(&cluster, 0, 'a', 1);
     size_t count = TN_SLOW_BUILD ? 1U << 20 : 8U << 20;
     char *bytes = malloc(count);

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include <tenure/changes.h>
 #include <tenure/group.h>
 
 #include "node/disk/node_found.h"
@@ -19,6 +20,8 @@ static char why[512];
 static void begin(struct cluster *cluster)
 {
     cluster_make_founded(cluster);
+    /* A delay of half the lease time makes a member slow, which changes how a removal goes (Z1). */
+    cluster->table.options.proposer_ns = TN_SECOND;
     cluster_start_all(cluster);
 }
 
@@ -52,6 +55,15 @@ static void await_may_stop(struct cluster *cluster, uint32_t index, uint32_t mem
     } while (members.list[member].may_stop == 0);
 }
 
+static void remove_member(struct tn_node *node, const char *name, uint32_t version)
+{
+    int error =
+        tn_node_member_remove_why(node, name, version, CLUSTER_PATIENCE_NS, why, sizeof(why));
+    if (error != TN_OK) {
+        fail_msg("%s: %s", tn_err_name(error), why);
+    }
+}
+
 static void a_directory_founds_one_cluster(void **state)
 {
     (void)state;
@@ -78,10 +90,11 @@ static void members_come_and_go(void **state)
     assert_int_equal(cluster_count_log(&cluster, 2, "begin anew"), 0); /* it has joined */
     assert_true(members.list[0].connected);
     await_may_stop(&cluster, 0, 0);
+    await_may_stop(&cluster, 0, 1);
     struct tn_node *a = cluster.nodes[0].node;
     assert_int_equal(tn_node_member_remove(a, "d", 0, TN_SECOND), TN_ERROR_NOT_FOUND);
     assert_int_equal(tn_node_member_remove(a, "b", 1, TN_SECOND), TN_ERROR_CONFLICT);
-    assert_int_equal(tn_node_member_remove(a, "b", members.version, 20 * TN_SECOND), 0);
+    remove_member(a, "b", members.version);
     await_voters(&cluster, 0, 2);
     cluster_end(&cluster);
 }
@@ -129,7 +142,7 @@ static void J10_a_member_stays_until_its_closed_groups_let_it_go(void **state)
     assert_int_equal(tn_group_close(groups[2]), 0);
     assert_int_equal(tn_node_members(cluster.nodes[2].node, &members), 0);
     assert_int_equal(members.closed_group, 7);
-    assert_int_equal(tn_node_member_remove(cluster.nodes[0].node, "c", 0, CLUSTER_PATIENCE_NS), 0);
+    remove_member(cluster.nodes[0].node, "c", 0);
     await_voters(&cluster, 0, 2);
     tn_time since = 0;
     for (uint32_t i = 0; i < 200 && cluster_patience(&since); i++) { /* it would be gone soon */

@@ -264,7 +264,9 @@ static void block(struct tn_node_lease *changed, const struct tn_notice *notice,
 {
     (void)changed;
     (void)data;
-    if (notice->kind == TN_NOTICE_OPENED) {
+    static bool has_blocked; /* the lease may run out meanwhile, and open a second time */
+    if (notice->kind == TN_NOTICE_OPENED && !has_blocked) {
+        has_blocked = true;
         sem_post(&is_blocked);
         sem_wait(&may_go_on);
     }

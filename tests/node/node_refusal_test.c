@@ -343,7 +343,7 @@ static void T2_members_with_other_durations_are_refused(void **state)
     other = cluster.table;
     other.options.proposer_ns *= 2;
     cluster.nodes[2].options.tables = &other;
-    expect_refusal(&cluster, TN_ERROR_WRONG_CONFIGURATION, "lease time of 800ms");
+    expect_refusal(&cluster, TN_ERROR_WRONG_CONFIGURATION, "lease time of 1.2s");
 }
 
 static void T2_members_with_another_drift_bound_are_refused(void **state)

@@ -473,6 +473,7 @@ static void a_thousand_names_share_frames(void **state)
     cluster_make(&cluster, 3, "127.0.0.1");
     /* With short leases, the renewals alone need more than one processor under ThreadSanitizer. */
     cluster.table.options.proposer_ns = CLUSTER_LASTING_NS;
+    cluster.table.options.renew_ns = CLUSTER_LASTING_NS / 3;
     cluster_start_all(&cluster);
     enum { NAMES = 1000 };
     static struct tn_node_lease *leases[NAMES];

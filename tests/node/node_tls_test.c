@@ -62,7 +62,8 @@ static void elect_on(const char *host)
 {
     struct cluster cluster;
     cluster_make(&cluster, 3, host);
-    cluster.table.options.proposer_ns = CLUSTER_LASTING_NS; /* fewer renewals of the many names */
+    cluster.table.options.proposer_ns = CLUSTER_LASTING_NS;
+    cluster.table.options.renew_ns = CLUSTER_LASTING_NS / 3; /* fewer renewals of the many names */
     for (uint32_t i = 0; i < 3; i++) {
         use(&cluster, i, "ca.pem", "node");
     }

@@ -48,10 +48,11 @@ void http2_connect(struct http2_client *client, uint16_t port)
     client->goaway = -1;
     client->file = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_true(client->file >= 0);
-    assert_int_equal(setsockopt(client->file, SOL_SOCKET, SO_SNDTIMEO, &brief, sizeof(brief)), 0);
     assert_int_equal(setsockopt(client->file, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)), 0);
     assert_int_equal(setsockopt(client->file, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
     assert_int_equal(connect(client->file, (struct sockaddr *)&address, sizeof(address)), 0);
+    /* With this timeout, a stop of the process would have interrupted connect(). */
+    assert_int_equal(setsockopt(client->file, SOL_SOCKET, SO_SNDTIMEO, &brief, sizeof(brief)), 0);
     memcpy(client->out, NGHTTP2_CLIENT_MAGIC, NGHTTP2_CLIENT_MAGIC_LEN);
     client->out_length = NGHTTP2_CLIENT_MAGIC_LEN;
     http2_frame(client, NGHTTP2_SETTINGS, 0, 0, NULL, 0);

@@ -40,8 +40,9 @@ void http_connect_from(struct http_client *client, const char *source, uint16_t 
     assert_int_equal(bind(client->file, (struct sockaddr *)&from, sizeof(from)), 0);
     struct timeval limit = {.tv_sec = 60};
     assert_int_equal(setsockopt(client->file, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)), 0);
-    assert_int_equal(setsockopt(client->file, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)), 0);
     assert_int_equal(connect(client->file, (struct sockaddr *)&address, sizeof(address)), 0);
+    /* With this timeout, a stop of the process would have interrupted connect(). */
+    assert_int_equal(setsockopt(client->file, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)), 0);
 }
 
 void http_close(struct http_client *client)

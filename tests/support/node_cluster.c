@@ -87,6 +87,7 @@ void cluster_make(struct cluster *cluster, uint32_t count, const char *host)
         test_temporary_folder(cluster->directory, sizeof(cluster->directory), "tenure-node"));
     cluster->table.name = "fast";
     cluster->table.options.proposer_ns = CLUSTER_PROPOSER_NS;
+    cluster->table.options.renew_ns = CLUSTER_RENEW_NS;
     for (uint32_t i = 0; i < count; i++) {
         struct cluster_node *node = &cluster->nodes[i];
         node->port = cluster_free_port();
@@ -128,7 +129,6 @@ void cluster_make_founded(struct cluster *cluster)
 void cluster_lengthen_leases(struct cluster *cluster)
 {
     cluster->table.options.proposer_ns = CLUSTER_LASTING_NS;
-    cluster->table.options.renew_ns = CLUSTER_PROPOSER_NS / 3;
 }
 
 void cluster_start(struct cluster *cluster, uint32_t index)

@@ -12,7 +12,9 @@
 
 #define CLUSTER_NODES_MAX 5
 #define CLUSTER_PATIENCE_NS (60 * TN_SECOND)
-#define CLUSTER_PROPOSER_NS (400 * TN_MILLISECOND)
+/* The lease time, and the interval of renewals. Their difference outlasts a pause of 300 ms. */
+#define CLUSTER_PROPOSER_NS (600 * TN_MILLISECOND)
+#define CLUSTER_RENEW_NS (100 * TN_MILLISECOND)
 #define CLUSTER_LASTING_NS (2 * TN_SECOND)
 #define CLUSTER_LOG_BYTES 65536
 
@@ -45,7 +47,7 @@ void cluster_make(struct cluster *cluster, uint32_t count, const char *host);
 /* Nodes a, b and c, none started: a has founded a cluster, and the others are to join it. */
 void cluster_make_founded(struct cluster *cluster);
 
-/* For a test in which no lease may run out: leases last CLUSTER_LASTING_NS and are renewed early.
+/* For a test in which no lease may run out: leases last CLUSTER_LASTING_NS.
  * The start takes that long, too (A4). Call it before the nodes start. */
 void cluster_lengthen_leases(struct cluster *cluster);
 
