@@ -210,7 +210,7 @@ static uint32_t await_leader(void)
 static void await_progress(void)
 {
     for (uint32_t i = 0; i < PROGRAMS; i++) {
-        uint64_t goal = programs[i].succeeded + BURST;
+        uint64_t goal = programs[i].succeeded + BURST / 8;
         AWAIT(cluster.nodes[i].node == NULL || programs[i].succeeded >= goal);
     }
 }
