@@ -13,6 +13,9 @@
  * same member. The leader refuses the forward unless it has taken that value. A value waits while
  * the one before it is under way to another member.
  *
+ * A member learns an outcome only by executing the slot. So it forwards nothing while it may need a
+ * checkpoint, and the leader keeps its log for a member whose values it has taken.
+ *
  * A leader that has released its lease, or whose connection has ended, has *left*. It gets no
  * forward until it is heard as a leader again, and its forwards are recalled (log_recall.c). Its
  * answers get a moment to arrive, or TN_STOP_NS if it has left on purpose. Then what it has not
@@ -26,14 +29,20 @@
  * stamp back. No two incarnations share one, nor does a group that is opened again: an answer to an
  * earlier one's forward would be taken for that of a forward under way, which then would be
  * proposed twice. */
+#include "log/log_forward.h"
+
 #include "base/assert.h"
 #include "log/log_machine.h"
+#include "log/log_progress.h"
 
 /* So many times election_ns without an answer: LOST. */
 #define FORWARD_PATIENCE 4U
 
 /* So many times heartbeat_ns after a member has left, nothing of it is under way any more. */
 #define LEFT_PATIENCE 4U
+
+/* The log is kept for a member for so long after its last forward. */
+#define FORWARDS_HOLD_NS (10 * TN_SECOND)
 
 static tn_time patience(const struct tn_log *log)
 {
@@ -108,6 +117,37 @@ static bool is_in_order(const struct tn_log *log, const struct tn_log_message *f
            (!tn__log_recalls(log) && forwarding->is_refused == 0);
 }
 
+/* Can the member get its next slot from the store or from memory? */
+static bool can_serve(const struct tn_log *log, const struct tn__log_peer *peer)
+{
+    return peer->committed + 1 >= tn__smaller(log->retained, log->acceptor.first);
+}
+
+bool tn__log_has_taken_forwards(const struct tn_log *log)
+{
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        if (log->forwarding[i].taken_at != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t tn__log_forwards_hold(const struct tn_log *log, tn_time now)
+{
+    uint64_t hold = UINT64_MAX;
+    tn_member_set guests = tn__log_guest_members(log);
+    for (uint32_t i = 0; i < log->options.nodes_count && log->full == 0; i++) {
+        const struct tn__log_forwarding *forwarding = &log->forwarding[i];
+        uint64_t next = log->peers[i].committed + 1;
+        bool waits = next <= forwarding->assigned_slot || (guests & tn__log_bit(i)) != 0;
+        if (waits && now < forwarding->taken_at + FORWARDS_HOLD_NS) {
+            hold = tn__smaller(hold, next);
+        }
+    }
+    return hold;
+}
+
 void tn__log_on_forward(struct tn__log_turn *turn, const struct tn_log_message *message)
 {
     struct tn_log *log = turn->log;
@@ -128,7 +168,7 @@ void tn__log_on_forward(struct tn__log_turn *turn, const struct tn_log_message *
         reason = TN_LOG_REASON_NOT_LEADER;
     } else if (log->full != 0) {
         reason = TN_LOG_REASON_DISK_FULL; /* W4 */
-    } else if (is_in_order(log, message)) {
+    } else if (is_in_order(log, message) && can_serve(log, peer)) {
         while (taken < message->entries_count &&
                tn__log_queue_takes(log, &log->guests, entries[taken].value.bytes)) {
             tn__log_queue_put(log, &log->guests, message->from, message->id + taken, message->stamp,
@@ -140,6 +180,7 @@ void tn__log_on_forward(struct tn__log_turn *turn, const struct tn_log_message *
         struct tn__log_forwarding *forwarding = &log->forwarding[message->from];
         forwarding->taken_stamp = message->stamp;
         forwarding->taken_number = message->id + taken - 1;
+        forwarding->taken_at = turn->now;
         forwarding->is_refused = 0;
     }
     if (taken < message->entries_count) {
@@ -437,6 +478,9 @@ static tn_time forward_time(const struct tn_log *log, tn_time now)
     uint32_t target = tn__log_forward_target(log, now);
     /* A bulk connection drops frames when too much waits on it. */
     if (target == TN__LOG_NOBODY || log->own.forwarded_bytes >= log->options.peer_bytes) {
+        return TN_TIME_NEVER;
+    }
+    if (log->checkpoint_asked != 0 || tn__log_committed(log) + 1 < log->peers[target].retained) {
         return TN_TIME_NEVER;
     }
     return tn__larger(tn__larger(log->forward_at, log->forwarding[target].recalled_until),

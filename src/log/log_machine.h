@@ -148,8 +148,10 @@ struct tn__log_peer {
 /* The forwards between this node and the present process of one other member. */
 struct tn__log_forwarding {
     /* From the member. */
-    uint64_t taken_stamp;  /* N9: no value of a forward with a higher stamp was taken */
-    uint64_t taken_number; /* N8: of the value that was taken last, and not refused later */
+    uint64_t taken_stamp;   /* N9: no value of a forward with a higher stamp was taken */
+    uint64_t taken_number;  /* N8: of the value that was taken last, and not refused later */
+    uint64_t assigned_slot; /* of the value that has got a slot last */
+    tn_time taken_at;       /* when a value was taken last; 0: never */
     /* To the member. */
     uint64_t recalled_stamp; /* N9: of the last RECALL of all forwards */
     tn_time recalled_until;  /* no forward before, unless that RECALL is answered */

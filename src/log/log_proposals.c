@@ -238,6 +238,7 @@ static void tell_assigned(struct tn__log_turn *turn, struct assigned *assigned)
         message->stamp = assigned->stamp;
         message->ballot = log->proposer.ballot;
         log->peers[assigned->member].wanted = assigned->slot + assigned->count - 1;
+        log->forwarding[assigned->member].assigned_slot = assigned->slot + assigned->count - 1;
     }
     assigned->count = 0;
     tn_assert(assigned->member < log->options.nodes_count);

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "base/feature_level.h"
+#include "log/log_forward.h"
 #include "log/log_leave.h"
 #include "support/log_cluster.h"
 
@@ -176,6 +177,20 @@ static void N10_a_drain_commits_the_slots_in_flight_and_returns_the_rest(void **
     expect_all_in_order(cluster, 100 * MS);
 }
 
+static void N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    const struct tn_log *leader = cluster->nodes[0].log;
+    cluster_propose(cluster, 1, 1);
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_FORWARD, 1, 0));
+    assert_int_equal(tn__log_forwards_hold(leader, cluster->now), 1);
+    assert_int_equal(tn__log_forwards_hold(leader, cluster->now + 10 * TN_SECOND), UINT64_MAX);
+    cluster_deliver_all(cluster);
+    assert_int_equal(tn__log_forwards_hold(leader, cluster->now), UINT64_MAX);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -187,6 +202,7 @@ int main(void)
         cmocka_unit_test(N9_a_forward_whose_answer_is_lost_is_not_sent_again),
         cmocka_unit_test(N8_later_values_wait_for_a_forward_to_the_former_leader),
         cmocka_unit_test(N10_a_drain_commits_the_slots_in_flight_and_returns_the_rest),
+        cmocka_unit_test(N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

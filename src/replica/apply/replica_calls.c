@@ -26,6 +26,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "log/log_forward.h"
 #include "log/log_round_trips.h"
 #include "replica/apply/preparation.h"
 #include "replica/peers/replica_status.h"
@@ -136,6 +137,8 @@ void tn__replica_look_executed(struct tn__replica_group *group)
         group->applied = applied;
         struct tn_log_event event = {.kind = TN_LOG_EVENT_APPLIED, .number = applied};
         tn__replica_event(group->replica, group, &event);
+    }
+    if (group->moves || tn__log_has_taken_forwards(group->log)) {
         tn__replica_shorten_log(group);
     }
     int error = tn__executor_error(executor);

@@ -6,7 +6,7 @@
  *          world.give_up <--the record is durable-- RETAIN <-- the log before it, less a tail
  *
  * While another member copies a checkpoint, and until it has caught up, the log is kept from the
- * slot of that checkpoint on (K2).
+ * slot of that checkpoint on (K2). It is also kept for the outcomes of forwards (N4).
  *
  * The log machine of a member that has copied a checkpoint begins after it. Held slots before the
  * gap stay in the store, for the program alone. */
@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
+#include "log/log_forward.h"
 
 void tn__replica_look_at_checkpoint(struct tn__replica_group *group)
 {
@@ -43,6 +44,12 @@ void tn__replica_shorten_log(struct tn__replica_group *group)
     uint64_t first = tn__checkpoints_first_kept(&group->executor->checkpoints);
     uint64_t held = tn__transfer_hold(&group->executor->transfer);
     first = held < first ? held : first;
+    held = first > status.retained ? tn__log_forwards_hold(group->log, replica->now) : first;
+    if (held < first) { /* no event shows the end of this hold */
+        first = held;
+        group->release_at = tn__smaller(group->release_at, replica->now + TN_REPLICA_LOOK_NS);
+        tn__replica_follow(replica, group);
+    }
     if (first <= status.retained) {
         return;
     }
