@@ -29,8 +29,7 @@ struct tn__callback tn__callback_begin(const struct tn_node *node, enum tn__call
     if (!tn__node_on_loop(node)) {
         return (struct tn__callback){.slot = NULL};
     }
-    struct tn_node *own = (struct tn_node *)(uintptr_t)node; /* the loop may change it */
-    return begin_in(&own->monitor.loop, OF_NODE, kind, tn__node_lend());
+    return begin_in(&tn__node_of_loop()->monitor.loop, OF_NODE, kind, tn__node_lend());
 }
 
 struct tn__callback tn__group_callback_begin(struct tn_group *group, enum tn__callback_kind kind)

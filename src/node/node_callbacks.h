@@ -10,6 +10,10 @@
 #ifndef TN_NODE_NODE_CALLBACKS_H
 #define TN_NODE_NODE_CALLBACKS_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+
 #include <stdatomic.h>
 #include <stdint.h>
 

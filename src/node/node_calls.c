@@ -44,6 +44,11 @@ bool tn__node_is_served_here(const struct tn_node *node)
     return serves == node;
 }
 
+struct tn_node *tn__node_of_loop(void)
+{
+    return this_loop;
+}
+
 bool tn__node_on_loop(const struct tn_node *node)
 {
     return this_loop == node;

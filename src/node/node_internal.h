@@ -78,6 +78,9 @@ void tn__node_calls_enter(struct tn_node *node);
 int tn__node_query(struct tn_node *node, int (*function)(struct tn_node *node, void *argument),
                    void *argument);
 
+/* The node whose loop this thread is; NULL: none. */
+struct tn_node *tn__node_of_loop(void);
+
 /* The calling loop lends its state to queries, or takes it back. False: nothing has changed. */
 bool tn__node_lend(void);
 bool tn__node_reclaim(void);
