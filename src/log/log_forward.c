@@ -41,7 +41,8 @@
 /* So many times heartbeat_ns after a member has left, nothing of it is under way any more. */
 #define LEFT_PATIENCE 4U
 
-/* The log is kept for a member for so long after its last forward. */
+/* The log is kept for a member for so long. A forward renews that only if the member has caught up
+ * with the last renewal, so a member that is stuck can't fill the disk. */
 #define FORWARDS_HOLD_NS (10 * TN_SECOND)
 
 static tn_time patience(const struct tn_log *log)
@@ -126,7 +127,7 @@ static bool can_serve(const struct tn_log *log, const struct tn__log_peer *peer)
 bool tn__log_has_taken_forwards(const struct tn_log *log)
 {
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
-        if (log->forwarding[i].taken_at != 0) {
+        if (log->forwarding[i].held_at != 0) {
             return true;
         }
     }
@@ -141,7 +142,7 @@ uint64_t tn__log_forwards_hold(const struct tn_log *log, tn_time now)
         const struct tn__log_forwarding *forwarding = &log->forwarding[i];
         uint64_t next = log->peers[i].committed + 1;
         bool waits = next <= forwarding->assigned_slot || (guests & tn__log_bit(i)) != 0;
-        if (waits && now < forwarding->taken_at + FORWARDS_HOLD_NS) {
+        if (waits && now < forwarding->held_at + FORWARDS_HOLD_NS) {
             hold = tn__smaller(hold, next);
         }
     }
@@ -180,7 +181,10 @@ void tn__log_on_forward(struct tn__log_turn *turn, const struct tn_log_message *
         struct tn__log_forwarding *forwarding = &log->forwarding[message->from];
         forwarding->taken_stamp = message->stamp;
         forwarding->taken_number = message->id + taken - 1;
-        forwarding->taken_at = turn->now;
+        if (peer->committed >= forwarding->held_slot) {
+            forwarding->held_at = turn->now;
+            forwarding->held_slot = tn__log_committed(log);
+        }
         forwarding->is_refused = 0;
     }
     if (taken < message->entries_count) {
@@ -468,6 +472,16 @@ tn_time tn__log_own_turn_at(const struct tn_log *log, uint32_t target)
                                  : arrival_time(log, before->member, before->since);
 }
 
+/* Does this member lack a committed slot that the leader will not send by itself? */
+static bool must_catch_up(const struct tn_log *log, const struct tn__log_peer *leader)
+{
+    uint64_t next = tn__log_committed(log) + 1;
+    bool is_gap = next < log->acceptor.highest &&
+                  !tn__log_acceptor_holds(&log->acceptor, tn__log_slots(log), next);
+    return next <= leader->committed && (is_gap || next <= log->passed_over ||
+                                         next < leader->retained || log->checkpoint_asked != 0);
+}
+
 /* When the next run may be forwarded; NEVER: not as things are. */
 static tn_time forward_time(const struct tn_log *log, tn_time now)
 {
@@ -480,7 +494,7 @@ static tn_time forward_time(const struct tn_log *log, tn_time now)
     if (target == TN__LOG_NOBODY || log->own.forwarded_bytes >= log->options.peer_bytes) {
         return TN_TIME_NEVER;
     }
-    if (log->checkpoint_asked != 0 || tn__log_committed(log) + 1 < log->peers[target].retained) {
+    if (must_catch_up(log, &log->peers[target])) {
         return TN_TIME_NEVER;
     }
     return tn__larger(tn__larger(log->forward_at, log->forwarding[target].recalled_until),

@@ -151,7 +151,8 @@ struct tn__log_forwarding {
     uint64_t taken_stamp;   /* N9: no value of a forward with a higher stamp was taken */
     uint64_t taken_number;  /* N8: of the value that was taken last, and not refused later */
     uint64_t assigned_slot; /* of the value that has got a slot last */
-    tn_time taken_at;       /* when a value was taken last; 0: never */
+    tn_time held_at;        /* N4: when the hold on the log was renewed last; 0: never */
+    uint64_t held_slot;     /* committed here at that time */
     /* To the member. */
     uint64_t recalled_stamp; /* N9: of the last RECALL of all forwards */
     tn_time recalled_until;  /* no forward before, unless that RECALL is answered */

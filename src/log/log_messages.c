@@ -215,6 +215,34 @@ static bool is_beyond(const struct tn_log *log, struct tn_log_ballot ballot)
            ballot.attempt > (same ? log->seen.attempt : 0) + TN__LOG_ATTEMPT_LEAP_MAX;
 }
 
+static void dispatch_read_message(struct tn__log_turn *turn, const struct tn_log_message *message)
+{
+    switch (message->kind) {
+    case TN_LOG_READ:
+        tn__log_on_read(turn, message);
+        break;
+    case TN_LOG_READ_ANSWER:
+        tn__log_on_read_answer(turn, message);
+        break;
+    case TN_LOG_RESOLVE:
+        tn__log_on_resolve(turn, message);
+        break;
+    case TN_LOG_LEASE_ASK:
+        tn__log_on_lease_ask(turn, message);
+        break;
+    case TN_LOG_LEASE_GRANT:
+        tn__log_on_lease_grant(turn, message);
+        break;
+    case TN_LOG_LEASE_END:
+        tn__log_on_lease_end(turn, message);
+        break;
+    default:
+        tn_assert(message->kind == TN_LOG_LEASE_ENDED);
+        tn__log_on_lease_ended(turn, message);
+        break;
+    }
+}
+
 static void dispatch_message(struct tn__log_turn *turn, const struct tn_log_message *message)
 {
     switch (message->kind) {
@@ -261,27 +289,8 @@ static void dispatch_message(struct tn__log_turn *turn, const struct tn_log_mess
     case TN_LOG_RECALL_ANSWER:
         tn__log_on_recall_answer(turn, message);
         break;
-    case TN_LOG_READ:
-        tn__log_on_read(turn, message);
-        break;
-    case TN_LOG_READ_ANSWER:
-        tn__log_on_read_answer(turn, message);
-        break;
-    case TN_LOG_RESOLVE:
-        tn__log_on_resolve(turn, message);
-        break;
-    case TN_LOG_LEASE_ASK:
-        tn__log_on_lease_ask(turn, message);
-        break;
-    case TN_LOG_LEASE_GRANT:
-        tn__log_on_lease_grant(turn, message);
-        break;
-    case TN_LOG_LEASE_END:
-        tn__log_on_lease_end(turn, message);
-        break;
     default:
-        tn_assert(message->kind == TN_LOG_LEASE_ENDED);
-        tn__log_on_lease_ended(turn, message);
+        dispatch_read_message(turn, message);
         break;
     }
 }

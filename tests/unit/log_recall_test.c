@@ -186,8 +186,26 @@ static void N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time(v
     cluster_deliver(cluster, cluster_find(cluster, TN_LOG_FORWARD, 1, 0));
     assert_int_equal(tn__log_forwards_hold(leader, cluster->now), 1);
     assert_int_equal(tn__log_forwards_hold(leader, cluster->now + 10 * TN_SECOND), UINT64_MAX);
-    cluster_deliver_all(cluster);
+    cluster_run(cluster, cluster->now + 1100 * MS); /* the next heartbeat's answer shows it */
     assert_int_equal(tn__log_forwards_hold(leader, cluster->now), UINT64_MAX);
+    cluster_free(cluster);
+}
+
+static void N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(TN_FEATURE_RECALLS - 1);
+    for (uint32_t second = 0; second < 13; second++) {
+        cluster->cut = 0;
+        cluster_propose(cluster, 1, 1);
+        cluster_deliver(cluster, cluster_find(cluster, TN_LOG_FORWARD, 1, 0));
+        cluster_drop(cluster, cluster_find(cluster, TN_LOG_ASSIGNED, 0, 1));
+        cluster->cut = 1U << 1;
+        cluster_run(cluster, cluster->now + TN_SECOND);
+    }
+    assert_int_equal(cluster->committed, 13);
+    assert_int_equal(cluster->nodes[1].committed, 0);
+    assert_int_equal(tn__log_forwards_hold(cluster->nodes[0].log, cluster->now), UINT64_MAX);
     cluster_free(cluster);
 }
 
@@ -203,6 +221,7 @@ int main(void)
         cmocka_unit_test(N8_later_values_wait_for_a_forward_to_the_former_leader),
         cmocka_unit_test(N10_a_drain_commits_the_slots_in_flight_and_returns_the_rest),
         cmocka_unit_test(N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time),
+        cmocka_unit_test(N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
