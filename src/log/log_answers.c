@@ -86,12 +86,19 @@ static bool is_page_under_way(struct tn__log_turn *turn, const struct tn_log_mes
             tn__bulk_pings_await_sent(log->pings, prepare->from, peer->page_at, turn->now) != 0);
 }
 
+/* For a PREPARE or a HEARTBEAT. An ACCEPT may have been sent before the member left. */
+static void note_leading(struct tn_log *log, uint32_t member)
+{
+    log->forwarding[member].is_closing = 0;
+    log->forwarding[member].may_be_gone = 0;
+}
+
 /* A would-be leader has this node's promise: leave it time. */
 static void note_candidate(struct tn__log_turn *turn, uint32_t from, struct tn_log_ballot ballot)
 {
     struct tn_log *log = turn->log;
     tn_assert(from != tn__log_self(log));
-    log->forwarding[from].is_closing = 0;
+    note_leading(log, from);
     if (tn_log_ballot_compare(ballot, log->leader_seen) > 0) {
         log->leader_seen = ballot;
         log->inherited = UINT64_MAX;
@@ -223,7 +230,7 @@ void tn__log_on_heartbeat(struct tn__log_turn *turn, const struct tn_log_message
         refuse_ballot(turn, TN_LOG_ABORT, message->from, message->ballot);
         return;
     }
-    log->forwarding[message->from].is_closing = 0; /* only an ACCEPT can arrive after CLOSING */
+    note_leading(log, message->from);
     hear_leader(turn, message);
     if ((message->flags & TN_LOG_FLAG_DIVERGED) != 0) {
         tn__log_stop(turn, TN_LOG_REASON_DIVERGED); /* C3: a majority's chain is another */

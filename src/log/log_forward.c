@@ -366,6 +366,8 @@ void tn__log_on_left(struct tn__log_turn *turn)
     struct tn__log_forwarding *forwarding = &log->forwarding[member];
     bool answers = turn->event->number != TN__LOG_LEFT_SILENT && tn__log_recalls(log);
     forwarding->answers_until = answers ? tn__log_later(turn->now, TN_STOP_NS) : 0;
+    /* Its next process may win the lease before the log knows that process's restart word. */
+    forwarding->may_be_gone |= !answers && tn__log_recalls(log);
     forwarding->is_closing |= turn->event->number == TN__LOG_LEFT_CLOSING;
     tn__log_recall(log, member);
     tn__log_catch_up_left(turn, member);
@@ -424,7 +426,8 @@ uint32_t tn__log_forward_target(const struct tn_log *log, tn_time now)
     if (known) {
         const struct tn__log_peer *peer = &log->peers[log->leader];
         bool other = log->leader != tn__log_self(log) && peer->restart_word != 0 &&
-                     peer->silent_at == 0 && log->forwarding[log->leader].is_closing == 0;
+                     peer->silent_at == 0 && log->forwarding[log->leader].is_closing == 0 &&
+                     log->forwarding[log->leader].may_be_gone == 0;
         return other ? log->leader : TN__LOG_NOBODY;
     }
     bool may_lead = tn__log_is_voter(log) && tn__log_votes(log) && !tn__log_must_load_first(log);

@@ -157,7 +157,8 @@ struct tn__log_forwarding {
     uint64_t recalled_stamp; /* N9: of the last RECALL of all forwards */
     tn_time recalled_until;  /* no forward before, unless that RECALL is answered */
     tn_time answers_until;   /* N10: it has left on purpose, so no forward is lost before */
-    uint32_t is_closing;     /* N10, 1: it has sent CLOSING, and has not led since */
+    uint16_t may_be_gone;    /* 1: its connection has ended, and it has not led since */
+    uint16_t is_closing;     /* N10, 1: it has sent CLOSING, and has not led since */
     uint32_t is_refused;     /* N8, 1: the last forward from the member was not taken whole */
 };
 

@@ -209,6 +209,19 @@ static void N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log(void **
     cluster_free(cluster);
 }
 
+static void N4_no_forward_goes_to_the_former_process_of_a_new_leader(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+    cluster_crash(cluster, 0);
+    cluster_step(cluster, 1, &(struct tn_log_event){.kind = TN_LOG_EVENT_LEFT, .from = 0});
+    cluster_propose(cluster, 1, 2);
+    log_cluster_start(cluster, 0);
+    cluster_tenure(cluster, 0, 2, FAR);
+    cluster_event(cluster, 1, TN_LOG_EVENT_LEADER, 0);
+    expect_all_in_order(cluster, MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +235,7 @@ int main(void)
         cmocka_unit_test(N10_a_drain_commits_the_slots_in_flight_and_returns_the_rest),
         cmocka_unit_test(N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time),
         cmocka_unit_test(N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log),
+        cmocka_unit_test(N4_no_forward_goes_to_the_former_process_of_a_new_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
