@@ -1,5 +1,6 @@
 /* The beginning and the end of a run in a calm world. */
 #include "sim/calm/calm_operator.h"
+#include "sim/judges/progress_judge.h"
 #include "sim/simulation_internal.h"
 
 void tn__simulation_begin_calm(struct tn__simulation *simulation)
@@ -39,5 +40,6 @@ void tn__simulation_end_calm(struct tn__simulation *simulation)
                          tn__calm_operator_unfinished(simulation->calm_operator));
     }
     await(simulation, patience, have_calls_ended, "liveness", "a call is never decided");
+    tn__progress_judge_try(simulation->progress, patience, 2 * TN_SECOND);
     tn__simulation_await_equality(simulation, tn__simulation_are_equal, "converged");
 }

@@ -38,7 +38,7 @@ static void pick_groups(uint64_t *random, struct tn__world_options *world)
     world->keep_slots = PICK(random, 8, 200);
     world->log.window_slots = (uint32_t)PICK(random, 8, 8, 16);
     world->log.retain_slots = world->log.window_slots * (uint32_t)PICK(random, 2, 4, 16);
-    world->log.waiting_max = (uint32_t)PICK(random, 4, 16, 16, 1024);
+    world->log.waiting_max = (uint32_t)PICK(random, 8, 16, 16, 1024);
     world->log.peer_bytes = PICK(random, 4096, 8 << 20, 8 << 20);
 }
 
@@ -60,7 +60,7 @@ void tn__swarm_draw_calm(const struct tn__swarm_request *request, struct tn__swa
     pick_groups(&random, &swarm->world);
     pick_machines(&random, &swarm->world);
     swarm->faults.seed = tn__random_next(&random);
-    swarm->faults.delay_ns = PICK(&random, 100, 500, 2000) * TN_MICROSECOND;
+    swarm->faults.delay_ns = PICK(&random, 100, 500, 2000, 2000) * TN_MICROSECOND;
     swarm->faults.sync_ns = PICK(&random, 100, 2000, 10000) * TN_MICROSECOND;
     swarm->faults.apply_ns = 20 * TN_MICROSECOND;
     swarm->faults.episode_ns = 3600 * TN_SECOND; /* no kind of episode is on */

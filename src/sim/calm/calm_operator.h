@@ -2,7 +2,7 @@
  * after the other. Tasks of different kinds overlap.
  *
  * A rolling restart stops the next member as soon as the last one has started, and any member
- * answers that it may stop. The program closes its node at once, or stops it and closes it later. */
+ * answers that it may stop. The program closes its node at once, or first stops it. */
 #ifndef TN_SIM_CALM_OPERATOR_H
 #define TN_SIM_CALM_OPERATOR_H
 

@@ -12,6 +12,10 @@
 #define HASTY_PERCENT 10U
 #define READ_PERCENT 25U
 
+/* A burst comes in small steps, so that more forwards are in flight when the leader refuses one. */
+#define BURST_STEP_VALUES 8U
+#define BURST_STEP_NS (400 * TN_MICROSECOND)
+
 /* One run of a process. */
 struct program {
     bool has_once_thread; /* thread 0 */
@@ -152,10 +156,10 @@ static void continue_burst(void *context, uint64_t word)
         programs->world->counts.overloads += burst.values_left > 0;
         return;
     }
-    uint32_t count = 1 + (uint32_t)below(programs, most);
+    uint32_t count = 1 + (uint32_t)below(programs, tn__smaller(most, BURST_STEP_VALUES));
     propose(programs, burst.process, new_call(programs, burst.thread), count);
     burst.values_left -= count;
-    wake_in(programs, TN_MILLISECOND << below(programs, 3) >> 1, continue_burst, burst.word);
+    wake_in(programs, BURST_STEP_NS, continue_burst, burst.word);
 }
 
 /* One step of a thread. Returns how many values it wants to write. */
@@ -267,6 +271,12 @@ static bool ends_lead(const struct tn__sight *sight)
            sight->event->deadline == 0;
 }
 
+/* The reads of judges have tokens that are no names of calls. */
+static bool is_own_read(const struct tn__world *world, const struct tn__sight *sight)
+{
+    return sight->kind == TN_SIGHT_READ && sight->word != 0 && sight->word <= world->counts.calls;
+}
+
 static void see(void *context, const struct tn__sight *sight)
 {
     struct tn__calm_programs *programs = context;
@@ -278,7 +288,7 @@ static void see(void *context, const struct tn__sight *sight)
     } else if (sight->kind == TN_SIGHT_STOPS || sight->kind == TN_SIGHT_CLOSES ||
                ends_lead(sight)) {
         wake_in(programs, TN_MICROSECOND, add_load, below(programs, 4));
-    } else if (sight->kind == TN_SIGHT_READ && sight->word != 0 && sight->read->error == TN_OK) {
+    } else if (is_own_read(world, sight) && sight->read->error == TN_OK) {
         const struct tn__world_group *group =
             &world->processes[sight->process].groups[sight->group];
         tn__log_judge_read(programs->logs, sight->process, sight->word, group->registers.values[0],

@@ -4,7 +4,8 @@
  *     '----------------------tn__world_close()---------------^
  *
  * The process ends after the first turn at whose end its replica has stopped, and its program's
- * leases are gone. The frames that it has sent still arrive. Its stage is STOPPED until the next start. */
+ * leases are gone. The frames that it has sent still arrive. Its stage is STOPPED until the
+ * next start. */
 #include "lease/lease_view.h"
 #include "replica/replica_stop.h"
 #include "sim/world/world_internal.h"
