@@ -55,6 +55,20 @@ static void connect_restarted(struct tn__world *world, uint32_t process)
     }
 }
 
+/* Run until the orderly stop of the process has ended. */
+static void stop_member(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    tn_time until = world->now + stretched(simulation, 2 * TN_STOP_NS);
+    tn__world_close(world, process);
+    while (tn__world_is_up(world, process) && tn__world_step(world, until)) {
+    }
+    if (tn__world_is_up(world, process)) {
+        tn__world_object(world, process, "restart", "an orderly stop does not end in time");
+        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+    }
+}
+
 /* The judge sees to it that this prolongs no lease. */
 static void change_leader(struct tn__simulation *simulation, uint32_t process)
 {
@@ -64,10 +78,10 @@ static void change_leader(struct tn__simulation *simulation, uint32_t process)
     tn_time restart_ns = stretched(simulation, table_of(simulation)->restart_wait_ns) +
                          command_ns(&simulation->swarm);
     if (simulation->swarm.trial == TN_TRIAL_RESTART) {
-        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+        stop_member(simulation, process);
         run_for(simulation, restart_ns);
     } else if (simulation->swarm.trial == TN_TRIAL_ROLLING) {
-        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+        stop_member(simulation, process);
         tn_assert(tn__world_start(world, process) == TN_OK);
         connect_restarted(world, process);
         tn_maybe(comes_true(simulation, restart_ns, is_whole));

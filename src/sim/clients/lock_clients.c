@@ -381,6 +381,8 @@ static void end_port(void *context, uint64_t ends_process)
     tn__forward_stop(port->forward);
     tn__lock_port_close(port);
     if (ends_process != 0) {
+        /* A real node does not outlive its port. So a stop that takes time ends in a crash. */
+        tn__world_close(port->clients->world, port->process);
         tn__world_crash(port->clients->world, port->process, TN_SIM_DISK_ANY, UINT64_MAX);
     }
 }

@@ -54,6 +54,14 @@ static struct tn_request request_of(const struct tn__faults *faults, uint32_t pr
     return request;
 }
 
+static void ask_unless_stopping(struct tn__faults *faults, uint32_t process,
+                                const struct tn_request *request)
+{
+    if (faults->world->processes[process].stage == TN_STAGE_RUNS) {
+        tn__world_request(faults->world, process, request);
+    }
+}
+
 static void one_request(void *context, uint64_t whom)
 {
     struct tn__faults *faults = context;
@@ -84,7 +92,7 @@ static void one_request(void *context, uint64_t whom)
         request.not_before = tn__world_local(faults->world, process) +
                              tn__faults_below(faults, faults->table->proposer_ns / 4 * 5);
     }
-    tn__world_request(faults->world, process, &request);
+    ask_unless_stopping(faults, process, &request);
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.request_ns), one_request, whom);
 }
 
@@ -93,7 +101,7 @@ void tn__faults_want_all(struct tn__faults *faults)
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         for (uint32_t name = 0; name < faults->options.names_count; name++) {
             struct tn_request request = request_of(faults, i, name);
-            tn__world_request(faults->world, i, &request);
+            ask_unless_stopping(faults, i, &request);
         }
     }
 }
@@ -192,7 +200,7 @@ static void end_connections(void *context, uint64_t stopped)
     }
 }
 
-/* An orderly stop closes the connections after their last frames, and is not reported as a crash. */
+/* An orderly stop closes the connections after their last frames, and has no reporter. */
 static void see_crashed(struct tn__faults *faults, const struct tn__sight *sight)
 {
     if (sight->process < faults->nodes_count) {
@@ -329,6 +337,9 @@ static void heal_node(struct tn__faults *faults, uint32_t index)
     memset(process->faults, 0, sizeof(process->faults)); /* of what is being written */
     tn__faults_resume(faults, index);
     stop_failed(faults, index);
+    if (process->stage != TN_STAGE_RUNS) { /* a stop that is under way is cut short */
+        tn__world_crash(world, index, TN_SIM_DISK_PROCESS_ONLY, 0);
+    }
     /* C9: after a copy the operator starts the node twice. The first start may have the same count
      * as the copy, and then the other members ignore both. */
     for (uint32_t i = 0; i < 2 && (faults->copied >> index & 1U) != 0; i++) {

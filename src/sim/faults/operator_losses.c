@@ -179,7 +179,11 @@ void tn__operator_stop(struct tn__faults *faults, uint32_t process)
 {
     faults->op.stopped |= 1U << process;
     faults->op.start_at[process] = faults->world->now + tn__faults_span(faults, STOP_NS);
-    tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
+    if (tn__world_runs(faults->world, process) && tn__faults_below(faults, 2) == 0) {
+        tn__world_close(faults->world, process);
+    } else {
+        tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
+    }
 }
 
 void tn__operator_start(struct tn__faults *faults, uint32_t process)
