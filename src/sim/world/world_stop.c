@@ -48,23 +48,23 @@ static bool enter_stage(struct tn__world_process *process, enum tn__world_stage 
     return true;
 }
 
-void tn__world_stop(struct tn__world *world, uint32_t index)
+void tn__world_stop(struct tn__world *world, uint32_t process)
 {
-    struct tn__world_process *process = &world->processes[index];
-    if (enter_stage(process, TN_STAGE_STOPS)) {
-        release_leases(process, true);
-        tn__replica_stop(process->replica, tn__sim_now(process), tn__sim_random(process));
-        tn__sim_turn_end(process);
+    struct tn__world_process *node = &world->processes[process];
+    if (enter_stage(node, TN_STAGE_STOPS)) {
+        release_leases(node, true);
+        tn__replica_stop(node->replica, tn__sim_now(node), tn__sim_random(node));
+        tn__sim_turn_end(node);
     }
 }
 
-void tn__world_close(struct tn__world *world, uint32_t index)
+void tn__world_close(struct tn__world *world, uint32_t process)
 {
-    struct tn__world_process *process = &world->processes[index];
-    if (enter_stage(process, TN_STAGE_CLOSES)) {
-        release_leases(process, false);
-        tn__replica_give_up_leads(process->replica, tn__sim_now(process), tn__sim_random(process));
-        tn__sim_turn_end(process);
+    struct tn__world_process *node = &world->processes[process];
+    if (enter_stage(node, TN_STAGE_CLOSES)) {
+        release_leases(node, false);
+        tn__replica_give_up_leads(node->replica, tn__sim_now(node), tn__sim_random(node));
+        tn__sim_turn_end(node);
     }
 }
 
