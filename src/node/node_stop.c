@@ -144,6 +144,7 @@ void tn__node_stop_begin(struct tn_node *node)
     if (node->front.context != NULL) {
         node->front.on_finishing(node->front.context);
     }
+    tn__node_groups_turn_end(node); /* takes the calls that were made before */
     tn__replica_stop(node->replica, tn__node_enter(node), tn__random_next(&node->random));
     tn__node_leave(node);
     release_names(node, release_at_stop);
@@ -202,10 +203,17 @@ static void end_loop(struct tn_node *node)
     tn__node_close_handles(node);
 }
 
-static bool is_done(const struct tn_node *node)
+bool tn__node_has_commands(void *context, uint32_t group)
 {
-    bool waits_for_clients = node->front.context != NULL && node->now < node->stop.clients_until &&
-                             !node->front.may_stop(node->front.context);
+    const struct tn_node *node = context;
+    return group == TN_STORE_GROUP && node->front.context != NULL &&
+           !node->front.may_stop(node->front.context);
+}
+
+static bool is_done(struct tn_node *node)
+{
+    bool waits_for_clients =
+        node->now < node->stop.clients_until && tn__node_has_commands(node, TN_STORE_GROUP);
     return node->leases.owned_count == 0 && !waits_for_clients &&
            tn__replica_has_stopped(node->replica, node->now);
 }

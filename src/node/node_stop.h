@@ -34,6 +34,9 @@ void tn__node_stop_for_close(struct tn_node *node);
 /* Stop the group with this key, and wait until it may be closed [not callback]. */
 void tn__node_stop_group(struct tn_node *node, uint32_t key);
 
+/* For the replica: see `has_commands` in replica/replica.h. */
+bool tn__node_has_commands(void *context, uint32_t group);
+
 /* Call this after each turn. It ends the loop when the node is done. */
 void tn__node_stop_poll(struct tn_node *node);
 

@@ -178,6 +178,9 @@ struct tn__replica_world {
     /* A member has called tn__replica_send_note(). This may call back. False: the bytes are not
      * valid. NULL: notes are dropped. */
     bool (*note)(void *context, tn_node_id from, struct tn__span bytes);
+    /* Has the store's service commands in this group without an outcome? Such a command may need
+     * further proposals, so a stop waits for it. May be NULL. */
+    bool (*has_commands)(void *context, uint32_t group);
 };
 
 /* For judges and tests: each event of a machine that has a cause outside, before its step; each

@@ -29,8 +29,10 @@ static bool is_majority_connected(const struct tn__replica_group *group)
 
 bool tn__replica_awaits_own_commits(const struct tn__replica_group *group)
 {
-    return group->proposals != NULL && tn__proposals_has_uncommitted(group->proposals) &&
-           is_majority_connected(group);
+    const struct tn__replica_world *world = &group->replica->world;
+    bool has_work = (group->proposals != NULL && tn__proposals_has_uncommitted(group->proposals)) ||
+                    (world->has_commands != NULL && world->has_commands(world->context, group->id));
+    return has_work && is_majority_connected(group);
 }
 
 /* A leader that gives way for its disk or its links would only hold up the others for longer. */

@@ -27,7 +27,7 @@ void tn__replica_plan_drain(struct tn__replica_group *group, tn_time passes_at);
 /* Advance a drain that is PLANNED. Returns when to call this again at the latest, or NEVER. */
 tn_time tn__replica_poll_drain(struct tn__replica_group *group);
 
-/* Has this member proposals that are not committed, while a majority is connected? */
+/* Has this member uncommitted proposals or open commands, while a majority is connected? */
 bool tn__replica_awaits_own_commits(const struct tn__replica_group *group);
 
 #endif

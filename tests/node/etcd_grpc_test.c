@@ -286,13 +286,23 @@ static void a_node_that_stops_finishes_its_commands(void **state)
         grpc_send(&client, streams[i], &tn__etcd_put_request_type, &request, true);
     }
     cluster_stop(&client_port_cluster, 0);
+    int64_t revision = 2;
     for (uint32_t i = 0; i < GRPC_STREAMS_MAX; i++) {
-        if (grpc_await_status(&client, streams[i]) > 0) {
+        int status = grpc_await_status(&client, streams[i]);
+        revision += status == 0;
+        /* A refused write has the first text, and a call without its request has the second. */
+        if (status > 0 && strcmp(streams[i]->message, "there is no connection available") != 0) {
             assert_string_equal(streams[i]->message, "etcdserver: server stopped");
         }
     }
     assert_true(client.is_told);
     grpc_close(&client);
+    cluster_start(&client_port_cluster, 0);
+    client_port_await_store(0);
+    struct http_answer answer = client_port_call(0, "/v3/kv/range", "{\"key\":\"aw==\"}");
+    const char *stored = json_text_of(json_object_get(answer.json, "header"), "revision");
+    assert_int_equal(strtoll(stored, NULL, 10), revision);
+    http_answer_free(&answer);
 }
 
 static void add_put(struct http2_client *client, uint8_t key)

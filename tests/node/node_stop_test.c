@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "node/node_internal.h"
 #include "os/clock.h"
 #include "support/group_cluster.h"
 
@@ -135,6 +136,31 @@ static void a_proposal_without_a_majority_ends_at_the_stop(void **state)
     assert_int_equal(error, TN_ERROR_CLOSED);
 }
 
+static int propose_and_stop_in_one_turn(struct tn_node *node, void *outcome)
+{
+    int error = tn_group_propose(groups.groups[0], "", 0, NULL, store_error, outcome, NULL);
+    tn__node_stop_for_close(node);
+    return error;
+}
+
+static void a_lone_member_commits_what_was_proposed_just_before_the_stop(void **state)
+{
+    (void)state;
+    static _Atomic int error = 1;
+    group_cluster_make(&groups, 1, TN_LOG_MODE_LEASED);
+    group_cluster_start_all(&groups);
+    for (tn_time since = 0; !tn_group_is_leader(groups.groups[0], NULL, NULL);) {
+        assert_true(cluster_patience(&since));
+    }
+    assert_int_equal(
+        tn__node_call(cluster->nodes[0].node, propose_and_stop_in_one_turn, (void *)&error, true),
+        TN_OK);
+    for (tn_time since = 0; error == 1;) {
+        assert_true(cluster_patience(&since));
+    }
+    assert_int_equal(error, TN_OK);
+}
+
 static void the_stop_flag_ends_a_wait_for_admission(void **state)
 {
     (void)state;
@@ -167,6 +193,8 @@ int main(void)
         WITH_CLUSTER(a_stopped_program_gives_its_leases_up_one_by_one),
         WITH_CLUSTER(P6_a_lead_stays_until_its_deadline),
         WITH_CLUSTER(a_proposal_without_a_majority_ends_at_the_stop),
+        cmocka_unit_test_teardown(a_lone_member_commits_what_was_proposed_just_before_the_stop,
+                                  end),
         WITH_CLUSTER(the_stop_flag_ends_a_wait_for_admission),
         cmocka_unit_test(the_stop_flag_stops_a_node_that_has_opened),
     };

@@ -170,6 +170,7 @@ void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly);
 void tn__sim_service_free(struct tn__world_service *host);
 /* The replica's world: a note has come. */
 bool tn__sim_service_on_note(void *context, tn_node_id from, struct tn__span bytes);
+bool tn__sim_service_has_commands(void *context, uint32_t group);
 bool tn__sim_service_on_witness_note(void *context, tn_node_id from, struct tn__span bytes);
 /* tn__executor_options.leader_changes. */
 void tn__sim_service_on_leader(void *context, const struct tn__leader_record *former,

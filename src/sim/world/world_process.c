@@ -472,6 +472,7 @@ static void open_replica(struct tn__world_process *process)
                   .write_node_file = on_record,
                   .lease_time = tn__sim_on_lease_time,
                   .note = on_note,
+                  .has_commands = tn__sim_service_has_commands,
                   .notify_lease = on_lease},
         .watch = {.context = process,
                   .lease_event = watch_lease,

@@ -276,6 +276,7 @@ static void fill_brief_view(void *context, struct tn__group_view *view)
     const struct tn__world_service *host = context;
     tn__replica_brief_view(host->process->replica, 0, tn__sim_service_roster(context), view);
     view->has_left = host->process->greeting.removed;
+    view->is_stopping = host->process->stage != TN_STAGE_RUNS;
 }
 
 static void fill_view(void *context, struct tn__group_view *view)
@@ -287,6 +288,7 @@ static void fill_view(void *context, struct tn__group_view *view)
     view->steps = host->steps;
     view->was_recovered = process->data.was_recovered;
     view->has_left = process->greeting.removed;
+    view->is_stopping = process->stage != TN_STAGE_RUNS;
     if (process->world->options.service.has_operator == 0) {
         /* Roles are then assigned without MemberAdd, so the store does not know them. */
         memset(view->awaits_vote, 0, sizeof(view->awaits_vote));
@@ -418,6 +420,13 @@ bool tn__sim_service_on_witness_note(void *context, tn_node_id from, struct tn__
     }
     tn__note_drop(&reply, &tn__sim_memory);
     return is_note;
+}
+
+bool tn__sim_service_has_commands(void *context, uint32_t group)
+{
+    const struct tn__world_process *process = context;
+    const struct tn__world_service *host = group == 0 ? process->groups[0].service : NULL;
+    return host != NULL && !tn__service_may_stop(&host->service);
 }
 
 bool tn__sim_service_on_note(void *context, tn_node_id from, struct tn__span bytes)
