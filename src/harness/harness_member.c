@@ -23,6 +23,9 @@
 
 #define CRASH_BEFORE_COMMIT_ONE_IN 100U
 
+/* Files are pinned so briefly that a crash at a random time would seldom meet them. */
+#define CRASH_WHILE_PINNED_ONE_IN 4U
+
 /* So rarely is covered() called just before a crash. That finds one that is ahead of the files. But
  * it may sync, so most crashes come without it. */
 #define COVERED_BEFORE_CRASH_ONE_IN 4U
@@ -225,6 +228,27 @@ static void judge_pin(struct tn__harness_member *member, const struct tn_files *
     member->has_crashed_pinned = false;
 }
 
+static void crash_member(void *context, uint64_t restart_word)
+{
+    const struct tn__harness_member *member = context;
+    struct tn__world *world = member->cluster->world;
+    if (world->processes[member->index].restart_word == restart_word) {
+        tn__world_crash(world, member->index, TN_SIM_DISK_PROCESS_ONLY, 0);
+    }
+}
+
+/* Returns true if the member will crash when the current call has returned. */
+static bool crash_sometimes(struct tn__harness_member *member, uint32_t one_in)
+{
+    struct tn__harness_cluster *cluster = member->cluster;
+    bool crashes = !cluster->is_calm && tn__random_below(&cluster->random, one_in) == 0;
+    if (crashes) {
+        tn__world_wake(cluster->world, cluster->world->now, crash_member, member,
+                       cluster->world->processes[member->index].restart_word);
+    }
+    return crashes;
+}
+
 static int pin_files(void *data, uint32_t group, struct tn_files *files)
 {
     struct tn__harness_member *member = data;
@@ -237,6 +261,7 @@ static int pin_files(void *data, uint32_t group, struct tn_files *files)
     if (error == TN_OK) {
         member->pinned = files;
         member->pinned_hash = hash_files(files);
+        (void)crash_sometimes(member, CRASH_WHILE_PINNED_ONE_IN);
     }
     return error;
 }
@@ -369,27 +394,15 @@ static int execute(void *data, const struct tn_execution *execution)
     return result;
 }
 
-static void crash_member(void *context, uint64_t restart_word)
-{
-    const struct tn__harness_member *member = context;
-    struct tn__world *world = member->cluster->world;
-    if (world->processes[member->index].restart_word == restart_word) {
-        tn__world_crash(world, member->index, TN_SIM_DISK_PROCESS_ONLY, 0);
-    }
-}
-
 /* The simulator crashes members only between runs. So this wrapper sometimes crashes one just
  * before commit(). */
 static int commit(void *data, uint32_t group, uint64_t slot)
 {
     struct tn__harness_member *member = data;
-    struct tn__harness_cluster *cluster = member->cluster;
     if (has_failed(member)) {
         return TN_ERROR_CANCELLED;
     }
-    if (!cluster->is_calm && tn__random_below(&cluster->random, CRASH_BEFORE_COMMIT_ONE_IN) == 0) {
-        tn__world_wake(cluster->world, cluster->world->now, crash_member, member,
-                       cluster->world->processes[member->index].restart_word);
+    if (crash_sometimes(member, CRASH_BEFORE_COMMIT_ONE_IN)) {
         return TN_ERROR_CANCELLED;
     }
     int error = program_of(member)->commit(member->data, group, slot);
