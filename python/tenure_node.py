@@ -177,13 +177,15 @@ _SIZES = {
 
 
 class _NodeOptions(ctypes.Structure):
-    """struct tn_node_options with these sizes, up to the one option that has no flag."""
+    """struct tn_node_options with these sizes, up to the last option that this module sets."""
     _fields_ = [("name", _text), ("cluster", _text), ("members", _pointer), ("members_count", _u32),
                 ("drift_ppm", _u32), ("tables", _pointer), ("tables_count", _u32),
                 ("join", _pointer), ("join_count", _u32), ("follower", _u32), ("bootstrap", _u32),
                 ("data_dir", _text), ("listen_peer", _text), ("advertise_peer", _text),
                 ("peer_tls", _u8 * _SIZES["tn_node_tls"][1]), ("cluster_key_file", _text),
-                ("peer_plain", _u32), ("reporter", _text)]
+                ("peer_plain", _u32), ("reporter", _text),
+                ("client_tls_and_others", _u8 * (_SIZES["tn_node_tls"][1] + 312)),
+                ("stop_flag", _pointer)]
 
 
 _FUNCTIONS = {
@@ -562,6 +564,7 @@ class Node:
         self._waiters = _Waiters()
         self._member_until = 0.0
         self._is_stopping = False
+        self._stop_flag = _int(0)  # ends a wait for admission
         self._name = ""
         self._reporter = None if reporter is None else _c_string(os.fsdecode(reporter))
         self._changing = threading.RLock()  # while the node or one of its groups opens or closes
@@ -752,14 +755,14 @@ class Node:
                     raise _unknown_option(os.fsdecode(argv[1]))
             fields = _NodeOptions.from_buffer(options)
             fields.reporter = self._reporter
+            fields.stop_flag = ctypes.addressof(self._stop_flag)
             self._name = (fields.name or b"default").decode()
-            # Each try waits for the other members. Between two tries Ctrl-C can end the wait.
+            # Each try waits for the other members.
             while (error := _library().tn_node_open(
                     ctypes.byref(self._handle.pointer), options, why,
                     len(why))) == _NOT_MEMBER and now() < wait_until:
                 reason = why.value.partition(b". To wait longer")[0]
                 _log.warning("not started yet: %s", reason.decode(errors="replace"))
-                self._handle.expect_open()
             reason, advice, _ = why.value.partition(b". To wait longer for the other members")
             if advice:
                 reason += advice + b", set the option admission_wait"
@@ -793,6 +796,7 @@ class Node:
     def _close(self, wait: bool) -> None:
         if self.is_here() and not sys.is_finalizing():
             self._handle.closed.set()
+            self._stop_flag.value = 1
             _in_thread(self._free, wait)
 
     def _free(self) -> None:

@@ -320,7 +320,7 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
             lambda _context, value, count: bool(skip_preparation(ctypes.string_at(value, count))))),
         seed=seed, seeds_count=seeds, values_count=values, no_fork=1)
     if digest is None and _has_digest(sample):
-        options.digest = _DIGEST()
+        options.digest = _DIGEST(0)  # NULL
     report = _Report()
     error = _run_seeds()(ctypes.byref(options), ctypes.byref(report))
     if simulation.fault is not None and not isinstance(simulation.fault, Exception):

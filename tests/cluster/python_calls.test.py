@@ -183,6 +183,14 @@ def a_further_node(_program):
         assert node.members()
 
 
+@tries("Node.is_ready", "Node.stop")
+def a_stop(_program):
+    with open_node(new_folder()) as node:
+        assert wait_for(node.is_ready)
+        node.stop()
+        assert not node.is_ready()
+
+
 def directly(trial, program):
     return asyncio.run(trial(program)) if inspect.iscoroutinefunction(trial) else trial(program)
 

@@ -59,6 +59,8 @@ def layouts():
     more_room = f"{tenure_node._SIZES['tn_node_tls'][1]} - sizeof(struct tn_node_tls)"
     compare(f"offsetof(struct tn_node_options, reporter) + {more_room}",
             tenure_node._NodeOptions.reporter.offset)
+    compare(f"offsetof(struct tn_node_options, stop_flag) + 2 * ({more_room})",
+            tenure_node._NodeOptions.stop_flag.offset)
     compare("offsetof(struct tn_group_status, comparison) - offsetof(struct tn_group_status, "
             "executed)", tenure_node._GroupStatus.others.size)
     for constant, value in (("TN_ROLLED_BACK", tenure_node._ROLLED_BACK),
