@@ -22,8 +22,9 @@
  * Without a fault. From feature level 7 on, these promises hold under any load, and through
  * hand-overs, orderly stops and changes of members:
  *   - At a member that stays, no proposal or read fails or ends as unknown before its own timeout.
- *     A new one may be refused with TN_ERROR_BUSY. This ends if a process or a connection fails, or
- *     if a stopping leader has not finished within TN_STOP_NS.
+ *     A new one may be refused with TN_ERROR_BUSY. This ends if a process or a connection fails, if
+ *     a stopping leader has not finished within TN_STOP_NS, or if the member falls so far behind
+ *     that it must load a checkpoint. A prepared value can still end with TN_ERROR_CONFLICT.
  *   - The values that one thread proposes for one machine, and that succeed, are executed in that
  *     order; but see `skip_preparation`. This ends at a change of the leader, and for a value with
  *     a once-only id also when a connection fails.

@@ -228,8 +228,9 @@ void tn__node_self_check(struct tn_node *node, tn_time now, tn_time due)
     } else if (now > due && now - due > LOGGED_PAUSE_NS) {
         node->counters.suspends += 1;
         tn__node_log(node, TN_LEVEL_WARNING,
-                     "this process did not run for %llu ms: it was stopped, or got no processor "
-                     "time. It keeps the leases whose time has not run out",
+                     "this process did not run for %llu ms: it was stopped, got no processor "
+                     "time, or a callback blocked its event loop. It keeps the leases whose time "
+                     "has not run out",
                      (unsigned long long)((now - due) / TN_MILLISECOND));
     }
 }

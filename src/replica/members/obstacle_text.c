@@ -111,8 +111,8 @@ static struct wording in_group(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_CLOSED:
         return (struct wording){
             "& is not open at @",
-            "Have its program open the group, anew if it has left it: see its log. "
-            "If no program needs the group, delete it everywhere, or: tenure groups dissolve #"};
+            "Have its program open the group, anew if it has left it, or wait if it is starting. "
+            "If no program needs it, delete it everywhere, or: tenure groups dissolve #"};
     case TN_OBSTACLE_WITNESS_MAJORITY:
         return (struct wording){
             "witnesses would be a majority of &",
