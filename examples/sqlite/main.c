@@ -33,7 +33,7 @@ static void on_signal(int number)
 {
     if (!stopping) {
         stopping = number;
-        tn_node_stop(node);
+        tn_node_stop(node); /* NOLINT(bugprone-signal-handler,cert-sig30-c): node.h allows it */
         dup2(open("/dev/null", O_RDONLY), STDIN_FILENO); /* ends a wait for input */
     }
 }

@@ -10,6 +10,10 @@
 #ifndef TN_NET_LOOKUP_H
 #define TN_NET_LOOKUP_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+
 #include <uv.h>
 
 #include "base/address_text.h"

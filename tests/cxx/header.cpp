@@ -240,7 +240,7 @@ void a_refusal_can_be_returned_in_place_of_a_callback(void **)
 {
     tenure::Group group = *tenure::Group::open(*open_node(), {std::make_shared<Text>()});
     std::promise<int> read, halted;
-    auto on_read = [&](tenure::Error error) { read.set_value(error.code()); };
+    auto on_read = [&](const tenure::Error &error) { read.set_value(error.code()); };
     assert_int_equal(group.try_read_then(on_read, patience).code(), TN_OK);
     assert_int_equal(read.get_future().get(), TN_OK);
     auto on_reply = [&](auto reply) { halted.set_value(reply.error().code()); };
