@@ -20,6 +20,7 @@ static void take(struct tn__lock_event event)
     now = event.kind == TN_LOCK_GOT_TIMEOUT ? client.action.deadline : now + TN_MILLISECOND;
     event.now = now;
     tn__lock_client_take(&client, &event);
+    tn__lock_client_check(&client);
 }
 
 static void expect_call(enum tn__lock_operation operation, uint32_t endpoint)

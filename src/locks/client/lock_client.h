@@ -228,6 +228,9 @@ void tn__lock_client_take(struct tn__lock_client *client, const struct tn__lock_
  * keeps `reason`, takes at most four seconds, and can't be cancelled. */
 void tn__lock_client_release(struct tn__lock_client *client, tn_time now);
 
+/* Assert the invariants of an initialized client, between two calls of the other functions. */
+void tn__lock_client_check(const struct tn__lock_client *client);
+
 /* When what runs under the lock has to begin to end. */
 tn_time tn__lock_client_term_at(const struct tn__lock_client *client);
 

@@ -1,13 +1,14 @@
 /* The inside of the client of a lock, for its own files only.
  *
- *   lock_client.c           events, actions and reasons
- *   lock_client_wait.c      rounds over the endpoints, and the end of a wait
- *   lock_client_plain.c     the wait in a session, with its probes
- *   lock_client_durable.c   lease, key and queue
- *   lock_client_check.c     the check for the other kind
- *   lock_client_hold.c      renewals, moves, adoptions and the margin
- *   lock_client_turns.c     how the two kinds take turns
- *   lock_client_release.c   the release of a lock or a wait
+ *   lock_client.c             events, actions and reasons
+ *   lock_client_wait.c        rounds over the endpoints, and the end of a wait
+ *   lock_client_plain.c       the wait in a session, with its probes
+ *   lock_client_durable.c     lease, key and queue
+ *   lock_client_check.c       the check for the other kind
+ *   lock_client_hold.c        renewals, moves, adoptions and the margin
+ *   lock_client_turns.c       how the two kinds take turns
+ *   lock_client_release.c     the release of a lock or a wait
+ *   lock_client_invariants.c  what holds between two events
  *
  * Each path through a step ends in exactly one action, which names the handler of its event. */
 #ifndef TN_LOCKS_LOCK_CLIENT_INTERNAL_H
