@@ -338,7 +338,7 @@ class _TlsConnection(http.client.HTTPConnection):
 class _Server:
     """One server: how to connect to it."""
 
-    def __init__(self, endpoint, tls):
+    def __init__(self, endpoint, tls, login=None):
         try:
             url = urllib.parse.urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
             is_valid = url.scheme in ("", "http", "https") and url.hostname and url.port
@@ -351,6 +351,7 @@ class _Server:
         self.endpoint = endpoint
         self._address = (url.hostname, url.port)
         self._tls = None if url.scheme == "http" else tls
+        self._login = login
         self.settings = (_Settings(), -math.inf)  # as the server has stated them, and when
         self._fit_at = -math.inf
         self._last_probe = -math.inf
@@ -379,11 +380,15 @@ class _Server:
             connection.close()
 
     def _fails(self, paths: tuple[str, ...], timeout: float) -> bool:
-        """Does one of these probes fail? A server that does not know them passes."""
+        """Does one of these probes fail? A server that does not know them passes. They carry the
+        token, so that the login of a waiter stays fresh."""
         with contextlib.closing(self.connect(timeout)) as connection:
             for path in paths:
-                connection.request("GET", path)
+                token = self._login and self._login.token
+                connection.request("GET", path, headers={"Authorization": token} if token else {})
                 response = connection.getresponse()
+                if token:
+                    self._login.refresh(token, response)
                 response.read()
                 if response.status == 503:
                     return True
@@ -606,6 +611,11 @@ class _Login:
             if is_locked:
                 mutex.release()
 
+    def refresh(self, sent: str, response: http.client.HTTPResponse) -> None:
+        """Keep the successor of the token `sent`, unless another thread has a newer one."""
+        if (fresh := response.getheader("Tenure-Token")) and self.token == sent:
+            self.token = fresh
+
     def _ask(self, connection: http.client.HTTPConnection) -> str:
         connection.request("POST", "/v3/auth/authenticate", self._body)
         connection.sock.settimeout(connection.timeout)  # the call before may have had less
@@ -683,7 +693,7 @@ class Client:
         tls = None if ca is None and certificate is None else _Tls(ca, certificate, key)
         self._has_certificate = certificate is not None
         self.timeout = timeout
-        self.servers = [_Server(endpoint.strip(), tls) for endpoint in endpoints.split(",")]
+        self.servers = [_Server(one.strip(), tls, self._login) for one in endpoints.split(",")]
         self._endpoints = _Endpoints(self.servers)
 
     @classmethod
@@ -812,6 +822,8 @@ class Client:
             if patience is not None:
                 connection.sock.settimeout(patience)
             with connection.getresponse() as response:
+                if token:
+                    login.refresh(token, response)
                 return read(response), sent
 
         login = self._login

@@ -404,6 +404,15 @@ static int pump(struct tn__http *http, char *body, size_t size, size_t *bytes, t
                : TN_OK;
 }
 
+/* A token that can't be kept leaves the old one in use. */
+static void keep_fresh_token(const struct tn__http *http)
+{
+    struct tn__http_login *login = http->tls.login;
+    if (login != NULL && http->response.token[0] != '\0' && tn__http_token(http) == login->token) {
+        (void)tn__http_login_keep(login, http->response.token);
+    }
+}
+
 /* Receive until the head is whole; body bytes that came with it go to http->lines. */
 static int receive_head(struct tn__http *http, tn_time deadline)
 {
@@ -412,6 +421,9 @@ static int receive_head(struct tn__http *http, tn_time deadline)
     http->line_bytes = 0;
     while (status == TN_OK && http->response.state == TN_RESPONSE_HEAD) {
         status = pump(http, http->lines, TN_HTTP_LINE_BYTES_MAX, &http->line_bytes, deadline);
+    }
+    if (status == TN_OK) {
+        keep_fresh_token(http);
     }
     return status;
 }

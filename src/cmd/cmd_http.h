@@ -32,7 +32,8 @@ enum tn__http_tls_want {
 };
 
 /* A login by password, which all connections of a client share. A request that is answered with
- * status 401 had no effect. The connection then logs in, and sends that request once more. */
+ * status 401 had no effect. The connection then logs in, and sends that request once more.
+ * A fresh token in the head of an answer replaces the present one. */
 struct tn__http_login {
     /* The body of POST /v3/auth/authenticate, to be freed. NULL: there is no password. */
     char *(*make_request)(void *context);

@@ -18,6 +18,41 @@ void tn__response_init(struct tn__response *response)
     http_parser_init(&response->parser, HTTP_RESPONSE);
 }
 
+/* The parser reports a name or a value in pieces. */
+static void append_header_piece(char *text, size_t size, const char *bytes, size_t length)
+{
+    size_t at = strlen(text);
+    size_t count = length < size - 1 - at ? length : size - 1 - at;
+    memcpy(text + at, bytes, count);
+    text[at + count] = '\0';
+}
+
+static int on_answer_field(http_parser *parser, const char *bytes, size_t length)
+{
+    struct tn__response *response = ((const struct feed *)parser->data)->response;
+    if (response->has_value) {
+        response->has_value = false;
+        response->field[0] = '\0';
+    }
+    append_header_piece(response->field, sizeof(response->field), bytes, length);
+    for (char *at = response->field; *at != '\0'; at++) {
+        *at = (char)(*at >= 'A' && *at <= 'Z' ? *at - 'A' + 'a' : *at);
+    }
+    return 0;
+}
+
+static int on_answer_value(http_parser *parser, const char *bytes, size_t length)
+{
+    struct tn__response *response = ((const struct feed *)parser->data)->response;
+    response->has_value = true;
+    if (strcmp(response->field, "tenure-token") == 0) {
+        append_header_piece(response->token, sizeof(response->token), bytes, length);
+    } else if (strcmp(response->field, "tenure-token-ttl") == 0) {
+        append_header_piece(response->token_ttl, sizeof(response->token_ttl), bytes, length);
+    }
+    return 0;
+}
+
 static int on_answer_headers(http_parser *parser)
 {
     struct tn__response *response = ((const struct feed *)parser->data)->response;
@@ -59,6 +94,8 @@ size_t tn__response_feed(struct tn__response *response, const char *bytes, size_
                          char *body, size_t body_size, size_t *body_bytes)
 {
     static const http_parser_settings settings = {
+        .on_header_field = on_answer_field,
+        .on_header_value = on_answer_value,
         .on_headers_complete = on_answer_headers,
         .on_body = on_answer_body,
         .on_chunk_complete = on_chunk_complete,

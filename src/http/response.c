@@ -63,6 +63,12 @@ size_t tn__http_response_head(const struct tn__http_response *response, char *by
     if (response->headers != NULL) {
         tn__text_append(&text, response->headers);
     }
+    if (response->token != NULL) {
+        tn__text_add(&text, "Tenure-Token: %s\r\n", response->token);
+    }
+    if (response->token_ttl != 0) {
+        tn__text_add(&text, "Tenure-Token-Ttl: %llu\r\n", (unsigned long long)response->token_ttl);
+    }
     bool chunked = response->streamed && response->minor > 0;
     if (chunked) {
         tn__text_append(&text, "Transfer-Encoding: chunked\r\n");

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 /* A head is never longer than this; the assertion in tn__http_response_head() says so. */
-#define TN__HTTP_RESPONSE_HEAD_BYTES_MAX 1024U
+#define TN__HTTP_RESPONSE_HEAD_BYTES_MAX 1536U
 
 /* What a chunk's size line and its end may take: 8 digits and two line ends. */
 #define TN__HTTP_CHUNK_BYTES_EXTRA 12U
@@ -28,6 +28,8 @@ struct tn__http_response {
     const char *allow;   /* 405: the methods that fit; else NULL */
     const char *headers; /* further ones, each with its line end; NULL: none */
     size_t body_length;  /* unless streamed */
+    const char *token;   /* a fresh auth token; NULL: none */
+    uint64_t token_ttl;  /* the time of auth tokens, in seconds; 0: it is not stated */
 };
 
 /* The phrase of a status, "Not Found"; "Unknown" for one that is not used here. Static. */

@@ -5,7 +5,11 @@
  *                                                                           '--no--> refuse
  *
  * The second look is for members that are a little behind: another member may have given the token
- * a moment ago. */
+ * a moment ago.
+ *
+ * Only one member knows that a token is in use. So it hands out a successor with a later end, which
+ * all members accept. The successor has the same user, `since` and secret. So each change that ends
+ * a token ends its successors, too, even one from a member that lags. */
 #include "service/etcd_internal.h"
 
 #include <string.h>
@@ -16,6 +20,13 @@
 
 /* ---- The user of a call ---------------------------------------------------------------------- */
 
+static bool matches_login(struct tn__service *service, const struct tn__etcd_token *token,
+                          const struct tn__kv_login *login)
+{
+    return token->since == login->since && tn__etcd_may_sign(service, login) &&
+           TN__HOST_WITH(service, accept_token, token, login->secret);
+}
+
 /* Is the token valid, as far as this member knows? `is_on`: is authentication on? */
 static bool is_valid_token(struct tn__service *service, const struct tn__etcd_token *token,
                            bool *is_on)
@@ -25,8 +36,7 @@ static bool is_valid_token(struct tn__service *service, const struct tn__etcd_to
     tn__etcd_lock(service);
     *is_on = tn__kv_login(service->kv, (struct tn__span){token->user, token->user_bytes}, &login);
     tn__etcd_unlock(service);
-    return *is_on && token->since == login.since && tn__etcd_may_sign(service, &login) &&
-           TN__HOST_WITH(service, accept_token, token, login.secret);
+    return *is_on && matches_login(service, token, &login);
 }
 
 /* Take the user of the token. False: it is not valid. */
@@ -48,6 +58,26 @@ struct tn__span tn__etcd_user_of_token(struct tn__service *service, const char *
     bool is_valid = service->is_open && TN__HOST_WITH(service, read_token, text, token) &&
                     is_valid_token(service, token, &is_on);
     return is_valid ? (struct tn__span){token->user, token->user_bytes} : (struct tn__span){0};
+}
+
+bool tn__etcd_refresh_token(struct tn__service *service, const struct tn__etcd_asker *asker,
+                            char text[TN_ETCD_TOKEN_BYTES_MAX + 1])
+{
+    struct tn__etcd_token token;
+    struct tn__kv_login login;
+    uint64_t half = (service->options.login_ns / TN_SECOND + 1) / 2;
+    if (!service->is_open || service->options.host->date == NULL ||
+        !TN__HOST_WITH(service, read_token, asker->token, &token) ||
+        token.end > TN__HOST(service, date) + half || tn__etcd_brief_view(service).has_halted) {
+        return false;
+    }
+    tn__etcd_lock(service);
+    bool is_on = tn__kv_login(service->kv, (struct tn__span){token.user, token.user_bytes}, &login);
+    bool is_revoked =
+        asker->certificate.user.count > 0 && !tn__kv_accepts(service->kv, &asker->certificate);
+    tn__etcd_unlock(service);
+    return is_on && !is_revoked && matches_login(service, &token, &login) &&
+           TN__HOST_WITH(service, write_token, &token, login.secret, text);
 }
 
 void tn__etcd_find_user(struct tn__etcd_call *call)

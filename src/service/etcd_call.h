@@ -381,6 +381,11 @@ enum tn__access_verdict tn__etcd_check_access(struct tn__service *service, enum 
 struct tn__span tn__etcd_user_of_token(struct tn__service *service, const char *text,
                                        struct tn__etcd_token *token);
 
+/* Write a successor of the client's token, if that is valid and past half its time. False: none is
+ * due. The store must not be locked. */
+bool tn__etcd_refresh_token(struct tn__service *service, const struct tn__etcd_asker *asker,
+                            char text[TN_ETCD_TOKEN_BYTES_MAX + 1]);
+
 /* ---- etcd_audit.c ---------------------------------------------------------------------------- */
 
 /* The name of a route in the audit log, such as "Put". NULL: it is no change or snapshot. */

@@ -188,6 +188,8 @@ struct tn__service_host {
     /* Was the token signed with this secret, and has it not expired? */
     bool (*accept_token)(void *context, const struct tn__etcd_token *token,
                          const uint8_t secret[TN_KV_SECRET_BYTES]);
+    /* The date, in the unit of a token's `end`. This callback may be NULL: tokens never expire. */
+    uint64_t (*date)(void *context);
     uint64_t (*random)(void *context);
     /* Get cryptographically secure random bytes. False: none are available. */
     bool (*draw_secret)(void *context, uint8_t secret[TN_KV_SECRET_BYTES]);
@@ -237,6 +239,7 @@ struct tn__service_options {
     uint64_t history_revisions;
     tn_time election_ns; /* election timeout: the duration of the leader lease */
     tn_time notify_ns;   /* interval of watch progress notifications */
+    tn_time login_ns;    /* how long a new auth token is valid */
     /*
      * The maximum size of a client's request, once it is encoded as a log command. Also the size at
      * which a watch response is split into fragments, if the watcher allows that.

@@ -87,6 +87,11 @@ static void a_token_that_is_pushed_out_ends_at_its_time(void **state)
     assert_true(tn__etcd_token_use(&uses, &token, 999, 300));
     assert_true(tn__etcd_token_use(&uses, &other, 999, 300));
     assert_false(tn__etcd_token_use(&uses, &token, 1000, 300));
+    /* A token that lives only by its place keeps it. */
+    token.end = 3000;
+    assert_true(tn__etcd_token_use(&uses, &other, 1999, 300));
+    assert_true(tn__etcd_token_use(&uses, &token, 2100, 300));
+    assert_true(tn__etcd_token_use(&uses, &other, 2101, 300));
 }
 
 static void other_texts_are_no_tokens(void **state)

@@ -277,6 +277,7 @@ struct tn__connection {
     size_t answer_bytes;  /* in `out` of its calls; their blocks are counted in api->answers */
     const char *allow;    /* 405: the methods that the path serves */
     char *body;           /* of the request being read */
+    char *fresh_token;    /* for the head of its answer, and freed with `body`; NULL: none */
     struct tn__etcd_port_call *calls; /* of etcd's API that are served */
     struct tn__grpc *grpc;            /* GRPC: its HTTP/2 session; else NULL */
     struct tn__exchange *exchange;    /* of an inner connection (api_exchange.h); else NULL */
@@ -530,6 +531,9 @@ enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right r
 /* Have the service check the user of a request. Then the request is answered with an error, or its
  * connection becomes AUTHORIZED and is queued. */
 void tn__api_check_user(struct tn__api_call *request, const char *path, enum tn__right right);
+
+/* Set connection->fresh_token if the token of a new request is due for a successor. */
+void tn__api_refresh_token(struct tn__connection *connection);
 
 /* Has the client of a request that waits or streams lost its certificate or its user since? `lease`
  * is the name that it is about to be granted, or none. A lost right to that lock counts, too. */

@@ -75,6 +75,7 @@ static void answer(struct tn__connection *connection, uint16_t status, const cha
         .type = type,
         .allow = status == 405 ? connection->allow : NULL,
         .headers = headers,
+        .token = connection->fresh_token,
         .body_length = length,
     };
     append_head(connection, &response);
@@ -130,7 +131,11 @@ void tn__api_stream_begin(struct tn__connection *connection)
         .headers = "X-Accel-Buffering: no\r\n", /* nginx would hold the lines back */
         .minor = connection->request.minor,
         .type = "application/json",
+        .token = connection->fresh_token,
     };
+    if (tn__api_token(connection)[0] != '\0') {
+        response.token_ttl = tn__node_config_of(connection->api->node)->store_login_ns / TN_SECOND;
+    }
     append_head(connection, &response);
     connection->line_at = tn__clock_now();
 }

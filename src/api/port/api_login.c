@@ -222,6 +222,24 @@ void tn__api_check_user(struct tn__api_call *request, const char *path, enum tn_
     tn__service_call(call, call->begun_at);
 }
 
+/* The port for monitors may check no certificate, so it extends no login. */
+void tn__api_refresh_token(struct tn__connection *connection)
+{
+    struct tn__api *api = connection->api;
+    const char *token = tn__api_token(connection);
+    if (token[0] == '\0' || api->store == NULL || connection->monitors) {
+        return;
+    }
+    const struct tn__api_client client = tn__api_client_of(connection, token);
+    const struct tn__etcd_asker asker = {.token = token,
+                                         .certificate = tn__api_credential(api, &client)};
+    char text[TN_ETCD_TOKEN_BYTES_MAX + 1];
+    if (tn__etcd_refresh_token(&api->store->service, &asker, text)) {
+        free(connection->fresh_token);
+        connection->fresh_token = strdup(text); /* without memory, a later answer has one */
+    }
+}
+
 /* ---- Requests that last ---------------------------------------------------------------------- */
 
 bool tn__api_has_lost_access(const struct tn__connection *connection, struct tn__span lease)

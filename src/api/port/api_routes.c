@@ -620,6 +620,9 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
         tn__api_answer_waiting(&call);
         return;
     }
+    if (!is_authorized) {
+        tn__api_refresh_token(connection);
+    }
     if (!connection->monitors && tn__etcd_is_asked(connection->api, &call.target)) {
         tn__etcd_serve(&call);
         return;

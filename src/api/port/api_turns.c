@@ -121,6 +121,8 @@ void tn__api_free_body(struct tn__connection *connection)
     (void)tn__api_hold(connection, &connection->body_blocks, 0);
     free(connection->body);
     connection->body = NULL;
+    free(connection->fresh_token);
+    connection->fresh_token = NULL;
 }
 
 /* A body of the usual size takes no blocks. */

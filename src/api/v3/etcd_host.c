@@ -266,6 +266,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .history_revisions = tn__node_config_of(node)->store_history_revisions,
         .election_ns = election_ns,
         .notify_ns = tn__node_config_of(node)->store_notify_ns,
+        .login_ns = tn__node_config_of(node)->store_login_ns,
         .hash_seed = api->client_seed,
         .request_bytes_max = tn__node_config_of(node)->store_request_bytes_max,
         .audits_all = api->audit != NULL,

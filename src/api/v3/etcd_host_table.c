@@ -467,6 +467,12 @@ static bool accept_token(void *context, const struct tn__etcd_token *token,
                               tn__node_config_of(store->node)->store_login_ns / TN_SECOND);
 }
 
+static uint64_t read_date(void *context)
+{
+    (void)context;
+    return tn__clock_calendar();
+}
+
 static uint64_t next_random(void *context)
 {
     const struct tn__etcd_store *store = context;
@@ -597,6 +603,7 @@ const struct tn__service_host tn__etcd_host = {
     .write_token = write_token,
     .read_token = read_token,
     .accept_token = accept_token,
+    .date = read_date,
     .random = next_random,
     .draw_secret = draw_secret,
     .key_tag = key_tag,

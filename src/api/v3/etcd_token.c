@@ -77,11 +77,15 @@ bool tn__etcd_token_use(struct tn__etcd_token_uses *uses, const struct tn__etcd_
     uint64_t name = tn__get_u64(token->code);
     uint64_t *known = &uses->places[name % TN_ETCD_TOKEN_USES].token;
     uint64_t *at = &uses->places[name % TN_ETCD_TOKEN_USES].at;
-    bool is_used = *known == name && *at + lasts > now;
-    if (token->end <= now && !is_used) {
+    uint64_t *end = &uses->places[name % TN_ETCD_TOKEN_USES].end;
+    bool is_recent = *at + lasts > now;
+    if (token->end <= now && !(*known == name && is_recent)) {
         return false;
     }
-    *known = name;
-    *at = now;
+    if (*known == name || !is_recent || *end > now) {
+        *known = name;
+        *at = now;
+        *end = token->end;
+    }
     return true;
 }

@@ -10,7 +10,8 @@
  * The code is HMAC-SHA-256 of all that follows it.
  *
  * As with etcd, a token does not end while it is used. Each member remembers when it has last seen
- * a token, for as many as its table holds. So a client that stays with one member logs in once. */
+ * a token, for as many as its table holds. So a client that stays with one member logs in once.
+ * tenure's own clients also take fresh tokens from answers (service/etcd_auth.c). */
 #ifndef TN_API_ETCD_TOKEN_H
 #define TN_API_ETCD_TOKEN_H
 
@@ -22,11 +23,13 @@
 
 #define TN_ETCD_TOKEN_USES 1024U
 
-/* When tokens were last seen. Two tokens with the same place push each other out. */
+/* When tokens were last seen. Two tokens with the same place push each other out. But a token
+ * that is valid only by its place keeps it. */
 struct tn__etcd_token_uses {
     struct {
         uint64_t token; /* the first bytes of its code */
         uint64_t at;    /* seconds since 1970 */
+        uint64_t end;   /* of that token */
     } places[TN_ETCD_TOKEN_USES];
 };
 

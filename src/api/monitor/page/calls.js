@@ -46,9 +46,12 @@ const isRefusal = (error, code) => error instanceof Refusal && error.code === co
  */
 async function send(path, options) {
     options.signal?.throwIfAborted();
+    const token = session.token;
     /* The first header: see src/http/origin.h. The second leaves Authorization to a proxy. */
     const answer = await fetch(BASE + path, {...options, cache: "no-store", headers: {
-        "X-Requested-With": "tenure", ...session.token && {"Grpc-Metadata-Token": session.token}}});
+        "X-Requested-With": "tenure", ...token && {"Grpc-Metadata-Token": token}}});
+    const fresh = answer.headers.get("Tenure-Token");
+    if (fresh && token === session.token) setToken(fresh);
     if (answer.ok) return answer;
     const isJson = answer.headers.get("Content-Type")?.includes("json");
     const message = `${BASE}${path} answers ${answer.status}. A proxy must pass on all that is ` +

@@ -223,7 +223,7 @@ function lockOut(refusal) {
 let lostSince = "";
 
 async function runRound() {
-    const token = session.token;
+    const logins = session.logins;
     try {
         await readCluster();
         lostSince = "";
@@ -232,7 +232,7 @@ async function runRound() {
     } catch (error) {
         if (asksForLogin(error)) {
             lostSince = "";
-            if (token === session.token) lockOut(/** @type {Error} */ (error));
+            if (logins === session.logins) lockOut(/** @type {Error} */ (error));
         } else {
             lostSince ||= clock(Date.now());
             const reason = error instanceof Refusal ? ` ${sentence(error.message)}.` : "";

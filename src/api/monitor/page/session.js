@@ -8,6 +8,8 @@ const RIGHTS_KEPT_MS = 10000, ALL_KEYS = {from: "\0", end: NO_END};
 const session = {
     /** "": there is no login. */
     token: sessionStorage.getItem("token") ?? "",
+    /** Counts logins and logouts. The token also changes within a login. */
+    logins: 0,
     /** Of the token, or else of the browser's certificate; "": none. */
     user: sessionStorage.getItem("user") ?? "",
     /** Authentication is on, and there is no token. */
@@ -22,11 +24,18 @@ const session = {
     readAt: 0,
 };
 
+/** @param {string} token */
+function setToken(token) {
+    session.token = token;
+    sessionStorage.setItem("token", token);
+}
+
 /** @type {(user: string, token: string) => void} */
 function setLogin(user, token) {
-    Object.assign(session, {user, token, needsLogin: false, isRoot: false, ranges: [], readAt: 0});
+    Object.assign(session, {user, needsLogin: false, isRoot: false, ranges: [], readAt: 0});
     sessionStorage.setItem("user", user);
-    sessionStorage.setItem("token", token);
+    session.logins++;
+    setToken(token);
 }
 
 /** @param {unknown} error */
@@ -72,7 +81,7 @@ async function readRoles() {
 
 /** If a login is needed, this throws an error for which asksForLogin() is true. */
 async function readRights() {
-    const {token, user} = session;
+    const {logins, user} = session;
     if (session.readAt !== 0 && (!user || Date.now() < session.readAt + RIGHTS_KEPT_MS)) return;
     let isRoot = true, ranges = [ALL_KEYS];
     try {
@@ -88,7 +97,7 @@ async function readRights() {
         if (session.readAt === 0 || !isRefusal(error, CODES.unavailable)) throw error;
         ({isRoot, ranges} = session);
     }
-    if (token === session.token) Object.assign(session, {isRoot, ranges, readAt: Date.now()});
+    if (logins === session.logins) Object.assign(session, {isRoot, ranges, readAt: Date.now()});
 }
 
 /**

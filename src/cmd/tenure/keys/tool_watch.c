@@ -7,13 +7,17 @@
  *
  * A server may be silent for as long as nothing changes. After SILENCE_NS the watch therefore reads
  * the key at the same server, through a second connection. A server that hangs, or that has lost
- * the majority, does not answer, and the next one is tried. */
+ * the majority, does not answer, and the next one is tried.
+ *
+ * A stream gets no fresh auth token. So a watch with a login also sends a request four times within
+ * a token's time, whose answer may have one. */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "base/numbers.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "os/clock.h"
@@ -26,6 +30,7 @@ struct watch {
     int64_t next;          /* revision; 0: not known yet, begin with the next change */
     tn_time end;           /* of --duration */
     struct tn__http *node; /* of the connection; NULL: none */
+    tn_time refresh_at;    /* of the next request for a fresh token; TN_TIME_NEVER: none */
 };
 
 static json_t *make_request(const struct watch *watch)
@@ -82,6 +87,12 @@ struct tn__http *tn__tool_begin_watch(struct tn__tool *tool, const char *body, t
     return send_request(tool, body, end, why) == ATTEMPT_BEGUN ? &tool->nodes[tool->current] : NULL;
 }
 
+static void plan_refresh(struct watch *watch)
+{
+    long ttl = watch->node != NULL ? strtol(watch->node->response.token_ttl, NULL, 10) : 0;
+    watch->refresh_at = ttl > 0 ? tn__clock_now() + (tn_time)ttl * TN_SECOND / 4 : TN_TIME_NEVER;
+}
+
 static enum attempt begin(struct watch *watch, tn_time end, char why[TN_HTTP_WHY_BYTES])
 {
     json_t *request = make_request(watch);
@@ -89,6 +100,7 @@ static enum attempt begin(struct watch *watch, tn_time end, char why[TN_HTTP_WHY
     json_decref(request);
     enum attempt attempt = send_request(watch->tool, body, end, why);
     watch->node = attempt == ATTEMPT_BEGUN ? &watch->tool->nodes[watch->tool->current] : NULL;
+    plan_refresh(watch);
     free(body);
     return attempt;
 }
@@ -117,18 +129,16 @@ static bool go_on(struct watch *watch, char why[TN_HTTP_WHY_BYTES])
     }
 }
 
-/* Does a server that sends nothing still serve reads? */
-static bool is_serving(struct watch *watch)
+/* Does the server answer this request on a second connection? Takes the reference to `request`. */
+static bool answers(struct watch *watch, const char *method, const char *path, json_t *request)
 {
     struct tn__tool_answer answer;
     struct tn__http *probe = malloc(sizeof(*probe));
-    json_t *request = json_copy(watch->range);
-    json_object_set_new(request, "count_only", json_true());
     bool serves =
         probe != NULL && tn__http_open(probe, watch->node->endpoint, &watch->tool->tls) == TN_OK;
     if (serves) {
         probe->token = watch->node->token;
-        serves = tn__tool_call_node(probe, "POST", "/v3/kv/range", json_incref(request),
+        serves = tn__tool_call_node(probe, method, path, json_incref(request),
                                     tn__clock_now() + watch->tool->timeout, &answer) == TN_OK;
     }
     if (serves) {
@@ -141,6 +151,28 @@ static bool is_serving(struct watch *watch)
     free(probe);
     json_decref(request);
     return serves;
+}
+
+/* Does a server that sends nothing still serve reads? */
+static bool is_serving(struct watch *watch)
+{
+    json_t *request = json_copy(watch->range);
+    json_object_set_new(request, "count_only", json_true());
+    return answers(watch, "POST", "/v3/kv/range", request);
+}
+
+/* Wait for the next line, and keep the login fresh meanwhile. */
+static int read_line(struct watch *watch, char **line, tn_time deadline)
+{
+    int result;
+    do {
+        if (tn__clock_now() >= watch->refresh_at) {
+            (void)answers(watch, "GET", "/livez", NULL); /* a failure costs a login at most */
+            plan_refresh(watch);
+        }
+        result = tn__http_long_line(watch->node, line, tn__smaller(deadline, watch->refresh_at));
+    } while (result == TN_ERROR_TIMEOUT && tn__clock_now() < deadline);
+    return result;
 }
 
 static void print_events(const struct watch *watch, json_t *result)
@@ -213,8 +245,7 @@ static int follow(struct watch *watch)
     while (begun && status == TN_CMD_DONE) {
         char *line = NULL;
         tn_time silence = tn__clock_now() + SILENCE_NS;
-        int result =
-            tn__http_long_line(watch->node, &line, watch->end < silence ? watch->end : silence);
+        int result = read_line(watch, &line, tn__smaller(watch->end, silence));
         if (result == TN_OK) {
             json_t *message = json_loads(line, 0, NULL);
             free(line);
