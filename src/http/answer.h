@@ -25,13 +25,13 @@ enum tn__response_state {
 struct tn__response {
     http_parser parser;
     uint32_t state;
-    int status;        /* 200, 404 ...; 0 before the head is whole */
-    bool kept_alive;   /* another request may follow on the connection */
-    size_t head_bytes; /* 0: nothing has come yet */
-    char token[512];   /* the header Tenure-Token, cut to fit; "": none */
+    int status;         /* 200, 404 ...; 0 before the head is whole */
+    bool kept_alive;    /* another request may follow on the connection */
+    size_t head_bytes;  /* 0: nothing has come yet */
+    char token[512];    /* the header Tenure-Token, cut to fit; "": none */
     char token_ttl[10]; /* the same for Tenure-Token-Ttl */
-    char field[20];    /* the name of the header that is being read, cut to fit */
-    bool has_value;    /* the value of that header has begun */
+    char field[20];     /* the name of the header that is being read, cut to fit */
+    bool has_value;     /* the value of that header has begun */
 };
 
 void tn__response_init(struct tn__response *response);

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/feature_level.h"
+#include "base/recoveries.h"
 #include "etcd/protobuf.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
@@ -114,9 +115,10 @@ void tn__kv_set_needs_floor(struct tn__kv *kv, bool needs_floor)
     kv->store->needs_floor = needs_floor;
 }
 
-int64_t tn__kv_jump_before_floor(int64_t revision)
+int64_t tn__kv_jump_before_floor(int64_t revision, uint32_t level)
 {
-    const int64_t lowest_floor = 1LL << 44; /* that of the first valid date */
+    const uint64_t lowest_ceiling = 1ULL << 56; /* below that of the first valid date */
+    int64_t lowest_floor = tn__revision_floor(lowest_ceiling, level, revision);
     return revision < lowest_floor ? TN_KV_RAISED : 1;
 }
 
@@ -147,9 +149,10 @@ enum tn__etcd_error tn__kv_run_raise(const struct tn__kv_run *run)
         tn__kv_is_raised(run->kv->store, TN_ETCD_ALARM_CORRUPT)) {
         return TN_ETCD_ERROR_CORRUPT;
     }
-    bool has_floor = run->kv->store->command.level >= TN_FEATURE_REVISION_FLOOR;
-    tn__kv_raise(run->kv,
-                 has_floor ? tn__kv_jump_before_floor(run->kv->store->revision) : TN_KV_RAISED);
+    uint32_t level = run->kv->store->command.level;
+    bool has_floor = level >= TN_FEATURE_REVISION_FLOOR;
+    tn__kv_raise(run->kv, has_floor ? tn__kv_jump_before_floor(run->kv->store->revision, level)
+                                    : TN_KV_RAISED);
     run->kv->store->needs_floor |= has_floor;
     if (run->kv->store->command.level >= TN_FEATURE_NEW_SECRETS) {
         tn__kv_forget_secret(run->kv);

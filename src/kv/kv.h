@@ -551,8 +551,8 @@ void tn__kv_forget_members(struct tn__kv *kv);
 void tn__kv_raise(struct tn__kv *kv, int64_t revisions);
 
 /* What a restore or a recovery adds to `revision` if TN_KV_RAISE_TO_FLOOR follows. It is 1 for a
- * revision that follows the date already: TN_KV_RAISED would take that 17 minutes ahead. */
-int64_t tn__kv_jump_before_floor(int64_t revision);
+ * revision that follows the date already: TN_KV_RAISED would take that hours ahead. */
+int64_t tn__kv_jump_before_floor(int64_t revision, uint32_t level);
 
 /* Record in the state whether TN_KV_RAISE_TO_FLOOR must come before the first client. A restore
  * can't apply the floor itself: members that restore one backup at different times must get equal

@@ -56,6 +56,7 @@
 #include "base/feature_level.h"
 #include "base/numbers.h"
 #include "base/recoveries.h"
+#include "base/text.h"
 
 /*
  * At startup, the member catches up by a linearizable read before it serves clients. These are the
@@ -140,18 +141,34 @@ static struct tn__kv_status read_store_status(struct tn__service *service)
     return status;
 }
 
+static void log_raised_revision(struct tn__service *service, int64_t revision)
+{
+    char line[128];
+    struct tn__text text;
+    tn__text_init(&text, line, sizeof(line));
+    tn__text_add(&text, "after the restore or recovery, the store continues at revision %lld",
+                 (long long)revision);
+    TN__HOST_WITH(service, log, false, line);
+}
+
 /* G4: each member that finds the floor missing proposes it. The first command counts. */
 static void open_above_floor(struct tn__service *service, bool has_majority)
 {
     const struct tn__group_view view = tn__etcd_view(service);
     struct tn__etcd_own_state *member = &service->member;
+    const struct tn__kv_status status = read_store_status(service);
+    bool has_awaited_raise = member->opening != TN_ETCD_OPENING_READS;
     member->opening = TN_ETCD_OPENING_FLOORS;
-    if (!read_store_status(service).needs_floor) {
+    if (!status.needs_floor) {
+        if (has_awaited_raise) {
+            log_raised_revision(service, status.revision);
+        }
         open_for_clients(service, has_majority);
-    } else if (view.level < TN_FEATURE_REVISION_FLOOR) {
+    } else if (view.level < TN_FEATURE_REVISION_FLOOR || view.is_level_rising) {
         member->try_at = service->now + OPENING_PAUSE_NS;
     } else {
-        const struct tn__kv_floor request = {tn__roster_revision_floor(view.roster)};
+        const struct tn__kv_floor request = {
+            tn__revision_floor(view.roster->ceiling, view.level, status.revision)};
         tn__kv_command(TN_KV_RAISE_TO_FLOOR, &request, service->options.memory,
                        &member->ask.command);
         tn__etcd_propose_once(&member->ask, OPENING_NS);

@@ -169,10 +169,12 @@ def revision_at(index):
 
 def revisions_rise_from_cluster_to_cluster():
     seen = [revision_at(0)]
-    for words in (["--bump-revision", "5000000000"], []):
-        restore(0, "monday", *words)
+    for _ in range(2):
+        restore(0, "monday")
         start(0, alone=True)
         seen.append(revision_at(0))
+    suite.check("the_log_names_the_revision",
+                wait_for(lambda: f"continues at revision {seen[-1]}" in members.log(0)), logs())
     assert tenure(0, "backup", SCRATCH / "raised")[0] == 0, logs()
     stop(0)
     start(0, alone=True)
@@ -184,17 +186,36 @@ def revisions_rise_from_cluster_to_cluster():
     assert run([TENURE, "recover", "--yes", str(SCRATCH / members.names[0])])[0] == 0
     start(0, alone=True)
     seen.append(revision_at(0))
-    suite.check("revisions_rise_and_fit_a_double", seen == sorted(set(seen)) and seen[-1] < 2**53,
-                seen)
+    suite.check("revisions_rise_and_have_14_digits",
+                seen == sorted(set(seen)) and seen[-1] < 10**14, seen)
     restore(0, "raised", "--bump-revision", str(2**50))
     start(0, alone=True)
-    suite.check("a_larger_bump_counts",
-                revision_at(0) == seen[-2] + 2**50 + 10**9 and puts(0, "x"), logs())
+    suite.check("a_bump_is_exact", revision_at(0) == seen[-2] + 2**50 and puts(0, "x"), logs())
     before = revision_at(0)
     stop(0)
     assert run([TENURE, "recover", "--yes", str(SCRATCH / members.names[0])])[0] == 0
     start(0, alone=True)
     suite.check("a_recovery_raises_a_store_beyond_the_floor", revision_at(0) > before + 10**9)
+
+
+def restored_revision(backup, *words):
+    restore(0, backup, *words)
+    start(0, alone=True)
+    return revision_at(0)
+
+
+def raised_stores_keep_their_floors():
+    seen = [restored_revision(backup) for backup in ("raised", "raised", "monday")]
+    seen.append(restored_revision("monday", "--bump-revision", str(10**14)))
+    assert tenure(0, "backup", SCRATCH / "long")[0] == 0, logs()
+    seen += [restored_revision("long") for _ in range(2)]
+    suite.check("a_second_restore_is_above_the_first", seen == sorted(set(seen)), seen)
+    for words in (["--bump-revision", "7"], []):
+        empty(0)
+        done = run([TENURE, "restore", str(SCRATCH / "monday"), "--data-dir",
+                    str(SCRATCH / members.names[0]), *words])
+        suite.check(f"only_a_bump_warns_{len(words)}",
+                    done[0] == 0 and ("rise only if" in done[2]) == bool(words), done)
 
 
 def pausing_at(file):

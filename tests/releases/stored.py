@@ -17,7 +17,7 @@ LOCKS = (("names", "job"), ("names", "another/job"), ("leader", "office"))
 MEGABYTES_BEFORE_CHECKPOINT = 65
 GROUPS = (0, 1)
 PLACED_GROUP = 2
-REVISION_FLOOR_MIN = 1 << 44
+REVISION_FLOOR_MIN = 1 << 40
 
 
 def encoded(text):

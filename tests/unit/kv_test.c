@@ -470,6 +470,33 @@ static void test_a_recovery_raises_a_corrupt_store_from_level_6_on(void **state)
     stage_close(&stage);
 }
 
+static void test_a_raise_follows_the_level_of_its_entry(void **state)
+{
+    (void)state;
+    const uint8_t raise = TN_KV_RAISE;
+    const struct {
+        uint32_t level;
+        int64_t revision;
+        int64_t jump;
+    } rows[] = {{5, 1LL << 44, TN_KV_RAISED},
+                {6, (1LL << 44) - 1, TN_KV_RAISED},
+                {6, 1LL << 44, 1},
+                {7, (1LL << 40) - 1, TN_KV_RAISED},
+                {7, 1LL << 40, 1},
+                {7, 1LL << 48, 1}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct stage stage;
+        struct tn__kv_status status;
+        stage_open(&stage);
+        stage.level = rows[i].level;
+        tn__kv_raise(stage.kv, rows[i].revision - 1);
+        stage_execute(&stage, &raise, 1);
+        tn__kv_status(stage.kv, &status);
+        assert_int_equal(status.revision, rows[i].revision + rows[i].jump);
+        stage_close(&stage);
+    }
+}
+
 static void test_bytes_that_are_no_command_change_nothing(void **state)
 {
     (void)state;
@@ -569,6 +596,7 @@ int main(void)
         cmocka_unit_test(test_a_full_store_allows_only_a_forced_unlock),
         cmocka_unit_test(test_a_corrupt_cluster_does_nothing),
         cmocka_unit_test(test_a_recovery_raises_a_corrupt_store_from_level_6_on),
+        cmocka_unit_test(test_a_raise_follows_the_level_of_its_entry),
         cmocka_unit_test(test_bytes_that_are_no_command_change_nothing),
         cmocka_unit_test(test_an_unknown_command_or_field_is_not_executed),
         cmocka_unit_test(test_an_unknown_enum_value_is_executed_only_if_it_is_a_clients),

@@ -475,10 +475,9 @@ static const struct tn__flag option_table[] = {
             .means = "cluster", .commands = FOUNDS),
     TN_FLAG(
         NUMBER, "bump-revision",
-        "raise the revision by at least this, and drop the\nhistory, so that watchers of the old "
-        "cluster notice.\n0: keep both",
-        .argument = "REVISIONS", .fallback = "1000000000", .most = 1ULL << 60,
-        .commands = ON(TN_TOOL_RESTORE)),
+        "raise the revision by exactly this, and drop the\nhistory. 0: keep both. Without it, the "
+        "revision\nrises to a floor that follows the date",
+        .argument = "REVISIONS", .most = 1ULL << 60, .commands = ON(TN_TOOL_RESTORE)),
     TN_FLAG(SWITCH, "skip-hash-check",
             "accept a snapshot whose SHA-256 is missing or\nwrong, such as a copy of etcd's "
             "member/snap/db",

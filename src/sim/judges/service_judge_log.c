@@ -213,7 +213,8 @@ static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t 
     case TN_KV_LEASE_REVOKE_USER:
         return agrees_on_revoking_user(judge, result);
     case TN_KV_RAISE:
-        tn__kv_model_raise(model, tn__kv_jump_before_floor(model->revision));
+        tn__kv_model_raise(
+            model, tn__kv_jump_before_floor(model->revision, judge->states[judge->last].level));
         tn__judge_rights_changed(judge, command, request);
         return tn__judged_has_keys_of(judge, kv, model->revision);
     case TN_KV_RAISE_TO_FLOOR:

@@ -6,6 +6,7 @@
 
 #include "backup/group_backup.h"
 #include "backup/group_summary.h"
+#include "base/recoveries.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/data/tool_restore.h"
 #include "os/journal.h"
@@ -87,6 +88,27 @@ static void warn_of_access(const struct tn__kv *kv)
     }
 }
 
+/* Only the floor orders a restore after the earlier ones. */
+static void warn_of_revision(const struct tn__kv_status *status, uint64_t ceiling)
+{
+    if (!status->needs_floor) {
+        fprintf(
+            stderr,
+            "%stenure: warning: with --bump-revision, the store continues at exactly revision "
+            "%lld. Revisions and the fencing tokens of durable locks rise only if that is above "
+            "all that clients have seen, also since earlier restores and recoveries. If it is "
+            "not, restore again with a larger number\n",
+            tn__journal_stderr(TN_LEVEL_WARNING), (long long)status->revision);
+    } else if (status->revision > tn__revision_floor(ceiling, TN_FEATURE_LEVEL, status->revision)) {
+        fprintf(
+            stderr,
+            "%stenure: warning: this backup's revision is ahead of the date, so a second restore "
+            "of it may repeat revisions and the fencing tokens of durable locks. If this is "
+            "one, restore again with a --bump-revision that passes all that clients have seen\n",
+            tn__journal_stderr(TN_LEVEL_WARNING));
+    }
+}
+
 static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__kv *kv)
 {
     const char *path = tool->options.arguments[0];
@@ -102,8 +124,9 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
         return result;
     }
     tn__kv_status(kv, &status);
-    if (!tn__flag_given(&tool->options, "bump-revision")) {
-        raise = tn__kv_jump_before_floor(status.revision);
+    bool is_exact = tn__flag_given(&tool->options, "bump-revision");
+    if (!is_exact) {
+        raise = tn__kv_jump_before_floor(status.revision, TN_FEATURE_LEVEL);
     }
     if (status.revision > INT64_MAX - raise) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
@@ -113,7 +136,7 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     if (raise > 0) {
         tn__kv_raise(kv, raise);
     }
-    tn__kv_set_needs_floor(kv, raise > 0);
+    tn__kv_set_needs_floor(kv, !is_exact);
     tn__kv_status(kv, &status);
     memcpy(restore->from.backup, file.digest, sizeof(restore->from.backup));
     /* Releases up to 0.5.0 restore the same file to a state that needs no floor. The members must
@@ -126,23 +149,24 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
                              "failed", "%s", why[0] != '\0' ? why : tn__backup_file_error(error));
     }
     warn_of_access(kv);
+    warn_of_revision(&status, restore->from.ceiling);
     if (tool->json) {
         tn__tool_print(json_pack("{s:s, s:s, s:I, s:I}", "name", restore->name, "data_dir",
                                  restore->data_dir, "revision", (json_int_t)status.revision, "keys",
                                  (json_int_t)status.keys_count));
     } else {
         bool is_named = tn__flag_given(&tool->options, "name");
-        tn__cmd_print(stdout,
-                      "%s has %llu keys, at revision %lld. It founds a new cluster: start %s%s "
-                      "there. If the members have a list (--peers, --initial-cluster), each other "
-                      "one needs the same backup or an empty data directory. With --join, restore "
-                      "on this machine only%s\n",
-                      restore->data_dir, (unsigned long long)status.keys_count,
-                      (long long)status.revision, is_named ? "member " : "one member",
-                      is_named ? restore->name : "",
-                      raise > 0 ? ". The first start raises the revision above those of earlier "
-                                  "restores and recoveries"
-                                : "");
+        tn__cmd_print(
+            stdout,
+            "%s has %llu keys, at revision %lld. It founds a new cluster: start %s%s "
+            "there. If the members have a list (--peers, --initial-cluster), each other "
+            "one needs the same backup or an empty data directory. With --join, restore "
+            "on this machine only%s\n",
+            restore->data_dir, (unsigned long long)status.keys_count, (long long)status.revision,
+            is_named ? "member " : "one member", is_named ? restore->name : "",
+            status.needs_floor ? ". The first start raises the revision above those of earlier "
+                                 "restores and recoveries"
+                               : "");
     }
     return TN_CMD_DONE;
 }
