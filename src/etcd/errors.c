@@ -45,6 +45,7 @@ const char *tn__etcd_error_cause(enum tn__etcd_error error)
     case TN_ETCD_ERROR_STOPPING:
         return "stopping";
     case TN_ETCD_ERROR_STOPPED:
+    case TN_ETCD_ERROR_HALTED:
         return "stopped";
     default:
         return NULL;
@@ -54,7 +55,7 @@ const char *tn__etcd_error_cause(enum tn__etcd_error error)
 bool tn__etcd_error_refuses_write(enum tn__etcd_error error)
 {
     return error == TN_ETCD_ERROR_ISOLATED || error == TN_ETCD_ERROR_REMOVED ||
-           error == TN_ETCD_ERROR_STOPPING;
+           error == TN_ETCD_ERROR_STOPPING || error == TN_ETCD_ERROR_HALTED;
 }
 
 const char *tn__etcd_error_reason(enum tn__etcd_error error)

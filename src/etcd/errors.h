@@ -69,7 +69,9 @@
     /* Only the beginning of the message: the limit and the remedy follow. */                      \
     X(OVER_QUOTA, 8, "quota exceeded")                                                             \
     X(QUOTA_NOT_FOUND, 5, "there is no such quota: see tenure quota list")                         \
-    X(TOO_MANY_QUOTAS, 9, "there is no room for another quota: remove some")
+    X(TOO_MANY_QUOTAS, 9, "there is no room for another quota: remove some")                       \
+    /* Another refusal of a new write. */                                                          \
+    X(HALTED, 14, "the key-value store of this member has stopped")
 
 enum tn__etcd_error {
 #define TN_ETCD_ERROR_ENUM(constant, code, message) TN_ETCD_ERROR_##constant,

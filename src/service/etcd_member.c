@@ -35,7 +35,8 @@
  *               store also ends if it has `needs_leader`. The remaining calls continue.
  *   BEHIND      Each call that watches the store ends. If it is a stream with `needs_leader`, its
  *               error is "no leader". The remaining calls continue.
- *   HALTED      Calls that need the store end with "server stopped".
+ *   HALTED      Calls that need the store end with "server stopped". A new write gets a refusal
+ *               after which clients try another member.
  *
  * A short pause lets the leader's lease lapse, and an election follows at once. So no call fails
  * only because no leader is known at this moment. What counts is the time since `led_at`, when the
@@ -345,6 +346,16 @@ static bool lacks_leader(const struct tn__service *service, bool is_new)
     return is_due && !tn__etcd_is_led(service);
 }
 
+/* etcd's clients repeat a read or a stream after "server stopped", but not a write. */
+static enum tn__etcd_error error_of_halt(const struct tn__etcd_call *call, bool has_no_effect)
+{
+    enum tn__right right = call->route->right;
+    bool is_write =
+        (right == TN_RIGHT_WRITE || right == TN_RIGHT_ROOT_WRITE || right == TN_RIGHT_USERS) &&
+        (call->route->traits & TN_ETCD_STREAMS) == 0;
+    return is_write && has_no_effect ? TN_ETCD_ERROR_HALTED : TN_ETCD_ERROR_STOPPED;
+}
+
 /*
  * Return the error, if any, with which this member must end the call. If the store has stopped
  * executing commands (halted), a call with a proposal in flight gets no error: it waits for its
@@ -361,7 +372,8 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
     bool is_behind = follows && service->member.last_health == TN_ETCD_BEHIND;
     tn_assert(tn__etcd_is_open(call));
     if ((traits & TN_ETCD_NEEDS_STORE) != 0 && tn__etcd_brief_view(service).has_halted) {
-        return tn__etcd_awaits_outcome(call) ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_STOPPED;
+        return tn__etcd_awaits_outcome(call) ? TN_ETCD_ERROR_NONE
+                                             : error_of_halt(call, has_no_effect);
     }
     if (call->needs_leader && (is_behind || lacks_leader(service, is_new))) {
         return has_no_effect ? TN_ETCD_ERROR_NO_LEADER
@@ -379,6 +391,7 @@ enum tn__etcd_error tn__etcd_write_refusal(const struct tn__service *service)
     const struct tn__group_view view = tn__etcd_brief_view(service);
     return view.has_left                        ? TN_ETCD_ERROR_REMOVED
            : view.is_stopping                   ? TN_ETCD_ERROR_STOPPING
+           : view.has_halted                    ? TN_ETCD_ERROR_HALTED
            : view.is_isolated                   ? TN_ETCD_ERROR_ISOLATED
            : TN__HOST(service, waits_for_space) ? TN_ETCD_ERROR_DISK_FULL
                                                 : TN_ETCD_ERROR_NONE;

@@ -272,6 +272,12 @@ static void a_store_that_halts_ends_all_calls(void **state)
     expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
     call(&client, "kv/range", &own_k);
     expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
+    const struct tn__etcd_put_request write = {.key = own_k.key};
+    call(&client, "kv/put", &write);
+    expect_refusal(&client, TN_ETCD_ERROR_HALTED);
+    call(&client, "auth/disable", NULL);
+    expect_refusal(&client, TN_ETCD_ERROR_HALTED);
+    assert_true(tn__etcd_error_refuses_write(TN_ETCD_ERROR_HALTED));
 }
 
 static void a_lock_that_has_put_its_key_never_ends_as_if_it_had_not(void **state)
