@@ -117,7 +117,7 @@ void tn__kv_set_needs_floor(struct tn__kv *kv, bool needs_floor)
 
 int64_t tn__kv_jump_before_floor(int64_t revision, uint32_t level)
 {
-    const uint64_t lowest_ceiling = 1ULL << 56; /* below that of the first valid date */
+    const uint64_t lowest_ceiling = 1ULL << 56; /* that of the first valid date */
     int64_t lowest_floor = tn__revision_floor(lowest_ceiling, level, revision);
     return revision < lowest_floor ? TN_KV_RAISED : 1;
 }

@@ -108,6 +108,7 @@ class Caller:
         self.port, self.token, self.certificate = port, token, certificate
         self.context = tls_context(certificate) if certificate else None
         self.channel = None
+        self.fresh_token = None  # of the last answer
 
     def http(self, method, path, body=None, **headers):
         """The status and the first line of the answer; status 0: the port is closed."""
@@ -119,6 +120,7 @@ class Caller:
         try:
             connection.request(method, path, None if body is None else json.dumps(body), headers)
             answer = connection.getresponse()
+            self.fresh_token = answer.getheader("Tenure-Token")
             return answer.status, answer.readline().decode(errors="replace")
         except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError) as error:
             return 0, str(error)

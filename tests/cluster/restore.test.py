@@ -314,6 +314,7 @@ def main():
     the_others_may_be_empty()
     a_directory_that_has_served_alone_warns_of_the_list()
     revisions_rise_from_cluster_to_cluster()
+    raised_stores_keep_their_floors()
     a_member_waits_for_a_running_restore()
     a_second_restore_is_refused()
     a_restore_spares_a_member_that_came_first()
