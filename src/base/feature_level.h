@@ -212,4 +212,7 @@
  * announces that it closes a group (replica/replica_stop.c). */
 #define TN_FEATURE_RECALLS 7U
 
+/* From this feature level on, a leader's lease may be stretched (lease/lease_stretch.h). */
+#define TN_FEATURE_STRETCHING 7U
+
 #endif

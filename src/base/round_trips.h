@@ -3,7 +3,7 @@
  * control connections: when a connection begins, and then about twice a second. The replica keeps
  * them, and the lease machine and the log machines read them.
  *
- * Waits may follow these figures. Lease times never do, and no safety rule depends on them.
+ * Waits and the time of a leader's lease follow these figures. No safety rule depends on them.
  *
  * A member's *round trip* is the median of its last samples, so a single pause of a process does
  * not change it. Its *distance* is the least of them: the round trip without short-lived queues. If

@@ -314,6 +314,7 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         tn_assert(tn_ballot_equal(acceptor->promised, message->ballot));
         lease->counters.promises++;
         expect_accept(turn, message, table, slot);
+        tn__lease_expect_time(turn, message);
         tn__lease_turns_note_latest(turn, message, slot);
         tn__lease_table_touch(table, slot, turn->now);
         sent = answer_message(turn, message, slot, TN_MESSAGE_PROMISE);
@@ -382,6 +383,7 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         tn_assert(tn_ballot_equal(acceptor->accepted, message->ballot));
         tn_assert(tn__lease_acceptor_is_live(acceptor, turn->now));
         lease->counters.accepted++;
+        name->is_long = message->remaining > table->options.proposer_ns;
         tn__lease_table_touch(table, slot, turn->now);
         sent = answer_message(turn, message, slot, TN_MESSAGE_ACCEPTED);
         if (claim.adopts) {
@@ -502,6 +504,7 @@ void tn__lease_on_learn(struct tn__lease_turn *turn, const struct tn_message *me
     tn_time remaining = message->remaining < longest ? message->remaining : longest;
     struct tn__lease_learner *learner = tn__lease_table_learner(table, slot);
     tn_assert(learner != NULL);
+    tn__lease_table_name(table, slot)->is_long = remaining > table->options.proposer_ns;
     if (tn__lease_learner_learn(learner, message->ballot, message->token, remaining, turn->now)) {
         struct tn_notice *notice = tn__lease_notify(turn, message->table, slot, TN_NOTICE_LEARNED);
         notice->node = tn_ballot_node(message->ballot);

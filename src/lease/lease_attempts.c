@@ -24,7 +24,9 @@ static void wait_for_renewal(struct tn__lease_turn *turn, uint32_t table,
     struct tn__lease_table *place = tn__lease_table_at(turn->lease, table);
     tn_assert(contender->proposer.phase == TN__LEASE_IDLE);
     tn_time deadline = contender->proposer.lease_deadline;
-    tn_time before = tn__lease_renew_before_ns(turn->lease, table);
+    tn_time before = contender->is_stretched != 0
+                         ? tn__lease_chosen_time(place, contender) - place->options.renew_ns
+                         : tn__lease_renew_before_ns(turn->lease, table);
     tn__lease_table_place(place, contender, TN__CONTENDER_RENEWING,
                           deadline - tn__smaller(before, deadline));
 }
@@ -225,6 +227,15 @@ static uint64_t next_counter(const struct tn_lease *lease)
     return counter;
 }
 
+/* Q1. All messages of a stretched attempt state one time, so an acceptor stores it once (Q2). */
+static tn_time stated_time(const struct tn__lease_turn *turn, uint32_t table,
+                           const struct tn__lease_contender *contender)
+{
+    tn_time chosen = tn__lease_chosen_time(tn__lease_table_at(turn->lease, table), contender);
+    return tn__lease_named_time(
+        turn, table, tn__larger(contender->proposer.attempt_deadline, turn->now + chosen));
+}
+
 static void send_accept(struct tn__lease_turn *turn, uint32_t table,
                         const struct tn__lease_contender *contender, tn_member_set to,
                         uint64_t after)
@@ -233,10 +244,10 @@ static void send_accept(struct tn__lease_turn *turn, uint32_t table,
     tn_assert(proposer->phase == TN__LEASE_ACCEPTING);
     struct tn_message *message =
         tn__lease_send(turn, table, contender->name, TN_MESSAGE_ACCEPT, to, proposer->ballot);
-    message->configuration = proposer->version;                                         /* J3 */
-    message->lease = proposer->heir_of;                                                 /* H4 */
-    message->remaining = tn__lease_named_time(turn, table, proposer->attempt_deadline); /* Q1 */
-    message->token = tn__lease_lock_proposed(&contender->lock, proposer);               /* H10 */
+    message->configuration = proposer->version;                           /* J3 */
+    message->lease = proposer->heir_of;                                   /* H4 */
+    message->remaining = stated_time(turn, table, contender);             /* Q1 */
+    message->token = tn__lease_lock_proposed(&contender->lock, proposer); /* H10 */
     message->flags = tn__lease_is_adopting(proposer) ? TN__MESSAGE_ADOPTS : 0;
     message->flags |= message->token != 0 && proposer->weak_promise == 0 ? TN_MESSAGE_FENCED : 0;
     message->after = after;
@@ -253,7 +264,7 @@ static void send_prepare(struct tn__lease_turn *turn, uint32_t table,
     message->configuration = contender->proposer.version; /* J3 */
     message->lease = contender->proposer.heir_of;         /* H4 */
     message->durations = tn__lease_table_at(turn->lease, table)->durations;
-    message->remaining = tn__lease_named_time(turn, table, contender->proposer.attempt_deadline);
+    message->remaining = stated_time(turn, table, contender);
     message->priority = tn__lease_turns_priority(contender);
     if (tn__lease_is_adopting(&contender->proposer)) { /* H12 */
         message->token = contender->lock.tag;
@@ -286,7 +297,7 @@ void tn__lease_attempt_start(struct tn__lease_turn *turn, uint32_t table,
     contender->refusals = (struct tn__lease_refusals){.attempt = counter};
     struct tn_ballot ballot = {.counter = counter, .restart_word = lease->restart_word};
     tn__lease_proposer_start(proposer, ballot, &lease->change.newest, turn->now,
-                             tn__lease_table_attempt_ns(place, turn->now)); /* P1 */
+                             tn__lease_choose_time(turn, table, contender)); /* P1 */
     proposer->weak_promise = 0;
     if (!tn_ballot_is_none(contender->heir_of)) {
         tn__lease_proposer_inherit(proposer, contender->heir_of);
@@ -618,9 +629,12 @@ void tn__lease_give_up(struct tn__lease_turn *turn, uint32_t table,
 
 /* Would a repeated Prepare win a lease that may be over before it can be renewed? */
 static bool is_too_late(const struct tn__lease_turn *turn, uint32_t table,
-                        const struct tn__lease_proposer *proposer)
+                        const struct tn__lease_contender *contender)
 {
-    tn_time whole = tn__lease_table_attempt_ns(tn__lease_table_at(turn->lease, table), turn->now);
+    const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+    const struct tn__lease_proposer *proposer = &contender->proposer;
+    tn_time whole = tn__larger(tn__lease_table_attempt_ns(names, turn->now),
+                               tn__lease_chosen_time(names, contender));
     return proposer->phase == TN__LEASE_PREPARING &&
            proposer->attempt_deadline - turn->now < whole / 4;
 }
@@ -662,7 +676,7 @@ static void work_due(struct tn__lease_turn *turn, uint32_t table,
         tn__lease_waits_review(turn, table, contender); /* H7: likewise */
         return;
     }
-    if (is_too_late(turn, table, proposer)) {
+    if (is_too_late(turn, table, contender)) {
         end_unanswered(turn, table, contender);
         return;
     }

@@ -106,7 +106,7 @@ tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table)
 
 /* ---- Lease times that are too short ---------------------------------------------------------- */
 
-static bool is_too_short(tn_time lease_ns, tn_time trip_ns)
+bool tn__lease_is_too_short(tn_time lease_ns, tn_time trip_ns)
 {
     return lease_ns / ROUND_TRIPS_TO_KEEP < trip_ns;
 }
@@ -120,7 +120,7 @@ bool tn__lease_is_too_slow(const struct tn_lease *lease, uint32_t table, uint32_
     }
     const struct tn__round_trip *trip = &lease->round_trips->to[member];
     tn_time trip_ns = tn__larger(trip->peak_ns, tn__larger(trip->median_ns, trip->samples_ns[0]));
-    return is_too_short(used_options(lease, table)->proposer_ns, trip_ns);
+    return tn__lease_is_too_short(used_options(lease, table)->proposer_ns, trip_ns);
 }
 
 /* 0: it is not known yet. */
@@ -179,5 +179,5 @@ bool tn__lease_find_too_short(const struct tn_lease *lease, uint32_t tables,
     tn_time unit = (least < TN_SECOND ? 100 : 500) * TN_MILLISECOND;
     found->enough_ns = (least + unit - 1) / unit * unit;
     found->has_grown = was_near_enough(lease, found->lease_ns);
-    return is_too_short(found->lease_ns, found->trip_ns);
+    return tn__lease_is_too_short(found->lease_ns, found->trip_ns);
 }

@@ -2,8 +2,8 @@
  * How long the lease machine waits, and when a lease time is too short.
  *
  * Each wait is an option of the table, lengthened by the measured round trips. Without
- * measurements it is the option alone. No lease time follows them, so safety does not depend on
- * anything here. A round trip counts for half a lease time at most.
+ * measurements it is the option alone. Safety does not depend on anything here.
+ * A round trip counts for half a lease time at most.
  *
  * A node measures only its own links. Where it waits for messages between two other members, it
  * relies on the lease time instead, which should be at least ten round trips on each link.
@@ -48,6 +48,9 @@ tn_time tn__lease_rival_attempt_ns(const struct tn_lease *lease, uint32_t table)
 
 /* P1: how long before the end of a lease its renewal begins. */
 tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table);
+
+/* Is a lease of this time too short to be kept over this round trip? */
+bool tn__lease_is_too_short(tn_time lease_ns, tn_time trip_ns);
 
 /* H3: is the member so slow that it could not keep a lease of this table? */
 bool tn__lease_is_too_slow(const struct tn_lease *lease, uint32_t table, uint32_t member);

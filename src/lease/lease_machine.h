@@ -27,6 +27,7 @@
 #include "base/round_trips.h"
 #include "lease/ceiling.h"
 #include "lease/lease_table.h"
+#include "lease/lease_times.h"
 #include "lease/stride.h"
 #include "lease/voter_change.h"
 
@@ -79,6 +80,8 @@ struct tn_lease {
     /* H3: may the owner yield to the sender of this Prepare? NULL: always. */
     bool (*may_yield)(const void *context, uint32_t member, const struct tn_message *prepare);
     const void *yield_context;
+    tn__stretch_filter *may_stretch; /* Q6; NULL: no lease is stretched */
+    const void *stretch_context;
     struct tn_lease_counters counters;
     uint64_t tables_at[TN_TABLES_MAX]; /* offsets of the tables from this struct */
 };
@@ -147,8 +150,19 @@ bool tn__lease_cover(struct tn__lease_turn *turn, uint64_t counter, uint64_t *af
 
 /* ---- lease_times.c -------------------------------------------------------------------------- */
 
+/* Q4, Q6: choose the length of the attempt that the contender begins now. */
+tn_time tn__lease_choose_time(const struct tn__lease_turn *turn, uint32_t table,
+                              struct tn__lease_contender *contender);
+
+/* Q6: the lease time of the contender's latest attempt. */
+tn_time tn__lease_chosen_time(const struct tn__lease_table *table,
+                              const struct tn__lease_contender *contender);
+
 /* Q1: the time that Prepare and Accept of an attempt with this t_d name; 0: none. */
 tn_time tn__lease_named_time(const struct tn__lease_turn *turn, uint32_t table, tn_time deadline);
+
+/* Q2: begin to store the restart wait that the Accept after this Prepare will need. */
+void tn__lease_expect_time(struct tn__lease_turn *turn, const struct tn_message *prepare);
 
 /* Q1: how long to hold the lease that this Accept asks for. 0: say nothing yet (Q2). */
 tn_time tn__lease_hold_time(struct tn__lease_turn *turn, const struct tn_message *accept);

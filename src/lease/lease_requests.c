@@ -3,6 +3,7 @@
  * A request never fails loudly: what cannot be done now is told by a notice (a table that is full),
  * and a request about a name this node does not contend for changes nothing. */
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
@@ -184,7 +185,9 @@ static void on_named_request(struct tn__lease_turn *turn, const struct tn_reques
         contender->passed_to = 0; /* this request names the successor */
     }
     if (contender->wanted != 0) { /* H2: a node that gave up does not start for two leases */
-        contender->stand_back_until = turn->now + 2 * table->options.proposer_ns;
+        tn_time lease_ns = table->options.proposer_ns;
+        tn_time kept_until = tn__smaller(request->not_before, contender->proposer.lease_deadline);
+        contender->stand_back_until = tn__larger(turn->now + lease_ns, kept_until) + lease_ns;
     }
     tn__lease_give_up(turn, request->table, contender,
                       request->kind == TN_REQUEST_RELEASE ? 0 : request->successor,
@@ -199,6 +202,7 @@ static void forsake(struct tn__lease_turn *turn)
     for (uint32_t i = 0; i < turn->lease->tables_count; i++) {
         struct tn__lease_table *table = tn__lease_table_at(turn->lease, i);
         table->forsaken = turn->now + tn__lease_table_attempt_ns(table, turn->now);
+        table->forsaken = tn__larger(table->forsaken, table->stretched_end);
         tn__lease_endings_due(turn, i);
     }
 }

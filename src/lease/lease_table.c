@@ -334,7 +334,7 @@ struct tn__lease_contender *tn__lease_table_contend(struct tn__lease_table *tabl
     }
     contender = contender_at(table, index);
     *contender = (struct tn__lease_contender){.name = slot};
-    name->contender = (index + 1) & INT32_MAX;
+    name->contender = (index + 1) & (UINT32_MAX >> 2);
     table->contenders_count++;
     return contender;
 }

@@ -38,6 +38,7 @@
 #include "lease/lease_adoption.h"
 #include "lease/lease_learner.h"
 #include "lease/lease_proposer.h"
+#include "lease/lease_stretch.h"
 #include "lease/restart_wait.h"
 
 /* The hot record of a name: one cache line. */
@@ -46,8 +47,9 @@ struct tn__lease_name {
     tn_time kept_until;      /* last promise or accept + D_A: not dropped before (F2) */
     struct tn__link age;     /* in `ages` */
     uint32_t hash;           /* of the spelling; its place in the index follows from it */
-    uint32_t contender : 31; /* index + 1 of this node's contender; 0: not wanted here */
+    uint32_t contender : 30; /* index + 1 of this node's contender; 0: not wanted here */
     uint32_t is_fenced : 1;  /* H12, for a lease with a tag: its Accept had TN_MESSAGE_FENCED */
+    uint32_t is_long : 1;    /* Q6: the last vote or hint was for more than the table's time */
 };
 
 _Static_assert(sizeof(struct tn__lease_name) == 64, "a name's hot record is one cache line");
@@ -119,7 +121,8 @@ struct tn__lease_contender {
     uint8_t serves_locks;               /* H10, 1: a request has stated a tag */
     uint8_t failed_yields; /* H3: yields in a row to a member that was in `unproven` already */
     uint16_t unproven;     /* H3: the members that have not kept the name after its last yield */
-    uint8_t reserved[2];
+    uint8_t is_stretched;  /* Q6, 1: its latest attempt is */
+    uint8_t reserved[1];
 };
 
 /* H1, H5: the node does not want the name any more, but others have competed for it. The contender
@@ -133,6 +136,8 @@ struct tn__lease_table {
     struct tn_lease_table_options options; /* as they are used (lease_times.h) */
     struct tn_lease_table_options asked;
     struct tn__restart_wait wait;
+    struct tn__lease_stretch stretch;
+    tn_time stretched_end;    /* Q6: the latest t_d of a stretched attempt */
     tn_time restart_wait_end; /* A4 */
     tn_time horizon;          /* Q4: no new attempt has an earlier t_d */
     tn_time forsaken;         /* attempts with this t_d or an earlier one count as lost; 0: none */

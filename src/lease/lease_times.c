@@ -77,6 +77,59 @@ const struct tn_lease_table_options *tn__lease_used(const struct tn_lease *lease
     return &tn__lease_table_at(lease, table)->options;
 }
 
+void tn__lease_allow_stretching(struct tn_lease *lease, tn__stretch_filter *may_stretch,
+                                const void *context)
+{
+    tn_assert(lease->names_times != 0 && lease->round_trips != NULL);
+    lease->may_stretch = may_stretch;
+    lease->stretch_context = context;
+}
+
+tn_time tn__lease_viewed_time(const struct tn_lease *lease, const struct tn_lease_view *view)
+{
+    const struct tn__lease_table *table = tn__lease_table_at(lease, view->table);
+    uint32_t slot =
+        tn__lease_table_find(table, tn__lease_table_key(table, view->name, view->name_bytes));
+    bool is_long = view->node != 0 && tn__lease_table_name(table, slot)->is_long != 0;
+    tn_time used = table->options.proposer_ns;
+    return is_long ? tn__lease_stretched_ns(used) : used;
+}
+
+tn_time tn__lease_chosen_time(const struct tn__lease_table *table,
+                              const struct tn__lease_contender *contender)
+{
+    tn_time used = table->options.proposer_ns;
+    return contender->is_stretched != 0 ? tn__lease_stretched_ns(used) : used;
+}
+
+tn_time tn__lease_choose_time(const struct tn__lease_turn *turn, uint32_t table,
+                              struct tn__lease_contender *contender)
+{
+    const struct tn_lease *lease = turn->lease;
+    struct tn__lease_table *names = tn__lease_table_at(lease, table);
+    const struct tn__lease_spelling *name = tn__lease_table_spelling(names, contender->name);
+    contender->is_stretched =
+        contender->turn == TN_TURN_NONE && lease->may_stretch != NULL &&
+        tn__lease_stretch_update(&names->stretch, lease->round_trips, lease->change.newest.voters,
+                                 lease->self, names->options.proposer_ns, turn->now) &&
+        lease->may_stretch(lease->stretch_context, table, name->bytes, name->bytes_count);
+    tn_time length = tn__larger(tn__lease_chosen_time(names, contender),
+                                tn__lease_table_attempt_ns(names, turn->now));
+    if (contender->is_stretched != 0) {
+        names->stretched_end = tn__larger(names->stretched_end, turn->now + length);
+    }
+    tn_time held_until = tn__larger(contender->proposer.lease_deadline, turn->now);
+    return tn__larger(length, held_until - turn->now); /* Q4 */
+}
+
+void tn__lease_expect_time(struct tn__lease_turn *turn, const struct tn_message *prepare)
+{
+    tn_time used = tn__lease_table_at(turn->lease, prepare->table)->options.proposer_ns;
+    if (prepare->remaining > used && prepare->remaining <= TN_DURATION_NS_MAX) {
+        (void)tn__lease_hold_time(turn, prepare);
+    }
+}
+
 tn_time tn__lease_named_time(const struct tn__lease_turn *turn, uint32_t table, tn_time deadline)
 {
     tn_time used = tn__lease_table_at(turn->lease, table)->options.proposer_ns;

@@ -2,8 +2,8 @@
  * Changing the lease time (the duration of a lease) while the cluster runs, one member at a time.
  *
  * A node's options request a lease time, but the node may *use* another one, which
- * replica_times.c chooses (Q5). Safety does not depend on that choice: the rules below
- * prevent overlapping leases, whatever times the members use.
+ * replica_times.c chooses (Q5). It may also stretch single attempts (Q6, lease_stretch.h). Safety
+ * depends on neither choice: the rules below prevent overlapping leases with any times.
  *
  * Q1  Prepare and Accept carry the lease time that the proposer relies on. The acceptor keeps the
  *     lease for that time, plus an allowance for clock drift (T2), plus any extra safety margin
@@ -12,8 +12,8 @@
  *     it accepts a longer lease, and lowered only after that lease has expired (restart_wait.h).
  * Q3  A member that has stored a membership change reports this, with its restart wait (J5). The
  *     next membership change is delayed by the longest restart wait that was reported (J6).
- * Q4  When a node tries to acquire or renew a lease, the expiry time is never earlier than in its
- *     previous try. So a holder never loses time that it was granted. Also, a lease that is held
+ * Q4  When a node tries to acquire or renew a lease, the expiry time is never earlier than that of
+ *     its present lease. So a holder never loses time that it was granted. Also, a lease held
  *     for a client can move between nodes (H4). The receiving node refuses such a lease if the
  *     remaining time exceeds its own lease time.
  *
@@ -23,6 +23,8 @@
  */
 #ifndef TN_LEASE_LEASE_TIMES_H
 #define TN_LEASE_LEASE_TIMES_H
+
+#include <stdbool.h>
 
 #include <tenure/lease.h>
 
@@ -37,6 +39,16 @@ void tn__lease_name_times(struct tn_lease *lease);
  * proportion. Precondition: tn__lease_name_times() was called, and the node has a data directory.
  */
 void tn__lease_use_time(struct tn_lease *lease, uint32_t index, tn_time proposer_ns, tn_time now);
+
+/* Q6: an attempt is stretched only if `may_stretch` returns true for its name. Precondition:
+ * tn__lease_name_times() and tn__lease_follow_round_trips() were called. */
+typedef bool tn__stretch_filter(const void *context, uint32_t table, const char *name,
+                                uint32_t name_bytes);
+void tn__lease_allow_stretching(struct tn_lease *lease, tn__stretch_filter *may_stretch,
+                                const void *context);
+
+/* Q6: the whole time of the lease in this view, as far as this node can know it. */
+tn_time tn__lease_viewed_time(const struct tn_lease *lease, const struct tn_lease_view *view);
 
 /* Get the options of `table`, a set of leases that share one duration. tn__lease_asked() returns
  * the configured options, and tn__lease_used() returns those in effect. They differ if

@@ -74,3 +74,21 @@ enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, b
     bool is_free = status.mode != TN_LOG_MODE_LEASED && group->table < 0;
     return is_free ? TN_UNFIT_NONE : why_not_hold_lease(group, &status, leads);
 }
+
+bool tn__replica_is_outpaced(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn__health *health = &replica->health;
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    tn_member_set quicker = 0;
+    for (tn_member_set left = health->have_delays; left != 0; left &= left - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(left);
+        tn_time link_ns = tn__health_link_delay(&health->links[i], replica->now);
+        bool is_late = link_ns >= replica->lease_ns[group->table] / 8;
+        quicker |=
+            is_late && health->delays[i].remembered_ns <= link_ns / 4 ? tn__member_bit(i) : 0;
+    }
+    return replica->now >= health->resumed_at + 2 * replica->lease_ns[group->table] &&
+           tn__quorum_reached(quicker & status.voters, status.voters);
+}

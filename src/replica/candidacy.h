@@ -13,4 +13,8 @@ enum tn__unfit tn__replica_why_not_lead(const struct tn__replica_group *group, b
 /* What follows from a disk that hangs, in a group with a leader lease. */
 enum tn__stall_verdict tn__replica_stall_verdict(const struct tn__replica_group *group, bool owns);
 
+/* Do this member's links explain a lost lease, while the other voters are a much quicker majority?
+ * A pause of this process makes its links seem late, and explains the loss by itself. */
+bool tn__replica_is_outpaced(const struct tn__replica_group *group);
+
 #endif

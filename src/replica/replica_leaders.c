@@ -40,6 +40,7 @@
 #include "base/crc32c.h"
 #include "base/numbers.h"
 #include "base/random.h"
+#include "lease/lease_times.h"
 #include "lease/quorum.h"
 #include "replica/apply/cluster_tag.h"
 #include "replica/candidacy.h"
@@ -336,7 +337,7 @@ void tn__replica_known_tenure(const struct tn__replica_group *group, tn_time now
     struct tn_request request;
     if (group->table >= 0) {
         const struct tn_lease_view view = tn__replica_view_lease(group, now, &request);
-        tn_time whole = one_lease(group->replica, group);
+        tn_time whole = tn__lease_viewed_time(group->replica->lease, &view);
         standing->tenure = view.token != 0 ? view.token : view.node;
         standing->led_at = now - tn__smaller(now, whole - tn__smaller(whole, view.remaining));
     }
@@ -487,26 +488,6 @@ static void follow_tenure(struct tn__replica_group *group, const struct tn_log_e
 
 /* ---- Leaders --------------------------------------------------------------------------------- */
 
-/* Do this member's links explain a lost lease, while the other voters are a much quicker majority?
- * A pause of this process makes its links seem late, and explains the loss by itself. */
-static bool is_outpaced(const struct tn__replica_group *group)
-{
-    const struct tn__replica *replica = group->replica;
-    const struct tn__health *health = &replica->health;
-    struct tn_log_status status;
-    tn_log_status(group->log, replica->now, &status);
-    tn_member_set quicker = 0;
-    for (tn_member_set left = health->have_delays; left != 0; left &= left - 1) {
-        uint32_t i = (uint32_t)__builtin_ctz(left);
-        tn_time link_ns = tn__health_link_delay(&health->links[i], replica->now);
-        bool is_late = link_ns >= one_lease(replica, group) / 8;
-        quicker |=
-            is_late && health->delays[i].remembered_ns <= link_ns / 4 ? tn__member_bit(i) : 0;
-    }
-    return replica->now >= health->resumed_at + 2 * one_lease(replica, group) &&
-           tn__quorum_reached(quicker & status.voters, status.voters);
-}
-
 void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notice)
 {
     const struct tn__frames_options *options = &replica->frames.options;
@@ -542,7 +523,7 @@ void tn__replica_lead(struct tn__replica *replica, const struct tn_notice *notic
             notice->kind == TN_NOTICE_RELEASED ? replica->now + one_lease(replica, group) : 0;
         /* S4: the acceptors still hold the lease for this member, which would win and lose it
          * again and again. */
-        if (notice->kind == TN_NOTICE_LOST && is_outpaced(group)) {
+        if (notice->kind == TN_NOTICE_LOST && tn__replica_is_outpaced(group)) {
             (void)tn__replica_view_lease(group, replica->now, &group->releasing);
             group->releasing.kind = TN_REQUEST_RELEASE;
             group->stand_back_until = replica->now + CONGESTED_LEASES * one_lease(replica, group);

@@ -18,7 +18,7 @@ from distance import Distance  # noqa: E402
 from lock_calls import call  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="short-lease-"))
-ELECTION = (r"the election timeout of 90 ms is too short for the round trip of \d+ ms to a "
+ELECTION = (r"the election timeout of 40 ms is too short for the round trip of \d+ ms to a "
             r"majority: restart all members with --election-timeout \d+, or --table leader=(\d+)ms")
 LOCK = (r"the lease time of 100 ms in table names is too short for the round trip of \d+ ms to a "
         r"majority: restart all members with --table names=(\d+)ms")
@@ -64,7 +64,7 @@ def main():
     distance = Distance("127.0.0.1", 0.05)
     relays = [int(distance.add("127.0.0.1", port).split(":")[1]) for port in members.peer_ports]
     members.peers_of = [relays] * 3
-    members.start_all("--table", "names=100ms", "--table", "leader=90ms")
+    members.start_all("--table", "names=100ms", "--table", "leader=40ms")
     suite.check("the_log_names_it", wait_for(lambda: re.search(ELECTION, members.log(0))),
                 members.log(0))
     _, said = tool("status")
@@ -82,11 +82,11 @@ def main():
     suite.check("a_write_without_an_answer_names_it",
                 status == 124 and re.search(ELECTION, said), said)
 
-    restart_all("--table", "names=100ms", "--table", "leader=350ms")
+    restart_all("--table", "names=100ms", "--table", "leader=88ms")
     suite.check("may_stop_does_not_ask_to_wait_for_the_store", wait_for(blames_the_timeout),
                 tool("members")[1])
 
-    restart_all("--table", "names=3s", "--table", "leader=90ms")
+    restart_all("--table", "names=3s", "--table", "leader=40ms")
     wait_for(lambda: re.search(ELECTION, tool("status")[1]))
     said = lose_a_lock()
     suite.check("a_lock_that_is_lost_names_it",

@@ -7,7 +7,17 @@
  */
 #include "lease/lease_intervals.h"
 #include "lease/lease_times.h"
-#include "replica/replica.h"
+#include "replica/candidacy.h"
+
+/* Q6. A longer lease would only keep a member with congested links in the lead. */
+static bool may_stretch_lease(const void *context, uint32_t table, const char *name,
+                              uint32_t name_bytes)
+{
+    const struct tn__replica *replica = context;
+    const struct tn__replica_group *group = tn__replica_led_group(replica, table, name, name_bytes);
+    return group != NULL && tn__replica_level(replica) >= TN_FEATURE_STRETCHING &&
+           !tn__replica_is_outpaced(group);
+}
 
 void tn__replica_begin_times(struct tn__replica *replica)
 {
@@ -17,6 +27,7 @@ void tn__replica_begin_times(struct tn__replica *replica)
         return;
     }
     tn__lease_name_times(replica->lease);
+    tn__lease_allow_stretching(replica->lease, may_stretch_lease, replica);
     for (uint32_t i = 0; i < TN_TABLES_MAX; i++) {
         if (stored[i] != 0 && stored[i] != tn__lease_asked(replica->lease, i)->proposer_ns) {
             tn__lease_use_time(replica->lease, i, stored[i], replica->now);

@@ -286,9 +286,9 @@ static void judge_activation(struct tn__lease_judge *judge, const struct tn__sig
     struct tn_lease_counters counters;
     tn_lease_counters(judge->world->processes[sight->process].lease, &counters);
     bool alone = may_have_asked_only_itself(person, attempt, notice->ballot);
-    tn_time begun = alone ? sight->local : attempt->prepared;
-    if (notice->deadline > begun + table_of(judge, name)->proposer_ns ||
-        sight->local >= notice->deadline) {
+    tn_time latest = alone ? sight->local + tn__judged_allowed_time(judge, sight, name)
+                           : attempt->prepared + attempt->allowed_ns;
+    if (notice->deadline > latest || sight->local >= notice->deadline) {
         BROKEN("inv.L2", "t_d is too late, or past", notice->ballot);
     }
     struct judged_name *judged = &judge->names[name];
@@ -370,7 +370,8 @@ static void judge_view(struct tn__lease_judge *judge, const struct tn__sight *si
         BROKEN("inv.L2", "owner without, or after, an activation", view.ballot);
     }
     if (view.certain != 0 || view.deadline != 0 ||
-        view.remaining > table_of(judge, name)->acceptor_ns) {
+        view.remaining >
+            (judged->was_stretched ? STRETCH_MAX : 1) * table_of(judge, name)->acceptor_ns) {
         BROKEN("inv.L10", "a hint that claims too much", view.ballot);
     }
 }
@@ -443,8 +444,9 @@ static bool may_repeat_counters(const struct tn__lease_judge *judge, uint32_t me
 /* inv.L6: the counters of a node rise, from one attempt for a name to the next and from one
  * incarnation to the next, and no two names have one ballot. */
 static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight *sight,
-                          struct named *mine)
+                          uint32_t name)
 {
+    struct named *mine = &judge->persons[sight->process].names[name];
     struct attempt *attempt = &mine->attempt;
     const struct tn_message *message = sight->item;
     const struct tn__world_process *process = &judge->world->processes[sight->process];
@@ -475,6 +477,7 @@ static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight 
     *attempt = (struct attempt){
         .ballot = ballot,
         .prepared = sight->local,
+        .allowed_ns = tn__judged_allowed_time(judge, sight, name),
         .grants = counters.accepted,
         .version = message->configuration,
     };
@@ -492,7 +495,6 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
         return;
     }
     struct named *mine = &judge->persons[sight->process].names[name];
-    const struct tn_lease_table_options *table = table_of(judge, name);
     if (message->ballot.counter >> 16 == 0 &&
         (kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_RELEASE)) {
         return; /* H5: a hint, which belongs to no attempt */
@@ -520,13 +522,13 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
         BROKEN("F1", "said before the ceiling was durable", message->ballot);
     }
     if (kind == TN_MESSAGE_PREPARE) {
-        judge_prepare(judge, sight, mine);
+        judge_prepare(judge, sight, name);
     } else if (kind == TN_MESSAGE_ACCEPT) {
         if ((message->flags & TN__MESSAGE_ADOPTS) != 0) { /* its own acceptor gets it, too */
             tn__judged_note_adopter(mine, message->token, message->ballot, message->lease);
         }
         if (tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
-            sight->local >= mine->attempt.prepared + table->proposer_ns &&
+            sight->local >= mine->attempt.prepared + mine->attempt.allowed_ns &&
             !TN_ALLOWS(judge->world, QUEUED_MESSAGE, person->written)) {
             BROKEN("inv.L2", "Accept after t_d", message->ballot);
         }
@@ -644,6 +646,7 @@ static void on_event(struct tn__lease_judge *judge, const struct tn__sight *sigh
     if (event->kind == TN_EVENT_REQUEST) {
         on_request(judge, sight);
     }
+    tn__judged_note_delays(judge, sight);
 }
 
 static void on_notice(struct tn__lease_judge *judge, const struct tn__sight *sight)

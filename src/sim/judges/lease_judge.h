@@ -7,7 +7,8 @@
  *
  *   inv.L1   at most one incarnation owns a name at any real instant, apart from former owners of a
  *            lock that was adopted. The later owner serves that lock, unless it has ended (H14)
- *   inv.L2   t_d is at most D_P after the first Prepare, and nothing is done as owner after it
+ *   inv.L2   t_d is at most D_P after the first Prepare, and nothing is done as owner after it.
+ *            A group's lease may have 4 D_P, until 30 D_P after a majority was late (Q6)
  *   inv.L3   an owner has Accepted from a majority of distinct members, under that ballot
  *   inv.L4   each of them excludes others, by lease or by restart_wait, longer than the owner acts
  *   inv.L5   an acceptor in restart wait answers nothing

@@ -1,4 +1,4 @@
-/* The state of the judge of leases, shared by lease_judge.c and lease_judge_adoption.c. */
+/* The state of the judge of leases, shared by lease_judge*.c. */
 #ifndef TN_SIM_LEASE_JUDGE_INTERNAL_H
 #define TN_SIM_LEASE_JUDGE_INTERNAL_H
 
@@ -6,12 +6,14 @@
 #include "sim/judges/lease_judge.h"
 
 #define NAMES_MAX 32U
+#define STRETCH_MAX 4U      /* Q6: in lease times */
 #define ADOPTIONS_ROOM 64U  /* of one name: the latest locks that were adopted */
 #define VERSIONS_ROOM 1024U /* of the voters; more are never decided */
 
 struct attempt {
     struct tn_ballot ballot;          /* none: none is in flight */
     tn_time prepared;                 /* local, when its first Prepare was sent */
+    tn_time allowed_ns;               /* its t_d is at most so long after `prepared` */
     uint64_t grants;                  /* the machine's count of grants then */
     uint32_t version;                 /* of the voters that it asks */
     tn_member_set accepted;           /* nodes, as are all sets here */
@@ -56,8 +58,9 @@ struct named {
     struct tn_ballot released; /* the highest one of a Release that it has sent */
 };
 
-struct person {                         /* of a process */
-    tn_time waits_until[TN_TABLES_MAX]; /* A4 */
+struct person {                             /* of a process */
+    tn_time waits_until[TN_TABLES_MAX];     /* A4 */
+    tn_time stretches_until[TN_TABLES_MAX]; /* Q6: local */
     uint64_t floor;    /* inv.L6: the highest counter of the node's earlier incarnations */
     bool written;      /* the turn's event was a completed write: what leaves now was said before */
     uint32_t version;  /* that it votes in (J4) */
@@ -72,6 +75,7 @@ struct judged_name {
     char bytes[TN_NAME_BYTES_MAX];
     uint64_t token; /* the last one given out */
     uint64_t tenures;
+    bool was_stretched;        /* Q6: an attempt for it was allowed more than the table's time */
     tn_member_set certificate; /* of the last lease, and more about that lease */
     uint32_t version;
     tn_time ends; /* real: at the latest; earlier if it was seen to end */
@@ -116,5 +120,12 @@ bool tn__judged_is_displaced(struct judged_name *judged, const struct held *leas
 /* inv.L1: may two processes hold these leases at one instant? */
 bool tn__judged_may_both_own(struct judged_name *judged, const struct held *one,
                              const struct held *other);
+
+/* Q6: the lease machine gets an event. Record whether a majority is late for its process. */
+void tn__judged_note_delays(struct tn__lease_judge *judge, const struct tn__sight *sight);
+
+/* Q4, Q6: the longest time of an attempt that the process begins now. */
+tn_time tn__judged_allowed_time(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                                uint32_t name);
 
 #endif

@@ -1,0 +1,349 @@
+/* A leader's lease grows while a majority answers late, and shrinks again (lease/lease_stretch.h).
+ * Whole simulated nodes, under the judges of leases and logs. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/feature_level.h"
+#include "base/numbers.h"
+#include "base/random.h"
+#include "sim/judges/lease_judge.h"
+#include "support/judged_world.h"
+
+#define NODES 3U
+#define LEASE TN_SECOND
+#define STEP_NS (10 * TN_MILLISECOND)
+#define PING_GAP_NS (500 * TN_MILLISECOND)
+#define FAR_NS (150 * TN_MILLISECOND) /* one way */
+#define ALL 7U
+
+struct ping {
+    enum { IDLE, TO_PEER, BACK } state;
+    tn_time sent_at;
+    tn_time due;
+};
+
+static struct {
+    tn_member_set far; /* the links of these members are long */
+    bool pauses;       /* each member stands for 450 ms, and then runs for about 100 ms */
+    uint64_t random;
+    tn_time switch_at[NODES];
+    struct ping pings[NODES][NODES];
+} net;
+static struct tn__lease_judge *leases;
+
+static tn_time delay_of(uint32_t from, uint32_t to)
+{
+    return ((net.far >> from | net.far >> to) & 1U) != 0 ? FAR_NS : 100 * TN_MICROSECOND;
+}
+
+static void on_frame(void *context, struct tn__world_frame *frame)
+{
+    (void)context;
+    tn__world_plan_frame(world, frame, world->now + delay_of(frame->from, frame->to));
+}
+
+static void advance_ping(uint32_t from, uint32_t to)
+{
+    struct ping *ping = &net.pings[from][to];
+    if (world->now < ping->due || !tn__world_is_connected(world, from, to) ||
+        !tn__world_runs(world, ping->state == TO_PEER ? to : from)) {
+        return;
+    }
+    if (ping->state == BACK) {
+        tn__world_round_trip(world, from, to, world->now - ping->sent_at);
+        *ping = (struct ping){IDLE, 0, ping->sent_at + PING_GAP_NS};
+    } else if (ping->state == TO_PEER) {
+        *ping = (struct ping){BACK, ping->sent_at, world->now + delay_of(to, from)};
+    } else {
+        *ping = (struct ping){TO_PEER, world->now, world->now + delay_of(from, to)};
+    }
+}
+
+static void pause_or_resume(uint32_t process)
+{
+    if (tn__world_runs(world, process)) {
+        tn__world_pause(world, process);
+        net.switch_at[process] = world->now + 450 * TN_MILLISECOND;
+    } else {
+        tn__world_resume(world, process, true);
+        net.switch_at[process] =
+            world->now + (50 + tn__random_below(&net.random, 100)) * TN_MILLISECOND;
+    }
+}
+
+static void run(tn_time span)
+{
+    for (tn_time end = world->now + span; world->now < end; judged_run(STEP_NS)) {
+        for (uint32_t i = 0; i < NODES; i++) {
+            if (net.pauses && world->now >= net.switch_at[i]) {
+                pause_or_resume(i);
+            }
+            advance_ping(i, (i + 1) % NODES);
+            advance_ping(i, (i + 2) % NODES);
+        }
+    }
+}
+
+static void begin(uint64_t seed, tn_member_set far, uint32_t level)
+{
+    const struct tn__world_options options = {
+        .seed = seed,
+        .nodes_count = NODES,
+        .groups_count = 1,
+        .once_max = 30,
+        .level = level,
+        .modes = {TN_LOG_MODE_LEASED},
+        .lease = {.tables_count = 1, .tables = {{.proposer_ns = LEASE}}}};
+    memset(&net, 0, sizeof(net));
+    net.far = far;
+    net.random = seed;
+    judged_begin(&options, on_frame);
+    leases = tn__lease_judge_new(world);
+    judged_start();
+    run(15 * LEASE);
+}
+
+static int end(void **state)
+{
+    free(leases);
+    return judged_end(state);
+}
+
+static uint32_t owner(void)
+{
+    return tn__lease_judge_owner(leases, 0, "log/0", 5);
+}
+
+static uint64_t tenures(void)
+{
+    return tn__lease_judge_tenures(leases, 0, "log/0", 5);
+}
+
+static tn_time time_left(void)
+{
+    struct tn_lease_view view;
+    assert_int_not_equal(owner(), TN_WORLD_NONE);
+    assert_true(tn__world_view(world, owner(), 0, "log/0", 5, &view));
+    return view.remaining;
+}
+
+static uint64_t put(uint32_t process)
+{
+    struct tn__log_operation operation = {.kind = TN_LOG_OPERATION_COMMAND,
+                                          .command = {.kind = TN_LOG_COMMAND_ADD, .argument = 1}};
+    operation.command.name = tn__log_judge_called(judge, &operation);
+    tn__world_propose(world, process, 0, &operation.command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = 5 * LEASE});
+    return operation.command.name;
+}
+
+static void expect_failover_within(tn_time span)
+{
+    uint32_t former = owner();
+    tn__world_pause(world, former);
+    run(span);
+    assert_true(owner() != former && owner() != TN_WORLD_NONE);
+    tn__world_resume(world, former, true);
+}
+
+/* All members are near again, but the lease is still stretched. */
+static void begin_stretched(void)
+{
+    begin(1, ALL, TN_FEATURE_LEVEL);
+    net.far = 0;
+    run(5 * LEASE);
+    assert_in_range(time_left(), 3 * LEASE, 4 * LEASE);
+}
+
+static void Q6_distant_members_elect_a_leader_and_write(void **state)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        begin(seed, ALL, TN_FEATURE_LEVEL);
+        uint64_t before = tenures();
+        for (uint32_t i = 0; i < 40; i++) {
+            uint64_t name = put(i % NODES);
+            run(LEASE);
+            assert_int_not_equal(tn__log_judge_operation(judge, name)->slot, 0);
+        }
+        assert_int_equal(tenures(), before);
+        expect_failover_within(10 * LEASE);
+        end(state);
+    }
+}
+
+static void Q6_members_that_pause_keep_a_leader(void **state)
+{
+    uint64_t lapses = 0;
+    tn_time longest_gap = 0;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        begin(seed, 0, TN_FEATURE_LEVEL);
+        uint64_t before = tenures();
+        tn_time led_at = world->now;
+        net.pauses = true;
+        for (tn_time until = world->now + 120 * LEASE; world->now < until; run(STEP_NS)) {
+            led_at = owner() != TN_WORLD_NONE && owner() == judged_leader() ? world->now : led_at;
+            longest_gap = tn__larger(longest_gap, world->now - led_at);
+        }
+        lapses += tenures() - before;
+        end(state);
+    }
+    print_message("# %u lapses, the longest of %u ms\n", (unsigned)lapses,
+                  (unsigned)(longest_gap / TN_MILLISECOND));
+    assert_in_range(lapses, 0, 60);
+    assert_in_range(longest_gap, 0, 4 * LEASE);
+}
+
+static void Q6_Q4_the_lease_shrinks_and_no_deadline_falls(void **state)
+{
+    begin_stretched();
+    tn_time deadline = 0;
+    for (tn_time until = world->now + 33 * LEASE; world->now < until; run(STEP_NS)) {
+        assert_true(world->now + time_left() >= deadline);
+        deadline = world->now + time_left();
+    }
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_in_range(world->processes[i].node_file.record.restart_wait_ns[0], LEASE,
+                        LEASE / 4 * 5);
+    }
+    expect_failover_within(LEASE / 4 * 5);
+    end(state);
+}
+
+static void Q6_single_delays_and_one_distant_member_stretch_nothing(void **state)
+{
+    begin(1, 0, TN_FEATURE_LEVEL);
+    for (uint32_t i = 0; i < 6; i++) {
+        tn__world_round_trip(world, owner(), (owner() + 1) % NODES, LEASE);
+        tn__world_round_trip(world, owner(), (owner() + 2) % NODES, LEASE);
+        run(4 * LEASE);
+        expect_failover_within(LEASE / 4 * 5);
+        run(4 * LEASE);
+    }
+    net.far = 1U << (owner() + 1) % NODES;
+    run(10 * LEASE);
+    assert_in_range(time_left(), 1, LEASE);
+    end(state);
+}
+
+static void Q6_waits_for_its_feature_level(void **state)
+{
+    begin(1, ALL, TN_FEATURE_STRETCHING - 1);
+    net.far = 0;
+    run(5 * LEASE);
+    assert_in_range(time_left(), 1, LEASE);
+    end(state);
+}
+
+static void Q6_another_name_in_the_table_keeps_the_configured_time(void **state)
+{
+    begin_stretched();
+    tn__world_request(
+        world, owner(),
+        &(struct tn_request){.kind = TN_REQUEST_ACQUIRE, .name = "a", .name_bytes = 1});
+    run(2 * LEASE);
+    struct tn_lease_view view;
+    assert_true(tn__world_view(world, owner(), 0, "a", 1, &view) && view.owned != 0);
+    assert_in_range(view.remaining, 1, LEASE);
+    assert_true(time_left() > 3 * LEASE);
+    end(state);
+}
+
+static void Q2_acceptors_that_restart_wait_for_a_stretched_lease(void **state)
+{
+    begin_stretched();
+    uint32_t former = owner();
+    uint64_t before = tenures();
+    tn__world_pause(world, former);
+    for (uint32_t i = 1; i < NODES; i++) {
+        tn__world_crash(world, (former + i) % NODES, TN_SIM_DISK_LOSE_ALL, 0);
+        assert_int_equal(tn__world_start(world, (former + i) % NODES), TN_OK);
+    }
+    run(4 * LEASE);
+    assert_int_equal(tenures(), before);
+    run(2 * LEASE);
+    assert_in_range(time_left(), 1, LEASE);
+    end(state);
+}
+
+static void Q6_a_suspension_ends_a_stretched_lease(void **state)
+{
+    begin_stretched();
+    tn__world_request(world, owner(), &(struct tn_request){.kind = TN_REQUEST_FORSAKE});
+    assert_int_equal(owner(), TN_WORLD_NONE);
+    run(6 * LEASE);
+    assert_int_not_equal(owner(), TN_WORLD_NONE);
+    end(state);
+}
+
+/* The leases of keys get back the time since `led_at`. */
+static void Q6_an_outage_counts_from_the_last_renewal(void **state)
+{
+    begin_stretched();
+    uint32_t follower = (owner() + 1) % NODES;
+    tn_time failed_at = tn__world_local(world, follower);
+    tn__world_pause(world, owner());
+    run(3 * LEASE);
+    struct tn__standing standing = {0};
+    tn__replica_known_tenure(tn__world_here(world, follower, 0), tn__world_local(world, follower),
+                             &standing);
+    assert_in_range(standing.led_at, failed_at - LEASE / 2, failed_at + STEP_NS);
+    end(state);
+}
+
+static void Q6_a_leader_that_stops_commits_until_its_deadline(void **state)
+{
+    begin_stretched();
+    uint32_t former = owner();
+    tn__world_stop(world, former);
+    for (uint32_t i = 0; i < 10; i++) {
+        uint64_t name = put((former + 1) % NODES);
+        run(LEASE / 2);
+        assert_int_not_equal(tn__log_judge_operation(judge, name)->slot, 0);
+    }
+    assert_false(tn__world_is_up(world, former));
+    end(state);
+}
+
+static void H2_a_leader_stands_back_beyond_a_deadline_that_it_keeps(void **state)
+{
+    begin_stretched();
+    for (uint32_t i = 0; i < 12; i++) {
+        net.far = ALL;
+        run(4 * LEASE);
+        net.far = 0;
+        run(3 * LEASE);
+        uint32_t former = owner();
+        const struct tn_request drop = {.kind = TN_REQUEST_DROP,
+                                        .name = "log/0",
+                                        .name_bytes = 5,
+                                        .not_before = tn__world_local(world, former) + time_left()};
+        tn__world_request(world, former, &drop);
+        run(5 * LEASE);
+        assert_true(owner() != former && owner() != TN_WORLD_NONE);
+    }
+    end(state);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(Q6_distant_members_elect_a_leader_and_write),
+        cmocka_unit_test(Q6_members_that_pause_keep_a_leader),
+        cmocka_unit_test(Q6_Q4_the_lease_shrinks_and_no_deadline_falls),
+        cmocka_unit_test(Q6_single_delays_and_one_distant_member_stretch_nothing),
+        cmocka_unit_test(Q6_waits_for_its_feature_level),
+        cmocka_unit_test(Q6_another_name_in_the_table_keeps_the_configured_time),
+        cmocka_unit_test(Q2_acceptors_that_restart_wait_for_a_stretched_lease),
+        cmocka_unit_test(Q6_a_suspension_ends_a_stretched_lease),
+        cmocka_unit_test(Q6_an_outage_counts_from_the_last_renewal),
+        cmocka_unit_test(Q6_a_leader_that_stops_commits_until_its_deadline),
+        cmocka_unit_test(H2_a_leader_stands_back_beyond_a_deadline_that_it_keeps),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
