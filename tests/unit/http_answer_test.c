@@ -65,6 +65,19 @@ static void reads_bodies_by_length_and_by_chunks(void **state)
     }
 }
 
+static void keeps_the_headers_about_tokens(void **state)
+{
+    (void)state;
+    for (size_t piece = 1; piece < 40; piece++) {
+        (void)feed(
+            "HTTP/1.1 200 OK\r\nEmpty:\r\ntenure-TOKEN: aB+/=\r\nTenure-Token-Ttl-And-More: 1\r\n"
+            "Tenure-Token-Ttl: 123456789012\r\nContent-Length: 0\r\n\r\n",
+            piece);
+        assert_string_equal(response.token, "aB+/=");
+        assert_string_equal(response.token_ttl, "123456789");
+    }
+}
+
 static void stops_at_the_end_of_a_response(void **state)
 {
     (void)state;
@@ -128,6 +141,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_bodies_by_length_and_by_chunks),
+        cmocka_unit_test(keeps_the_headers_about_tokens),
         cmocka_unit_test(stops_at_the_end_of_a_response),
         cmocka_unit_test(a_body_without_length_lasts_until_the_end),
         cmocka_unit_test(waits_when_the_body_buffer_is_full),
