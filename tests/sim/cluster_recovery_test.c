@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "replica/apply/once_id.h"
+#include "sim/world/world_internal.h"
 #include "store/wal_codec.h"
 #include "support/cluster_story.h"
 
@@ -318,6 +319,54 @@ static void G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty(void
     story_end(&story);
 }
 
+/* The WAL is whole, and neither it nor the cluster log has a trace of the group. */
+static void G4_a_group_with_only_a_damaged_checkpoint_needs_accept_loss(void **state)
+{
+    (void)state;
+    struct story story;
+    static const uint8_t disk_id[16] = {9};
+    static const uint8_t rubbish[4096] = {1};
+    const struct tn__newcomer newcomer = {.name = "b", .address = "b", .disk_id = disk_id};
+    story_begin_unjudged(&story, 1, 1);
+    story_start(&story, 1);
+    story_await_voters(&story, 1);
+    struct tn__world_process *survivor = &story.world->processes[0];
+    const struct tn__checkpoint_place at = tn__sim_checkpoint_place(survivor);
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__file file;
+    tn__checkpoint_name(name, 0, "");
+    const struct tn__files *files = &at.files;
+    assert_int_equal(files->operations->open(files->context, at.directory, name,
+                                             TN_FILE_WRITE | TN_FILE_CREATE, &file),
+                     TN_OK);
+    assert_int_equal(tn__file_write_all(files, file, 0, rubbish, sizeof(rubbish)), TN_OK);
+    files->operations->close(files->context, file);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_int_equal(tn__world_recover(story.world, 0), TN_OK);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    for (uint32_t is_open = 0; is_open < 2; is_open++) {
+        uint32_t place;
+        if (is_open == 1) {
+            tn__world_open_group(story.world, 0);
+        }
+        story_pass(&story, 5 * TN_SECOND);
+        assert_int_equal(tn__world_admit(story.world, 0, &newcomer, &place), TN_ERROR_BUSY);
+        assert_int_equal(story.world->admission.kind, TN_OBSTACLE_DAMAGED_ALONE);
+    }
+    tn__world_crash(story.world, 0, TN_SIM_DISK_PROCESS_ONLY, 0);
+    start_and_accept_loss(&story);
+    story_pass(&story, 5 * TN_SECOND);
+    story_write_at(&story, 0);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    survivor->data.accepts_loss = false;
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    story_join(&story, "b");
+    uint32_t c = story_join(&story, "c");
+    story_await_voters(&story, 3);
+    story_write_at(&story, c);
+    story_end(&story);
+}
+
 static void restart_without_slot_1(struct story *story, uint32_t index)
 {
     const struct tn__world_process *process = &story->world->processes[index];
@@ -449,6 +498,7 @@ int main(void)
         cmocka_unit_test(W3_a_single_member_with_a_damaged_group_admits_no_other),
         cmocka_unit_test(W3_an_accepted_loss_outlasts_the_closing_of_its_group),
         cmocka_unit_test(G4_a_survivor_without_log_and_checkpoint_begins_the_group_empty),
+        cmocka_unit_test(G4_a_group_with_only_a_damaged_checkpoint_needs_accept_loss),
         cmocka_unit_test(G5_a_member_that_fetches_slot_1_again_gets_the_voters_of_the_others),
         cmocka_unit_test(V4_a_single_member_that_deletes_a_damaged_group_votes_in_the_next_one),
         cmocka_unit_test(N4_a_registration_waits_until_the_survivor_has_raised_its_level),

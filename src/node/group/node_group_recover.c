@@ -221,9 +221,11 @@ static int recover(struct tn_group *group, struct tn__opening *opening, char *wh
     }
     if (opening->is_checkpoint_damaged) {
         tn__node_log(group->node, TN_LEVEL_ERROR,
-                     "%s: %s. This member replays its log from the beginning, and fetches missing "
-                     "data from the other members",
-                     tn__group_name(group->id).text, why);
+                     "%s: %s. This member replays its log from the beginning%s",
+                     tn__group_name(group->id).text, why,
+                     tn__node_is_alone(group->node)
+                         ? ". If that is gone, restore a backup. A program can also try accept_loss"
+                         : ", and fetches missing data from the other members");
     }
     tn__node_why(why, why_size, "");
     group->key = opening->found->key;

@@ -11,6 +11,12 @@
 
 /* ---- Marks ----------------------------------------------------------------------------------- */
 
+static bool is_unusable_checkpoint(int error)
+{
+    return error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED ||
+           error == TN_ERROR_MALFORMED || error == TN_ERROR_VERSION;
+}
+
 /* The version of the members in the group's checkpoint. 0: it has none that can be used, which the
  * opening reports. */
 static int read_checkpoint_version(const struct tn__checkpoint_place *place, uint32_t key,
@@ -28,9 +34,7 @@ static int read_checkpoint_version(const struct tn__checkpoint_place *place, uin
     *version = error == TN_OK ? found->list[found->count - 1].version : 0;
     tn__checkpoint_close(from);
     tn__system_state_free(&state);
-    bool is_unusable = error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED ||
-                       error == TN_ERROR_MALFORMED || error == TN_ERROR_VERSION;
-    return is_unusable ? TN_OK : error;
+    return is_unusable_checkpoint(error) ? TN_OK : error;
 }
 
 int tn__survivor_is_older(const struct tn__recovery_group *group, const struct tn__roster *roster,
@@ -61,16 +65,43 @@ static int mark_if_older(const struct tn__recovery_group *group, const struct tn
                           : error;
 }
 
+/* W3: a log with no more than its founding does not show that a damaged checkpoint is a loss. The
+ * member must know that before it admits another, also while the group is closed. The opening
+ * reports the other faults of the file. */
+static int check_only_copy(struct tn__recovery_group *group,
+                           const struct tn__checkpoint_place *place)
+{
+    bool has_log =
+        tn__recovery_has_begun(group) && tn__larger(group->highest, group->recovered.committed) > 1;
+    if (!group->is_restored || has_log || group->recovered.damaged != 0) {
+        return TN_OK;
+    }
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    char why[TN_WHY_BYTES_MAX + 1];
+    struct tn_checkpoint *from = NULL;
+    tn__checkpoint_name(name, group->key, "");
+    int error = tn__checkpoint_open(&from, place, name, NULL, group->key, why, sizeof(why));
+    tn__checkpoint_close(from);
+    if (error == TN_ERROR_DAMAGED) {
+        group->recovered.damaged = 1;
+        group->recovered.damaged_upto = tn__larger(group->highest, group->recovered.committed);
+    }
+    return is_unusable_checkpoint(error) ? TN_OK : error;
+}
+
 int tn__survivor_mark_groups(const struct tn__recovery *recovery, const struct tn__roster *roster,
                              const struct tn__checkpoint_place *place)
 {
     int error = TN_OK;
-    if (roster->founded <= 1 || roster->version != roster->founded) {
+    bool is_alone = __builtin_popcount(tn__roster_members(roster)) == 1;
+    if (roster->founded <= 1) {
         return TN_OK;
     }
-    for (const struct tn__recovery_group *group = recovery->first; group != NULL && error == TN_OK;
+    for (struct tn__recovery_group *group = recovery->first; group != NULL && error == TN_OK;
          group = group->next) {
-        if ((group->key & TN_GROUP_ID_MAX) < TN_STORE_GROUP) { /* the others have no covered() */
+        error = is_alone ? check_only_copy(group, place) : TN_OK;
+        if (error == TN_OK && roster->version == roster->founded &&
+            (group->key & TN_GROUP_ID_MAX) < TN_STORE_GROUP) { /* the others have no covered() */
             error = mark_if_older(group, roster, place);
         }
     }

@@ -32,7 +32,8 @@ struct tn__survival {
     bool has_ended_ids; /* with `slot`: a machine may have requests that the log lacks (N4) */
 };
 
-/* Mark the groups, before any of them is opened. Errors: those of the files. */
+/* Mark the groups, before any of them is opened. A group whose only copy is a damaged checkpoint
+ * becomes damaged, so that it begins only with accept_loss. Errors: those of the files. */
 int tn__survivor_mark_groups(const struct tn__recovery *recovery, const struct tn__roster *roster,
                              const struct tn__checkpoint_place *place);
 
