@@ -193,8 +193,8 @@
  * follows the date (base/recoveries.h). */
 #define TN_FEATURE_REVISION_FLOOR 6U
 
-/* From this feature level on, that floor has at most 14 digits, unless the store's revision has more
- * already. */
+/* From this feature level on, that floor has at most 14 digits, unless the store's revision has
+ * more already. */
 #define TN_FEATURE_LOW_FLOOR 7U
 
 /* From this feature level on, the lease of a lock has a tag, and another member can adopt the lock
