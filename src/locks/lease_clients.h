@@ -177,6 +177,17 @@ enum tn__client_verdict {
     TN__CLIENT_CANNOT_ADOPT, /* C19: this node can't now, and another one may */
     TN__CLIENT_ADOPTING,     /* C19: the adoption of this lock is not decided yet */
     TN__CLIENT_VERDICTS_END,
+    /* Only of the lock service. No member sends these. */
+    TN__CLIENT_STOPPING,
+    TN__CLIENT_RESERVED,     /* the name is that of a group's lease */
+    TN__CLIENT_PROGRAM_USES, /* the node's own program uses the name */
+    TN__CLIENT_HAS_LEFT,     /* this member has left the cluster */
+    TN__CLIENT_NO_VOTE,
+    TN__CLIENT_NO_MAJORITY, /* for an adoption; or this member does not vote yet */
+    TN__CLIENT_NO_ENTROPY,
+    TN__CLIENT_REVOKED,     /* the client has lost its access while it waited */
+    TN__CLIENT_NOT_OFFERED, /* at this feature level */
+    TN__CLIENT_CONGESTED,   /* too many requests wait for other members */
 };
 
 enum tn__client_answer_kind {
@@ -186,6 +197,11 @@ enum tn__client_answer_kind {
     TN__CLIENT_RELEASED, /* by a call. The verdict is NO_HOLDING if it was still a wait */
     TN__CLIENT_FAILED,   /* the wait ended without the name: `verdict` */
     TN__CLIENT_UNTAGGED, /* H15: no adoption can undo its end. Only for lease_forward.h */
+    /* Only of the lock service: */
+    TN__CLIENT_QUEUED,    /* the first answer of a session */
+    TN__CLIENT_ELSEWHERE, /* the session ends, and its lock goes on at another member */
+    TN__CLIENT_REPORT,    /* of one member, on one name */
+    TN__CLIENT_MUST_READ, /* the host reads the lock's keys, and answers with the result */
 };
 
 /* What happened to a client's lock or wait. Every end is reported, so that it can be logged. The

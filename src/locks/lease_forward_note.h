@@ -63,6 +63,11 @@ static inline bool tn__forward_is_check(uint32_t operation)
     return operation == TN_FORWARD_QUERY || operation == TN_FORWARD_STALL;
 }
 
+static inline struct tn__span tn__lock_text(const char *text, size_t count)
+{
+    return (struct tn__span){(const uint8_t *)text, count};
+}
+
 /* The client of a request, as the member knows it that has its connection. */
 struct tn__forward_identity {
     struct tn__span client; /* the name in its certificate, or else its IP address */

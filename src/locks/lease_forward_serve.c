@@ -23,11 +23,6 @@ static tn_time slowest_time(const struct tn__lease_clients *clients, tn_time tim
     return tn__lease_clients_valid(0, time, clients->options.drift_ppm);
 }
 
-static struct tn__span span_of_text(const char *text, size_t count)
-{
-    return (struct tn__span){(const uint8_t *)text, count};
-}
-
 static void send_forward_reply(struct tn__forward *forward, tn_node_id to,
                                const struct tn__forward_reply *reply)
 {
@@ -45,7 +40,7 @@ static void put_lock_terms(struct tn__forward_reply *reply, const struct tn__cli
     reply->renewals = answer->renewals;
     reply->is_adoptable = answer->is_adoptable;
     reply->table = answer->table;
-    reply->name = span_of_text(answer->name, answer->name_bytes);
+    reply->name = tn__lock_text(answer->name, answer->name_bytes);
 }
 
 bool tn__forward_send_event(struct tn__forward *forward, const struct tn__client_answer *answer,
@@ -106,7 +101,7 @@ static void serve_by_id(struct forward_call *call)
     uint64_t client = TN__FORWARD_HOST(call->forward, keys, request).client;
     size_t name_bytes = 0;
     const char *name = tn__lease_clients_name_of(call->clients, request->lock, client, &name_bytes);
-    if (!admit_forwarded(call, span_of_text(name, name_bytes))) {
+    if (!admit_forwarded(call, tn__lock_text(name, name_bytes))) {
         return;
     }
     if (request->operation == TN_FORWARD_RELEASE) {
@@ -192,8 +187,8 @@ static void put_lock_clients(struct forward_call *call)
     reply->is_held = view.held;
     reply->waiting = view.waiting;
     if (view.held) {
-        reply->holder.label = span_of_text(view.label, view.label_bytes);
-        reply->holder.address = span_of_text(view.address, view.address_bytes);
+        reply->holder.label = tn__lock_text(view.label, view.label_bytes);
+        reply->holder.address = tn__lock_text(view.address, view.address_bytes);
         reply->held_ns = call->now - tn__smaller(view.since, call->now);
         reply->remaining_ns = view.remaining;
     }

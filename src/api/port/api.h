@@ -9,10 +9,10 @@
  *   api_access.c    what a client may do: web pages, permissions
  *   api_login.c     the user of a request that is not of etcd's API
  *   api_audit.c     the audit log of clients' changes; audit_file.c writes it
- *   api_lock.c      acquire, renew, release; sessions                            C1-C8
- *   api_lock_end.c  hand over, force a release                                   C6
+ *   api_lock.c      acquire, renew, release; sessions
+ *   api_lock_end.c  hand over, force a release
  *   api_lock_log.c  the messages about locks
- *   api_forward.c   requests that are passed on to other members                 C12-C17
+ *   api_lock_host.c the host of the lock service, which decides all of these
  *   api_refusal.c   why a lock can't be had
  *   api_who.c       who, leases                                                  L1
  *   api_look.c      status, metrics
@@ -63,7 +63,7 @@
 #include "http/request.h"
 #include "http/response.h"
 #include "kv/kv.h"
-#include "locks/lease_forward.h"
+#include "locks/server/lock_service.h"
 #include "node/node_front.h"
 #include "service/access.h"
 #include "service/activity.h"
@@ -242,13 +242,6 @@ struct tn__api_names {
     char address[TN_ADDRESS_BYTES_MAX + 1]; /* of a member that is announced */
 };
 
-/* An answer about locks that waits for the reports of the other members. */
-struct tn__api_reports {
-    json_t *body;          /* NULL: there is none */
-    uint32_t pending;      /* locks for which reports are awaited */
-    tn_member_set missing; /* the places of the members that have not reported */
-};
-
 struct tn__connection {
     struct tn__api *api;
     struct tn__stream *stream; /* NULL: gone */
@@ -263,9 +256,7 @@ struct tn__connection {
     bool certified;  /* `client` is the name in a certificate */
     bool monitors;   /* it came to listen_metrics: only monitors are served */
     uint8_t refusal; /* spare: the enum tn__api_error that most requests are answered with */
-    struct tn__lock_id lock; /* WAITING, SESSION: what it waits for or holds; none: it is over */
-    uint32_t ticket;         /* of the last request that was passed on (api_forward.h) */
-    struct tn__api_reports reports;
+    json_t *reports; /* an answer about locks that waits for the other members; else NULL */
     struct tn__member_change change; /* of the last request to change members */
     struct tn__api_names *names;     /* that it points to; NULL: there was none about a group */
     tn_time at;           /* READING: of the first byte of the request, or the end of the last */
@@ -308,18 +299,16 @@ struct tn__api_queue {
 };
 
 struct tn__api {
+    struct tn__lock_service locks; /* must be the first field */
     struct tn_node *node;
     struct tn__listener *listener;
-    struct tn__listener *metrics_listener; /* NULL: none */
-    struct tn__lease_clients *clients;     /* NULL: the node is no member yet */
-    size_t clients_bytes;                  /* of its mapping */
-    struct tn__forward *forward;           /* NULL if `clients` is */
-    uint32_t tickets;                      /* the last one that a connection has got */
-    struct tn__etcd_store *store;          /* NULL: etcd's API is not served */
-    struct tn__audit_file *audit;          /* NULL: there is no audit log */
-    struct tn__api_backup *backup;         /* NULL: no backup of a group is being sent */
-    struct tn__connection **connections;   /* by slot */
-    uint32_t *free_slots;                  /* below `slots_count` */
+    struct tn__listener *metrics_listener;   /* NULL: none */
+    const struct tn__lease_clients *clients; /* of `locks`; NULL: the node is no member yet */
+    struct tn__etcd_store *store;            /* NULL: etcd's API is not served */
+    struct tn__audit_file *audit;            /* NULL: there is no audit log */
+    struct tn__api_backup *backup;           /* NULL: no backup of a group is being sent */
+    struct tn__connection **connections;     /* by slot */
+    uint32_t *free_slots;                    /* below `slots_count` */
     uint32_t free_slots_count;
     uint32_t slots_count; /* that were ever used */
     uint32_t slots_max;
@@ -582,21 +571,10 @@ void tn__api_json_token(json_t *object, uint64_t token);
 /* The reason, in a message, why a request is not passed on to another member. */
 #define TN_API_NOT_FORWARDED "members pass requests on only from feature level 5 on"
 
-/* Why a call about a lock is refused, and what is known of the name. */
-struct tn__api_refusal {
-    enum tn__client_verdict verdict;
-    tn_node_id owner;  /* 0: unknown */
-    tn_time remaining; /* until the name may be free; 0: unknown */
-    uint32_t places;   /* LIMIT: how many names the client has */
-    uint32_t tables;   /* the set of the tables that the name may be in */
-    const char *name;  /* of the lease */
-    size_t name_bytes;
-};
-
-enum tn__api_error tn__api_refusal_error(enum tn__client_verdict verdict);
-void tn__api_refusal_say(const struct tn__api *api, const struct tn__api_refusal *refusal,
-                         struct tn__text *text);
-void tn__api_refuse(struct tn__connection *connection, const struct tn__api_refusal *refusal);
+/* Write the sentence for a refusal of the lock service, and return its error; or answer with both. */
+enum tn__api_error tn__api_refusal_say(const struct tn__api *api,
+                                       const struct tn__lock_answer *answer, struct tn__text *text);
+void tn__api_refuse(struct tn__connection *connection, const struct tn__lock_answer *answer);
 
 /* The name of a member, or "another member". */
 const char *tn__api_member_name(const struct tn__api *api, tn_node_id node);
@@ -610,31 +588,23 @@ void tn__api_acquire(struct tn__api_call *call);
 void tn__api_renew(struct tn__api_call *call);
 void tn__api_release(struct tn__api_call *call);
 
-/* Carry out what the clients' machine put out: answers to connections, requests to the node. */
-void tn__api_carry_out(struct tn__api *api, const struct tn__lease_clients_output *output);
+/* ---- api_lock_host.c --------------------------------------------------------------------- */
+
+/* Make `api->locks`. Errors: TN_ERROR_NO_MEMORY, those of the entropy. */
+int tn__api_locks_open(struct tn__api *api);
+
+/* Give a request to the lock service, with this name unless that is NULL. */
+void tn__api_lock_request(struct tn__api_call *call, const struct tn__api_name *name,
+                          struct tn__lock_request *request);
 
 /* The connection is over: its wait is cancelled, or the lock of its session ends with its time. */
 void tn__api_lock_gone(struct tn__connection *connection);
 
-/* The node stops: send that to a session, and end its stream. Its lock runs out by itself (C1). */
-void tn__api_lock_stopping(struct tn__connection *connection);
-
-/* Does the connection's client hold its lock, and not wait for it? */
-bool tn__api_lock_is_held(const struct tn__connection *connection);
-
-/* C9: give all locks that can move to another member. */
-void tn__api_locks_give(void *context);
-
-/* C9: a member gives this node a lock. */
-void tn__api_lock_take(void *context, const struct tn__moved_lock *lock, tn_node_id from,
-                       tn_time now);
-
-/* C9: a member is back. Clients that have not come for their locks know no other one. */
-void tn__api_locks_return(void *context, tn_node_id member);
-
-/* What stands for a client's name, and for the id of a request; 0: the request has none. */
-uint64_t tn__api_client_key(const struct tn__api *api, const char *client, size_t bytes);
-uint64_t tn__api_request_key(const struct tn__api *api, const char *text, size_t bytes);
+/* The file that reads a request also writes its answers. */
+typedef void tn__api_render(struct tn__connection *connection,
+                            const struct tn__lock_answer *answer);
+tn__api_render tn__api_render_lock, tn__api_render_end, tn__api_render_leader, tn__api_render_who,
+    tn__api_render_check;
 
 /* ---- api_lock_end.c ---------------------------------------------------------------------- */
 
@@ -644,10 +614,10 @@ void tn__api_force_release(struct tn__api_call *call);
 /* ---- api_lock_log.c ---------------------------------------------------------------------- */
 
 /* One message for each grant and each end of a lock: which lock, which client, which token. */
-void tn__api_log_answer(const struct tn__api *api, const struct tn__client_answer *answer);
+void tn__api_log_answer(void *context, const struct tn__client_answer *answer);
 
 /* One message for an operator's request of TN_FORWARD_END. */
-void tn__api_log_end(const struct tn__api *api, const struct tn__forward_request *request);
+void tn__api_log_end(void *context, const struct tn__forward_request *request);
 
 /* ---- api_who.c --------------------------------------------------------------------------- */
 
@@ -675,6 +645,8 @@ void tn__api_answer_waiting(struct tn__api_call *call);
 
 void tn__api_groups(struct tn__api_call *call);
 void tn__api_leader(struct tn__api_call *call);
+void tn__api_leader_operate(void *context, const struct tn__forward_request *request,
+                            struct tn__forward_reply *reply);
 void tn__api_members(struct tn__api_call *call);
 void tn__api_member_remove(struct tn__api_call *call);
 void tn__api_member_add(struct tn__api_call *call);

@@ -90,15 +90,10 @@ static void give_place(struct tn__connection *connection)
     connection->places = NULL;
 }
 
-uint64_t tn__api_client_key(const struct tn__api *api, const char *client, size_t bytes)
-{
-    return XXH3_64bits_withSeed(client, bytes, api->client_seed);
-}
-
 static void set_key(struct tn__connection *connection)
 {
     connection->client_key =
-        tn__api_client_key(connection->api, connection->client, strlen(connection->client));
+        tn__lock_key(connection->api->client_seed, tn__span_of(connection->client));
     connection->origin_hash = XXH3_64bits_withSeed(connection->address, strlen(connection->address),
                                                    connection->client_key);
 }
@@ -186,7 +181,7 @@ void tn__api_bury(struct tn__api *api)
         }
         tn__api_free_body(connection);
         free(connection->names);
-        json_decref(connection->reports.body);
+        json_decref(connection->reports);
         free(connection);
     }
 }
@@ -380,7 +375,8 @@ static bool lasts(const struct tn__connection *connection)
 {
     uint8_t state = connection->state;
     return state == TN_API_SESSION || state == TN_API_WATCHING || state == TN_API_BACKUP ||
-           (state == TN_API_WAITING && !tn__lock_is_none(connection->lock));
+           (state == TN_API_WAITING &&
+            !tn__lock_is_none(connection->api->locks.connections[connection->slot].lock));
 }
 
 static void look_at_limits(struct tn__connection *connection, tn_time now)

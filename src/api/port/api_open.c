@@ -13,26 +13,21 @@
 #include "api/port/api_audit.h"
 #include "api/port/permissions.h"
 #include "api/v3/etcd_host.h"
-#include "api/v1/api_forward.h"
 #include "api/v1/api_group_backup.h"
 #include "base/assert.h"
 #include "base/sizes.h"
 #include "node/node_lobby.h"
 #include "os/clock.h"
-#include "os/entropy.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
 #include "os/process.h"
-#include "replica/replica_view.h"
 
 /* ---- The guest --------------------------------------------------------------------------- */
 
 static tn_time front_deadline(void *context)
 {
     const struct tn__api *api = context;
-    tn_time due = tn__lease_clients_deadline(api->clients);
-    tn_time forward_at = tn__forward_deadline(api->forward);
-    due = forward_at < due ? forward_at : due;
+    tn_time due = tn__lock_service_deadline(&api->locks);
     due = api->sweep_at < due ? api->sweep_at : due;
     tn_time service_at =
         api->store != NULL ? tn__service_deadline(&api->store->service) : TN_TIME_NEVER;
@@ -45,13 +40,8 @@ static tn_time front_deadline(void *context)
 static void front_timer(void *context, tn_time now)
 {
     struct tn__api *api = context;
-    if (api->clients != NULL && tn__lease_clients_deadline(api->clients) <= now) {
-        struct tn__lease_clients_output output;
-        tn__lease_clients_timer(api->clients, now, &output);
-        tn__api_carry_out(api, &output);
-    }
-    if (api->forward != NULL) {
-        tn__forward_timer(api->forward, now);
+    if (api->clients != NULL) {
+        tn__lock_service_timer(&api->locks, now);
     }
     if (api->sweep_at <= now) {
         tn__api_sweep(api, now);
@@ -74,10 +64,7 @@ static void front_notice(void *context, const struct tn_notice *notice, tn_time 
     if (api->stopping) {
         return;
     }
-    struct tn__lease_clients_output output;
-    tn__forward_notice(api->forward, notice, now);
-    tn__lease_clients_notice(api->clients, notice, now, &output);
-    tn__api_carry_out(api, &output);
+    tn__lock_service_notice(&api->locks, notice, now);
     if (api->watchers != NULL && notice->name_bytes > 0) {
         tn__api_watch_notice(api, notice);
     }
@@ -86,8 +73,8 @@ static void front_notice(void *context, const struct tn_notice *notice, tn_time 
 static void front_turn_end(void *context)
 {
     struct tn__api *api = context;
-    if (!api->stopping && api->forward != NULL && tn__node_peers_of(api->node) != NULL) {
-        tn__forward_follow_roster(api->forward, &tn__node_config_of(api->node)->roster,
+    if (!api->stopping && api->clients != NULL && tn__node_peers_of(api->node) != NULL) {
+        tn__forward_follow_roster(api->locks.forward, &tn__node_config_of(api->node)->roster,
                                   tn__node_time_of(api->node));
     }
     tn__api_probes_look(api, tn__node_time_of(api->node));
@@ -131,20 +118,25 @@ static bool front_may_stop(void *context)
     return api->store == NULL || tn__service_may_stop(&api->store->service);
 }
 
-/* The connection is over; `waits`: if its client waits for a lock. */
-static void stop_connection(struct tn__connection *connection, bool waits)
+static void front_vote_lost(void *context)
 {
-    bool is_waiting = connection->state == TN_API_WAITING ||
-                      (connection->state == TN_API_SESSION && !tn__api_lock_is_held(connection));
-    if (waits && !is_waiting) {
-        return;
-    }
+    struct tn__api *api = context;
+    tn_node_id successor = tn__node_successor(api->node, api->successor_url);
+    tn__lock_service_give(&api->locks, successor, tn__span_of(api->successor_url), tn__clock_now());
+}
+
+static void front_lock(void *context, const struct tn__moved_lock *lock, tn_node_id from,
+                       tn_time now)
+{
+    tn__lock_service_take(&((struct tn__api *)context)->locks, lock, from, now);
+}
+
+static void stop_connection(struct tn__connection *connection)
+{
     connection->request.keep_alive = false;
     if (connection->state == TN_API_WAITING || connection->state == TN_API_AUTHORIZED) {
         tn__api_fail(connection, TN_API_ERROR_STOPPING, NULL,
                      "this node is stopping: ask another one");
-    } else if (connection->state == TN_API_SESSION) {
-        tn__api_lock_stopping(connection);
     } else if (connection->state == TN_API_ETCD) {
         tn__etcd_stop(connection);
         if (connection->calls != NULL) {
@@ -156,8 +148,6 @@ static void stop_connection(struct tn__connection *connection, bool waits)
     tn__api_close(connection);
 }
 
-/* Clients that wait are sent elsewhere. Holders go on at another member (C9), or use the time that
- * they were told, for the node does not release those names (C1). */
 static void front_stop(void *context)
 {
     struct tn__api *api = context;
@@ -165,17 +155,19 @@ static void front_stop(void *context)
     tn__listener_close(api->metrics_listener);
     api->listener = NULL;
     api->metrics_listener = NULL;
-    /* First the clients that wait, and last the carriers, which send the answers of others. */
-    for (uint32_t round = 0; round < 3; round++) {
+    /* A start may fail before there are peers. Then no client has a lock. */
+    if (api->clients != NULL && tn__node_peers_of(api->node) != NULL) {
+        tn_node_id successor = tn__node_successor(api->node, api->successor_url);
+        tn__lock_service_drain(&api->locks, successor, tn__span_of(api->successor_url),
+                               tn__clock_now());
+        tn__lock_service_stop(&api->locks, tn__clock_now());
+    }
+    /* The carriers are last, because they send the answers of others. */
+    for (uint32_t round = 0; round < 2; round++) {
         for (uint32_t i = 0; i < api->slots_count; i++) {
-            if (api->connections[i] != NULL && (api->connections[i]->grpc == NULL || round == 2)) {
-                stop_connection(api->connections[i], round == 0);
+            if (api->connections[i] != NULL && (api->connections[i]->grpc == NULL || round == 1)) {
+                stop_connection(api->connections[i]);
             }
-        }
-        /* A start may fail before there are peers. Then no client has a lock. */
-        if (round == 0 && api->clients != NULL && tn__node_peers_of(api->node) != NULL) {
-            tn__api_locks_give(api);
-            tn__forward_stop(api->forward);
         }
     }
     api->stopping = true;
@@ -204,8 +196,9 @@ static void front_free(void *context)
     tn__api_backup_free(api);
     tn__etcd_store_free(api->store);
     tn__audit_file_close(api->audit);
-    tn__api_forward_free(api);
-    tn__memory_unmap(api->clients, api->clients_bytes);
+    if (api->clients != NULL) {
+        tn__memory_unmap(api->locks.clients, tn__lock_service_size(&api->locks.options));
+    }
     tn__long_names_free(&api->long_names);
     json_decref(api->permissions);
     tn__memory_unmap((void *)api->connections, api->slots_max * sizeof(struct tn__connection *));
@@ -231,14 +224,14 @@ static void front_store_missing(void *context)
 static void front_member(void *context, tn_node_id member)
 {
     tn__hints_announce_store(context, member);
-    tn__api_locks_return(context, member);
+    tn__lock_service_connected(&((struct tn__api *)context)->locks, member, tn__clock_now());
 }
 
 static bool front_note(void *context, tn_node_id from, struct tn__span bytes)
 {
     struct tn__api *api = context;
     if (tn__forward_is_note(bytes)) {
-        return api->stopping || tn__forward_receive(api->forward, from, bytes, tn__clock_now());
+        return tn__lock_service_note(&api->locks, from, bytes, tn__clock_now());
     }
     if (tn__hints_mean(bytes)) {
         return api->stopping || tn__hints_take(api, from, bytes, tn__clock_now());
@@ -310,39 +303,7 @@ static int open_store(struct tn__api *api)
 static void on_lease_time(void *context, uint32_t table, tn_time proposer_ns)
 {
     const struct tn__api *api = context;
-    tn__lease_clients_use_time(api->clients, table, proposer_ns);
-}
-
-static int open_clients(struct tn__api *api)
-{
-    const struct tn_lease_options *lease = &tn__node_config_of(api->node)->lease;
-    struct tn__lease_clients_options options = {
-        .clients_max = TN__CLIENTS_DEFAULT,
-        .drift_ppm = lease->drift_ppm,
-        .tables_count = lease->tables_count,
-        .members_count = lease->members_count,
-        .member = lease->members[lease->self],
-        .run = (uint8_t)(lease->restart_word >> 32),
-    };
-    for (uint32_t i = 0; i < lease->tables_count; i++) {
-        options.proposer_ns[i] = tn__replica_lease_time(tn__node_replica_of(api->node), i);
-        options.names_max[i] = lease->tables[i].names_max;
-    }
-    int error = tn__entropy_draw(&options.random, sizeof(options.random));
-    if (error == 0) {
-        error = tn__entropy_draw(&api->client_seed, sizeof(api->client_seed));
-    }
-    if (error != 0) {
-        return error;
-    }
-    /* Pages that were never written cost no memory, so room for many clients is free. */
-    api->clients_bytes = tn__lease_clients_size(&options);
-    void *memory = tn__memory_map(api->clients_bytes);
-    if (memory == NULL) {
-        return TN_ERROR_NO_MEMORY;
-    }
-    api->clients = tn__lease_clients_init(memory, &options);
-    return tn__api_forward_open(api);
+    tn__lease_clients_use_time(api->locks.clients, table, proposer_ns);
 }
 
 static bool open_shares(struct tn__shares *shares, uint32_t places)
@@ -411,11 +372,11 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
     if (error == 0 && audit_path[0] != '\0') {
         error = tn__audit_file_open(&api->audit, node, audit_path, why, why_size);
     }
-    if (error == 0 && tn__node_wait_of(node) == NULL) {
-        error = open_clients(api);
-    }
     if (error == 0) {
         error = open_places(api);
+    }
+    if (error == 0 && tn__node_wait_of(node) == NULL) {
+        error = tn__api_locks_open(api);
     }
     if (error == 0 && tn__node_wait_of(node) == NULL) {
         error = open_store(api);
@@ -434,9 +395,9 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .on_timer = front_timer,
         .on_turn_end = front_turn_end,
         .uses = front_uses,
-        .on_vote_lost = tn__api_locks_give,
+        .on_vote_lost = front_vote_lost,
         .on_lease_time = on_lease_time,
-        .on_lock = tn__api_lock_take,
+        .on_lock = front_lock,
         .on_member = front_member,
         .on_roster = tn__api_audit_roster,
         .on_store_missing = front_store_missing,

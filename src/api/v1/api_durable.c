@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/v1/api_forward.h"
 #include "api/v3/etcd_form.h"
 #include "locks/durable_queue.h"
 #include "service/etcd_internal.h"
@@ -31,80 +30,9 @@ static struct durable_call *durable_of(struct tn__etcd_call *call)
     return (struct durable_call *)(void *)call;
 }
 
-static void answer(struct tn__connection *connection, bool is_in_use)
+static void answer_in_use(struct tn__connection *connection, bool is_in_use)
 {
     tn__api_answer(connection, 200, json_pack("{s:b}", "in_use", is_in_use));
-}
-
-/* ---- Questions to all members ---------------------------------------------------------------- */
-
-static void answer_query(struct tn__connection *connection, enum tn__client_verdict verdict)
-{
-    tn__api_answer(connection, 200,
-                   json_pack("{s:b, s:b}", "in_use", verdict == TN__CLIENT_HELD, "restarting",
-                             verdict == TN__CLIENT_UNCHECKED));
-}
-
-static void answer_stall(struct tn__connection *connection, enum tn__client_verdict verdict)
-{
-    if (verdict == TN__CLIENT_OK || verdict == TN__CLIENT_HELD) {
-        answer(connection, verdict == TN__CLIENT_HELD);
-    } else if (verdict == TN__CLIENT_UNAUTHORIZED) {
-        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
-                     "the keys below the lock's name can't be read without a valid login");
-    } else if (verdict == TN__CLIENT_FORBIDDEN) {
-        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
-                     "the keys below the lock's name can't be read: permission denied");
-    } else {
-        tn__api_answer(connection, 200,
-                       json_pack("{s:b}", "stalled", verdict == TN__CLIENT_UNCHECKED));
-    }
-}
-
-void tn__api_check_finish(struct tn__connection *connection,
-                          const struct tn__forward_outcome *outcome)
-{
-    enum tn__client_verdict verdict = outcome->answer.verdict;
-    if (outcome->operation == TN_FORWARD_STALL) {
-        answer_stall(connection, verdict);
-    } else if (verdict == TN__CLIENT_NO_QUORUM) {
-        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
-                     "too few members have answered whether the name is locked: try again");
-    } else {
-        answer_query(connection, verdict);
-    }
-}
-
-static void ask_members(struct tn__api_call *request, enum tn__forward_operation operation,
-                        const char *name, size_t name_bytes)
-{
-    struct tn__connection *connection = request->connection;
-    if (!tn__forward_can_check(request->api->forward)) {
-        tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
-                     "this request needs feature level %u: upgrade all members",
-                     TN_FEATURE_KIND_CHECKS);
-        return;
-    }
-    const struct tn__forward_caller caller = tn__api_forward_begin(connection);
-    if (!tn__forward_check_name(request->api->forward, operation,
-                                (struct tn__span){(const uint8_t *)name, name_bytes}, &caller,
-                                request->now)) {
-        tn__api_fail(connection, TN_API_ERROR_BUSY, NULL,
-                     "too many requests wait for other members: try again");
-    }
-}
-
-void tn__api_plain(struct tn__api_call *request)
-{
-    struct tn__api_name name;
-    if (!tn__api_take_name(request, &name)) {
-        return;
-    }
-    if (tn__node_lease_is_reserved(name.lease.bytes, name.lease.length)) {
-        answer_query(request->connection, TN__CLIENT_OK); /* its lease is a leader's, and no lock */
-    } else {
-        ask_members(request, TN_FORWARD_QUERY, name.lease.bytes, name.lease.length);
-    }
 }
 
 /* ---- The read -------------------------------------------------------------------------------- */
@@ -135,7 +63,7 @@ static void read_step(struct tn__etcd_call *call)
     tn__etcd_unlock(call->service);
     tn__arena_clear(&arena);
     if (is_last || is_in_use) {
-        answer(tn__etcd_leave(call), is_in_use);
+        answer_in_use(tn__etcd_leave(call), is_in_use);
     }
 }
 
@@ -185,37 +113,19 @@ static void free_call(struct tn__etcd_call *call)
     free(call);
 }
 
-void tn__api_durable(struct tn__api_call *request)
+static void call_store(struct tn__connection *connection, struct tn__span name)
 {
     static const struct tn__etcd_form form = {
         .refuse = refuse, .queue = queue, .leave = leave, .free = free_call};
     static const struct tn__etcd_route route = {
         .serve = begin_read, .right = TN_RIGHT_READ, .traits = TN_ETCD_NEEDS_STORE | TN_ETCD_ADMIN};
-    struct tn__connection *connection = request->connection;
-    const struct tn__etcd_store *store = request->api->store;
-    struct tn__api_name name;
-    uint64_t asks_stall = 0;
-    if (!tn__api_take_name(request, &name) ||
-        !tn__api_take_number(request, "stalled", 0, 1, &asks_stall)) {
-        return;
-    }
-    /* A member that has the store open tells each other one (tn__hints_announce_store()). A lock is
-     * granted by a majority, so if a key was stored before it, this member has been told. */
-    if (name.table != 0 || store == NULL || !atomic_load(&store->is_wanted)) {
-        answer(connection, false);
-        return;
-    }
-    if (asks_stall != 0) {
-        ask_members(request, TN_FORWARD_STALL, name.text, name.bytes);
-        return;
-    }
-    struct durable_call *durable = calloc(1, sizeof(*durable) + name.bytes);
+    struct durable_call *durable = calloc(1, sizeof(*durable) + name.count);
     if (durable == NULL) {
         tn__api_fail(connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(TN_ERROR_NO_MEMORY));
         return;
     }
-    durable->name_bytes = name.bytes;
-    memcpy(durable->name, name.text, name.bytes);
+    durable->name_bytes = name.count;
+    memcpy(durable->name, name.at, name.count);
     struct tn__etcd_call *call = &durable->port.call;
     tn__etcd_call_init(&durable->port, &form, connection);
     call->route = &route;
@@ -225,4 +135,53 @@ void tn__api_durable(struct tn__api_call *request)
     call->ask.avoids_read_lease = true;
     connection->state = TN_API_ETCD;
     tn__service_call(call, call->begun_at);
+}
+
+/* ---- Requests and answers -------------------------------------------------------------------- */
+
+void tn__api_render_check(struct tn__connection *connection, const struct tn__lock_answer *answer)
+{
+    enum tn__client_verdict verdict = answer->outcome.answer.verdict;
+    bool is_excused = verdict == TN__CLIENT_UNCHECKED;
+    if (answer->outcome.answer.kind == TN__CLIENT_MUST_READ) {
+        call_store(connection, answer->request->whole_name);
+    } else if (verdict > TN__CLIENT_VERDICTS_END) {
+        tn__api_refuse(connection, answer);
+    } else if (verdict == TN__CLIENT_UNAUTHORIZED) {
+        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
+                     "the keys below the lock's name can't be read without a valid login");
+    } else if (verdict == TN__CLIENT_FORBIDDEN) {
+        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
+                     "the keys below the lock's name can't be read: permission denied");
+    } else if (verdict == TN__CLIENT_NO_QUORUM && answer->method != TN_METHOD_STALLED) {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
+                     "too few members have answered whether the name is locked: try again");
+    } else if (answer->method == TN_METHOD_PLAIN) {
+        tn__api_answer(connection, 200,
+                       json_pack("{s:b, s:b}", "in_use", verdict == TN__CLIENT_HELD, "restarting",
+                                 is_excused));
+    } else if (verdict == TN__CLIENT_OK || verdict == TN__CLIENT_HELD) {
+        answer_in_use(connection, verdict == TN__CLIENT_HELD);
+    } else {
+        tn__api_answer(connection, 200, json_pack("{s:b}", "stalled", is_excused));
+    }
+}
+
+void tn__api_plain(struct tn__api_call *request)
+{
+    struct tn__api_name name;
+    if (tn__api_take_name(request, &name)) {
+        tn__api_lock_request(request, &name, &(struct tn__lock_request){.method = TN_METHOD_PLAIN});
+    }
+}
+
+void tn__api_durable(struct tn__api_call *request)
+{
+    struct tn__api_name name;
+    uint64_t asks_stall = 0;
+    if (tn__api_take_name(request, &name) &&
+        tn__api_take_number(request, "stalled", 0, 1, &asks_stall)) {
+        enum tn__lock_method method = asks_stall != 0 ? TN_METHOD_STALLED : TN_METHOD_DURABLE;
+        tn__api_lock_request(request, &name, &(struct tn__lock_request){.method = method});
+    }
 }

@@ -3,17 +3,11 @@
 #define TN_API_API_DURABLE_H
 
 struct tn__api_call;
-struct tn__connection;
-struct tn__forward_outcome;
 
 /* GET /v1/durable: has a name durable holders or waiters? */
 void tn__api_durable(struct tn__api_call *request);
 
 /* GET /v1/plain: may a name have a plain lock? */
 void tn__api_plain(struct tn__api_call *request);
-
-/* Answer a check for which the other members were asked. */
-void tn__api_check_finish(struct tn__connection *connection,
-                          const struct tn__forward_outcome *outcome);
 
 #endif

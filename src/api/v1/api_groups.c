@@ -3,7 +3,6 @@
 #define _GNU_SOURCE
 #include "api/port/api.h"
 #include "api/v1/api_compare.h"
-#include "api/v1/api_forward.h"
 #include "api/v1/api_members_read.h"
 #include "base/assert.h"
 #include "node/group/group_name.h"
@@ -166,9 +165,10 @@ static bool find_leased_group(const struct tn_node *node, uint32_t group,
            status->log.mode == TN_LOG_MODE_LEASED;
 }
 
-void tn__api_leader_operate(struct tn__api *api, const struct tn__forward_request *request,
+void tn__api_leader_operate(void *context, const struct tn__forward_request *request,
                             struct tn__forward_reply *reply)
 {
+    struct tn__api *api = context;
     const struct tn__span client = request->identity.client;
     reply->returns = tn__node_group_would_return(api->node, request->group, request->successor);
     int error = tn__node_group_hand_over(api->node, request->group, request->successor);
@@ -199,22 +199,22 @@ static void refuse_leader(struct tn__connection *connection, uint32_t group, tn_
     } else {
         tn__api_fail(connection, TN_API_ERROR_NOT_OWNER, tn__api_hint(api, leader, 0),
                      "another member leads %s: %s", tn__group_name(group).text,
-                     tn__forward_is_on(api->forward)
+                     tn__forward_is_on(api->locks.forward)
                          ? "set \"forward\" to have the request passed on to it"
                          : "ask that one, as " TN_API_NOT_FORWARDED);
     }
 }
 
-void tn__api_leader_finish(struct tn__connection *connection,
-                           const struct tn__forward_outcome *outcome)
+void tn__api_render_leader(struct tn__connection *connection, const struct tn__lock_answer *answer)
 {
+    const struct tn__forward_outcome *outcome = &answer->outcome;
     uint8_t verdict = outcome->answer.verdict;
     if (verdict == TN__CLIENT_OK || verdict == TN__CLIENT_HELD) { /* HELD: it leads already */
         tn__api_answer(connection, 200,
                        json_pack("{s:b, s:o*}", "handed_over", verdict == TN__CLIENT_OK, "returns",
                                  outcome->returns ? json_true() : NULL));
     } else if (verdict == TN__CLIENT_NOT_OWNER) {
-        refuse_leader(connection, outcome->group, 0);
+        refuse_leader(connection, outcome->group, answer->is_forwarded ? 0 : outcome->member);
     } else if (verdict == TN__CLIENT_NO_SUCCESSOR && outcome->successor != 0) {
         tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "%s keeps its leader: \"%s\" does not vote. Name a voter",
@@ -225,37 +225,7 @@ void tn__api_leader_finish(struct tn__connection *connection,
                      "%s keeps its leader: no other member votes",
                      tn__group_name(outcome->group).text);
     } else {
-        tn__api_forward_refuse(connection, outcome);
-    }
-}
-
-static void move_leader(struct tn__api_call *call, uint32_t group, tn_node_id successor,
-                        bool forwards)
-{
-    struct tn__api *api = call->api;
-    const struct tn__node_config *config = tn__node_config_of(api->node);
-    const struct tn__forward_request request = {.operation = TN_FORWARD_MOVE,
-                                                .group = group,
-                                                .successor = successor,
-                                                .identity = tn__api_identity(call->connection)};
-    struct tn_group_status status;
-    tn_node_id leader = find_leased_group(api->node, group, &status) ? status.log.leader : 0;
-    if (leader == config->ids[config->self]) {
-        struct tn__forward_reply reply = {.verdict = TN__CLIENT_HELD};
-        if (successor != leader) {
-            tn__api_leader_operate(api, &request, &reply);
-        }
-        tn__api_leader_finish(call->connection,
-                              &(struct tn__forward_outcome){.returns = reply.returns,
-                                                            .successor = successor,
-                                                            .group = group,
-                                                            .answer.verdict = reply.verdict});
-    } else if (forwards && tn__forward_is_on(api->forward)) {
-        struct tn__forward_caller caller = tn__api_forward_begin(call->connection);
-        caller.owner = leader;
-        tn__forward_submit(api->forward, &request, &caller, call->now);
-    } else {
-        refuse_leader(call->connection, group, leader);
+        tn__api_refuse(connection, answer);
     }
 }
 
@@ -280,6 +250,12 @@ void tn__api_leader(struct tn__api_call *call)
         tn__api_fail(call->connection, TN_API_ERROR_CONFLICT, NULL,
                      "\"%s\" is a witness, and can't lead. Name a full member", to);
     } else {
-        move_leader(call, (uint32_t)group, member >= 0 ? config->ids[member] : 0, forwards);
+        struct tn_group_status status;
+        struct tn__lock_request request = {TN_METHOD_MOVE, .forwards = forwards};
+        request.group = (uint32_t)group;
+        request.successor = member >= 0 ? config->ids[member] : 0;
+        request.leader =
+            find_leased_group(call->api->node, request.group, &status) ? status.log.leader : 0;
+        tn__api_lock_request(call, NULL, &request);
     }
 }

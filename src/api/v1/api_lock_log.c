@@ -41,8 +41,9 @@ static void add_lock(struct tn__text *text, const struct tn__api *api, const cha
     }
 }
 
-void tn__api_log_answer(const struct tn__api *api, const struct tn__client_answer *answer)
+void tn__api_log_answer(void *context, const struct tn__client_answer *answer)
 {
+    const struct tn__api *api = context;
     const char *what = NULL;
     switch ((enum tn__client_answer_kind)answer->kind) {
     case TN__CLIENT_GRANTED:
@@ -62,8 +63,7 @@ void tn__api_log_answer(const struct tn__api *api, const struct tn__client_answe
                : answer->verdict == TN__CLIENT_EXPIRED ? "not renewed in time by"
                                                        : "over, and was held by";
         break;
-    case TN__CLIENT_FAILED:
-    case TN__CLIENT_UNTAGGED:
+    default:
         break;
     }
     if (what == NULL) {
@@ -87,8 +87,9 @@ void tn__api_log_answer(const struct tn__api *api, const struct tn__client_answe
     tn__node_log(api->node, TN_LEVEL_INFO, "%s", line);
 }
 
-void tn__api_log_end(const struct tn__api *api, const struct tn__forward_request *request)
+void tn__api_log_end(void *context, const struct tn__forward_request *request)
 {
+    const struct tn__api *api = context;
     const struct tn__span client = request->identity.client;
     char line[1024];
     struct tn__text text;

@@ -1,88 +1,61 @@
-/* Why a lock can't be had: each verdict of the clients' machine as an error and a sentence, which
+/* Why a lock can't be had: each verdict of the lock service as an error and a sentence, which
  * names the lock and its owner and says what to do next. */
 #define _GNU_SOURCE
+#include <string.h>
 
 #include "api/port/api.h"
 #include "base/assert.h"
+#include "locks/lock_words.h"
 #include "node/node_conditions.h"
 
-/* The errors, and their sentences where they need no more than the lock's name before them. */
-static const struct {
-    enum tn__api_error error;
-    bool named;
-    const char *sentence;
-} refusals[] = {
-    [TN__CLIENT_HELD] = {TN_API_ERROR_HELD, false, NULL},
-    [TN__CLIENT_TIMEOUT] = {TN_API_ERROR_TIMEOUT, true,
-                            " could not be locked before wait_ms was over. Try again."},
-    [TN__CLIENT_NO_QUORUM] = {TN_API_ERROR_NO_QUORUM, true,
-                              " can't be locked now: a majority of the members did not answer. "
-                              "GET /v1/status shows which are connected."},
-    [TN__CLIENT_UNDECIDED] = {TN_API_ERROR_UNDECIDED, true,
-                              " can't be locked now: several members have tried at once, and none "
-                              "is known to have won. Try again."},
+_Static_assert(TN_FEATURE_KIND_CHECKS == 6, "a sentence names this level");
+
+/* A sentence that begins with a space or a comma follows the name of the lock or of a member. */
+static const char *const sentences[] = {
+    [TN__CLIENT_TIMEOUT] = " could not be locked before wait_ms was over. Try again.",
+    [TN__CLIENT_NO_QUORUM] = " can't be locked now: a majority of the members did not answer. GET "
+                             "/v1/status shows which are connected.",
+    [TN__CLIENT_UNDECIDED] = " can't be locked now: several members have tried at once, and none "
+                             "is known to have won. Try again.",
     [TN__CLIENT_FULL] =
-        {TN_API_ERROR_BUSY, true,
-         " can't be locked: the lock table is full. Release names, or raise --names-max."},
+        " can't be locked: the lock table is full. Release names, or raise --names-max.",
     [TN__CLIENT_BUSY] =
-        {TN_API_ERROR_BUSY, false,
-         "this node has reached its limit of clients: try again later, or ask another node"},
-    [TN__CLIENT_LIMIT] = {TN_API_ERROR_LIMIT, false, NULL},
-    [TN__CLIENT_REPEATED] = {TN_API_ERROR_REPEATED, false,
-                             "the same request_id came again on another connection, which goes on "
-                             "with this request"},
-    [TN__CLIENT_NO_HOLDING] = {TN_API_ERROR_NO_HOLDING, false,
-                               "this lock has ended, or it is not yours: to go on, acquire the "
-                               "name again"},
-    [TN__CLIENT_ENDING] = {TN_API_ERROR_ENDING, false,
-                           "an operator ends this lock, so it can't be renewed: finish and release "
-                           "it"},
-    [TN__CLIENT_NOT_OWNER] = {TN_API_ERROR_NOT_OWNER, true,
-                              " is not locked, as far as this node knows"},
-    [TN__CLIENT_UNREACHABLE] = {TN_API_ERROR_UNREACHABLE, false,
-                                ", which decides this request, does not answer: try again"},
-    [TN__CLIENT_CHANGED] = {TN_API_ERROR_CONFLICT, false,
-                            " has changed nothing, because another holder or leader has followed "
-                            "the one that was meant: look again, and repeat the request if needed"},
-    [TN__CLIENT_UNAUTHORIZED] = {TN_API_ERROR_UNAUTHORIZED, false,
-                                 ", which decides this request, needs a valid login: give --user "
-                                 "NAME to tenure, or log in again"},
-    [TN__CLIENT_FORBIDDEN] = {TN_API_ERROR_FORBIDDEN, false,
-                              ", which decides this request, does not allow it to this client: see "
-                              "its permission file, and the user's roles"},
-    [TN__CLIENT_UNCHECKED] =
-        {TN_API_ERROR_NO_QUORUM, false,
-         ", which decides this request, can't check the client's rights before "
-         "it has opened its key-value store: try again"},
-    [TN__CLIENT_NO_SUCCESSOR] = {TN_API_ERROR_NOT_FOUND, false,
-                                 ", which decides this request, does not know the successor as a "
-                                 "member: see tenure status"},
-    [TN__CLIENT_NO_PORT] = {TN_API_ERROR_CONFLICT, false,
-                            ", which decides this request, has no client port, so it accepts no "
-                            "operator's request: use the program that runs it"},
-    [TN__CLIENT_UNCONFIRMED] = {TN_API_ERROR_NO_QUORUM, false,
-                                " can't confirm the end of this lock, so its holder may keep it "
-                                "at another member: try again if it still has the same holder"},
+        "this node has reached its limit of clients: try again later, or ask another node",
+    [TN__CLIENT_REPEATED] =
+        "the same request_id came again on another connection, which goes on with this request",
+    [TN__CLIENT_NO_HOLDING] =
+        "this lock has ended, or it is not yours: to go on, acquire the name again",
+    [TN__CLIENT_ENDING] =
+        "an operator ends this lock, so it can't be renewed: finish and release it",
+    [TN__CLIENT_NOT_OWNER] = " is not locked, as far as this node knows",
+    [TN__CLIENT_UNREACHABLE] = ", which decides this request, does not answer: try again",
+    [TN__CLIENT_CHANGED] = " has changed nothing, because another holder or leader has followed "
+                           "the one that was meant: look again, and repeat the request if needed",
+    [TN__CLIENT_UNAUTHORIZED] = ", which decides this request, needs a valid login: give --user "
+                                "NAME to tenure, or log in again",
+    [TN__CLIENT_FORBIDDEN] = ", which decides this request, does not allow it to this client: see "
+                             "its permission file, and the user's roles",
+    [TN__CLIENT_UNCHECKED] = ", which decides this request, can't check the client's rights before "
+                             "it has opened its key-value store: try again",
+    [TN__CLIENT_NO_SUCCESSOR] =
+        ", which decides this request, does not know the successor as a member: see tenure status",
+    [TN__CLIENT_NO_PORT] = ", which decides this request, has no client port, so it accepts no "
+                           "operator's request: use the program that runs it",
+    [TN__CLIENT_UNCONFIRMED] = " can't confirm the end of this lock, so its holder may keep it at "
+                               "another member: try again if it still has the same holder",
     [TN__CLIENT_CANNOT_ADOPT] =
-        {TN_API_ERROR_BUSY, false,
-         " can't adopt this lock, because it has the name for another client, or leaves the "
-         "cluster, or the feature level is below 6: ask another member"},
-    [TN__CLIENT_ADOPTING] = {TN_API_ERROR_UNREACHABLE, false,
-                             " is still adopting this lock: try again"},
+        " can't adopt this lock, because it has the name for another client, or leaves the "
+        "cluster, or the feature level is below 6: ask another member",
+    [TN__CLIENT_ADOPTING] = " is still adopting this lock: try again",
+    [TN__CLIENT_STOPPING] = "this node is stopping: ask another one",
+    [TN__CLIENT_PROGRAM_USES] = " is used by the program that runs this node: ask another node",
+    [TN__CLIENT_HAS_LEFT] = "this member has left the cluster: ask another one",
+    [TN__CLIENT_NO_VOTE] = "this member does not vote, so it grants no locks: ask another one",
+    [TN__CLIENT_NO_MAJORITY] = "this member can't adopt a lock now: ask another one",
+    [TN__CLIENT_NO_ENTROPY] = "the operating system gives no randomness",
+    [TN__CLIENT_NOT_OFFERED] = "this request needs feature level 6: upgrade all members",
+    [TN__CLIENT_CONGESTED] = "too many requests wait for other members: try again",
 };
-
-/* A member may reply with a verdict that is no refusal. It counts as no reply. */
-static enum tn__client_verdict known_verdict(enum tn__client_verdict verdict)
-{
-    tn_assert(verdict != TN__CLIENT_OK && verdict < TN__CLIENT_VERDICTS_END);
-    bool is_refusal = verdict <= TN__CLIENT_NOT_OWNER || verdict >= TN__CLIENT_UNREACHABLE;
-    return is_refusal ? verdict : TN__CLIENT_UNREACHABLE;
-}
-
-enum tn__api_error tn__api_refusal_error(enum tn__client_verdict verdict)
-{
-    return refusals[known_verdict(verdict)].error;
-}
 
 const char *tn__api_member_name(const struct tn__api *api, tn_node_id node)
 {
@@ -95,78 +68,94 @@ const char *tn__api_member_name(const struct tn__api *api, tn_node_id node)
     return "another member";
 }
 
-static void say_name(const struct tn__api *api, const struct tn__api_refusal *refusal,
+static void say_name(const struct tn__api *api, const struct tn__forward_outcome *refusal,
                      struct tn__text *text)
 {
     char abbreviation[TN_LOCK_ABBREVIATION_BYTES_MAX + 1];
     struct tn__span name =
-        tn__long_names_show(api, refusal->name, refusal->name_bytes, abbreviation);
+        tn__long_names_show(api, refusal->answer.name, refusal->answer.name_bytes, abbreviation);
     tn__text_add(text, "\"%.*s\"", (int)name.count, (const char *)name.at);
 }
 
 /* `"deploy" is locked by n1 for 8 s more`, as far as it is known. */
-static void say_locked(const struct tn__api *api, const struct tn__api_refusal *refusal,
+static void say_locked(const struct tn__api *api, const struct tn__forward_outcome *refusal,
                        struct tn__text *text)
 {
     say_name(api, refusal, text);
     tn__text_add(text, " is locked");
-    if (refusal->owner != 0) {
-        tn__text_add(text, " by %s", tn__api_member_name(api, refusal->owner));
+    if (refusal->member != 0) {
+        tn__text_add(text, " by %s", tn__api_member_name(api, refusal->member));
     }
-    if (refusal->remaining != 0) {
+    if (refusal->answer.remaining != 0) {
         tn__text_add(text, " for %llu s more",
-                     (unsigned long long)((refusal->remaining + TN_SECOND - 1) / TN_SECOND));
+                     (unsigned long long)((refusal->answer.remaining + TN_SECOND - 1) / TN_SECOND));
     }
 }
 
 /* A lost majority or a lease time that is too short keeps a lock from being granted, or ends it. */
-static void say_condition(const struct tn__api *api, const struct tn__api_refusal *refusal,
+static void say_condition(const struct tn__api *api, const struct tn__lock_answer *answer,
                           struct tn__text *text)
 {
-    if (refusal->verdict != TN__CLIENT_TIMEOUT && refusal->verdict != TN__CLIENT_NO_QUORUM &&
-        refusal->verdict != TN__CLIENT_UNDECIDED && refusal->verdict != TN__CLIENT_NO_HOLDING) {
+    uint8_t verdict = answer->outcome.answer.verdict;
+    if (verdict != TN__CLIENT_TIMEOUT && verdict != TN__CLIENT_NO_QUORUM &&
+        verdict != TN__CLIENT_UNDECIDED && verdict != TN__CLIENT_NO_HOLDING &&
+        verdict != TN__CLIENT_NO_MAJORITY) {
         return;
     }
     struct tn__health_status conditions = {0};
+    uint32_t tables = answer->method == TN_METHOD_ACQUIRE ? 1U << answer->outcome.answer.table : 0;
     const char *reason = tn__node_note_no_majority(api->node, &conditions);
     if (reason == NULL) {
-        reason = tn__node_note_short_lease(api->node, refusal->tables, &conditions);
+        reason = verdict == TN__CLIENT_NO_MAJORITY
+                     ? "it does not vote"
+                     : tn__node_note_short_lease(api->node, tables, &conditions);
     }
     if (reason != NULL) {
         tn__text_add(text, " (%s)", reason);
     }
 }
 
-void tn__api_refusal_say(const struct tn__api *api, const struct tn__api_refusal *refusal,
-                         struct tn__text *text)
+enum tn__api_error tn__api_refusal_say(const struct tn__api *api,
+                                       const struct tn__lock_answer *answer, struct tn__text *text)
 {
-    if (refusal->verdict == TN__CLIENT_HELD) {
+    const struct tn__forward_outcome *refusal = &answer->outcome;
+    const char *member = tn__api_member_name(api, refusal->member);
+    uint8_t verdict = refusal->answer.verdict;
+    if (verdict == TN__CLIENT_HELD) {
         say_locked(api, refusal, text);
         tn__text_add(text, ". Set wait_ms to wait for it.");
-    } else if (refusal->verdict == TN__CLIENT_NOT_OWNER && refusal->owner != 0) {
+    } else if (verdict == TN__CLIENT_NOT_OWNER && refusal->member != 0) {
         say_locked(api, refusal, text);
-        tn__text_add(text, tn__forward_is_on(api->forward)
+        tn__text_add(text, tn__forward_is_on(api->locks.forward)
                                ? ". Set \"forward\" to have the request passed on to it."
                                : ". Ask that member: " TN_API_NOT_FORWARDED ".");
-    } else if (refusal->verdict == TN__CLIENT_UNREACHABLE && !tn__forward_is_on(api->forward)) {
-        tn__text_add(text, "%s has this lock, so ask it: " TN_API_NOT_FORWARDED,
-                     tn__api_member_name(api, refusal->owner));
-    } else if (known_verdict(refusal->verdict) >= TN__CLIENT_UNREACHABLE) {
-        bool is_own = refusal->verdict == TN__CLIENT_CANNOT_ADOPT ||
-                      (refusal->verdict >= TN__CLIENT_UNCONFIRMED && refusal->owner == 0);
-        tn__text_add(text, "%s%s",
-                     is_own ? "this member" : tn__api_member_name(api, refusal->owner),
-                     refusals[known_verdict(refusal->verdict)].sentence);
-    } else if (refusal->verdict == TN__CLIENT_LIMIT) {
+    } else if (verdict == TN__CLIENT_UNREACHABLE && !tn__forward_is_on(api->locks.forward)) {
+        tn__text_add(text, "%s has this lock, so ask it: " TN_API_NOT_FORWARDED, member);
+    } else if (verdict == TN__CLIENT_LIMIT) {
         tn__text_add(text, "you have %u names, as many as are still free here: release some",
-                     refusal->places);
+                     refusal->answer.places);
+    } else if (verdict == TN__CLIENT_RESERVED) {
+        tn__text_add(text, "%s", tn_strerror(TN_ERROR_RESERVED));
+    } else if (sentences[verdict] == NULL) { /* a verdict that is no refusal counts as no reply */
+        tn__text_add(text, "%s%s", member, sentences[TN__CLIENT_UNREACHABLE]);
+    } else if (verdict >= TN__CLIENT_UNREACHABLE && verdict < TN__CLIENT_VERDICTS_END) {
+        bool is_own = verdict == TN__CLIENT_CANNOT_ADOPT ||
+                      (verdict >= TN__CLIENT_UNCONFIRMED && refusal->member == 0);
+        tn__text_add(text, "%s%s", is_own ? "this member" : member, sentences[verdict]);
     } else {
-        if (refusals[refusal->verdict].named) {
+        if (sentences[verdict][0] == ' ') {
             say_name(api, refusal, text);
         }
-        tn__text_add(text, "%s", refusals[refusal->verdict].sentence);
-        say_condition(api, refusal, text);
+        tn__text_add(text, "%s", sentences[verdict]);
+        say_condition(api, answer, text);
     }
+    const char *word = tn__lock_error_word(verdict);
+    enum tn__api_error error = 0;
+    while (strcmp(tn__api_errors[error].name, word) != 0) {
+        error++;
+        tn_assert(error < TN_API_ERRORS_END);
+    }
+    return error;
 }
 
 /* The owner of the name and when it may be free, as far as this node knows. */
@@ -182,16 +171,20 @@ json_t *tn__api_hint(const struct tn__api *api, tn_node_id node, tn_time remaini
     return more;
 }
 
-void tn__api_refuse(struct tn__connection *connection, const struct tn__api_refusal *refusal)
+void tn__api_refuse(struct tn__connection *connection, const struct tn__lock_answer *answer)
 {
+    const struct tn__forward_outcome *refusal = &answer->outcome;
+    uint8_t verdict = refusal->answer.verdict;
     char message[TN_API_MESSAGE_BYTES_MAX];
     struct tn__text text;
     tn__text_init(&text, message, sizeof(message));
-    tn__api_refusal_say(connection->api, refusal, &text);
+    enum tn__api_error error = tn__api_refusal_say(connection->api, answer, &text);
     json_t *more = NULL;
-    if (refusal->verdict == TN__CLIENT_HELD || refusal->verdict == TN__CLIENT_NOT_OWNER ||
-        refusal->verdict == TN__CLIENT_UNREACHABLE) {
-        more = tn__api_hint(connection->api, refusal->owner, refusal->remaining);
+    if (verdict == TN__CLIENT_HELD || verdict == TN__CLIENT_NOT_OWNER ||
+        verdict == TN__CLIENT_UNREACHABLE) {
+        more = tn__api_hint(connection->api, refusal->member, refusal->answer.remaining);
+    } else if (verdict == TN__CLIENT_HAS_LEFT || verdict == TN__CLIENT_NO_VOTE) {
+        more = json_pack("{s:s}", "cause", verdict == TN__CLIENT_HAS_LEFT ? "removed" : "no_vote");
     }
-    tn__api_fail(connection, tn__api_refusal_error(refusal->verdict), more, "%s", message);
+    tn__api_fail(connection, error, more, "%s", message);
 }

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "api/port/api.h"
-#include "api/v1/api_forward.h"
 #include "lease/lease_view.h"
 #include "locks/lease_waiters.h"
 
@@ -166,17 +165,16 @@ static void add_waiters(struct tn__api *api, json_t *shown, const char *member,
     }
 }
 
-void tn__api_who_report(struct tn__connection *connection, uint32_t item, tn_node_id from,
-                        const struct tn__forward_reply *reply)
+static void add_report(struct tn__connection *connection, uint32_t item, tn_node_id from,
+                       const struct tn__forward_reply *reply)
 {
     struct tn__api *api = connection->api;
-    json_t *page = json_object_get(connection->reports.body, "leases");
-    json_t *shown = page != NULL ? json_array_get(page, item) : connection->reports.body;
-    /* H14: a displaced owner may report the lock, too. The adopter has the larger token. */
-    bool is_displaced =
-        reply->version != 0 && json_object_get(shown, "holder") != NULL &&
-        reply->version < (uint64_t)json_integer_value(json_object_get(shown, "token"));
-    if (reply->is_owner && !is_displaced && !json_is_true(json_object_get(shown, "certain"))) {
+    json_t *page = json_object_get(connection->reports, "leases");
+    json_t *shown = page != NULL ? json_array_get(page, item) : connection->reports;
+    json_t *token =
+        json_object_get(shown, "holder") != NULL ? json_object_get(shown, "token") : NULL;
+    if (tn__lock_report_wins(reply, json_is_true(json_object_get(shown, "certain")),
+                             (uint64_t)json_integer_value(token))) {
         add_owner(api, shown, from, reply);
     }
     if (reply->waiting > 0) { /* a page must fit TN_API_OUTPUT_BYTES_MAX */
@@ -185,23 +183,21 @@ void tn__api_who_report(struct tn__connection *connection, uint32_t item, tn_nod
     }
 }
 
-void tn__api_who_finish(struct tn__connection *connection,
-                        const struct tn__forward_outcome *outcome)
+void tn__api_render_who(struct tn__connection *connection, const struct tn__lock_answer *answer)
 {
-    struct tn__api_reports *reports = &connection->reports;
     const struct tn__roster *roster = &tn__node_config_of(connection->api->node)->roster;
-    reports->missing |= outcome->missing;
-    if (--reports->pending > 0) {
+    if (!answer->is_last) {
+        add_report(connection, answer->position, answer->outcome.member, answer->report);
         return;
     }
-    json_t *body = reports->body;
+    json_t *body = connection->reports;
     json_t *missing = json_array();
-    for (tn_member_set rest = reports->missing & tn__roster_members(roster); rest != 0;
+    for (tn_member_set rest = answer->outcome.missing & tn__roster_members(roster); rest != 0;
          rest &= rest - 1) {
         json_array_append_new(missing, json_string(roster->names[__builtin_ctz(rest)]));
     }
     json_object_set_new(body, "missing", missing);
-    *reports = (struct tn__api_reports){0};
+    connection->reports = NULL;
     tn__api_answer(connection, 200, body);
 }
 
@@ -209,23 +205,10 @@ void tn__api_who_finish(struct tn__connection *connection,
 static void await_reports(struct tn__api_call *call, json_t *body, uint8_t table,
                           const struct tn__short_name *names, uint32_t count)
 {
-    struct tn__connection *connection = call->connection;
-    const struct tn__roster *roster = &tn__node_config_of(call->api->node)->roster;
-    struct tn__forward_caller caller = tn__api_forward_begin(connection);
-    connection->reports = (struct tn__api_reports){.body = body, .pending = count + 1};
-    for (; caller.item < count; caller.item++) {
-        const struct tn__short_name *name = &names[caller.item];
-        const struct tn__forward_request request = {
-            .operation = TN_FORWARD_WHO,
-            .table = table,
-            .name = {(const uint8_t *)name->bytes, name->length}};
-        tn__api_charge(call->api, TN_API_COST_SHOWN);
-        tn__forward_submit(call->api->forward, &request, &caller, call->now);
-    }
-    /* A member that is not connected may have names that are unknown here. */
-    tn_member_set connected = tn__replica_view(tn__node_replica_of(call->api->node)).connected;
-    tn__api_who_finish(connection,
-                       &(struct tn__forward_outcome){.missing = ~connected & ~roster->witnesses});
+    struct tn__lock_request request = {TN_METHOD_WHO, table, .names_count = count, .names = names};
+    call->connection->reports = body;
+    tn__api_charge(call->api, count * TN_API_COST_SHOWN);
+    tn__api_lock_request(call, NULL, &request);
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */
@@ -244,7 +227,7 @@ void tn__api_who(struct tn__api_call *call)
     view.name_bytes = name.lease.length;
     memcpy(view.name, name.lease.bytes, name.lease.length);
     json_t *shown = tn__api_json_view(call->api, &view, call->now);
-    if (asks != 0 && tn__forward_is_on(call->api->forward)) {
+    if (asks != 0 && tn__forward_is_on(call->api->locks.forward)) {
         await_reports(call, shown, name.table, &name.lease, 1);
         return;
     }
@@ -279,7 +262,7 @@ void tn__api_leases(struct tn__api_call *call)
         slots - first > TN_API_LEASES_LOOKED_MAX ? first + TN_API_LEASES_LOOKED_MAX : slots;
     uint32_t at = first;
     size_t name_bytes = 0;
-    bool awaits = asks != 0 && tn__forward_is_on(call->api->forward);
+    bool awaits = asks != 0 && tn__forward_is_on(call->api->locks.forward);
     struct tn__short_name names[TN_API_PAGE_MAX];
     struct tn_lease_view view;
     while (json_array_size(leases) < limit && name_bytes < TN_API_PAGE_NAME_BYTES_MAX &&

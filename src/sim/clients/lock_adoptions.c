@@ -72,10 +72,10 @@ void tn__lock_judge_forced(struct tn__lock_clients *clients,
 
 /* ---- Stray adoptions ------------------------------------------------------------------------- */
 
-void tn__lock_take_stray_answer(struct tn__lock_clients *clients,
-                                const struct tn__client_answer *answer)
+static void take_stray_answer(void *context, uint64_t number, const struct tn__lock_answer *whole)
 {
-    uint64_t number = answer->cookie - TN_LOCK_STRAY_COOKIE;
+    struct tn__lock_clients *clients = context;
+    const struct tn__client_answer *answer = &whole->outcome.answer;
     const struct tn__lock_call *call = &clients->calls[number % TN_LOCK_CALLS_KEPT];
     struct tn__hostile_client *client = &clients->clients[call->client];
     if (call->number != number) {
@@ -105,39 +105,22 @@ static void deliver_stray(void *context, uint64_t number)
     }
     const struct tn__hostile_client *client = &clients->clients[call->client];
     const char name = (char)('x' + call->name);
-    const struct tn__client_acquire acquire = {
-        .cookie = TN_LOCK_STRAY_COOKIE + number,
-        .now = tn__lock_port_now(port),
-        .ttl_ns = tn__lock_below(clients, 2) * TN__CLIENT_TTL_NS_MIN,
-        .secret = call->lock,
-        .client = tn__lock_client_key(client->own_name),
-        .request = call->request,
-        .name_bytes = 1,
-        .client_bytes = 1,
-        .request_bytes = sizeof(call->request),
-        .certified = tn__lock_identity(client).is_certified,
-        .adopts = 1,
-        .name = &name,
-        .label = "",
-        .address = "",
-        .client_name = &client->own_name,
-        .request_text = (const char *)&call->request,
-    };
+    const struct tn__lock_user user = {take_stray_answer, clients, number,
+                                       .name = client->own_name};
+    const struct tn__lock_request request = {
+        .method = TN_METHOD_ACQUIRE,
+        .adopts = true,
+        .name = tn__lock_text(&name, 1),
+        .request_id = {(const uint8_t *)&call->request, sizeof(call->request)},
+        .lock = call->lock,
+        .ttl_ns = tn__lock_below(clients, 2) * TN__CLIENT_TTL_NS_MIN};
     call->sent = clients->world->now; /* the latest instant that C2 allows */
-    struct tn__client_place place;
-    struct tn__client_answer refused;
-    struct tn__lease_clients_output output;
-    if (tn__lease_clients_acquire(port->queue, &acquire, &place, &refused, &output) !=
-        TN__CLIENT_OK) {
-        refused.kind = TN__CLIENT_FAILED;
-        tn__lock_take_stray_answer(clients, &refused);
-    }
-    tn__lock_port_carry_out(port, &output);
+    tn__lock_port_request(port, user, request);
 }
 
 void tn__lock_send_stray(struct tn__lock_clients *clients, const struct tn__hostile_client *client)
 {
-    uint64_t number = tn__lock_begin_call(clients, client, client->adoptable).cookie;
+    uint64_t number = tn__lock_begin_call(clients, client, client->adoptable);
     struct tn__lock_call *call = &clients->calls[number % TN_LOCK_CALLS_KEPT];
     uint64_t forgery = tn__lock_below(clients, 8);
     if (forgery == 0) {

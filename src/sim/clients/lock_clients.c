@@ -18,10 +18,11 @@ static uint32_t number_of(const struct tn__lock_clients *clients,
     return (uint32_t)(client - clients->clients);
 }
 
+/* Of its last acquire. It is above the numbers of calls. */
 static uint64_t cookie_of(const struct tn__lock_clients *clients,
                           const struct tn__hostile_client *client)
 {
-    return (uint64_t)client->calls * TN_LOCK_CLIENTS_MAX + number_of(clients, client);
+    return (uint64_t)client->calls << 32 | number_of(clients, client);
 }
 
 /* The port of the member that the id names. NULL: it is closed, or that is no member. */
@@ -132,7 +133,8 @@ static void judge_unknown_id(struct tn__lock_clients *clients, const struct tn__
     const struct tn__lock_port *home = home_of(clients, call->lock);
     struct tn__client_answer renewed;
     if (home != NULL &&
-        tn__lease_clients_renew(home->queue, call->lock, call->client + 1, 0,
+        tn__lease_clients_renew(home->queue, call->lock,
+                                tn__lock_client_key((char)('A' + call->client)), 0,
                                 tn__lock_port_now(home), &renewed) == TN__CLIENT_OK &&
         !has_come_since(home, call)) {
         tn__world_object(clients->world, home->process, "lock.C13",
@@ -150,12 +152,18 @@ static void tell_script(struct tn__lock_clients *clients, const struct tn__hosti
     }
 }
 
-void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__client_answer *answer,
-                          uint32_t clocks)
+/* The answer to an acquire, or an event of its session. */
+static void take_answer(void *context, uint64_t cookie, const struct tn__lock_answer *whole)
 {
-    struct tn__hostile_client *client = &clients->clients[answer->cookie % TN_LOCK_CLIENTS_MAX];
-    if (answer->cookie != cookie_of(clients, client) || client->state == TN_LOCK_IDLE) {
+    struct tn__lock_clients *clients = context;
+    const struct tn__client_answer *answer = &whole->outcome.answer;
+    struct tn__hostile_client *client = &clients->clients[(uint32_t)cookie];
+    if (cookie != cookie_of(clients, client) || client->state == TN_LOCK_IDLE) {
         return; /* it has given up that wait, or that lock */
+    }
+    if (answer->kind == TN__CLIENT_QUEUED || answer->kind == TN__CLIENT_ELSEWHERE) {
+        client->lock = answer->lock;
+        return;
     }
     if (client->adopts) {
         tn__lock_judge_adoption(clients, client, answer);
@@ -174,7 +182,8 @@ void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__cli
         if (answer->is_adoptable || !tn__lock_same_secret(answer->lock, client->adoptable)) {
             client->adoptable = answer->is_adoptable ? answer->lock : (struct tn__lock_id){0};
         }
-        tn__lock_take_time(clients, client, client->sent, answer->valid_ns, clocks);
+        tn__lock_take_time(clients, client, client->sent, answer->valid_ns,
+                           1U + whole->is_forwarded);
     } else if (answer->verdict == TN__CLIENT_MOVED) {
         client->state = TN_LOCK_MOVING;
     } else if (answer->kind != TN__CLIENT_LEAVING) {
@@ -185,9 +194,10 @@ void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__cli
     tell_script(clients, client, answer);
 }
 
-void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
-                           const struct tn__client_answer *answer, uint32_t clocks)
+static void take_outcome(void *context, uint64_t cookie, const struct tn__lock_answer *whole)
 {
+    struct tn__lock_clients *clients = context;
+    const struct tn__client_answer *answer = &whole->outcome.answer;
     struct tn__lock_call *call = &clients->calls[cookie % TN_LOCK_CALLS_KEPT];
     struct tn__hostile_client *client = &clients->clients[call->client];
     if (call->number != cookie) {
@@ -203,8 +213,8 @@ void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
         return;
     }
     if (answer->kind == TN__CLIENT_GRANTED && client->state != TN_LOCK_IDLE) {
-        clients->world->counts.locks_forwarded += clocks > 1;
-        tn__lock_take_time(clients, client, call->sent, answer->valid_ns, clocks);
+        clients->world->counts.locks_forwarded += whole->is_forwarded;
+        tn__lock_take_time(clients, client, call->sent, answer->valid_ns, 1U + whole->is_forwarded);
     } else if (answer->verdict == TN__CLIENT_NO_HOLDING && client->state == TN_LOCK_HOLDING &&
                tn__lock_equal(call->lock, client->lock)) {
         client->state = TN_LOCK_MOVING;
@@ -219,8 +229,6 @@ void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
 static void ask(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                 uint32_t process, tn_time wait, tn_time ttl)
 {
-    struct tn__lock_port *port = &clients->ports[process];
-    uint32_t number = number_of(clients, client);
     char name = (char)('x' + client->name);
     client->process = process;
     client->word = clients->world->processes[process].restart_word;
@@ -229,42 +237,22 @@ static void ask(struct tn__lock_clients *clients, struct tn__hostile_client *cli
     client->state = TN_LOCK_WAITING;
     client->adopts = !clients->is_stopped && !tn__lock_is_none(client->adoptable) &&
                      tn__lock_below(clients, 4) != 0;
-    struct tn__client_acquire call = {
-        .cookie = cookie_of(clients, client),
-        .now = tn__lock_port_now(port),
-        .wait_ns = wait,
-        .ttl_ns = ttl,
-        .secret = client->adopts ? client->adoptable
-                                 : (struct tn__lock_id){.high = tn__random_next(&clients->random)},
-        .client = number + 1,
-        .request = client->request,
+    client->lock = (struct tn__lock_id){0};
+    /* C17: no member would tell a witness whether it has this request. */
+    size_t id_bytes = tn__world_is_witness(clients->world, process) ? 0 : sizeof(client->request);
+    const struct tn__lock_user user = {take_answer, clients, cookie_of(clients, client),
+                                       .name = client->own_name};
+    const struct tn__lock_request request = {
+        .method = TN_METHOD_ACQUIRE,
         .priority = client->token == 0 ? client->priority : 0,
-        .name_bytes = 1,
-        .client_bytes = 1,
-        /* C17: no member would tell a witness whether it has this request. */
-        .request_bytes =
-            tn__world_is_witness(clients->world, process) ? 0 : sizeof(client->request),
-        .certified = tn__lock_identity(client).is_certified,
+        .is_session = true,
         .adopts = client->adopts,
-        .name = &name,
-        .label = "",
-        .address = "",
-        .client_name = &client->own_name,
-        .request_text = (const char *)&client->request,
-    };
-    struct tn__client_place place = {0};
-    struct tn__client_answer refused;
-    struct tn__lease_clients_output output;
-    bool waits =
-        tn__lease_clients_acquire(port->queue, &call, &place, &refused, &output) == TN__CLIENT_OK;
-    client->lock = place.lock;
-    if (waits) {
-        tn__forward_acquired(port->forward, place.lock, call.client, call.now);
-    } else {
-        refused.kind = TN__CLIENT_FAILED;
-        tn__lock_take_answer(clients, &refused, 1);
-    }
-    tn__lock_port_carry_out(port, &output);
+        .name = tn__lock_text(&name, 1),
+        .request_id = {(const uint8_t *)&client->request, id_bytes},
+        .lock = client->adoptable,
+        .wait_ns = wait,
+        .ttl_ns = ttl};
+    tn__lock_port_request(&clients->ports[process], user, request);
 }
 
 static void begin_request(struct tn__lock_clients *clients, struct tn__hostile_client *client,
@@ -277,9 +265,8 @@ static void begin_request(struct tn__lock_clients *clients, struct tn__hostile_c
     client->request = tn__random_next(&clients->random) | 1;
 }
 
-struct tn__forward_caller tn__lock_begin_call(struct tn__lock_clients *clients,
-                                              const struct tn__hostile_client *client,
-                                              struct tn__lock_id lock)
+uint32_t tn__lock_begin_call(struct tn__lock_clients *clients,
+                             const struct tn__hostile_client *client, struct tn__lock_id lock)
 {
     uint32_t number = ++clients->calls_count;
     clients->calls[number % TN_LOCK_CALLS_KEPT] =
@@ -289,55 +276,40 @@ struct tn__forward_caller tn__lock_begin_call(struct tn__lock_clients *clients,
                                .request = client->request,
                                .lock = lock,
                                .sent = clients->world->now};
-    return (struct tn__forward_caller){.cookie = number, .item = number_of(clients, client)};
+    return number;
+}
+
+static void send_call(struct tn__lock_clients *clients, const struct tn__hostile_client *client,
+                      uint32_t process, struct tn__lock_request request)
+{
+    uint32_t number = tn__lock_begin_call(clients, client, request.lock);
+    const struct tn__lock_user user = {take_outcome, clients, number, .name = client->own_name};
+    tn__lock_port_request(&clients->ports[process], user, request);
 }
 
 /* Renew or release at this process. */
 static void call_by_id(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                        uint32_t process, enum tn__forward_operation operation)
 {
-    struct tn__lock_port *port = &clients->ports[process];
-    const struct tn__forward_caller caller = tn__lock_begin_call(clients, client, client->lock);
-    tn_time now = tn__lock_port_now(port);
-    uint64_t key = number_of(clients, client) + 1;
+    const uint8_t name = (uint8_t)('x' + client->name);
+    struct tn__lock_request request = {TN_METHOD_RENEW, .lock = client->lock};
     if (operation != TN_FORWARD_RENEW) { /* first it stops */
         client->until = 0;
         client->state = TN_LOCK_IDLE;
+        request.method = TN_METHOD_RELEASE;
+        request.name = (struct tn__span){&name, operation == TN_FORWARD_RELEASE_ALL};
     }
-    bool has_name = operation == TN_FORWARD_RELEASE_ALL;
-    if (has_name || tn__lock_is_foreign(port->queue, client->lock)) {
-        const uint8_t name = (uint8_t)('x' + client->name);
-        const struct tn__forward_request request = {
-            .operation = (uint8_t)operation, .lock = client->lock, .name = {&name, has_name}};
-        tn__forward_submit(port->forward, &request, &caller, now);
-        tn__lock_port_plan_timer(port);
-        return;
-    }
-    struct tn__lease_clients_output output = {0};
-    struct tn__client_answer answer = {.kind = TN__CLIENT_RELEASED};
-    enum tn__client_verdict verdict =
-        operation == TN_FORWARD_RELEASE
-            ? tn__lease_clients_release(port->queue, client->lock, key, now, &output)
-            : tn__lease_clients_renew(port->queue, client->lock, key, 0, now, &answer);
-    answer.kind = verdict == TN__CLIENT_OK ? answer.kind : TN__CLIENT_FAILED;
-    answer.verdict = (uint8_t)verdict;
-    tn__lock_take_outcome(clients, caller.cookie, &answer, 1);
-    tn__lock_port_carry_out(port, &output);
+    send_call(clients, client, process, request);
 }
 
-/* An operator ends the lock of the client's name by force, through another member. */
+/* An operator ends the lock of the client's name by force, or hands it over. */
 static void end_by_force(struct tn__lock_clients *clients, const struct tn__hostile_client *client,
                          uint32_t process)
 {
-    struct tn__lock_port *port = &clients->ports[process];
     const uint8_t name = (uint8_t)('x' + client->name);
-    const struct tn__forward_request request = {.operation = TN_FORWARD_END, .name = {&name, 1}};
-    if (tn__forward_is_on(port->forward)) {
-        const struct tn__forward_caller caller =
-            tn__lock_begin_call(clients, client, (struct tn__lock_id){0});
-        tn__forward_submit(port->forward, &request, &caller, tn__lock_port_now(port));
-        tn__lock_port_plan_timer(port);
-    }
+    struct tn__lock_request request = {TN_METHOD_END, .forwards = true, .name = {&name, 1}};
+    request.successor = tn__lock_below(clients, 3) == 0 ? clients->world->processes[process].id : 0;
+    send_call(clients, client, process, request);
 }
 
 static bool has_connection(const struct tn__lock_clients *clients,
@@ -350,22 +322,10 @@ static bool has_connection(const struct tn__lock_clients *clients,
 static void vanish(struct tn__lock_clients *clients, struct tn__hostile_client *client)
 {
     struct tn__lock_port *port = &clients->ports[client->process];
-    const struct tn__forward_caller caller = {.cookie = cookie_of(clients, client),
-                                              .lock = client->lock};
     client->state = TN_LOCK_IDLE;
-    client->closed = caller.cookie;
-    if (!has_connection(clients, client) || !tn__lock_port_serves(port)) {
-        return;
+    if (tn__lock_port_serves(port)) {
+        tn__lock_port_hang_up(port, clients, cookie_of(clients, client));
     }
-    if (tn__lock_is_foreign(port->queue, client->lock)) {
-        const struct tn__forward_identity identity = tn__lock_identity(client);
-        tn__forward_gone(port->forward, &caller, &identity);
-        return;
-    }
-    struct tn__lease_clients_output output;
-    tn__lease_clients_gone(port->queue, client->lock, number_of(clients, client) + 1,
-                           tn__lock_port_now(port), &output);
-    tn__lock_port_carry_out(port, &output);
 }
 
 /* ---- Members that stop ----------------------------------------------------------------------- */
@@ -378,7 +338,9 @@ static void end_port(void *context, uint64_t ends_process)
     if (!tn__lock_port_serves(port) || (ends_process != 0 && port->clients->is_stopped)) {
         return;
     }
-    tn__forward_stop(port->forward);
+    port->clients->stops_count++;
+    tn__lock_service_stop(&port->service, tn__lock_port_now(port));
+    tn__lock_service_check(&port->service);
     tn__lock_port_close(port);
     if (ends_process != 0) {
         /* A real node does not outlive its port. So a stop that takes time ends in a crash. */
@@ -390,7 +352,7 @@ static void end_port(void *context, uint64_t ends_process)
 static void stop_port(struct tn__lock_port *port, uint32_t successor, bool ends_process)
 {
     struct tn__world *world = port->clients->world;
-    tn__lock_port_give(port, successor, false);
+    tn__lock_port_give(port, successor, true);
     tn__world_wake(world, world->now, end_port, port, ends_process);
 }
 
@@ -401,7 +363,7 @@ static void move_locks(struct tn__lock_clients *clients, struct tn__lock_port *h
     if (clients->options.stops != 0 && tn__lock_below(clients, 4) == 0) {
         stop_port(home, successor, true);
     } else {
-        tn__lock_port_give(home, successor, tn__lock_below(clients, 4) == 0);
+        tn__lock_port_give(home, successor, false);
     }
 }
 
@@ -413,7 +375,8 @@ static void act_as_holder(struct tn__lock_clients *clients, struct tn__hostile_c
     struct tn__lock_port *home = home_of(clients, client->lock);
     home = home != NULL && tn__lock_port_serves(home) ? home : NULL;
     /* Below that level only the lock's own member serves it, and clients know that. */
-    if (home != NULL && !tn__forward_is_on(home->forward) && tn__lock_below(clients, 4) != 0) {
+    if (home != NULL && !tn__forward_is_on(home->service.forward) &&
+        tn__lock_below(clients, 4) != 0) {
         process = home->process;
     }
     uint64_t what = tn__lock_below(clients, 32);
@@ -546,7 +509,7 @@ void tn__lock_clients_listen(struct tn__lock_clients *clients,
 }
 
 void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t number,
-                              const struct tn__lock_request *request)
+                              const struct tn__scripted_acquire *request)
 {
     uint32_t process = request->process;
     tn_assert(clients->is_stopped && clients->listener.answered != NULL &&
@@ -555,8 +518,6 @@ void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t number,
     if (!request->is_repeated) {
         begin_request(clients, client, TN_LOCK_SCRIPTED, request->priority);
     }
-    tn__lease_clients_use_time(clients->ports[process].queue, 0,
-                               clients->world->processes[process].replica->lease_ns[0]);
     ask(clients, client, process, request->wait_ns, request->ttl_ns);
 }
 

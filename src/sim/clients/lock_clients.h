@@ -1,7 +1,7 @@
 /* Clients that lock names through simulated nodes, and whether they were told the truth.
  *
- * Each node of a world of leases has the queue of clients and the forwarding that a real one has
- * (locks/lease_clients.h, lease_forward.h). Simulated clients acquire, wait, renew, release and
+ * Each node of a world of leases has the lock service that a real one has
+ * (locks/server/lock_service.h). Simulated clients acquire, wait, renew, release and
  * vanish, each with a clock of its own within rho. They send each request to a member picked at
  * random, and ask for names that no program of a node uses.
  *
@@ -64,7 +64,7 @@ struct tn__lock_listener {
 void tn__lock_clients_listen(struct tn__lock_clients *clients,
                              const struct tn__lock_listener *listener);
 
-struct tn__lock_request {
+struct tn__scripted_acquire {
     uint32_t process; /* it must run */
     uint8_t priority;
     bool is_repeated; /* it has the id of the client's last request */
@@ -73,7 +73,7 @@ struct tn__lock_request {
 };
 
 void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t client,
-                              const struct tn__lock_request *request);
+                              const struct tn__scripted_acquire *request);
 
 /* The client releases its lock, or gives up its wait. */
 void tn__lock_clients_leave(struct tn__lock_clients *clients, uint32_t client);

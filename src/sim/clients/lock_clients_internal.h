@@ -2,12 +2,12 @@
  *
  *   lock_clients.c   what clients do, and the judges of what they are told
  *   lock_adoptions.c adoptions that are late, doubled or forged, and the judges of adoption
- *   lock_ports.c     the client port of each process: its queue, and its host of forwarding */
+ *   lock_ports.c     the client port of each process: the host of its lock service */
 #ifndef TN_SIM_LOCK_CLIENTS_INTERNAL_H
 #define TN_SIM_LOCK_CLIENTS_INTERNAL_H
 
 #include "base/random.h"
-#include "locks/lease_forward.h"
+#include "locks/server/lock_service.h"
 #include "sim/clients/lock_clients.h"
 #include "sim/world/world_internal.h"
 
@@ -16,9 +16,7 @@
 #define TN_LOCK_CALLS_KEPT 1024U
 #define TN_LOCK_GIFTS_KEPT 16U
 #define TN_LOCK_RELEASES_KEPT 256U
-
-/* With the number of a call: the cookie of an adoption for which its client does not wait. */
-#define TN_LOCK_STRAY_COOKIE (1U << 30)
+#define TN_LOCK_SLOTS 128U
 
 enum tn__hostile_state {
     TN_LOCK_IDLE = 0,
@@ -34,10 +32,9 @@ struct tn__hostile_client {
     uint8_t priority;
     char own_name;
     uint32_t rate_ppm;
-    uint32_t calls;  /* acquires so far: an answer to an earlier one is not for this one */
-    uint64_t closed; /* the cookie of the last connection that it has closed */
-    uint64_t word;   /* of the run that it has asked */
-    uint64_t token;  /* of the lock that it holds */
+    uint32_t calls; /* acquires so far: an answer to an earlier one is not for this one */
+    uint64_t word;  /* of the run that it has asked */
+    uint64_t token; /* of the lock that it holds */
     uint64_t request;
     struct tn__lock_id lock;
     tn_time sent;                 /* real: of its last acquire */
@@ -69,16 +66,27 @@ struct tn__lock_grant {
     tn_time at; /* real */
 };
 
+/* The client's end of a connection. */
+struct tn__lock_user {
+    /* NULL: the slot is free. It must not call the port. */
+    void (*take)(void *context, uint64_t number, const struct tn__lock_answer *answer);
+    void *context;
+    uint64_t number;
+    char name;
+    char token[24]; /* `number` in digits, by which a judge at another member knows the request */
+};
+
 /* What one process has for its clients. */
 struct tn__lock_port {
+    struct tn__lock_service service; /* must be the first field */
     struct tn__lock_clients *clients;
     uint32_t process;
     uint32_t runs;                   /* how often it was opened */
-    struct tn__lease_clients *queue; /* NULL: it is closed */
-    struct tn__forward *forward;
+    struct tn__lease_clients *queue; /* of the service, for judges; NULL: it is closed */
+    struct tn__lock_user users[TN_LOCK_SLOTS];
     struct tn_request requests[TN_LOCK_REQUESTS_KEPT]; /* the newest ones; to be carried out */
     uint32_t count;                                    /* of all that ever were */
-    uint32_t successor;                                /* the process that gets its locks */
+    char successor_url; /* the process that gets its locks, as a letter from a */
     tn_time opened_at[TN_LOCK_NAMES_MAX + 1]; /* real: when its last tenure of each name began */
     struct tn__world_plan timer;
 };
@@ -92,14 +100,9 @@ struct tn__lock_gift {
     struct tn_event header; /* of its frame, for the lease machine */
 };
 
-/* Other users of the ports (sim/jobs). Their cookies have this bit. */
-#define TN_LOCK_GUEST_COOKIE (1U << 31)
-
+/* Other users of the ports (sim/jobs). */
 struct tn__lock_guests {
     void *context; /* NULL: there are none */
-    void (*answered)(void *context, const struct tn__forward_caller *caller,
-                     const struct tn__client_answer *answer);
-    bool (*identify)(void *context, uint64_t cookie, struct tn__forward_identity *identity);
     void (*closed)(void *context, uint32_t process);
 };
 
@@ -119,6 +122,7 @@ struct tn__lock_clients {
     uint32_t gifts_count;                    /* ever given; the newest ones are kept */
     uint32_t calls_count;                    /* likewise */
     uint32_t releases_count;                 /* likewise */
+    uint32_t stops_count;                    /* orderly stops of ports */
     uint32_t forced_count;                   /* requests of operators that have reached an owner */
     tn_time forced_at[TN_LOCK_SCRIPTED + 1]; /* when a member last executed one, by name */
     struct tn__lock_guests guests;
@@ -129,7 +133,7 @@ struct tn__lock_clients {
 /* The key of the client whose name is this letter. */
 static inline uint64_t tn__lock_client_key(char name)
 {
-    return (uint64_t)name - 'A' + 1;
+    return tn__lock_key(0, tn__lock_text(&name, 1));
 }
 
 static inline uint64_t tn__lock_below(struct tn__lock_clients *clients, uint64_t bound)
@@ -147,31 +151,21 @@ void tn__lock_judge_grant(struct tn__lock_clients *clients, uint32_t process,
 void tn__lock_judge_event(const struct tn__lock_port *port, const struct tn__client_answer *answer,
                           bool is_forwarded);
 
-/* A member is about to end the lock of a name, for the operator's request with this cookie. */
+/* A member ends the lock of a name, for the operator's request with this cookie. */
 void tn__lock_judge_end(struct tn__lock_clients *clients, uint32_t process, uint32_t cookie);
-
-/* The answer to an acquire or an event of a session, and the answer to another request. `clocks`:
- * the number of members whose clocks have measured its time. */
-void tn__lock_take_answer(struct tn__lock_clients *clients, const struct tn__client_answer *answer,
-                          uint32_t clocks);
-void tn__lock_take_outcome(struct tn__lock_clients *clients, uint64_t cookie,
-                           const struct tn__client_answer *answer, uint32_t clocks);
 
 /* lock.C1: the client may act for so long from `sent`, on its own clock. */
 void tn__lock_take_time(struct tn__lock_clients *clients, struct tn__hostile_client *client,
                         tn_time sent, tn_time valid_ns, uint32_t clocks);
 
-/* Record a request of the client. The cookie is the number of its call. */
-struct tn__forward_caller tn__lock_begin_call(struct tn__lock_clients *clients,
-                                              const struct tn__hostile_client *client,
-                                              struct tn__lock_id lock);
+/* Record a request of the client. Returns the number of its call. */
+uint32_t tn__lock_begin_call(struct tn__lock_clients *clients,
+                             const struct tn__hostile_client *client, struct tn__lock_id lock);
 
 /* ---- lock_adoptions.c ------------------------------------------------------------------------ */
 
 /* Send an adoption of the client's lock that arrives late, and may be forged. */
 void tn__lock_send_stray(struct tn__lock_clients *clients, const struct tn__hostile_client *client);
-void tn__lock_take_stray_answer(struct tn__lock_clients *clients,
-                                const struct tn__client_answer *answer);
 
 /* Has a member recently released this lock, under any of its ids? */
 bool tn__lock_was_released(const struct tn__lock_clients *clients, struct tn__lock_id lock);
@@ -201,17 +195,19 @@ bool tn__lock_port_serves(const struct tn__lock_port *port);
 /* The port's time. */
 tn_time tn__lock_port_now(const struct tn__lock_port *port);
 
-/* Carry out what the queue has put out, and plan the port's timer. */
-void tn__lock_port_carry_out(struct tn__lock_port *port,
-                             const struct tn__lease_clients_output *output);
-void tn__lock_port_plan_timer(struct tn__lock_port *port);
+/* Send a request on a new connection, and close that one. */
+void tn__lock_port_request(struct tn__lock_port *port, struct tn__lock_user user,
+                           struct tn__lock_request request);
+void tn__lock_port_hang_up(struct tn__lock_port *port, const void *context, uint64_t number);
 
-/* Give the locks to another process. `returns`: those that have come from there. */
-void tn__lock_port_give(struct tn__lock_port *port, uint32_t successor, bool returns);
+/* Give the locks to another process. `stops`: as the first step of a stop. */
+void tn__lock_port_give(struct tn__lock_port *port, uint32_t successor, bool stops);
+
+/* Read the keys of a lock at the port's store, if it has one. */
+struct tn__key_read;
+void tn__lock_port_read(const struct tn__lock_port *port, struct tn__key_read *read);
 
 void tn__lock_port_open(struct tn__lock_port *port);
 void tn__lock_port_close(struct tn__lock_port *port);
-
-struct tn__forward_identity tn__lock_identity(const struct tn__hostile_client *client);
 
 #endif

@@ -66,7 +66,7 @@ static void balance(struct tn__job *job)
     const struct tn__world *world = job->jobs->world;
     const struct tn__lock_port *ports = job->jobs->locks->ports;
     if (ports[job->balanced].queue != NULL && tn__world_is_full(world, job->balanced) &&
-        !tn__forward_is_on(ports[job->balanced].forward)) {
+        !tn__forward_is_on(ports[job->balanced].service.forward)) {
         return;
     }
     for (uint32_t i = 0; i < world->nodes_count; i++) {
@@ -92,7 +92,6 @@ static void send_request(struct tn__job *job)
         .job = job,
         .older = jobs->newest,
         .action = *action,
-        .cookie = TN_LOCK_GUEST_COOKIE | ++jobs->requests_count,
         .process = job->plan.has_balancer ? job->balanced : action->endpoint,
         .request_id = job->client.request_id[0],
         .sent = local_now(job),
@@ -328,6 +327,7 @@ static void guard_command(struct tn__job *job)
 static void carry_out(struct tn__job *job)
 {
     const struct tn__lock_action *action = &job->client.action;
+    tn__lock_client_check(&job->client);
     job->is_active = action->kind != TN_LOCK_DO_NOTHING;
     job->is_unchecked &= job->client.phase != TN_LOCK_PHASE_WAITING;
     job->is_unchecked |= (action->warnings & TN_LOCK_WARN_UNCHECKED) != 0;

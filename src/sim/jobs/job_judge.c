@@ -72,7 +72,10 @@ static bool is_reason_true(const struct tn__job *job)
     case TN_LOCK_WHY_UNKNOWN_ID:
     case TN_LOCK_WHY_EXPIRED:
         return !can_be_renewed(job);
+    case TN_LOCK_WHY_STOPPING:
+        return job->jobs->locks->stops_count > 0 && !can_be_renewed(job);
     case TN_LOCK_WHY_OPERATOR:
+    case TN_LOCK_WHY_HANDED_OVER:
     case TN_LOCK_WHY_FORCED:
         return !job->plan.is_durable && job->jobs->locks->forced_count > 0 && !can_be_renewed(job);
     default: /* no client deletes a job's key or uses its id, and no lease ends early */

@@ -295,7 +295,7 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs)
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__lock_trials_is_voter(world, i)) {
             trial.voters[trial.voters_count++] = i;
-            trial.has_checks &= tn__forward_can_check(jobs->locks->ports[i].forward);
+            trial.has_checks &= tn__forward_can_check(jobs->locks->ports[i].service.forward);
         }
     }
     if (trial.voters_count == 0 || world->violations.count > 0) {

@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "locks/acquire_gate.h"
+#include "locks/lock_words.h"
+#include "service/etcd_stall.h"
 #include "sim/jobs/jobs_internal.h"
 
 #define ALIVE_NS (10 * TN_SECOND)
@@ -13,20 +14,6 @@
 static struct tn__lock_port *port_of(const struct tn__job_request *request)
 {
     return &request->job->jobs->locks->ports[request->process];
-}
-
-static struct tn__forward_identity identity_of(const struct tn__job *job)
-{
-    return (struct tn__forward_identity){.client = {(const uint8_t *)&job->name, 1}};
-}
-
-static struct tn__job_request *find_request(const struct tn__jobs *jobs, uint64_t cookie)
-{
-    struct tn__job_request *request = jobs->newest;
-    while (request->cookie != cookie) {
-        request = request->older;
-    }
-    return request;
 }
 
 static const char *print_id(char text[TN_LOCK_ID_BYTES], struct tn__lock_id id)
@@ -47,7 +34,6 @@ struct tn__lock_id tn__job_parse_id(const char *text)
 static void reply_last(struct tn__job_request *request, struct tn__lock_event event)
 {
     request->has_ended = true;
-    request->lock = (struct tn__lock_id){0};
     tn__job_reply(request, event);
 }
 
@@ -56,94 +42,81 @@ static void reply_kind(struct tn__job_request *request, enum tn__lock_event_kind
     reply_last(request, (struct tn__lock_event){.kind = kind});
 }
 
-static enum tn__lock_event_kind kind_of_refusal(uint8_t verdict, bool is_check)
+static void send_alive(void *context, uint64_t unused)
 {
-    switch (verdict) {
-    case TN__CLIENT_HELD:
-        return TN_LOCK_GOT_HELD;
-    case TN__CLIENT_TIMEOUT:
-        return is_check ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_WAIT_OVER;
-    case TN__CLIENT_UNDECIDED:
-        return is_check ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED;
-    case TN__CLIENT_NO_HOLDING:
-        return TN_LOCK_GOT_NOT_FOUND;
-    case TN__CLIENT_ENDING:
-        return TN_LOCK_GOT_ENDING;
-    default:
-        return TN_LOCK_GOT_UNAVAILABLE;
+    (void)unused;
+    struct tn__job_request *request = context;
+    struct tn__world *world = request->job->jobs->world;
+    if (request->has_ended || request->is_closed) {
+        return;
+    }
+    if (tn__lock_port_serves(port_of(request))) {
+        tn__job_reply(request, (struct tn__lock_event){.kind = TN_LOCK_GOT_ALIVE});
+    }
+    tn__world_wake(world, world->now + ALIVE_NS, send_alive, request, 0);
+}
+
+static void on_keys_read(const struct tn__key_read *read, enum tn__etcd_error denial, bool has_key)
+{
+    struct tn__lock_event event = {.is_in_use = has_key};
+    event.kind = denial == TN_ETCD_ERROR_NONE ? TN_LOCK_GOT_OK : TN_LOCK_GOT_REFUSED;
+    reply_last(read->context, event);
+}
+
+static void take_report(struct tn__job_request *request, const struct tn__lock_answer *answer)
+{
+    const struct tn__forward_reply *report = answer->report;
+    if (answer->is_last) {
+        reply_last(request, request->holder);
+    } else if (tn__lock_report_wins(report, request->is_certain, request->holder.token) &&
+               report->is_held) {
+        request->holder.token = report->version;
+        request->holder.is_check = report->holder.label.count != 0;
     }
 }
 
-static void answer_request(struct tn__job_request *request, const struct tn__client_answer *answer)
+static void take_answer(void *context, uint64_t operation, const struct tn__lock_answer *answer)
 {
-    static const enum tn__lock_event_kind in_session[] = {
-        [TN__CLIENT_GRANTED] = TN_LOCK_GOT_GRANTED,
-        [TN__CLIENT_LEAVING] = TN_LOCK_GOT_ENDING,
-        [TN__CLIENT_LOST] = TN_LOCK_GOT_LOST,
-        [TN__CLIENT_RELEASED] = TN_LOCK_GOT_LOST,
-    };
-    enum tn__lock_operation operation = request->action.operation;
-    bool is_session = operation == TN_LOCK_OP_OPEN_SESSION;
+    struct tn__job_request *request = context;
+    struct tn__world *world = request->job->jobs->world;
+    const struct tn__client_answer *terms = &answer->outcome.answer;
+    const struct tn__span url = answer->outcome.url;
+    if (terms->kind == TN__CLIENT_MUST_READ) {
+        struct tn__key_read read = {answer->request->name, .done = on_keys_read,
+                                    .context = request};
+        tn__lock_port_read(port_of(request), &read);
+        return;
+    }
+    if (answer->method == TN_METHOD_WHO && terms->verdict != TN__CLIENT_STOPPING) {
+        take_report(request, answer);
+        return;
+    }
+    if (terms->kind == TN__CLIENT_QUEUED) {
+        request->is_session = true;
+        tn__job_reply(request, (struct tn__lock_event){.kind = TN_LOCK_GOT_OK});
+        tn__world_wake(world, world->now + ALIVE_NS, send_alive, request, 0);
+    }
     char id[TN_LOCK_ID_BYTES];
     struct tn__lock_event event = {
-        .kind = TN_LOCK_GOT_OK,
-        .is_owner_silent = answer->verdict == TN__CLIENT_UNREACHABLE,
-        .id = print_id(id, answer->lock),
-        .token = answer->token,
-        .valid_ns = answer->valid_ns,
-        .ttl_ns = answer->ttl_ns,
-        .is_adoptable = answer->is_adoptable,
-        .successor = port_of(request)->successor,
-        .why = answer->kind == TN__CLIENT_RELEASED    ? TN_LOCK_WHY_UNLOCKED
-               : answer->verdict == TN__CLIENT_FORCED ? TN_LOCK_WHY_FORCED
-                                                      : TN_LOCK_WHY_EXPIRED,
+        .kind = operation == TN_LOCK_OP_ACQUIRE ? TN_LOCK_GOT_GRANTED : TN_LOCK_GOT_OK,
+        .id = print_id(id, terms->lock),
+        .token = terms->token,
+        .valid_ns = terms->kind == TN__CLIENT_QUEUED ? terms->remaining : terms->valid_ns,
+        .ttl_ns = terms->ttl_ns,
+        .is_adoptable = terms->is_adoptable,
+        .successor = url.count > 0 ? (uint32_t)(url.at[0] - 'a') : request->job->endpoints.count,
     };
-    if (answer->kind == TN__CLIENT_FAILED || (!is_session && answer->verdict != TN__CLIENT_OK)) {
-        event.kind = kind_of_refusal(answer->verdict, operation == TN_LOCK_OP_CHECK_ACQUIRE);
-    } else if (is_session) {
-        event.kind =
-            answer->verdict == TN__CLIENT_MOVED ? TN_LOCK_GOT_MOVED : in_session[answer->kind];
+    const struct tn__lock_words words = tn__lock_words_of(answer, request->is_session);
+    if (!tn__lock_words_decode(words, request->action.operation, &event) && *words.detail != '\0') {
+        event.kind = TN_LOCK_GOT_REFUSED;
     }
-    if (!is_session) {
-        reply_last(request, event);
-        return;
+    request->has_ended = answer->is_last;
+    if (terms->kind != TN__CLIENT_ELSEWHERE) {
+        tn__job_reply(request, event);
     }
-    request->lock = answer->lock; /* it may be one that another member has */
-    tn__job_reply(request, event);
-    if (event.kind != TN_LOCK_GOT_GRANTED && event.kind != TN_LOCK_GOT_ENDING) {
+    if (request->is_session && answer->is_last) {
         reply_kind(request, TN_LOCK_GOT_END);
     }
-}
-
-static void answer_check(struct tn__job_request *request, enum tn__client_verdict verdict)
-{
-    bool is_known = verdict == TN__CLIENT_OK || verdict == TN__CLIENT_HELD;
-    reply_last(request,
-               (struct tn__lock_event){.kind = is_known ? TN_LOCK_GOT_OK : TN_LOCK_GOT_UNAVAILABLE,
-                                       .is_in_use = verdict == TN__CLIENT_HELD,
-                                       .is_impossible = verdict == TN__CLIENT_UNCHECKED});
-}
-
-static void take_answer(void *jobs, const struct tn__forward_caller *caller,
-                        const struct tn__client_answer *answer)
-{
-    struct tn__job_request *request = find_request(jobs, caller->cookie);
-    enum tn__lock_operation operation = request->action.operation;
-    if (request->has_ended || !tn__lock_same_slot(request->lock, caller->lock)) {
-        return;
-    }
-    if (operation == TN_LOCK_OP_CHECK_QUERY || operation == TN_LOCK_OP_CHECK_STALL) {
-        answer_check(request, answer->verdict);
-    } else {
-        answer_request(request, answer);
-    }
-}
-
-static bool identify(void *jobs, uint64_t cookie, struct tn__forward_identity *identity)
-{
-    const struct tn__job_request *request = find_request(jobs, cookie);
-    *identity = identity_of(request->job);
-    return !request->has_ended;
 }
 
 /* After a crash the connections are reset. After a loss of power they are silent. */
@@ -164,24 +137,10 @@ static void end_connections(void *context, uint32_t process)
 
 struct tn__lock_guests tn__job_port_guests(struct tn__jobs *jobs)
 {
-    return (struct tn__lock_guests){jobs, take_answer, identify, end_connections};
+    return (struct tn__lock_guests){jobs, end_connections};
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */
-
-static void send_alive(void *context, uint64_t unused)
-{
-    (void)unused;
-    struct tn__job_request *request = context;
-    struct tn__world *world = request->job->jobs->world;
-    if (request->has_ended || request->is_closed) {
-        return;
-    }
-    if (tn__lock_port_serves(port_of(request))) {
-        tn__job_reply(request, (struct tn__lock_event){.kind = TN_LOCK_GOT_ALIVE});
-    }
-    tn__world_wake(world, world->now + ALIVE_NS, send_alive, request, 0);
-}
 
 static struct tn_lease_view view_at(const struct tn__world *world, uint32_t process)
 {
@@ -190,134 +149,46 @@ static struct tn_lease_view view_at(const struct tn__world *world, uint32_t proc
     return is_known ? view : (struct tn_lease_view){0};
 }
 
-/* In a world without a cluster log, only the lease machine has the voters. */
-static bool refuses_acquire(const struct tn__job_request *request)
+/* As in /v1/who, the answer begins with what this member knows. */
+static void begin_report(struct tn__job_request *request)
 {
-    const struct tn__world *world = request->job->jobs->world;
-    const struct tn__world_process *process = &world->processes[request->process];
-    struct tn__roster roster = process->replica->members.roster;
-    if (world->options.changes == 0) {
-        struct tn_lease_status status;
-        tn_lease_status(process->lease, tn__world_local(world, request->process), &status);
-        roster =
-            (struct tn__roster){.version = 1, .voters = status.voters, .followers = ~status.voters};
-    }
-    const struct tn__acquire_gate gate = {
-        .roster = &roster,
-        .self = process->member,
-        .connected = 1U << process->member | process->replica->frames.connected[TN_CHANNEL_CONTROL],
-        .has_left = process->greeting.removed};
-    return tn__acquire_gate_decide(&gate, request->action.id[0] != '\0') != TN_ACQUIRE_ADMITTED;
+    const struct tn__lock_port *port = port_of(request);
+    const struct tn_lease_view lease = view_at(request->job->jobs->world, request->process);
+    struct tn__lease_clients_view view;
+    tn__lease_clients_who(port->queue, 0, TN_JOBS_LOCK, 1, tn__lock_port_now(port), &view);
+    request->is_certain = lease.certain != 0;
+    request->holder.kind = TN_LOCK_GOT_OK;
+    request->holder.token = view.held ? lease.token : 0;
+    request->holder.is_check = view.held && view.label_bytes != 0;
 }
 
-static void acquire(struct tn__job_request *request)
+static void call_service(struct tn__job_request *request, enum tn__lock_method method)
 {
-    struct tn__jobs *jobs = request->job->jobs;
-    struct tn__lock_port *port = port_of(request);
-    bool is_check = request->action.operation == TN_LOCK_OP_CHECK_ACQUIRE;
-    bool adopts = request->action.id[0] != '\0';
-    const struct tn__lock_id fresh = {.high = tn__random_next(&jobs->random)};
-    const struct tn__client_acquire call = {
-        .cookie = request->cookie,
-        .now = tn__lock_port_now(port),
-        .wait_ns = request->action.wait_ns,
+    static const struct tn__short_name name = {1, TN_JOBS_LOCK};
+    const struct tn__lock_action *action = &request->action;
+    bool is_check = action->operation == TN_LOCK_OP_CHECK_ACQUIRE;
+    bool has_id = method == TN_METHOD_RENEW || method == TN_METHOD_RELEASE;
+    const struct tn__lock_user user = {take_answer, request, action->operation,
+                                       .name = request->job->name};
+    const struct tn__lock_request call = {
+        .method = method,
+        .is_session = action->operation == TN_LOCK_OP_OPEN_SESSION,
+        .adopts = action->id[0] != '\0',
+        .name = tn__lock_text(TN_JOBS_LOCK, !has_id || action->names_lock),
+        .label = tn__lock_text(CHECK_LABEL, is_check),
+        .request_id = {(const uint8_t *)&request->request_id, sizeof(request->request_id)},
+        .lock = tn__job_parse_id(action->id),
+        .wait_ns = action->wait_ns,
         .ttl_ns = is_check ? TN_KIND_TTL_NS : 0,
-        .secret = adopts ? tn__job_parse_id(request->action.id) : fresh,
-        .adopts = adopts,
-        .client = tn__lock_client_key(request->job->name),
-        .request = request->request_id,
-        .name_bytes = 1,
-        .label_bytes = is_check,
-        .client_bytes = 1,
-        .request_bytes = sizeof(request->request_id),
-        .name = TN_JOBS_LOCK,
-        .label = CHECK_LABEL,
-        .address = "",
-        .client_name = &request->job->name,
-        .request_text = (const char *)&request->request_id,
-    };
-    struct tn__client_place place;
-    struct tn__client_answer refused;
-    struct tn__lease_clients_output output;
-    char id[TN_LOCK_ID_BYTES];
-    tn__lease_clients_use_time(port->queue, 0,
-                               jobs->world->processes[request->process].replica->lease_ns[0]);
-    if (tn__lease_clients_acquire(port->queue, &call, &place, &refused, &output) != TN__CLIENT_OK) {
-        reply_kind(request, kind_of_refusal(refused.verdict, is_check));
-        tn__lock_port_carry_out(port, &output);
-        return;
-    }
-    request->lock = place.lock;
-    if (!is_check) {
-        tn__job_reply(request, (struct tn__lock_event){.kind = TN_LOCK_GOT_OK});
-        tn__job_reply(request, (struct tn__lock_event){
-                                   .kind = TN_LOCK_GOT_QUEUED,
-                                   .id = print_id(id, place.lock),
-                                   .valid_ns = view_at(jobs->world, request->process).remaining});
-        tn__world_wake(jobs->world, jobs->world->now + ALIVE_NS, send_alive, request, 0);
-    }
-    tn__forward_acquired(port->forward, place.lock, call.client, call.now);
-    tn__lock_port_carry_out(port, &output);
-}
-
-static void call_by_id(struct tn__job_request *request, enum tn__forward_operation operation)
-{
-    struct tn__lock_port *port = port_of(request);
-    struct tn__lock_id lock = tn__job_parse_id(request->action.id);
-    uint64_t key = tn__lock_client_key(request->job->name);
-    tn_time now = tn__lock_port_now(port);
-    bool has_name = request->action.names_lock;
-    if (has_name || tn__lock_is_foreign(port->queue, lock)) {
-        const struct tn__forward_request forwarded = {
-            .operation = (uint8_t)(has_name ? TN_FORWARD_RELEASE_ALL : operation),
-            .lock = lock,
-            .name = {(const uint8_t *)TN_JOBS_LOCK, has_name}};
-        const struct tn__forward_caller caller = {.cookie = request->cookie};
-        tn__forward_submit(port->forward, &forwarded, &caller, now);
-        tn__lock_port_plan_timer(port);
-        return;
-    }
-    struct tn__lease_clients_output output = {0};
-    struct tn__client_answer answer = {0};
-    enum tn__client_verdict verdict =
-        operation == TN_FORWARD_RELEASE
-            ? tn__lease_clients_release(port->queue, lock, key, now, &output)
-            : tn__lease_clients_renew(port->queue, lock, key, 0, now, &answer);
-    answer.verdict = (uint8_t)verdict;
-    answer_request(request, &answer);
-    tn__lock_port_carry_out(port, &output);
-}
-
-static void ask_members(struct tn__job_request *request, enum tn__forward_operation operation)
-{
-    struct tn__lock_port *port = port_of(request);
-    const struct tn__forward_caller caller = {.cookie = request->cookie};
-    if (!tn__forward_can_check(port->forward) || request->job->plan.is_former) {
+        .names_count = 1,
+        .names = &name};
+    if (request->job->plan.is_former &&
+        (method == TN_METHOD_PLAIN || method == TN_METHOD_STALLED)) {
         reply_kind(request,
-                   operation == TN_FORWARD_QUERY ? TN_LOCK_GOT_REFUSED : TN_LOCK_GOT_UNAVAILABLE);
-    } else if (!tn__forward_check_name(port->forward, operation, tn__span_of(TN_JOBS_LOCK), &caller,
-                                       tn__lock_port_now(port))) {
-        reply_kind(request, TN_LOCK_GOT_UNAVAILABLE);
+                   method == TN_METHOD_PLAIN ? TN_LOCK_GOT_REFUSED : TN_LOCK_GOT_UNAVAILABLE);
+    } else {
+        tn__lock_port_request(port_of(request), user, call);
     }
-    tn__lock_port_plan_timer(port);
-}
-
-/* The holder, as the running members would report it. */
-static struct tn__lock_event find_holder(const struct tn__jobs *jobs)
-{
-    for (uint32_t i = 0; i < jobs->world->nodes_count; i++) {
-        const struct tn__lock_port *port = &jobs->locks->ports[i];
-        struct tn__lease_clients_view view = {0};
-        if (tn__lock_port_serves(port)) {
-            tn__lease_clients_who(port->queue, 0, TN_JOBS_LOCK, 1, tn__lock_port_now(port), &view);
-        }
-        if (view.held) {
-            return (struct tn__lock_event){.kind = TN_LOCK_GOT_OK,
-                                           .token = view_at(jobs->world, i).token,
-                                           .is_check = view.label_bytes != 0};
-        }
-    }
-    return (struct tn__lock_event){.kind = TN_LOCK_GOT_OK};
 }
 
 /* Probes and other requests that change nothing. */
@@ -384,27 +255,28 @@ void tn__job_port_serve(void *context, uint64_t unused)
     switch (request->action.operation) {
     case TN_LOCK_OP_OPEN_SESSION:
     case TN_LOCK_OP_CHECK_ACQUIRE:
-        if (refuses_acquire(request)) {
-            reply_kind(request, TN_LOCK_GOT_UNAVAILABLE);
-        } else {
-            acquire(request);
-        }
+    case TN_LOCK_OP_ACQUIRE:
+        call_service(request, TN_METHOD_ACQUIRE);
+        break;
+    case TN_LOCK_OP_CHECK_KEYS:
+        call_service(request, TN_METHOD_DURABLE);
         break;
     case TN_LOCK_OP_CHECK_QUERY:
-        ask_members(request, TN_FORWARD_QUERY);
+        call_service(request, TN_METHOD_PLAIN);
         break;
     case TN_LOCK_OP_CHECK_STALL:
-        ask_members(request, TN_FORWARD_STALL);
+        call_service(request, TN_METHOD_STALLED);
         break;
     case TN_LOCK_OP_CHECK_HOLDER:
-        reply_last(request, find_holder(request->job->jobs));
+        begin_report(request);
+        call_service(request, TN_METHOD_WHO);
         break;
     case TN_LOCK_OP_RENEW:
-        call_by_id(request, TN_FORWARD_RENEW);
+        call_service(request, TN_METHOD_RENEW);
         break;
     case TN_LOCK_OP_RELEASE:
     case TN_LOCK_OP_CHECK_RELEASE:
-        call_by_id(request, TN_FORWARD_RELEASE);
+        call_service(request, TN_METHOD_RELEASE);
         break;
     default:
         report(request);
@@ -416,19 +288,8 @@ void tn__job_port_hang_up(void *context, uint64_t unused)
 {
     (void)unused;
     struct tn__job_request *request = context;
-    struct tn__lock_port *port = port_of(request);
-    if (!reaches_port(request, tn__job_port_hang_up)) {
-        return;
-    }
-    request->has_ended = true;
-    if (tn__lock_is_foreign(port->queue, request->lock)) {
-        const struct tn__forward_caller caller = {.cookie = request->cookie, .lock = request->lock};
-        const struct tn__forward_identity identity = identity_of(request->job);
-        tn__forward_gone(port->forward, &caller, &identity);
-    } else if (!tn__lock_is_none(request->lock)) {
-        struct tn__lease_clients_output output;
-        tn__lease_clients_gone(port->queue, request->lock, tn__lock_client_key(request->job->name),
-                               tn__lock_port_now(port), &output);
-        tn__lock_port_carry_out(port, &output);
+    if (reaches_port(request, tn__job_port_hang_up)) {
+        request->has_ended = true;
+        tn__lock_port_hang_up(port_of(request), request, request->action.operation);
     }
 }

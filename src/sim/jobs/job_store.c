@@ -167,7 +167,6 @@ bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns)
         [TN_LOCK_OP_READ_QUEUE] = "KV/Txn",
         [TN_LOCK_OP_OPEN_WATCH] = "Watch/Watch",
         [TN_LOCK_OP_READ_BLOCKER] = "KV/Range",
-        [TN_LOCK_OP_CHECK_KEYS] = "KV/Range",
         [TN_LOCK_OP_CHECK_QUEUE] = "KV/Range",
     };
     const struct tn__jobs *jobs = request->job->jobs;

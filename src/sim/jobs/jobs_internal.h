@@ -51,16 +51,17 @@ struct tn__job_request {
     struct tn__job *job;
     struct tn__job_request *older;
     struct tn__lock_action action;
-    uint32_t cookie;
     uint32_t process;
     uint64_t request_id;
-    tn_time sent;            /* on the job's clock */
-    tn_time answerable_at;   /* real: no answer can arrive sooner */
-    bool has_balancer;       /* then the member sees only late that the job has closed it */
-    bool is_connecting;      /* it is not sent yet: see `yields_to_renewal` */
-    bool is_closed;          /* by the job */
-    bool has_ended;          /* by the member */
-    struct tn__lock_id lock; /* that the member has for this connection */
+    tn_time sent;                 /* on the job's clock */
+    tn_time answerable_at;        /* real: no answer can arrive sooner */
+    bool has_balancer;            /* then the member sees only late that the job has closed it */
+    bool is_connecting;           /* it is not sent yet: see `yields_to_renewal` */
+    bool is_closed;               /* by the job */
+    bool has_ended;               /* by the member */
+    bool is_session;              /* the member has begun its stream */
+    bool is_certain;              /* CHECK_HOLDER: the member is sure of the owner */
+    struct tn__lock_event holder; /* CHECK_HOLDER: the answer so far */
     struct tn__world_stream *call;
     const void *response; /* of `call` */
 };
@@ -121,7 +122,6 @@ struct tn__jobs {
     uint64_t random;
     tn_time ttl_ns; /* of durable locks */
     bool is_stopped;
-    uint32_t requests_count;
     struct tn__job_request *newest;
     struct tn__jobs_counts counts;
     struct tn__job_steadiness steadiness;

@@ -49,10 +49,10 @@ static void run_for(struct forward_trials *trials, tn_time span)
 static void acquire(struct forward_trials *trials, uint32_t client, uint32_t process,
                     tn_time wait_ns, bool is_repeated)
 {
-    const struct tn__lock_request request = {.process = process,
-                                             .wait_ns = wait_ns,
-                                             .ttl_ns = trials->long_ns,
-                                             .is_repeated = is_repeated};
+    const struct tn__scripted_acquire request = {.process = process,
+                                                 .wait_ns = wait_ns,
+                                                 .ttl_ns = trials->long_ns,
+                                                 .is_repeated = is_repeated};
     trials->is_answered[client] = false;
     tn__lock_clients_acquire(trials->clients, client, &request);
 }

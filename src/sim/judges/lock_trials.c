@@ -155,11 +155,11 @@ static void acquire(struct tn__lock_trials *trials, uint32_t number, tn_time wai
     entrant->is_waiting = true;
     entrant->asked = trials->world->now;
     judge_promptness(trials);
-    const struct tn__lock_request request = {.process = entrant->process,
-                                             .priority = entrant->priority,
-                                             .wait_ns = wait_ns,
-                                             .ttl_ns =
-                                                 2ULL * TURN_LEASES * trials->options.lease_ns};
+    const struct tn__scripted_acquire request = {.process = entrant->process,
+                                                 .priority = entrant->priority,
+                                                 .wait_ns = wait_ns,
+                                                 .ttl_ns =
+                                                     2ULL * TURN_LEASES * trials->options.lease_ns};
     tn__lock_clients_acquire(trials->clients, number, &request);
 }
 

@@ -160,6 +160,10 @@ static void give_outcome(struct tn__world_errand *errand)
 {
     struct tn__etcd_ask *ask = errand->waiter;
     uint32_t count = count_calls(errand->host);
+    for (const struct tn__etcd_ask *other = ask;
+         other->state == TN_ETCD_ASK_READS && other->after != NULL; other = other->after) {
+        count += other->after->avoids_read_lease; /* a read of a lock's keys is no call */
+    }
     ask->attempt = NULL;
     tn__service_outcome(ask, errand->error, errand->slot, now_of(errand->host));
     tn__sim_service_turned(errand->host, count);

@@ -3,6 +3,7 @@
 
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/locks/tool_exchange.h"
+#include "locks/lock_words.h"
 
 #define LABEL "check of a durable lock"
 
@@ -62,6 +63,15 @@ static bool has_read_result(int status, const json_t *json)
     return status == 401 || status == 403 || json_is_boolean(json_object_get(json, "in_use"));
 }
 
+static struct tn__lock_words words_of(const json_t *json)
+{
+    const char *flag = tn__tool_flag(json, "in_use")       ? "in_use"
+                       : tn__tool_flag(json, "stalled")    ? "stalled"
+                       : tn__tool_flag(json, "restarting") ? "restarting"
+                                                           : "";
+    return (struct tn__lock_words){"", tn__tool_text(json, "error", flag)};
+}
+
 void tn__exchange_check(struct tn__exchange *exchange)
 {
     struct tn__lock_event *event = &exchange->event;
@@ -80,24 +90,20 @@ void tn__exchange_check(struct tn__exchange *exchange)
     } else if (status >= 500 || tn__verdict_of(TN_OK, status, json) != TN_ANSWER_FINAL) {
         tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "", "%.100s: %.400s", node->endpoint,
                           tn__refusal_message(json));
+    } else if (tn__lock_words_decode(words_of(json), exchange->action->operation, event)) {
+        event->text =
+            tn__tool_flag(json, "restarting") ? "too many members have just started" : NULL;
     } else if (status != 200) {
-        bool is_held = strcmp(tn__tool_text(json, "error", ""), "held") == 0;
-        event->kind = is_held ? TN_LOCK_GOT_HELD : TN_LOCK_GOT_REFUSED;
+        event->kind = TN_LOCK_GOT_REFUSED;
     } else if (exchange->action->operation == TN_LOCK_OP_CHECK_QUEUE) {
         if (!tn__exchange_queue(exchange, json)) {
             event->kind = TN_LOCK_GOT_UNAVAILABLE; /* a refusal would skip the check */
         }
-    } else if (tn__tool_flag(json, "restarting")) {
-        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "",
-                          "too many members have just started");
-        event->is_impossible = true;
     } else {
-        event->is_in_use = tn__tool_flag(json, "in_use");
         event->id = tn__tool_text(json, "holding", "");
         event->token = shows_holder(json) ? (uint64_t)tn__tool_number(json, "token", 0) : 0;
         event->is_check = json_object_get(json, "holder") != NULL && !shows_holder(json);
-        event->is_impossible =
-            tn__tool_flag(json, "stalled") || tn__tool_number(json, "restart_wait_ms", 0) > 0;
+        event->is_impossible = tn__tool_number(json, "restart_wait_ms", 0) > 0;
     }
     if (exchange->action->operation == TN_LOCK_OP_CHECK_STALL &&
         (event->kind == TN_LOCK_GOT_OK || event->kind == TN_LOCK_GOT_REFUSED) &&

@@ -6,6 +6,7 @@
 #include "cmd/cmd_outer.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/locks/tool_exchange.h"
+#include "locks/lock_words.h"
 
 static bool has_text(const struct tn__exchange *exchange, const char *field, const char *text)
 {
@@ -27,62 +28,51 @@ static void decode_grant(struct tn__exchange *exchange)
                    tn__tool_text(grant, "table", table == NULL ? "" : table));
 }
 
+/* False: the table of words has no row for this answer. */
+static bool decode_words(struct tn__exchange *exchange, enum tn__lock_operation operation)
+{
+    const json_t *json = exchange->answer.json;
+    const struct tn__lock_words words = {
+        tn__tool_text(json, "event", ""),
+        tn__tool_text(json, "error", tn__tool_text(json, "reason", ""))};
+    return tn__lock_words_decode(words, operation, &exchange->event);
+}
+
 /* The error of an acquire, as an answer or as the last line of a session. */
 static void decode_failure(struct tn__exchange *exchange)
 {
-    bool is_adoption = exchange->keeper->client.session.may_be_adopted;
-    if (has_text(exchange, "error", "held")) {
-        exchange->event.kind = TN_LOCK_GOT_HELD;
-    } else if (has_text(exchange, "error", "timeout")) {
-        exchange->event.kind = TN_LOCK_GOT_WAIT_OVER;
-    } else if (has_text(exchange, "error", "no_holding") && is_adoption) {
-        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
-    } else if (has_text(exchange, "error", "ending") && is_adoption) {
-        exchange->event.kind = TN_LOCK_GOT_ENDING;
-    } else if (has_text(exchange, "error", "undecided")) {
-        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "undecided", "%s",
-                          tn__refusal_message(exchange->answer.json));
-    } else {
+    bool is_known = decode_words(exchange, TN_LOCK_OP_ACQUIRE);
+    enum tn__lock_event_kind kind = exchange->event.kind;
+    bool has_ended = kind == TN_LOCK_GOT_NOT_FOUND || kind == TN_LOCK_GOT_ENDING;
+    if (!is_known || kind == TN_LOCK_GOT_UNAVAILABLE ||
+        (has_ended && !exchange->keeper->client.session.may_be_adopted)) {
         tn__exchange_refusal(exchange);
+    } else if (kind == TN_LOCK_GOT_REFUSED) {
+        tn__exchange_fail(exchange, kind, "undecided", "%s",
+                          tn__refusal_message(exchange->answer.json));
     }
-}
-
-static void decode_end(struct tn__exchange *exchange, enum tn__lock_event_kind kind)
-{
-    tn__exchange_fail(exchange, kind, "", "its server has lost it: %.150s",
-                      tn__tool_text(exchange->answer.json, "reason", ""));
-    exchange->event.why = has_text(exchange, "event", "released")       ? TN_LOCK_WHY_UNLOCKED
-                          : has_text(exchange, "reason", "stopping")    ? TN_LOCK_WHY_STOPPING
-                          : has_text(exchange, "reason", "handed_over") ? TN_LOCK_WHY_HANDED_OVER
-                          : has_text(exchange, "reason", "forced")      ? TN_LOCK_WHY_FORCED
-                          : has_text(exchange, "reason", "expired")     ? TN_LOCK_WHY_EXPIRED
-                                                                        : TN_LOCK_WHY_REFUSED;
 }
 
 void tn__exchange_session_line(struct tn__exchange *exchange)
 {
     const struct tn__tool *tool = exchange->keeper->tool;
     struct tn__lock_event *event = &exchange->event;
-    if (has_text(exchange, "reason", "moved")) {
-        event->kind = TN_LOCK_GOT_MOVED;
+    (void)decode_words(exchange, TN_LOCK_OP_OPEN_SESSION); /* an unknown line stays OK */
+    if (has_text(exchange, "event", "failed")) {
+        decode_failure(exchange);
+    } else if (event->kind == TN_LOCK_GOT_MOVED) {
         while (event->successor < tool->nodes_count &&
                !has_text(exchange, "url", tool->nodes[event->successor].endpoint)) {
             event->successor++;
         }
-    } else if (has_text(exchange, "event", "queued")) {
-        event->kind = TN_LOCK_GOT_QUEUED;
+    } else if (event->kind == TN_LOCK_GOT_QUEUED) {
         event->id = tn__tool_text(exchange->answer.json, "holding", "");
         event->valid_ns = tn__exchange_time(exchange, "remaining_ms");
-    } else if (has_text(exchange, "event", "granted")) {
+    } else if (event->kind == TN_LOCK_GOT_GRANTED) {
         decode_grant(exchange);
-    } else if (has_text(exchange, "event", "failed")) {
-        decode_failure(exchange);
-    } else if (has_text(exchange, "event", "alive")) {
-        event->kind = TN_LOCK_GOT_ALIVE;
-    } else if (has_text(exchange, "event", "ending")) {
-        decode_end(exchange, TN_LOCK_GOT_ENDING);
-    } else if (has_text(exchange, "event", "lost") || has_text(exchange, "event", "released")) {
-        decode_end(exchange, TN_LOCK_GOT_LOST);
+    } else if (event->kind == TN_LOCK_GOT_ENDING || event->kind == TN_LOCK_GOT_LOST) {
+        tn__exchange_fail(exchange, event->kind, "", "its server has lost it: %.150s",
+                          tn__tool_text(exchange->answer.json, "reason", ""));
     }
 }
 
@@ -188,10 +178,8 @@ static void renew(struct tn__exchange *exchange)
         exchange->event.is_adoptable = tn__tool_flag(answer->json, "adoptable");
     } else if (answer->status == 404) {
         exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
-    } else if (has_text(exchange, "error", "ending")) {
-        exchange->event.kind = TN_LOCK_GOT_ENDING;
-    } else {
-        exchange->event.is_owner_silent = has_text(exchange, "error", "unreachable");
+    } else if (!decode_words(exchange, TN_LOCK_OP_RENEW) ||
+               exchange->event.kind != TN_LOCK_GOT_ENDING) {
         tn__exchange_fail(exchange,
                           answer->status >= 500 ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED, "",
                           "%.100s: %.300s", exchange->node->endpoint,

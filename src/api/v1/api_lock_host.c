@@ -1,12 +1,10 @@
-/* See api_forward.h. */
+/* The host of the lock service (locks/server/lock_service.h) at the client port. It applies this
+ * member's rules of access, and hands answers to the files that write them. */
 #define _GNU_SOURCE
-#include "api/v1/api_forward.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "api/port/api.h"
-#include "api/v1/api_durable.h"
 #include "api/v3/etcd_host.h"
 #include "locks/durable_queue.h"
 #include "os/clock.h"
@@ -14,6 +12,7 @@
 #include "os/entropy.h"
 #include "os/memory.h"
 #include "replica/peers/replica_relay.h"
+#include "replica/replica_view.h"
 
 _Static_assert(TN_API_CLIENT_BYTES_MAX == TN_FORWARD_CLIENT_BYTES_MAX, "a client's name fits");
 _Static_assert(TN__HTTP_AUTHORIZATION_BYTES_MAX == TN_FORWARD_TOKEN_BYTES_MAX, "a token fits");
@@ -35,35 +34,49 @@ static void send_note(void *context, tn_node_id to, struct tn__span note)
     tn__node_route_note(api->node, to, note);
 }
 
-static void carry_out(void *context, const struct tn__lease_clients_output *output)
+static struct tn__lock_gate get_gate(void *context)
 {
-    tn__api_carry_out(context, output);
+    const struct tn_node *node = ((const struct tn__api *)context)->node;
+    const struct tn__node_config *config = tn__node_config_of(node);
+    return (struct tn__lock_gate){.self = 1U << config->self,
+                                  .voters = tn__roster_voters(&config->roster),
+                                  .barred = config->roster.followers | config->roster.held,
+                                  .connected =
+                                      tn__replica_view(tn__node_replica_of(node)).connected,
+                                  .has_left = tn__node_greeting_of(node)->removed};
 }
 
-/* ---- At the origin --------------------------------------------------------------------------- */
-
-struct tn__forward_caller tn__api_forward_begin(struct tn__connection *connection)
+static bool request_lease(void *context, const struct tn_request *request)
 {
-    connection->ticket = ++connection->api->tickets;
-    connection->state = TN_API_WAITING;
-    return (struct tn__forward_caller){.cookie =
-                                           (uint64_t)connection->ticket << 32 | connection->slot};
-}
-
-/* NULL: the request is over. */
-static struct tn__connection *connection_of(const struct tn__api *api,
-                                            const struct tn__forward_caller *caller)
-{
-    uint32_t slot = (uint32_t)caller->cookie;
-    struct tn__connection *connection = slot < api->slots_count ? api->connections[slot] : NULL;
-    if (connection == NULL || !tn__lock_equal(connection->lock, caller->lock)) {
-        return NULL;
+    const struct tn__api *api = context;
+    int error = tn__node_request(api->node, request);
+    if (error != 0 && error != TN_ERROR_CLOSED) {
+        tn__node_log(api->node, TN_LEVEL_ERROR, "a request of a client was not carried out: %s",
+                     tn_strerror(error));
     }
-    bool waits = connection->state == TN_API_WAITING && connection->ticket == caller->cookie >> 32;
-    return waits || !tn__lock_is_none(caller->lock) ? connection : NULL;
+    return error == 0;
 }
 
-struct tn__forward_identity tn__api_identity(const struct tn__connection *connection)
+static void send_lock(void *context, tn_node_id to, const struct tn__moved_lock *lock)
+{
+    tn__node_send_lock(((const struct tn__api *)context)->node, to, lock);
+}
+
+static bool draw_secret(void *context, struct tn__lock_id *secret)
+{
+    (void)context;
+    return tn__entropy_draw(secret, sizeof(*secret)) == 0;
+}
+
+static bool program_uses(void *context, uint8_t table, struct tn__span name)
+{
+    struct tn_node *node = ((const struct tn__api *)context)->node;
+    return tn__node_lease_find(node, table, (const char *)name.at, (uint32_t)name.count) != NULL;
+}
+
+/* ---- Connections ----------------------------------------------------------------------------- */
+
+static struct tn__forward_identity identity_of(const struct tn__connection *connection)
 {
     struct tn__forward_identity identity = {.client = tn__span_of(connection->client),
                                             .user = tn__span_of(connection->user),
@@ -79,77 +92,54 @@ struct tn__forward_identity tn__api_identity(const struct tn__connection *connec
     return identity;
 }
 
-static bool identify(void *context, const struct tn__forward_caller *caller,
-                     struct tn__forward_identity *identity)
+static struct tn__forward_identity identify(void *context, uint32_t slot)
 {
-    const struct tn__connection *connection = connection_of(context, caller);
-    if (connection != NULL) {
-        *identity = tn__api_identity(connection);
-    }
-    return connection != NULL;
+    return identity_of(((const struct tn__api *)context)->connections[slot]);
 }
 
-static void report(void *context, const struct tn__forward_caller *caller, tn_node_id from,
-                   const struct tn__forward_reply *reply)
+static bool has_lost_access(void *context, uint32_t slot, struct tn__span name)
 {
-    struct tn__connection *connection = connection_of(context, caller);
-    if (connection != NULL) {
-        tn__api_who_report(connection, caller->item, from, reply);
-    }
+    return tn__api_has_lost_access(((const struct tn__api *)context)->connections[slot], name);
 }
 
-static void finish(void *context, const struct tn__forward_caller *caller,
-                   const struct tn__forward_outcome *outcome)
+static void render(void *context, uint32_t slot, const struct tn__lock_answer *answer)
 {
-    struct tn__connection *connection = connection_of(context, caller);
-    if (connection == NULL) {
-        return;
+    struct tn__connection *connection = ((const struct tn__api *)context)->connections[slot];
+    bool stops = answer->outcome.answer.verdict == TN__CLIENT_STOPPING;
+    connection->request.keep_alive &= !stops;
+    tn__api_render *write = stops || answer->method <= TN_METHOD_RELEASE ? tn__api_render_lock
+                            : answer->method == TN_METHOD_END            ? tn__api_render_end
+                            : answer->method == TN_METHOD_MOVE           ? tn__api_render_leader
+                            : answer->method == TN_METHOD_WHO            ? tn__api_render_who
+                                                                         : tn__api_render_check;
+    write(connection, answer);
+}
+
+void tn__api_lock_request(struct tn__api_call *call, const struct tn__api_name *name,
+                          struct tn__lock_request *request)
+{
+    if (call->connection->stream == NULL) {
+        return; /* it is closed, and has no slot any more */
     }
-    switch (outcome->operation) {
-    case TN_FORWARD_FIND:
-    case TN_FORWARD_EVENT:
-        connection->lock = outcome->answer.lock; /* it may be one that FIND has found */
-        tn__api_lock_deliver(context, &outcome->answer, outcome->url);
-        break;
-    case TN_FORWARD_WHO:
-        tn__api_who_finish(connection, outcome);
-        break;
-    case TN_FORWARD_QUERY:
-    case TN_FORWARD_STALL:
-        tn__api_check_finish(connection, outcome);
-        break;
-    case TN_FORWARD_END:
-        tn__api_end_finish(connection, outcome);
-        break;
-    case TN_FORWARD_MOVE:
-        tn__api_leader_finish(connection, outcome);
-        break;
-    default:
-        tn__api_lock_finish(connection, outcome);
-        break;
+    if (name != NULL) {
+        request->table = name->table;
+        request->name = tn__lock_text(name->lease.bytes, name->lease.length);
+        request->whole_name = tn__lock_text(name->text, name->bytes);
+    }
+    uint32_t slot = call->connection->slot;
+    tn__lock_service_request(&call->api->locks, slot, request, call->now);
+    if (call->api->locks.connections[slot].state == TN_CONNECTION_WAITING) {
+        call->connection->state = TN_API_WAITING;
     }
 }
 
-void tn__api_forward_refuse(struct tn__connection *connection,
-                            const struct tn__forward_outcome *outcome)
+void tn__api_lock_gone(struct tn__connection *connection)
 {
-    const struct tn__client_answer *answer = &outcome->answer;
-    tn__api_refuse(connection, &(struct tn__api_refusal){.verdict = answer->verdict,
-                                                         .owner = outcome->member,
-                                                         .name = answer->name,
-                                                         .name_bytes = answer->name_bytes});
+    const struct tn__forward_identity identity = identity_of(connection);
+    tn__lock_service_closed(&connection->api->locks, connection->slot, &identity, tn__clock_now());
 }
 
 /* ---- At the owner ---------------------------------------------------------------------------- */
-
-static struct tn__client_keys get_keys(void *context, const struct tn__forward_request *request)
-{
-    const struct tn__span client = request->identity.client;
-    const struct tn__span request_id = request->request_id;
-    return (struct tn__client_keys){
-        .client = tn__api_client_key(context, (const char *)client.at, client.count),
-        .request = tn__api_request_key(context, (const char *)request_id.at, request_id.count)};
-}
 
 /* As the route of the client's request has it (api_routes.c). */
 static enum tn__right right_of(const struct tn__forward_request *request)
@@ -239,26 +229,21 @@ static uint64_t get_leader_version(void *context, uint32_t group)
     return leads ? status.leader_version : 0;
 }
 
-static void operate(void *context, const struct tn__forward_request *request,
-                    struct tn__forward_reply *reply)
+static void reveal_name(void *context, tn_node_id to, struct tn__span lease)
 {
-    const struct tn__api *api = context;
-    const struct tn__node_config *config = tn__node_config_of(api->node);
-    if (request->successor == config->ids[config->self]) {
-        reply->verdict = TN__CLIENT_HELD;
-    } else if (request->successor != 0 &&
-               tn__roster_find(&config->roster, request->successor) < 0) {
-        reply->verdict = TN__CLIENT_NO_SUCCESSOR;
-    } else if (request->operation == TN_FORWARD_END) {
-        tn__api_end_operate(context, request, reply);
+    if (to == 0) {
+        tn__hints_announce_name(context, (const char *)lease.at, lease.count);
     } else {
-        tn__api_leader_operate(context, request, reply);
+        tn__hints_send_name(context, to, (const char *)lease.at, lease.count);
     }
 }
 
-static void reveal_name(void *context, tn_node_id to, struct tn__span lease)
+static enum tn__store_use get_store_use(void *context)
 {
-    tn__hints_send_name(context, to, (const char *)lease.at, lease.count);
+    const struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    return store == NULL                    ? TN_STORE_NOT_OFFERED
+           : atomic_load(&store->is_wanted) ? TN_STORE_IN_USE
+                                            : TN_STORE_UNUSED;
 }
 
 static bool is_stalled(void *context, struct tn__span name)
@@ -276,7 +261,7 @@ static void on_keys_read(const struct tn__key_read *read, enum tn__etcd_error de
         verdict = denial == TN_ETCD_ERROR_PERMISSION_DENIED ? TN__CLIENT_FORBIDDEN
                                                             : TN__CLIENT_UNAUTHORIZED;
     }
-    tn__forward_keys_read(api->forward, read->origin, read->number, read->sent, verdict);
+    tn__forward_keys_read(api->locks.forward, read->origin, read->number, read->sent, verdict);
 }
 
 static void read_keys(void *context, tn_node_id origin, const struct tn__forward_request *request)
@@ -298,40 +283,62 @@ static void read_keys(void *context, tn_node_id origin, const struct tn__forward
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
-int tn__api_forward_open(struct tn__api *api)
+static const struct tn__lock_host host = {
+    .members = {.cluster = get_cluster,
+                .send = send_note,
+                .admit = admit,
+                .leader_version = get_leader_version,
+                .operate = tn__api_leader_operate,
+                .reveal_name = reveal_name,
+                .is_stalled = is_stalled,
+                .read_keys = read_keys},
+    .gate = get_gate,
+    .store_use = get_store_use,
+    .request_lease = request_lease,
+    .send_lock = send_lock,
+    .draw_secret = draw_secret,
+    .identify = identify,
+    .answer = render,
+    .log_answer = tn__api_log_answer,
+    .log_end = tn__api_log_end,
+    .program_uses = program_uses,
+    .has_lost_access = has_lost_access,
+};
+
+int tn__api_locks_open(struct tn__api *api)
 {
-    struct tn__forward_options options = {
-        .host = {.context = api,
-                 .cluster = get_cluster,
-                 .send = send_note,
-                 .carry_out = carry_out,
-                 .identify = identify,
-                 .report = report,
-                 .finish = finish,
-                 .keys = get_keys,
-                 .admit = admit,
-                 .leader_version = get_leader_version,
-                 .operate = operate,
-                 .reveal_name = reveal_name,
-                 .is_stalled = is_stalled,
-                 .read_keys = read_keys},
-        .clients = api->clients,
-        .leases = tn__node_leases_of(api->node),
-        .entries_max = TN_FORWARD_ENTRIES_DEFAULT,
-    };
-    int error = tn__entropy_draw(&options.random, sizeof(options.random));
+    const struct tn_lease_options *lease = &tn__node_config_of(api->node)->lease;
+    uint64_t random[3];
+    int error = tn__entropy_draw(random, sizeof(random));
     if (error != 0) {
         return error;
     }
-    void *memory = tn__memory_map(tn__forward_size(options.entries_max));
+    struct tn__lock_service_options options = {
+        .host = &host,
+        .leases = tn__node_leases_of(api->node),
+        .queues = {.clients_max = TN__CLIENTS_DEFAULT,
+                   .drift_ppm = lease->drift_ppm,
+                   .tables_count = lease->tables_count,
+                   .members_count = lease->members_count,
+                   .member = lease->members[lease->self],
+                   .run = (uint8_t)(lease->restart_word >> 32),
+                   .random = random[0]},
+        .slots_max = api->slots_max,
+        .forwards_max = TN_FORWARD_ENTRIES_DEFAULT,
+        .random = random[1],
+        .key_seed = random[2],
+    };
+    for (uint32_t i = 0; i < lease->tables_count; i++) {
+        options.queues.proposer_ns[i] = tn__replica_lease_time(tn__node_replica_of(api->node), i);
+        options.queues.names_max[i] = lease->tables[i].names_max;
+    }
+    /* Pages that were never written cost no memory, so room for many clients is free. */
+    void *memory = tn__memory_map(tn__lock_service_size(&options));
     if (memory == NULL) {
         return TN_ERROR_NO_MEMORY;
     }
-    api->forward = tn__forward_init(memory, &options);
+    tn__lock_service_init(&api->locks, memory, &options);
+    api->clients = api->locks.clients;
+    api->client_seed = options.key_seed;
     return 0;
-}
-
-void tn__api_forward_free(struct tn__api *api)
-{
-    tn__memory_unmap(api->forward, tn__forward_size(TN_FORWARD_ENTRIES_DEFAULT));
 }
