@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/numbers.h"
 #include "locks/client/lock_client.h"
 
 #define LEASE (8 * TN_SECOND)
@@ -17,7 +18,8 @@ static tn_time now;
 static void take(struct tn__lock_event event)
 {
     event.sent = now;
-    now = event.kind == TN_LOCK_GOT_TIMEOUT ? client.action.deadline : now + TN_MILLISECOND;
+    now = event.kind == TN_LOCK_GOT_TIMEOUT ? tn__larger(now, client.action.deadline)
+                                            : now + TN_MILLISECOND;
     event.now = now;
     tn__lock_client_take(&client, &event);
     tn__lock_client_check(&client);
@@ -132,6 +134,25 @@ static void the_first_timeout_is_the_reason(void **state)
     assert_string_equal(client.reason.text, "the server");
 }
 
+static void silence_after_a_renewal_of_a_lease_is_the_reason(void **state)
+{
+    (void)state;
+    struct tn__durable_mode own;
+    start(2);
+    client.options.is_durable = true;
+    ANSWER(HAS_MAJORITY, 0, OK);
+    ANSWER(VOTES, 0, OK);
+    ANSWER(STATUS, 0, OK);
+    ANSWER(GRANT_LEASE, 0, OK, .ttl_ns = LEASE);
+    ANSWER(PUT_KEY, 0, OK, .token = 7);
+    ANSWER(READ_QUEUE, 0, OK, .queue.modes = &own);
+    ANSWER(KEEP_ALIVE, 0, OK, .ttl_ns = LEASE);
+    ANSWER(READ_KEY, 0, TIMEOUT);
+    TAKE(TIMEOUT);
+    ANSWER(KEEP_ALIVE, 1, UNREACHABLE);
+    assert_int_equal(client.reason.why, TN_LOCK_WHY_NO_ANSWER);
+}
+
 static void a_new_lock_does_not_continue_one_that_has_expired(void **state)
 {
     (void)state;
@@ -147,15 +168,20 @@ static void a_new_lock_does_not_continue_one_that_has_expired(void **state)
 }
 
 /* Its ttl is far above the lease time. */
-static void hold_adoptable(void)
+static void hold_with_endpoints(uint32_t count)
 {
-    start(3);
+    start(count);
     queue_at(0, "a");
     TAKE(GRANTED, .is_of_stream = true, .id = "a", .token = 7, .valid_ns = LEASE,
          .ttl_ns = 100 * LEASE, .is_adoptable = true);
     ANSWER(CHECK_KEYS, 0, OK);
     ANSWER(RENEW, 0, OK, .valid_ns = LEASE, .is_adoptable = true);
     TAKE(TIMEOUT);
+}
+
+static void hold_adoptable(void)
+{
+    hold_with_endpoints(3);
 }
 
 static void expect_adoption_at_once(uint32_t endpoint)
@@ -277,6 +303,80 @@ static void the_last_attempt_has_time_for_a_distant_member(void **state)
     }
 }
 
+static void a_long_ttl_does_not_blame_the_quorum(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    assert_int_equal(client.reason.why, TN_LOCK_WHY_NONE);
+    while (client.action.deadline != TN_TIME_NEVER) {
+        TAKE(TIMEOUT);
+    }
+    assert_int_equal(client.reason.why, TN_LOCK_WHY_NO_ANSWER);
+}
+
+/* The member has granted as little as a sound one does, and is silent at the next renewal. */
+static void fail_at_the_worst_time(uint32_t count, tn_time trip)
+{
+    hold_with_endpoints(count);
+    now = client.deadline - LEASE / 3 * 2;
+    const struct tn__lock_event renewed = {.kind = TN_LOCK_GOT_OK,
+                                           .sent = now,
+                                           .now = now + trip,
+                                           .valid_ns = LEASE / 3 * 2,
+                                           .is_adoptable = true};
+    client.renewal.begun_at = client.session.renewed_at = now;
+    tn__lock_client_take(&client, &renewed);
+    TAKE(TIMEOUT);
+    ANSWER(RENEW, 0, TIMEOUT);
+}
+
+static void a_balancer_may_choose_a_cut_off_member_three_times(void **state)
+{
+    (void)state;
+    fail_at_the_worst_time(1, TN_MILLISECOND);
+    for (int attempts = 0; attempts < 4; attempts++) {
+        TAKE(TIMEOUT);
+        ANSWER(OPEN_SESSION, 0, OK);
+        assert_in_range(client.action.deadline, now + LEASE / 20, tn__lock_client_term_at(&client));
+        TAKE(TIMEOUT);
+        find_no_late_answer();
+    }
+}
+
+static void a_distant_client_has_time_for_four_refusals(void **state)
+{
+    (void)state;
+    const tn_time trip = LEASE / 50;
+    fail_at_the_worst_time(6, trip);
+    for (uint32_t endpoint = 1; endpoint < 5; endpoint++) {
+        expect_adoption_at_once(endpoint);
+        now += 2 * trip;
+        TAKE(UNAVAILABLE);
+        find_no_late_answer();
+    }
+    expect_adoption_at_once(5);
+    now += 2 * trip;
+    assert_true(client.action.deadline > now);
+    TAKE(OK);
+    assert_true(client.action.deadline > now + 2 * trip);
+}
+
+static void a_refusal_is_followed_by_the_next_endpoint(void **state)
+{
+    (void)state;
+    hold_with_endpoints(4);
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 3, .is_adoptable = true);
+    expect_adoption_at_once(1);
+    TAKE(TIMEOUT);
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 4, .is_adoptable = true);
+    expect_adoption_at_once(2);
+    TAKE(UNREACHABLE, .is_witness = true);
+    expect_adoption_at_once(3);
+    uint32_t asked = 1U << 0;
+    assert_int_equal(tn__lock_endpoints_next(&endpoints, 3, &asked),
+                     1); /* silent, but no witness */
+}
+
 static void half_of_the_usual_time_starts_an_adoption(void **state)
 {
     (void)state;
@@ -379,12 +479,17 @@ int main(void)
         cmocka_unit_test(a_waiter_stays_while_no_other_member_is_better),
         cmocka_unit_test(a_waiter_that_has_moved_releases_both_waits),
         cmocka_unit_test(the_first_timeout_is_the_reason),
+        cmocka_unit_test(silence_after_a_renewal_of_a_lease_is_the_reason),
         cmocka_unit_test(a_new_lock_does_not_continue_one_that_has_expired),
         cmocka_unit_test(a_silent_member_is_left_after_a_tenth),
         cmocka_unit_test(the_late_answer_of_a_renewal_counts),
         cmocka_unit_test(a_member_with_little_time_is_asked_again_if_others_are_slow),
         cmocka_unit_test(slow_members_get_longer_timeouts),
         cmocka_unit_test(the_last_attempt_has_time_for_a_distant_member),
+        cmocka_unit_test(a_long_ttl_does_not_blame_the_quorum),
+        cmocka_unit_test(a_balancer_may_choose_a_cut_off_member_three_times),
+        cmocka_unit_test(a_distant_client_has_time_for_four_refusals),
+        cmocka_unit_test(a_refusal_is_followed_by_the_next_endpoint),
         cmocka_unit_test(half_of_the_usual_time_starts_an_adoption),
         cmocka_unit_test(an_adoption_does_not_undo_an_end),
         cmocka_unit_test(a_late_adoption_does_not_continue_the_lock),

@@ -100,7 +100,8 @@ static int weight_of_reason(enum tn__lock_why why)
 /* Rule 6. The first failure of a renewal had the most time. */
 static bool timeout_explains_loss(const struct tn__lock_client *client)
 {
-    tn_time usable = client->lease_ns - tn__smaller(client->lease_ns, client->margin);
+    tn_time usual_ns = tn__lock_usual_time(client);
+    tn_time usable = usual_ns - tn__smaller(usual_ns, client->margin);
     return weight_of_reason(client->reason.why) <= weight_of_reason(TN_LOCK_WHY_NO_MORE_TIME) &&
            client->last_call.deadline >= client->called_at + usable / 16;
 }
@@ -169,6 +170,12 @@ static void rate_called_endpoint(struct tn__lock_client *client, const struct tn
     uint32_t endpoint = client->last_call.endpoint;
     if (event->kind == TN_LOCK_GOT_TIMEOUT || tn__lock_is_answer(event)) {
         tn__lock_endpoints_note(client->options.endpoints, endpoint, !tn__lock_is_answer(event));
+    }
+    if (event->is_witness) {
+        client->options.endpoints->witnesses |= 1U << endpoint;
+    } else if (event->kind == TN_LOCK_GOT_OK &&
+               client->last_call.operation > TN_LOCK_OP_CAN_GRANT) {
+        client->options.endpoints->witnesses &= ~(1U << endpoint); /* the address was reused */
     }
     if (event->kind == TN_LOCK_GOT_UNAVAILABLE || event->kind == TN_LOCK_GOT_REFUSED) {
         client->action.disconnects |= 1U << endpoint;

@@ -118,7 +118,7 @@ struct tn__lock_session {
     bool may_be_adopted; /* one was sent, so members other than `home` may have the lock */
     tn_time usual_ns;    /* the most time that one answer has given to `id` */
     tn_time renewal_ns;  /* how long the last successful renewal took */
-    tn_time silence_ns;  /* the last timeout of an adoption; 0 after a success */
+    tn_time silence_ns;  /* the timeout of the last adoption; 0: it has not timed out */
     tn_time renewed_at;  /* when the last renewal at `home` began */
     enum tn__home_link link;
 };
@@ -164,7 +164,6 @@ struct tn__lock_turns {
 struct tn__lock_renewal {
     tn_time due;
     tn_time begun_at;
-    tn_time former_deadline;
     uint32_t attempts_count; /* to get enough time after a grant */
     tn__lock_step *then;
 };
@@ -188,7 +187,7 @@ struct tn__lock_client {
     tn_time locked; /* when it was granted */
     tn_time deadline;
     tn_time margin;
-    tn_time lease_ns; /* how long a grant lasts at best */
+    tn_time lease_ns; /* the TTL: no grant lasts longer */
     uint64_t token;   /* 0: none is offered */
     int64_t lease;    /* of the client's key; 0: there is none */
     uint64_t request_id[2];

@@ -51,6 +51,9 @@ static void on_lease_refreshed(struct tn__lock_client *client, const struct tn__
         return;
     }
     take_lease_ttl(client, event);
+    if (client->phase != TN_LOCK_PHASE_WAITING) {
+        client->reason.why = TN_LOCK_WHY_NONE; /* only a later failure can explain a loss */
+    }
     if (client->lease == 0) {
         client->durable.loss = TN_LOCK_WHY_LEASE_ENDED;
         client->durable.done(client, TN_LOCK_SUCCEEDED);

@@ -13,9 +13,10 @@
  * the connection to `home` stay open. After a failed attempt the client looks for the late answer
  * of its renewal. If `home` has answered, and an attempt has timed out, it renews there again.
  *
- * The time, in lease times: a sound member grants at least 0.67, and the margin is 0.25. After a
- * third of the rest and a timeout of 0.1, 0.18 are left. A member that is cut off is noticed when
- * it grants less than 0.5, which leaves about as much. An adoption takes three round trips. */
+ * The time, in lease times: a sound member grants at least 0.67, and the client renews while 0.6
+ * are left. After a timeout of 0.1, it has 0.25 until the margin of 0.25 begins. A member that is
+ * cut off is noticed when it grants less than 0.5, which leaves about as much. An adoption takes
+ * one round trip of the client, and two between the members. */
 #include <string.h>
 
 #include "locks/client/lock_client_internal.h"
@@ -23,6 +24,9 @@
 #define HOLD_MARGIN_NS_MIN (100 * TN_MILLISECOND)
 #define HOLD_RETRY_NS_MIN (20 * TN_MILLISECOND)
 #define HOLD_RETRY_NS_MAX TN_SECOND
+
+/* Of the usual time: for the timeout of a renewal, and the adoption after it. */
+#define HOLD_RESERVE_PERCENT 35U
 
 /* Renewals of one grant, and grants of one wait, that may leave too little time. */
 #define HOLD_ATTEMPTS_MAX 3U
@@ -120,6 +124,7 @@ static void take_followed_lock(struct tn__lock_client *client, const struct tn__
 
 static void note_failed_adoption(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
+    client->session.silence_ns = 0;
     if (event->kind == TN_LOCK_GOT_NOT_FOUND) {
         end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_UNKNOWN_ID, NULL);
     } else if (event->kind == TN_LOCK_GOT_TIMEOUT) {
@@ -164,6 +169,16 @@ static void on_follow_event(struct tn__lock_client *client, const struct tn__loc
     }
 }
 
+/* Two members that adopt at once hinder each other, so a sound one must have time for its two round
+ * trips. Each takes a fiftieth of the lease time at most, unless the client's own was slower. */
+static void allow_time_for_votes(struct tn__lock_client *client)
+{
+    struct tn__lock_session *session = &client->session;
+    tn_time trip_ns = tn__larger(session->usual_ns / 50, client->now - session->sent);
+    tn_time end = tn__smaller(client->now + trip_ns / 2 * 5, tn__lock_client_term_at(client));
+    session->end = tn__larger(session->end, end);
+}
+
 static void on_follow_answer(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
     struct tn__lock_session *session = &client->session;
@@ -171,6 +186,9 @@ static void on_follow_answer(struct tn__lock_client *client, const struct tn__lo
     if (event->kind == TN_LOCK_GOT_OK) {
         /* If all members are slow, the next timeouts are longer, and the adoptions cease. */
         session->trip_ns = session->renewal_ns = client->now - client->called_at;
+        if (session->is_adoptable && client->phase != TN_LOCK_PHASE_RELEASING) {
+            allow_time_for_votes(client);
+        }
     }
     on_follow_event(client, event);
     keep_home_connections(client);
@@ -203,12 +221,9 @@ void tn__lock_follow(struct tn__lock_client *client, tn_time deadline, tn_time e
 
 static void end_lock_renewal(struct tn__lock_client *client, bool has_succeeded)
 {
-    if (client->state == TN_GRANT_LOCKED && client->deadline > client->renewal.former_deadline) {
-        client->reason.why = TN_LOCK_WHY_NONE;
-    }
     /* A member that renews its own lease in time grants two thirds of the lease time, or more. */
     if (has_succeeded && client->state == TN_GRANT_LOCKED &&
-        client->deadline < client->renewal.begun_at + client->lease_ns / 2) {
+        client->deadline < client->renewal.begun_at + tn__lock_usual_time(client) / 2) {
         tn__lock_note(client, TN_LOCK_WHY_NO_MORE_TIME, NULL);
     }
     client->renewal.then(client);
@@ -323,24 +338,25 @@ static void look_for_late_renewal(struct tn__lock_client *client)
     renew->may_be_late = renew->resumes = true;
 }
 
-/* A member that has answered gets all the time but that for one more attempt, because two members
- * that adopt at once hinder each other. Behind a load balancer a new connection may reach the
- * silent member again, so the first answer gets less time there. The time is not divided into
- * attempts that are shorter than three round trips, because they would all fail. */
+/* A frozen member gives no first answer. One that was just cut off answers, but gets no votes. So
+ * both steps have a timeout. These are shorter with one endpoint, because a load balancer may
+ * choose the faulty member again and again. The time is not divided into attempts that are shorter
+ * than three round trips, because they would all fail. */
 static void request_adoption(struct tn__lock_client *client, tn_time timeout_ns)
 {
     const struct tn__lock_session *session = &client->session;
     tn_time tenth = session->usual_ns / 10;
     tn_time left = tn__lock_left(client, tn__lock_client_term_at(client));
     tn_time connection_ns = tn__larger(2 * session->trip_ns, 4 * session->renewal_ns);
-    tn_time answer_ns = tn__larger(client->options.endpoints->count > 1 ? tenth : tenth / 4,
+    bool may_be_balanced = client->options.endpoints->count == 1;
+    tn_time answer_ns = tn__larger(may_be_balanced ? tenth / 4 : tenth,
                                    tn__larger(connection_ns, session->silence_ns / 2 * 3));
-    tn_time decision_ns = left > 2 * tenth ? left - tenth : tn__smaller(left, tenth);
+    tn_time decision_ns = may_be_balanced ? left / 4 : left / 2;
     tn_time shortest_ns = tn__smaller(3 * session->renewal_ns, tn__smaller(left, tenth));
     timeout_ns = tn__larger(timeout_ns, shortest_ns);
     answer_ns = tn__smaller(tn__larger(answer_ns, HOLD_RETRY_NS_MIN), timeout_ns);
     tn__lock_follow(client, client->now + answer_ns,
-                    client->now + tn__larger(decision_ns, timeout_ns), after_holder_follow);
+                    client->now + tn__larger(decision_ns, answer_ns), after_holder_follow);
 }
 
 static void follow_at_next_endpoint(struct tn__lock_client *client, tn_time timeout_ns)
@@ -381,7 +397,6 @@ static void renew_lock(struct tn__lock_client *client, tn_time timeout_ns, tn__l
     struct tn__lock_session *session = &client->session;
     tn_time deadline = client->now + timeout_ns;
     client->renewal.begun_at = client->now;
-    client->renewal.former_deadline = client->deadline;
     client->renewal.then = then;
     if (client->options.is_durable) {
         tn__lock_durable_refresh(client, deadline, after_holder_refresh);
@@ -418,7 +433,7 @@ static void on_news_during_check(struct tn__lock_client *client, const struct tn
 void tn__lock_refresh(struct tn__lock_client *client, tn__lock_step *then)
 {
     client->renewal.due =
-        client->deadline - tn__smaller(client->deadline, client->lease_ns / 3 * 2);
+        client->deadline - tn__smaller(client->deadline, tn__lock_usual_time(client) / 3 * 2);
     client->renewal.then = then;
     tn__lock_listen(client, client->now, on_news_during_check);
 }
@@ -452,9 +467,9 @@ static bool adopts_at_once(const struct tn__lock_client *client)
            (uint32_t)__builtin_popcount(asked) < endpoints->count;
 }
 
-/* Renew after a third of the usable time. Do it sooner after a failure, and while little time is
- * left, because the answer or the member's own renewal was late. The wait counts from the start of
- * the last attempt, so a slow attempt is followed at once. */
+/* Renew after a third of the usable time, and early enough for an adoption. Do it sooner after a
+ * failure, and while little time is left, because the answer or the member's own renewal was late.
+ * The wait counts from the start of the last attempt, so a slow attempt is followed at once. */
 static void plan_lock_renewal(struct tn__lock_client *client)
 {
     tn_time begun_at = client->renewal.begun_at;
@@ -463,6 +478,10 @@ static void plan_lock_renewal(struct tn__lock_client *client)
     bool is_urgent =
         client->reason.why != TN_LOCK_WHY_NONE || term_at < client->now + client->margin / 2 * 3;
     tn_time wait = is_urgent ? tn__smaller(left / 8, HOLD_RETRY_NS_MAX) : left / 3;
+    if (client->session.is_adoptable) {
+        tn_time reserve_ns = client->session.usual_ns / 100 * HOLD_RESERVE_PERCENT;
+        wait = tn__smaller(wait, tn__larger(left - tn__smaller(left, reserve_ns), left / 8));
+    }
     client->renewal.due = begun_at + tn__larger(wait, HOLD_RETRY_NS_MIN);
     if (adopts_at_once(client)) {
         client->renewal.due = client->now;

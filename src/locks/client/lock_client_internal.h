@@ -40,6 +40,12 @@ static inline tn_time tn__lock_left(const struct tn__lock_client *client, tn_tim
     return end - tn__smaller(end, client->now);
 }
 
+/* What a sound member grants. A plain lock gets one lease time at most, whatever its TTL is. */
+static inline tn_time tn__lock_usual_time(const struct tn__lock_client *client)
+{
+    return client->options.is_durable ? client->lease_ns : client->session.usual_ns;
+}
+
 /* ---- lock_client.c --------------------------------------------------------------------------- */
 
 /* Call the current endpoint. The caller may complete the action, or change its endpoint. */

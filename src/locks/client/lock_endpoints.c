@@ -17,12 +17,17 @@ static uint32_t all_endpoints(const struct tn__lock_endpoints *endpoints)
     return (1U << endpoints->count) - 1;
 }
 
-/* The first candidate from `start` on, in a circle. A silent one only if all are silent. */
+static uint32_t avoid_endpoints(uint32_t candidates, uint32_t avoided)
+{
+    return (candidates & ~avoided) != 0 ? candidates & ~avoided : candidates;
+}
+
+/* The first of the best candidates from `start` on, in a circle. */
 static uint32_t pick_endpoint(const struct tn__lock_endpoints *endpoints, uint32_t candidates,
                               uint32_t start)
 {
-    uint32_t answering = candidates & ~endpoints->silent;
-    uint32_t best = answering != 0 ? answering : candidates;
+    uint32_t full = avoid_endpoints(candidates, endpoints->witnesses);
+    uint32_t best = avoid_endpoints(full, endpoints->silent);
     uint32_t later = best >> start << start;
     return (uint32_t)__builtin_ctz(later != 0 ? later : best);
 }

@@ -35,6 +35,7 @@ void tn__job_judge_alone(const struct tn__job *job)
 
 void tn__job_judge_skip(const struct tn__job *job, const struct tn__lock_event *event)
 {
+    tn__jobs_rate_owners(job->jobs);
     if ((job->client.action.warnings & TN_LOCK_WARN_UNCHECKED) != 0 &&
         (!event->is_impossible || job->client.check.has_warned)) {
         tn__world_object(job->jobs->world, TN_WORLD_NONE, "job.check",
@@ -57,6 +58,15 @@ static bool can_be_renewed(const struct tn__job *job)
     return can;
 }
 
+/* "No quorum has confirmed the lock" needs an owner that has waited for one, while the job had less
+ * than half of its time. */
+static bool has_lacked_quorum(const struct tn__job *job)
+{
+    const struct tn__world *world = job->jobs->world;
+    tn_time at = job->jobs->steadiness.unconfirmed_at;
+    return at != 0 && world->now - at <= world->options.lease.tables[0].proposer_ns / 2;
+}
+
 static bool is_reason_true(const struct tn__job *job)
 {
     switch (job->client.reason.why) {
@@ -66,7 +76,7 @@ static bool is_reason_true(const struct tn__job *job)
     case TN_LOCK_WHY_REFUSED:
         return true;
     case TN_LOCK_WHY_NO_MORE_TIME:
-        return !job->plan.is_durable;
+        return !job->plan.is_durable && has_lacked_quorum(job);
     case TN_LOCK_WHY_NO_ANSWER:
         return strcmp(job->client.reason.text, TN_JOBS_HASTY) != 0;
     case TN_LOCK_WHY_UNKNOWN_ID:

@@ -74,6 +74,20 @@ static void rate_all(struct tn__jobs *jobs)
     }
 }
 
+/* A client complains below half of the lease time. A tenth more allows for the clocks. */
+void tn__jobs_rate_owners(struct tn__jobs *jobs)
+{
+    const struct tn__world *world = jobs->world;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        struct tn_lease_view view;
+        if (tn__world_runs(world, i) && tn__world_view(world, i, 0, TN_JOBS_LOCK, 1, &view) &&
+            view.owned != 0 &&
+            view.remaining < world->options.lease.tables[0].proposer_ns / 5 * 3) {
+            jobs->steadiness.unconfirmed_at = world->now;
+        }
+    }
+}
+
 /* A lost or refused frame is never delivered, so it becomes overdue, too. */
 static void rate_overdue_frames(struct tn__jobs *jobs)
 {

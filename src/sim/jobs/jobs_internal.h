@@ -110,8 +110,9 @@ struct tn__job_steadiness {
     /* The start counts of copies of each member, as bits. Its peers ignore a run with one (A1). */
     uint64_t copied_starts[TN_PROCESSES_MAX];
     tn_time rated_at;
-    tn_time delay_ns; /* a frame or timer that takes longer is late */
-    uint64_t oldest;  /* `frames` is a ring for the serial numbers from here to before `next` */
+    tn_time unconfirmed_at; /* see tn__jobs_rate_owners(); 0: never */
+    tn_time delay_ns;       /* a frame or timer that takes longer is late */
+    uint64_t oldest; /* `frames` is a ring for the serial numbers from here to before `next` */
     uint64_t next;
     struct tn__job_frame frames[TN_WORLD_FRAMES_MAX];
 };
@@ -172,6 +173,9 @@ tn__see tn__jobs_see;
 
 /* The shortest lease time that a member uses now. */
 tn_time tn__jobs_lease_time(const struct tn__world *world);
+
+/* Note the time if a running member owns the jobs' name, and the renewal of its lease is due. */
+void tn__jobs_rate_owners(struct tn__jobs *jobs);
 
 /* A majority that has been steady from `since` until now; 0: there is none. */
 tn_member_set tn__jobs_steady_majority(struct tn__jobs *jobs, tn_time since);
