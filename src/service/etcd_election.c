@@ -11,7 +11,9 @@
  *                                                   '--------'   keys is deleted
  *
  * No key can come before one that is there already. So when a member finds none before the own key,
- * there is none at any member, however far behind it is.
+ * there is none at any member, however far behind it is. The first search needs no linearizable
+ * read: the member has executed the bid's write, and so all that was committed before the call.
+ * After a wait it makes one, because the own key may have ended long ago at the other members.
  *
  * A client may repeat its bid at any member, and the bids may be executed in any order. All of them
  * have the same key, and one of them may have given the name to the client. So each bid writes the
@@ -135,8 +137,7 @@ static void wait_for(struct tn__etcd_call *call, const struct tn__etcd_pair *bef
     }
 }
 
-/* The store has all that was committed when the call asked for it. Find the last key before the own
- * one. */
+/* Find the last key before the own one, after the bid's write or a linearizable read. */
 static void find_key_before(struct tn__etcd_call *call)
 {
     struct bid *bid = call->detail;
@@ -237,7 +238,7 @@ static void take_bid_response(struct tn__etcd_call *call, void *message)
     } else {
         tn_assert(call->command == TN_KV_TXN);
         note_key(bid, message);
-        tn__etcd_latest(call);
+        find_key_before(call);
     }
 }
 

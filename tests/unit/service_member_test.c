@@ -94,7 +94,6 @@ static void begin_waiting(struct client *client, bool needs_leader)
     call_as(client, "lock/lock", &(struct tn__etcd_lock_request){.name = text("l"), .lease = 5},
             needs_leader);
     commit();
-    end_attempt(TN_OK);
     assert_true(client->answers_count == 0 && client->refusal == NULL);
 }
 
@@ -291,10 +290,61 @@ static void a_lock_that_has_put_its_key_never_ends_as_if_it_had_not(void **state
 
     call(&client, "lock/lock", &(struct tn__etcd_lock_request){.name = text("l"), .lease = 5});
     commit();
+    (void)delete_range(&world.stage, "l/holder", "");
+    tell_change();
+    take_turns(&client);
     world.leader = 0;
     pass(HOLD);
-    end_attempt(TN_ERROR_NO_QUORUM); /* of the read that follows the put */
+    end_attempt(TN_ERROR_NO_QUORUM); /* of the read that follows the wait */
     expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+    commit();
+}
+
+static const struct tn__etcd_lock_request lock_l = {.name = {(const uint8_t *)"l", 1}, .lease = 5};
+
+static void a_free_lock_takes_one_write_and_no_read(void **state)
+{
+    (void)state;
+    struct client client;
+    (void)grant(&world.stage, 5, 600);
+    for (int calls = 0; calls < 2; calls++) { /* the second one finds its key, and a later one */
+        call(&client, "lock/lock", &lock_l);
+        commit();
+        assert_true(client.answers_count == 1 && world.ask == NULL);
+        leave(&client);
+        (void)put(&world.stage, "l/later", "");
+    }
+}
+
+static void an_existing_key_does_not_pass_an_older_one(void **state)
+{
+    (void)state;
+    struct client client;
+    (void)grant(&world.stage, 5, 600);
+    (void)put(&world.stage, "l/holder", "");
+    (void)put_leased(&world.stage, "l/5", "", 5);
+    call(&client, "lock/lock", &lock_l);
+    commit();
+    assert_true(client.answers_count == 0 && client.refusal == NULL && world.ask == NULL);
+    leave(&client);
+    commit();
+}
+
+/* A repeated command gets the result of its first execution, which may be as old as this one. */
+static void the_old_result_of_a_put_gives_no_lock_after_the_lease(void **state)
+{
+    (void)state;
+    struct client client;
+    struct tn__etcd_header_response revoked = {0};
+    (void)grant(&world.stage, 5, 600);
+    call(&client, "lock/lock", &lock_l);
+    execute_pending();
+    assert_int_equal(stage_run(&world.stage, TN_KV_LEASE_REVOKE,
+                               &(struct tn__etcd_lease_revoke_request){.id = 5}, &revoked),
+                     TN_ETCD_ERROR_NONE);
+    end_attempt(TN_OK);
+    assert_string_equal(client.refusal, "mutex: session is expired");
+    leave(&client);
     commit();
 }
 
@@ -646,6 +696,9 @@ int main(void)
         OPEN(a_pause_is_no_time_without_progress),
         OPEN(a_store_that_halts_ends_all_calls),
         OPEN(a_lock_that_has_put_its_key_never_ends_as_if_it_had_not),
+        OPEN(a_free_lock_takes_one_write_and_no_read),
+        OPEN(an_existing_key_does_not_pass_an_older_one),
+        OPEN(the_old_result_of_a_put_gives_no_lock_after_the_lease),
         OPEN(a_pending_removal_never_ends_as_if_it_could_not_happen),
         OPEN(a_read_of_the_members_waits_for_a_leader_no_longer_than_other_requests),
         OPEN(a_tick_goes_through_many_calls_in_steps),

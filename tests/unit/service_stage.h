@@ -237,8 +237,8 @@ static inline void tell_change(void)
     }
 }
 
-/* Commit and execute the pending command, after registering a once-only id if it needs one. */
-static inline void commit(void)
+/* Execute the pending command, after registering a once-only id if it needs one. */
+static inline void execute_pending(void)
 {
     assert_non_null(world.ask);
     if (world.ask->state == TN_ETCD_ASK_REGISTERS) {
@@ -254,6 +254,11 @@ static inline void commit(void)
         memcpy(result->bytes.bytes, reply->bytes, reply->length);
         result->bytes.length = reply->length;
     }
+}
+
+static inline void commit(void)
+{
+    execute_pending();
     end_attempt(TN_OK);
     tell_change();
 }

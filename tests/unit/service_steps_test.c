@@ -359,7 +359,7 @@ static void a_bid_notices_that_the_key_before_has_gone_during_its_search(void **
     grant(&world.stage, 5, 60);
     put_keys(0);
     call(&client, "lock/lock", &(struct tn__etcd_lock_request){.name = text("n"), .lease = 5});
-    commit();
+    execute_pending();
     assert_true(take_steps(&client, delete_others) >= KEYS / 1000);
     assert_int_equal(client.answers_count, 0);
     (void)take_steps(&client, do_nothing);

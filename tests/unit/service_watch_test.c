@@ -637,7 +637,6 @@ static void an_unlock_wakes_only_the_next_waiter(void **state)
         (void)grant(&world.stage, i + 1, 600);
         call(&waiters[i], "lock/lock", &(struct tn__etcd_lock_request){text("l"), i + 1});
         commit();
-        end_attempt(TN_OK);
     }
     call(&observer, "election/observe", &(struct tn__etcd_leader_request){text("l")});
     end_attempt(TN_OK);
