@@ -8,6 +8,7 @@ The status is 0 only if all chosen steps have passed.
 
 A step that simulates takes its first seed at random, and prints it. It keeps that seed until it has
 passed. When all chosen steps have passed, the next run repeats these steps with new seeds.
+Only the steps that compare with tests/expected_failures.txt have fixed seeds.
 
 Each step must be able to run alone in a fresh clone: the nightly job gives each its own machine.
 """
@@ -52,7 +53,10 @@ STEPS = {
     "status-page": "make build && tools/setup.sh ci && tests/cluster/console_million.py",
     "seeds": f"{SEEDS} --seeds 2000 --events 8000",
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
-       for workload in ("lease", "log", "store", "jobs")},
+       for workload in ("lease", "log", "store")},
+    "seeds-expected": "make simulator && tools/seeds.py replay",
+    "seeds-jobs": "make simulator && tools/seeds.py jobs",
+    "seeds-jobs-safety": f"make simulator && tools/seeds.py safety {SEED}",
     "seeds-recovery": f"{SEEDS} --seeds 2000 --workload recovery",
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
     "seeds-calm": f"{SEEDS} --seeds 5000 --workload calm",
