@@ -272,6 +272,7 @@ class _Settings(NamedTuple):
     """What a server states in /v1/status. The defaults are for etcd, which has no such path."""
     drift: float = _DRIFT
     tables: tuple[str, ...] = ()  # the default one first. Empty: the server has only durable locks
+    lease_times: tuple[float, ...] = ()  # of these tables, in seconds
 
 
 class _Tls:
@@ -440,23 +441,31 @@ class _Endpoints:
     """Chooses the server for each request of a Client, in all its threads.
 
     The servers are used in the user's order. One that has failed goes to the end, until it answers
-    again. So a dead server costs its timeout once, and again only if all others fail, too."""
+    again. So a dead server costs its timeout once, and again only if all others fail, too. Known
+    witnesses come last of all: a server may have recovered, but a witness never serves."""
 
     def __init__(self, servers: list[_Server]) -> None:
         self._servers = servers
         self._failed_at: dict[_Server, float] = {}
+        self._witnesses: set[_Server] = set()
 
     def has_failed(self, server: _Server) -> None:
         self._failed_at[server] = now()
 
+    def has_refused(self, server: _Server, error: Error) -> None:
+        if error.code == "witness":
+            self._witnesses.add(server)
+
     def has_answered(self, server: _Server) -> None:
         self._failed_at.pop(server, None)
+        self._witnesses.discard(server)
 
     def each(self, but: _Server | None = None) -> Iterator[_Server]:
         """Each server once. The next one is chosen when it is needed, as a wait can last days."""
         left = [server for server in self._servers if server is not but]
         while left:
-            best = min(left, key=lambda server: self._failed_at.get(server, -math.inf))
+            best = min(left, key=lambda server: (server in self._witnesses,
+                                                 self._failed_at.get(server, -math.inf)))
             left.remove(best)
             yield best
 
@@ -474,6 +483,7 @@ class _Endpoints:
                 self.has_answered(server)
                 return result
             except _Transient as error:
+                self.has_refused(server, error)
                 if failure is None or error.code != "witness":  # a server's reason says more
                     failure = error
             except (OSError, http.client.HTTPException) as error:
@@ -531,8 +541,10 @@ def _stated_settings(response: http.client.HTTPResponse) -> _Settings:
     status = _answer(response)
     if "drift_ppm" not in status and "not_ready" in status:
         raise _Transient("joining", status["not_ready"])
+    tables = status.get("tables") or ()
     return _Settings(max(_DRIFT, status.get("drift_ppm", 0) / 1e6),
-                     tuple(one["name"] for one in status.get("tables") or ()))
+                     tuple(one["name"] for one in tables),
+                     tuple(one.get("proposer_ms", math.inf) / 1000 for one in tables))
 
 
 def _check_answer(response: http.client.HTTPResponse) -> dict:
@@ -695,6 +707,7 @@ class Client:
         self.timeout = timeout
         self.servers = [_Server(one.strip(), tls, self._login) for one in endpoints.split(",")]
         self._endpoints = _Endpoints(self.servers)
+        self._has_warned_of_ttl = False
 
     @classmethod
     def from_environment(cls, **options: Any) -> Client:
@@ -725,8 +738,9 @@ class Client:
         table     the lease table: it decides how soon others can get the lock of a program that
                   has crashed. [the servers' first table]
         ttl       others get the lock so many seconds after its last renewal, also if that is more
-                  than the lease time. held() never promises more than a lease time. [the lease
-                  time of the table]
+                  than the lease time. held() never promises more than a lease time, so a longer ttl
+                  outlasts no longer fault, and gets a warning: use durable_lock() for that. [the
+                  lease time of the table]
         label     a text that `tenure who` shows
         on_lost   a function that gets the lock when it can't be kept, while a quarter of the time
                   that remaining() had at first is left. It runs in a thread of its own. The program
@@ -740,7 +754,8 @@ class Client:
     def lead(self, name, **options):
         """The leadership `name`: a lock of the table "leader", whose lease time is short. If the
         leader crashes, the next one takes over within about a second. It waits while the name has a
-        durable lock, or a leader of etcd's election, although their clients do not wait for it."""
+        durable lock, or a leader of etcd's election, although their clients do not wait for it.
+        It does not exclude lock() or `tenure lock`, and warns if one of them has the name."""
         lock = self.lock(name, table="leader", **options)
         lock._new_claim = functools.partial(lock._new_claim, is_election=True)
         return lock
@@ -1921,6 +1936,7 @@ class _LockClaim(_ServerClaim):
         self._answer_seconds = 0.0  # how long the last answer has taken
         self._silence_seconds = 0.0  # the timeout of the last probe since then that got no answer
         self._is_election = is_election
+        self._has_warned_of_plain = False
         self._may_join = not is_election  # its key would block lock() of the same name
         self._reaches_store = True  # in the last check. Else no server may serve the queue
         self._place: _QueuePlace | None = None
@@ -2040,9 +2056,44 @@ class _LockClaim(_ServerClaim):
         self._unanswered = None
         return grant
 
+    def _warn_of_long_ttl(self) -> None:
+        """A grant shows the lease time only roughly: a sound member grants over half of it."""
+        if self._body["ttl_ms"] is None or self._client._has_warned_of_ttl:
+            return
+        try:
+            self._learn_settings(self._step() / 2)
+        except (OSError, http.client.HTTPException, Error) as error:
+            _log.debug('the lease time of "%s" is not known: %r', self.name, error)
+        stated = (seconds for table, seconds in zip(self._settings.tables,
+                                                    self._settings.lease_times)
+                  if self.table in (None, table))
+        if self._ttl > next(stated, 2 * self._usual):
+            self._client._has_warned_of_ttl = True
+            _log.warning('the ttl of "%s" is longer than the lease time. If renewals fail, the '
+                         "lock ends within the lease time. To keep it for the whole ttl, use "
+                         "durable_lock()", self.name)
+
+    def _warn_of_plain_lock(self) -> None:
+        """Only the own member is asked, so that a failed one does not delay a new leader."""
+        if not self._is_election or self._outer_locks or self._has_warned_of_plain:
+            return
+        try:
+            who, _ = self._call(_with_query("/v1/who", name=self.name), None, self._step() / 2,
+                                _check_answer)
+        except (OSError, http.client.HTTPException, Error) as error:
+            _log.debug('the plain lock "%s" is not checked: %r', self.name, error)
+            return
+        if who.get("state", "free") != "free" and who["table"] != self.table:
+            self._has_warned_of_plain = True
+            _log.warning('"%s" is also held as a plain lock, which does not exclude lead(). So two '
+                         "programs may lead: use lead() in all of them, or `tenure lock --table "
+                         "leader`", self.name)
+
     def _finds_other_kind(self) -> bool:
         if self._id is None:
             return True
+        self._warn_of_long_ttl()
+        self._warn_of_plain_lock()
         if "" in self._outer_tables:
             if _KindCheck(self).finds_other_holder():  # two such claims would wait for each other
                 raise LockTaken("held", f'"{self.name}" has other holders than the caller, so it '
@@ -2178,7 +2229,11 @@ class _LockClaim(_ServerClaim):
                    self._client.timeout)
 
     def _adoption_step(self) -> float:
-        return min(max(self._patience(10), (self._time_left() - self._margin) / 2),
+        """A member that was just cut off answers the probe, but gets no votes. A load balancer may
+        choose it again and again, so each attempt gets less time there."""
+        parts = 2 if len(self._client.servers) > 1 else 4
+        vote = min(self._usual / 20 + 2 * self._answer_seconds, self._time_left())
+        return min(max(vote, self._patience(20), (self._time_left() - self._margin) / parts),
                    self._client.timeout)
 
     def _find_member(self, timeout: Callable[[], float]) -> bool:
@@ -2189,12 +2244,15 @@ class _LockClaim(_ServerClaim):
         is_balanced = self._is_adoptable and len(servers) == 1
         for server in servers * (_BALANCER_TRIES if is_balanced else 1):
             self._use(server)
+            is_slow = False
             try:
                 self._repeat_acquire(timeout)
                 return True
-            except (OSError, http.client.HTTPException):
+            except (OSError, http.client.HTTPException) as error:
                 self._endpoints.has_failed(server)
+                is_slow = isinstance(error, socket.timeout)
             except Error as error:
+                self._endpoints.has_refused(server, error)
                 if self._is_adoptable and not isinstance(error, _Transient):
                     self._needs_member = False  # a renewal may show the reason
                     self._leave_home()
@@ -2202,7 +2260,7 @@ class _LockClaim(_ServerClaim):
                     raise
                 if self._is_adoptable and error.code != "witness":
                     self._note_failure(error)
-            if self._return_home():
+            if (is_slow or self._home and self._home.has_late_answer()) and self._return_home():
                 return True
         self._connection.close()
         return False

@@ -55,7 +55,9 @@ static const struct tn__flag option_table[] = {
             "data directory; made if it is missing\n[./NAME.tenure; tenured: ./NAME.etcd if only "
             "that\nexists]",
             .argument = "DIR"),
-    TN_FLAG(SWITCH, "diskless", "no data directory, and no fencing tokens"),
+    TN_FLAG(SWITCH, "diskless",
+            "no data directory, and no fencing tokens; no member\nadopts a lock when the lock's "
+            "member fails"),
     TN_FLAG(LISTEN, "listen-client",
             "where to listen for clients, also unix://PATH\n[tenured: 127.0.0.1:2379, other "
             "programs: none]",

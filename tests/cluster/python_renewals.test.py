@@ -144,6 +144,39 @@ def short_probes_do_not_shorten_later_ones(name):
     assert claim._time_left() > 9
 
 
+def a_balancer_may_choose_a_cut_off_member_three_times(name):
+    claim, member = distant_claim(name, 1, 0.001, 5, on_lost=print)
+    votes = [60, 60, 60, 0.4]
+
+    def call(_path, _body, timeout):
+        DistantSocket(votes.pop(0), timeout)
+        return {"holding": "b", "valid_ms": 10000, "adoptable": True}, tenure.now()
+
+    claim._call = call
+    with member:
+        while not claim._renew():
+            pass
+    assert tenure.now() < START + 2.5  # then on_lost is due
+
+
+def a_witness_costs_one_request_and_is_then_asked_last(name):
+    claim, member = distant_claim(name, 3, 0.001, 4.9)
+    claim._home = claim._home._replace(sent=None)  # it answers, with little time
+    home, witness, other = claim._client.servers
+    asked = []
+
+    def call(*_arguments, **_options):
+        asked.append(claim._server)
+        if claim._server is witness:
+            raise tenure._Transient("witness", "a witness serves no clients")
+        return {"holding": "b", "valid_ms": 10000, "adoptable": True}, tenure.now()
+
+    claim._call = call
+    with member:
+        assert claim._find_member(claim._adoption_step) and asked == [witness, other]
+    assert list(claim._endpoints.each()) == [other, home, witness]
+
+
 def release_at_a_frozen_member(name, *adoption_seconds):
     """Each other member needs its time for an adoption. Returns how many members were
     asked to adopt, and the ids that were released."""
@@ -182,6 +215,8 @@ def main():
                             the_last_attempt_has_time_for_a_distant_member,
                             a_probe_ends_before_on_lost_is_due,
                             short_probes_do_not_shorten_later_ones,
+                            a_balancer_may_choose_a_cut_off_member_three_times,
+                            a_witness_costs_one_request_and_is_then_asked_last,
                             a_release_waits_for_a_slow_adoption,
                             a_release_leaves_members_that_get_no_votes], "renewal")
 

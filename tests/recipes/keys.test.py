@@ -165,7 +165,7 @@ def a_follower_finds_the_address_of_the_leader(world, _host):
     two.terminate()
     await_address(who, "")
 
-    lead = LEADER.inline('client.lead("scheduler", label="10.0.0.1:8080")')
+    lead = LEADER.inline('client.lead("reports", label="10.0.0.1:8080")')
     world.sh(a, "tenure cert scheduler --role root")
     shutil.copy(cluster.SOURCE / "python/tenure.py", a.path("tenure.py"))
     a.write("lead.py", f"""import time, tenure
@@ -181,12 +181,12 @@ while True:
 """)
     three = world.background(a, "exec python3 lead.py", "/var/log/lead.log")
     await_address(LEADER.block("--table leader"), first)
-    path = LEADER.inline("GET /v1/who?name=scheduler&table=leader&ask=1").removeprefix("GET ")
+    path = LEADER.inline("GET /v1/who?name=reports&table=leader&ask=1").removeprefix("GET ")
     eventually("HTTP has the label", lambda: first == world.sh(
         a, "curl -sf --cacert scheduler/cluster-ca.pem --cert scheduler/client.pem --key "
            f"scheduler/client.key 'https://c.example:2379{path}' | jq -r .holder.label"))
     eventually("the text names the table", lambda: LEADER.inline("table leader:")
-               in world.sh(c, "tenure who scheduler"))
+               in world.sh(c, "tenure who reports"))
     three.kill()
 
     four = world.background(b, f"exec {replaced(lock, 'lock', 'lock --durable')}", "lock.log")

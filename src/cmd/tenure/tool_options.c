@@ -519,8 +519,9 @@ static const struct tn__flag option_table[] = {
             "print the id of the lock and leave it locked\nuntil --ttl is over or tenure unlock ID",
             .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(DURATION, "ttl",
-            "the lock ends this long after its last renewal;\na detached one is not renewed "
-            "[the lease time]",
+            "others get the lock this long after its last\nrenewal; a detached one is not renewed. "
+            "Only with\n"
+            "--durable does it outlast a fault for longer than\nthe lease time [the lease time]",
             .least = 10 * TN_MILLISECOND, .most = 86400 * TN_SECOND, .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(SWITCH, "durable",
             "the lock is in the key-value store, so that it\noutlives a restart of all members. "

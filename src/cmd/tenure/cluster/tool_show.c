@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/group_keys.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/tool.h"
 #include "os/clock.h"
@@ -260,6 +261,30 @@ static void show_stalled_groups(const struct tn__tool *tool, struct tn__http *no
     json_decref(list);
 }
 
+/* The leader of the store, which is also the one that etcd's tools show. */
+static void show_leader(struct tn__http *node, const json_t *status, tn_time deadline)
+{
+    struct tn__tool_answer answer;
+    char url[64];
+    if (json_object_get(status, "members") == NULL) {
+        return; /* it waits for its admission */
+    }
+    (void)snprintf(url, sizeof(url), "/v1/groups?limit=1&after=%u", (unsigned)TN_STORE_GROUP);
+    int result = tn__tool_call_node(node, "GET", url, NULL, deadline, &answer);
+    const json_t *group = json_array_get(json_object_get(answer.json, "groups"), 0);
+    if (result != TN_OK || answer.status != 200) {
+        tn__cmd_print(stdout, "  leader not known: %s\n",
+                      tn__tool_text(answer.json, "message", node->why));
+    } else if (tn__tool_number(group, "group", -1) == TN_STORE_GROUP) {
+        tn__cmd_print(stdout, "  leader %s\n",
+                      tn__tool_text(json_object_get(group, "leader"), "name", "not known now"));
+    } else {
+        tn__cmd_print(stdout,
+                      "  leader none: no store is open here, and plain locks need no leader\n");
+    }
+    json_decref(answer.json);
+}
+
 const json_t *tn__tool_condition(const json_t *status, enum tn__condition condition)
 {
     const json_t *item;
@@ -331,6 +356,7 @@ int tn__tool_status(struct tn__tool *tool)
             late = late || result == TN_ERROR_TIMEOUT;
         } else if (!tool->json) {
             show_node(one);
+            show_leader(node, one, tn__http_share(end, tool->nodes_count - i));
             tn__tool_show_store(one);
             if (groups) {
                 show_groups(one);

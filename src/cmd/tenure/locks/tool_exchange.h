@@ -65,6 +65,12 @@ void tn__exchange_watch_line(struct tn__exchange *exchange);
 /* Set `why`, `error`, `status` and `taken` from the client's reason, and print its warnings. */
 void tn__keeper_report(struct tn__keeper *keeper);
 
+/* Print that --timeout does not end the wait. */
+void tn__keeper_advise_wait(const struct tn__keeper *keeper);
+
+/* After a grant: warn if a plain lock's --ttl exceeds the lease time. This may ask the member. */
+void tn__keeper_warn_of_long_ttl(const struct tn__keeper *keeper);
+
 /* Fill the event's queue from the response to tn__queue_request(). False: out of memory. */
 bool tn__exchange_queue(struct tn__exchange *exchange, const json_t *range);
 

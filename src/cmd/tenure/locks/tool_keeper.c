@@ -34,6 +34,7 @@ void tn__keeper_init(struct tn__keeper *keeper, struct tn__tool *tool)
     memset(keeper, 0, sizeof(*keeper));
     keeper->tool = tool;
     keeper->name = tool->name;
+    keeper->advise_at = TN_TIME_NEVER;
     keeper->wake = keeper->stream.socket = -1;
     keeper->endpoints.count = tool->nodes_count;
     keeper->has_random = tn__entropy_draw(options.random, sizeof(options.random)) == TN_OK;
@@ -93,6 +94,21 @@ static void await_event(struct tn__exchange *exchange, int wake, tn_time until)
         is_woken = await_readable(wake, -1, until);
     }
     exchange->event.kind = is_woken ? TN_LOCK_GOT_CANCELLED : TN_LOCK_GOT_TIMEOUT;
+}
+
+static void sleep_and_advise(struct tn__exchange *exchange, int wake)
+{
+    struct tn__keeper *keeper = exchange->keeper;
+    tn_time deadline = exchange->action->deadline;
+    if (keeper->advise_at < deadline && keeper->client.phase != TN_LOCK_PHASE_RELEASING) {
+        await_event(exchange, wake, keeper->advise_at);
+        if (exchange->event.kind != TN_LOCK_GOT_TIMEOUT) {
+            return;
+        }
+        keeper->advise_at = TN_TIME_NEVER;
+        tn__keeper_advise_wait(keeper);
+    }
+    await_event(exchange, wake, deadline);
 }
 
 /* A descriptor that is readable when one of the two is. -1: epoll has failed. */
@@ -222,7 +238,7 @@ static void carry_out(struct tn__keeper *keeper, int wake)
         tn__signals_noted() != 0 && !action->listens) { /* the stream may have the wait's id */
         exchange.event.kind = TN_LOCK_GOT_CANCELLED;
     } else if (action->kind == TN_LOCK_DO_SLEEP) {
-        await_event(&exchange, wake, action->deadline);
+        sleep_and_advise(&exchange, wake);
     } else if (action->listens) {
         call_and_listen(&exchange, wake);
     } else if (action->uses_stream && phase == TN_LOCK_PHASE_HOLDING) {
@@ -277,7 +293,15 @@ bool tn__keeper_lock(struct tn__keeper *keeper, tn_time until)
     tn__lock_client_start(&keeper->client, until, tn__clock_now());
     prepare_action(keeper);
     run(keeper, keeper->wake);
-    return keeper->client.phase == TN_LOCK_PHASE_HOLDING;
+    if (keeper->client.phase != TN_LOCK_PHASE_HOLDING) {
+        return false;
+    }
+    keeper->advise_at = TN_TIME_NEVER;
+    if (!keeper->has_checked_ttl) {
+        keeper->has_checked_ttl = true;
+        tn__keeper_warn_of_long_ttl(keeper);
+    }
+    return true;
 }
 
 /* At most one renewal, so that the caller can pass each new deadline on. */

@@ -16,16 +16,18 @@
 struct tn__keeper {
     struct tn__tool *tool;
     const char *name;
-    const json_t *outer;   /* the locks under which this program runs: cmd_outer.h */
-    int wake;              /* readable: a signal has asked this program to end */
-    bool detached;         /* no session: the lock ends --ttl after the grant, without renewal */
-    tn_time keep_until;    /* the end of --at-least, once the command is started; else 0 */
+    const json_t *outer; /* the locks under which this program runs: cmd_outer.h */
+    int wake;            /* readable: a signal has asked this program to end */
+    bool detached;       /* no session: the lock ends --ttl after the grant, without renewal */
+    tn_time keep_until;  /* the end of --at-least, once the command is started; else 0 */
+    tn_time advise_at;   /* a wait names --wait then; TN_TIME_NEVER: it does not, or has done so */
     struct tn__will *will; /* tool_will.h; NULL: there is none */
 
     struct tn__lock_client client;
     struct tn__lock_endpoints endpoints; /* the indexes of tool->nodes */
     bool has_random;                     /* the client's ids are unique */
     bool has_logged_in;                  /* or has found that authentication is off */
+    bool has_checked_ttl;
     struct tn__http stream;
     struct tn__http *calls; /* the endpoint that has the lock */
     char table[TN_NAME_BYTES_MAX + 1];

@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/numbers.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/calls/tool_store.h"
 #include "cmd/tenure/locks/tool_exchange.h"
+#include "os/clock.h"
 #include "os/journal.h"
 
 /* The status of a try that the members could not decide: EX_TEMPFAIL of sysexits.h. */
@@ -193,6 +195,56 @@ void tn__keeper_report(struct tn__keeper *keeper)
                       client->options.is_durable ? "too many members have just started"
                                                  : "the store is stalled");
     }
+}
+
+void tn__keeper_advise_wait(const struct tn__keeper *keeper)
+{
+    tn__cmd_print(stderr,
+                  "%stenure: still waiting for \"%s\": --timeout limits only single requests. To "
+                  "limit the wait, use --wait\n",
+                  tn__journal_stderr(TN_LEVEL_WARNING), keeper->name);
+}
+
+/* The lease time of the lock's table. 0: the member has not stated it in time. */
+static tn_time fetch_lease_time(const struct tn__keeper *keeper)
+{
+    struct tn__tool_answer answer;
+    tn_time now = tn__clock_now();
+    tn_time usable = tn__larger(tn__keeper_term_at(keeper), now) - now;
+    (void)tn__tool_call_node(keeper->calls, "GET", "/v1/status", NULL,
+                             now + tn__smaller(usable / 4, TN_SECOND), &answer);
+    const json_t *tables = json_object_get(answer.json, "tables");
+    tn_time lease_ns = 0;
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i);
+        if (strcmp(tn__tool_text(table, "name", ""), keeper->table) == 0) {
+            lease_ns = (tn_time)tn__tool_number(table, "proposer_ms", 0) * TN_MILLISECOND;
+        }
+    }
+    json_decref(answer.json);
+    return lease_ns;
+}
+
+/* A grant shows the lease time only roughly: a sound member grants more than half of it. */
+void tn__keeper_warn_of_long_ttl(const struct tn__keeper *keeper)
+{
+    const struct tn__lock_client *client = &keeper->client;
+    if (client->options.is_durable || !tn__flag_given(&keeper->tool->options, "ttl")) {
+        return;
+    }
+    tn_time lease_ns = fetch_lease_time(keeper);
+    if (client->lease_ns <= (lease_ns != 0 ? lease_ns : 2 * client->session.usual_ns)) {
+        return;
+    }
+    char lease[24] = "the table";
+    if (lease_ns != 0) {
+        tn__flag_print_duration(lease, sizeof(lease), lease_ns);
+    }
+    tn__cmd_print(stderr,
+                  "%stenure: --ttl is longer than the lease time of %s. If %s, the lock \"%s\" "
+                  "ends within that lease time. To keep it for the whole TTL, use --durable\n",
+                  tn__journal_stderr(TN_LEVEL_WARNING), lease,
+                  keeper->detached ? "its member stops or fails" : "renewals fail", keeper->name);
 }
 
 /* Without a wait, only --timeout limits the time. */

@@ -201,6 +201,9 @@ int tn__tool_lock(struct tn__tool *tool)
     tn_time until = !tn__flag_given(options, "wait") ? TN_TIME_NEVER
                     : wait == 0                      ? TN_KEEPER_ONCE
                                                      : tn__clock_now() + wait;
+    if (until == TN_TIME_NEVER && tn__flag_given(options, "timeout")) {
+        keeper.advise_at = tn__clock_now() + tool->timeout;
+    }
     if (outer == NULL) {
         status = tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                                "TENURE_LOCK_OUTER was changed: it is for tenure alone; unset it");

@@ -53,16 +53,27 @@ static void print_holder(char *text, size_t size, const json_t *lock, const char
              address);
 }
 
+/* The client's time, rounded down. A name without a known client has that of the member's lease. */
+static void print_time_left(char *text, size_t size, const json_t *lock)
+{
+    const json_t *holder = json_object_get(lock, "holder");
+    int64_t milliseconds = tn__tool_number(holder != NULL ? holder : lock, "remaining_ms", -1);
+    if (milliseconds < 0) {
+        (void)snprintf(text, size, "-");
+        return;
+    }
+    tn_time left = (tn_time)milliseconds * TN_MILLISECOND;
+    tn_time minute = 60 * TN_SECOND;
+    tn_time unit = left >= 10 * minute ? minute : left >= minute ? TN_SECOND : TN_MILLISECOND;
+    tn__flag_print_duration(text, size, left - left % unit);
+}
+
 static void show_lock(struct tn__table *table, const json_t *lock, const struct tn__tool_list *list,
                       const char *in_table)
 {
     char holder[256];
-    char remaining[32] = "-";
-    int64_t milliseconds = tn__tool_number(lock, "remaining_ms", -1);
-    if (milliseconds >= 0) {
-        tn__flag_print_duration(remaining, sizeof(remaining),
-                                (tn_time)milliseconds * TN_MILLISECOND);
-    }
+    char remaining[32];
+    print_time_left(remaining, sizeof(remaining), lock);
     print_holder(holder, sizeof(holder), lock, list->no_label);
     tn__table_add(table, "%s", tn__tool_text(lock, "name", "?"));
     tn__table_add(table, "%s", tn__tool_text(lock, "state", "?"));
@@ -317,7 +328,7 @@ struct listing {
     const char *in_table;   /* the current one of other_table(); NULL before these */
     json_t *status;         /* of the member that lists its own locks; NULL: none has */
     json_t *collected;      /* the clients at other members (tool_holders.h) */
-    json_t *all;            /* with --json: the locks so far. Otherwise the unused ones */
+    json_t *all;            /* with --json: the locks so far */
     struct tn__table table; /* without --json */
 };
 
@@ -331,34 +342,16 @@ static bool is_lease_of_log(const json_t *lock)
 static void list_lock(struct listing *listing, json_t *lock)
 {
     tn__holders_merge(lock, listing->collected);
-    if (listing->in_table != NULL && (is_unused(lock) || is_lease_of_log(lock))) {
+    bool is_of_other_table = listing->in_table != NULL;
+    if ((listing->list->is_complete && is_unused(lock)) ||
+        (is_of_other_table && is_lease_of_log(lock))) {
         return;
     }
-    if (listing->tool->json || is_unused(lock)) {
+    if (listing->tool->json) {
         json_array_append(listing->all, lock);
     } else {
         show_lock(&listing->table, lock, listing->list, listing->in_table);
     }
-}
-
-/* The check of a durable lock leaves the own lock of its name behind, which gets no row. */
-static void add_last_rows(struct listing *listing, const json_t *durable)
-{
-    json_t *names = json_object();
-    for (size_t i = 0; i < json_array_size(durable); i++) {
-        json_object_set_new(names, tn__tool_text(json_array_get(durable, i), "name", ""),
-                            json_true());
-    }
-    for (size_t i = 0; i < json_array_size(listing->all); i++) {
-        const json_t *lock = json_array_get(listing->all, i);
-        if (json_object_get(names, tn__tool_text(lock, "name", "")) == NULL) {
-            show_lock(&listing->table, lock, listing->list, NULL);
-        }
-    }
-    for (size_t i = 0; i < json_array_size(durable); i++) {
-        tn__queue_add_rows(&listing->table, json_array_get(durable, i));
-    }
-    json_decref(names);
 }
 
 static int list_own_locks(struct listing *listing, const char *table, const char *prefix)
@@ -443,7 +436,9 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
         status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
     }
     if (!tool->json) {
-        add_last_rows(&listing, durable);
+        for (size_t i = 0; i < json_array_size(durable); i++) {
+            tn__queue_add_rows(&listing.table, json_array_get(durable, i));
+        }
         tn__table_print(&listing.table);
     }
     if (tool->json && status == TN_CMD_DONE) {
