@@ -36,6 +36,18 @@ bool tn__lease_stretch_update(struct tn__lease_stretch *stretch,
     return now < stretch->until;
 }
 
+void tn__lease_stretch_paused(struct tn__lease_stretch *stretch, tn_time pause_ns, tn_time lease_ns,
+                              tn_time now)
+{
+    if (pause_ns < lease_ns / 3) {
+        return;
+    }
+    if (stretch->paused_at != 0 && now - stretch->paused_at <= 2 * lease_ns) {
+        stretch->until = tn__time_after(now, STRETCH_LEASES * lease_ns);
+    }
+    stretch->paused_at = now;
+}
+
 tn_time tn__lease_stretched_ns(tn_time lease_ns)
 {
     return tn__smaller(STRETCH_FACTOR * lease_ns, TN_DURATION_NS_MAX);

@@ -6,7 +6,8 @@
  *
  * Q6  A member is *late* if two of its last five round trips took more than a fifth of the lease
  *     time. A majority is late if this node has one only by counting late members. An attempt for
- *     the lease of a group is then *stretched*.
+ *     the lease of a group is then *stretched*. So it is after two pauses of this process within two
+ *     lease times, each of a third of one. They make all answers late, but pings pass between them.
  *
  * The round trips are those of pings (base/round_trips.h). A restart wait, a disk write or an
  * election delays no ping, and one pause or lost packet delays only one.
@@ -22,13 +23,18 @@
 
 /* One for each table. Starts zeroed. */
 struct tn__lease_stretch {
-    tn_time until; /* attempts that begin before this time are stretched */
+    tn_time paused_at; /* the end of the last long pause; 0: there was none */
+    tn_time until;     /* attempts that begin before this time are stretched */
 };
 
 /* Is an attempt stretched that the member `self` begins at `now`? */
 bool tn__lease_stretch_update(struct tn__lease_stretch *stretch,
                               const struct tn__round_trips *trips, tn_member_set voters,
                               uint32_t self, tn_time lease_ns, tn_time now);
+
+/* This process has not run for `pause_ns`, until `now`. */
+void tn__lease_stretch_paused(struct tn__lease_stretch *stretch, tn_time pause_ns, tn_time lease_ns,
+                              tn_time now);
 
 /* The time of a stretched lease. */
 tn_time tn__lease_stretched_ns(tn_time lease_ns);

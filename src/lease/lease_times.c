@@ -85,6 +85,14 @@ void tn__lease_allow_stretching(struct tn_lease *lease, tn__stretch_filter *may_
     lease->stretch_context = context;
 }
 
+void tn__lease_note_pause(struct tn_lease *lease, tn_time pause_ns, tn_time now)
+{
+    for (uint32_t i = 0; i < lease->tables_count; i++) {
+        struct tn__lease_table *table = tn__lease_table_at(lease, i);
+        tn__lease_stretch_paused(&table->stretch, pause_ns, table->options.proposer_ns, now);
+    }
+}
+
 tn_time tn__lease_viewed_time(const struct tn_lease *lease, const struct tn_lease_view *view)
 {
     const struct tn__lease_table *table = tn__lease_table_at(lease, view->table);

@@ -47,6 +47,9 @@ typedef bool tn__stretch_filter(const void *context, uint32_t table, const char 
 void tn__lease_allow_stretching(struct tn_lease *lease, tn__stretch_filter *may_stretch,
                                 const void *context);
 
+/* Q6: this process has not run for `pause_ns`, until `now`. */
+void tn__lease_note_pause(struct tn_lease *lease, tn_time pause_ns, tn_time now);
+
 /* Q6: the whole time of the lease in this view, as far as this node can know it. */
 tn_time tn__lease_viewed_time(const struct tn_lease *lease, const struct tn_lease_view *view);
 

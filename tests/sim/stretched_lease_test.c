@@ -195,7 +195,7 @@ static void Q6_members_that_pause_keep_a_leader(void **state)
     }
     print_message("# %u lapses, the longest of %u ms\n", (unsigned)lapses,
                   (unsigned)(longest_gap / TN_MILLISECOND));
-    assert_in_range(lapses, 0, 60);
+    assert_in_range(lapses, 0, 2);
     assert_in_range(longest_gap, 0, 4 * LEASE);
 }
 

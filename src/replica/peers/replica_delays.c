@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/feature_level.h"
 #include "base/numbers.h"
+#include "lease/lease_times.h"
 #include "lease/quorum.h"
 #include "log/log_stored.h"
 #include "replica/peers/replica_links.h"
@@ -93,6 +94,9 @@ void tn__replica_paused(struct tn__replica *replica, tn_time since, tn_time now)
         health->links[i].clock.since += now - since;
     }
     health->resumed_at = replica->now = now;
+    if (replica->lease != NULL && !tn__replica_is_alone(replica)) {
+        tn__lease_note_pause(replica->lease, now - since, now);
+    }
 }
 
 void tn__replica_become_suspect(struct tn__replica *replica)

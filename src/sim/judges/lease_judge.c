@@ -707,7 +707,10 @@ void tn__lease_judge_see(void *context, const struct tn__sight *sight)
     } else if (sight->kind == TN_SIGHT_LEASE) {
         on_notice(judge, sight);
     } else if (sight->kind == TN_SIGHT_TURN_ENDED) {
+        tn__judged_note_pauses(judge, sight);
         on_turn_ended(judge, sight);
+    } else if (sight->kind == TN_SIGHT_RESUMED) {
+        tn__judged_note_pauses(judge, sight);
     }
 }
 

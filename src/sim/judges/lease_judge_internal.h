@@ -61,7 +61,8 @@ struct named {
 struct person {                             /* of a process */
     tn_time waits_until[TN_TABLES_MAX];     /* A4 */
     tn_time stretches_until[TN_TABLES_MAX]; /* Q6: local */
-    uint64_t floor;    /* inv.L6: the highest counter of the node's earlier incarnations */
+    tn_time resumed_at; /* Q6: local, the end of its last pause; 0: it had none */
+    uint64_t floor;     /* inv.L6: the highest counter of the node's earlier incarnations */
     bool written;      /* the turn's event was a completed write: what leaves now was said before */
     uint32_t version;  /* that it votes in (J4) */
     uint32_t executed; /* the newest version whose record it has executed (J3) */
@@ -123,6 +124,9 @@ bool tn__judged_may_both_own(struct judged_name *judged, const struct held *one,
 
 /* Q6: the lease machine gets an event. Record whether a majority is late for its process. */
 void tn__judged_note_delays(struct tn__lease_judge *judge, const struct tn__sight *sight);
+
+/* Q6: record whether the process has noticed a second pause. */
+void tn__judged_note_pauses(struct tn__lease_judge *judge, const struct tn__sight *sight);
 
 /* Q4, Q6: the longest time of an attempt that the process begins now. */
 tn_time tn__judged_allowed_time(struct tn__lease_judge *judge, const struct tn__sight *sight,

@@ -1,6 +1,6 @@
 /* How long a lease may be (inv.L2, Q6). Only the lease of a group may exceed its table's time, and
- * only within 30 lease times after the world has given the process late round trips to a majority.
- * So a lease that grows without a reason, or does not shrink, breaks inv.L2. */
+ * only within 30 lease times after the world has given the process late round trips to a majority,
+ * or after two pauses in a row. So a lease that grows without a reason, or does not shrink, breaks inv.L2. */
 #include <string.h>
 
 #include <tenure/group.h>
@@ -27,6 +27,22 @@ static bool is_majority_late(const struct tn__world_process *process, tn_member_
     return late != 0 && 2 * prompt <= __builtin_popcount(voters);
 }
 
+void tn__judged_note_pauses(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__replica *replica = judge->world->processes[sight->process].replica;
+    struct person *person = &judge->persons[sight->process];
+    if (replica == NULL || replica->health.resumed_at == person->resumed_at) {
+        return;
+    }
+    for (uint32_t i = 0; i < judge->options->tables_count && person->resumed_at != 0; i++) {
+        tn_time lease_ns = judge->options->tables[i].proposer_ns;
+        if (replica->health.resumed_at - person->resumed_at <= 2 * lease_ns) {
+            person->stretches_until[i] = sight->local + SHRINK_LEASES * lease_ns;
+        }
+    }
+    person->resumed_at = replica->health.resumed_at;
+}
+
 void tn__judged_note_delays(struct tn__lease_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__world_process *process = &judge->world->processes[sight->process];
@@ -34,9 +50,11 @@ void tn__judged_note_delays(struct tn__lease_judge *judge, const struct tn__sigh
     for (uint32_t i = 0; i < judge->options->tables_count; i++) {
         tn_time lease_ns = process->replica->lease_ns[i];
         if (is_majority_late(process, judge->versions[person->executed], lease_ns)) {
-            person->stretches_until[i] = sight->local + SHRINK_LEASES * lease_ns;
+            person->stretches_until[i] =
+                tn__larger(person->stretches_until[i], sight->local + SHRINK_LEASES * lease_ns);
         }
     }
+    tn__judged_note_pauses(judge, sight);
 }
 
 tn_time tn__judged_allowed_time(struct tn__lease_judge *judge, const struct tn__sight *sight,
