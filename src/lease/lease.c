@@ -513,6 +513,31 @@ static void on_connected(struct tn__lease_turn *turn)
     tn__lease_report(turn, tn__member_bit(turn->event->from)); /* J5 */
 }
 
+/* ---- Names ---------------------------------------------------------------------------------- */
+
+/* The floor takes the name's promise (F2). */
+static void drop_name(struct tn__lease_turn *turn, struct tn__lease_table *table, uint32_t slot)
+{
+    const struct tn__lease_name *name = tn__lease_table_name(table, slot);
+    tn_assert(name->acceptor.deadline == 0);
+    if (tn_ballot_compare(name->acceptor.promised, turn->lease->floor) > 0) {
+        turn->lease->floor = name->acceptor.promised;
+    }
+    tn_assert(tn_ballot_compare(turn->lease->floor, name->acceptor.promised) >= 0); /* F2 */
+    turn->lease->counters.dropped++;
+    tn__lease_table_drop(table, slot);
+}
+
+uint32_t tn__lease_add_name(struct tn__lease_turn *turn, struct tn__lease_table *table,
+                            struct tn__lease_key key)
+{
+    uint32_t oldest = tn__index_list_first(&table->released);
+    if (table->names_count == table->options.names_max && oldest != TN__INDEX_NONE) {
+        drop_name(turn, table, oldest);
+    }
+    return tn__lease_table_add(table, key, turn->lease->floor, turn->now);
+}
+
 /* ---- The timer ------------------------------------------------------------------------------ */
 
 /* Drop names that no message was about for D_A. The floor takes their promises (F2). */
@@ -532,12 +557,7 @@ static void drop_names(struct tn__lease_turn *turn, struct tn__lease_table *tabl
             tn__lease_table_touch(table, slot, turn->now);
             continue;
         }
-        if (tn_ballot_compare(name->acceptor.promised, turn->lease->floor) > 0) {
-            turn->lease->floor = name->acceptor.promised;
-        }
-        tn_assert(tn_ballot_compare(turn->lease->floor, name->acceptor.promised) >= 0); /* F2 */
-        turn->lease->counters.dropped++;
-        tn__lease_table_drop(table, slot);
+        drop_name(turn, table, slot);
     }
 }
 

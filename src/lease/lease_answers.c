@@ -87,7 +87,7 @@ static uint32_t slot_for(struct tn__lease_turn *turn, struct tn__lease_table *ta
     tn_assert(turn->key.bytes_count >= 1 && turn->key.bytes_count <= TN_NAME_BYTES_MAX);
     uint32_t slot = tn__lease_table_find(table, turn->key);
     if (slot == TN__SLOT_NONE) {
-        slot = tn__lease_table_add(table, turn->key, turn->lease->floor, turn->now);
+        slot = tn__lease_add_name(turn, table, turn->key);
     }
     return slot;
 }
@@ -455,6 +455,7 @@ void tn__lease_on_release(struct tn__lease_turn *turn, const struct tn_message *
         notice->ballot = message->ballot;
     }
     tn__lease_waits_on_message(turn, message, slot);
+    tn__lease_table_note_release(table, slot);
 }
 
 /* Its last ballot of the name that this node knows, or the lowest that it can have had. */

@@ -148,6 +148,11 @@ uint64_t tn__lease_write_words(struct tn__lease_turn *turn, uint64_t ceiling);
 /* F1: may something leave for this counter, and after which write? False: F4, say nothing. */
 bool tn__lease_cover(struct tn__lease_turn *turn, uint64_t counter, uint64_t *after);
 
+/* Add a name that is not in the table. A full table first drops the name that was released longest
+ * ago. TN__SLOT_NONE: all names are in use. */
+uint32_t tn__lease_add_name(struct tn__lease_turn *turn, struct tn__lease_table *table,
+                            struct tn__lease_key key);
+
 /* ---- lease_times.c -------------------------------------------------------------------------- */
 
 /* Q4, Q6: choose the length of the attempt that the contender begins now. */

@@ -31,12 +31,13 @@ struct tn__query_report tn__lease_query_report(const struct tn_lease *lease, uin
         .is_waiting = now < names->restart_wait_end,
     };
     uint32_t slot = tn__lease_table_find(names, tn__lease_table_key(names, name, name_bytes));
+    tn_time kept_until = names->dropped_until;
     if (slot != TN__SLOT_NONE) {
         const struct tn__lease_name *record = tn__lease_table_name(names, slot);
-        tn_time kept_ns = record->kept_until - tn__smaller(record->kept_until, now);
-        report.quiet_ns -= tn__smaller(report.quiet_ns, kept_ns);
+        kept_until = record->kept_until;
         report.has_lease = tn__lease_acceptor_is_live(&record->acceptor, now);
     }
+    report.quiet_ns -= tn__smaller(report.quiet_ns, kept_until - tn__smaller(kept_until, now));
     return report;
 }
 

@@ -7,8 +7,9 @@
  * at different times. So in round 2 each acceptor confirms that it has accepted nothing since the
  * query began. Then a majority had no lease at one instant, between the rounds.
  *
- * An acceptor knows that from the time for which it keeps the name (lease_table.h). The query must
- * end within a lease time, in which an acceptor neither forgets a name nor ends a restart wait.
+ * An acceptor knows that from the time for which it keeps the name (lease_table.h). A full table
+ * drops names early, so an unknown name has the latest such time of all dropped ones. The query
+ * must end within a lease time, in which neither that time nor a restart wait runs out.
  * Only reports in the version of the voters with which the query began count (J2).
  *
  * IN_USE proves no holder: a minority may have a lease, or the lease time may just be changing.

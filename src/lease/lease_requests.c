@@ -27,7 +27,7 @@ static uint32_t find_slot(struct tn__lease_turn *turn, const struct tn_request *
     struct tn__lease_key key = tn__lease_table_key(table, request->name, request->name_bytes);
     uint32_t slot = tn__lease_table_find(table, key);
     if (slot == TN__SLOT_NONE && add) {
-        slot = tn__lease_table_add(table, key, turn->lease->floor, turn->now);
+        slot = tn__lease_add_name(turn, table, key);
     }
     return slot;
 }

@@ -105,6 +105,11 @@ static struct tn__links age_links(const struct tn__lease_table *table)
     return (struct tn__links){&names->age, sizeof(*names)};
 }
 
+static struct tn__links released_links(const struct tn__lease_table *table)
+{
+    return (struct tn__links){array_at(table, table->released_at), sizeof(struct tn__link)};
+}
+
 static struct tn__links queue_links(const struct tn__lease_table *table)
 {
     struct tn__lease_contender *contenders = array_at(table, table->contenders_at);
@@ -132,6 +137,7 @@ size_t tn__lease_table_bytes(const struct tn_lease_table_options *options)
            tn__whole_lines(names * sizeof(struct tn__lease_name)) +
            tn__whole_lines(names * sizeof(struct tn__lease_spelling)) +
            tn__whole_lines(names * sizeof(uint16_t)) + tn__whole_lines(names * sizeof(uint64_t)) +
+           tn__whole_lines(names * sizeof(struct tn__link)) +
            (observes(options) ? tn__whole_lines(names * sizeof(struct tn__lease_learner)) : 0) +
            tn__whole_lines(contenders * sizeof(struct tn__lease_contender)) +
            tn__whole_lines(contenders * sizeof(struct tn__heap_entry)) +
@@ -162,6 +168,7 @@ void tn__lease_table_init(struct tn__lease_table *table, void *arrays,
     table->spellings_at = take_room(table, &at, names * sizeof(struct tn__lease_spelling));
     table->actives_at = take_room(table, &at, names * sizeof(uint16_t));
     table->tags_at = take_room(table, &at, names * sizeof(uint64_t));
+    table->released_at = take_room(table, &at, names * sizeof(struct tn__link));
     if (observes(options)) {
         table->learners_at = take_room(table, &at, names * sizeof(struct tn__lease_learner));
     }
@@ -246,6 +253,28 @@ static void index_remove(struct tn__lease_table *table, uint32_t slot, uint32_t 
 
 /* ---- Names --------------------------------------------------------------------------------- */
 
+bool tn__lease_table_is_released(const struct tn__lease_table *table, uint32_t slot)
+{
+    return tn__index_list_first(&table->released) == slot ||
+           tn__index_list_previous(released_links(table), slot) != TN__INDEX_NONE;
+}
+
+void tn__lease_table_note_release(struct tn__lease_table *table, uint32_t slot)
+{
+    const struct tn__lease_name *name = tn__lease_table_name(table, slot);
+    if (name->contender == 0 && name->acceptor.deadline == 0 &&
+        tn__lease_table_hint_end(table, slot) == 0 && !tn__lease_table_is_released(table, slot)) {
+        tn__index_list_append(&table->released, released_links(table), slot);
+    }
+}
+
+static void unlist_released(struct tn__lease_table *table, uint32_t slot)
+{
+    if (tn__lease_table_is_released(table, slot)) {
+        tn__index_list_remove(&table->released, released_links(table), slot);
+    }
+}
+
 uint32_t tn__lease_table_add(struct tn__lease_table *table, struct tn__lease_key key,
                              struct tn_ballot floor, tn_time now)
 {
@@ -282,6 +311,7 @@ void tn__lease_table_touch(struct tn__lease_table *table, uint32_t slot, tn_time
     /* Leases may have different times (Q1), and the list stays in order. */
     table->kept_until = tn__larger(table->kept_until, tn__larger(until, name->acceptor.deadline));
     name->kept_until = table->kept_until;
+    unlist_released(table, slot);
     if (tn__index_list_last(&table->ages) != slot) {
         tn__index_list_remove(&table->ages, age_links(table), slot);
         tn__index_list_append(&table->ages, age_links(table), slot);
@@ -302,6 +332,8 @@ void tn__lease_table_drop(struct tn__lease_table *table, uint32_t slot)
     struct tn__lease_name *name = tn__lease_table_name(table, slot);
     tn_assert(name->contender == 0);
     tn_assert(table->names_count > 0);
+    table->dropped_until = tn__larger(table->dropped_until, name->kept_until);
+    unlist_released(table, slot);
     index_remove(table, slot, name->hash);
     tn__index_list_remove(&table->ages, age_links(table), slot);
     struct tn__lease_learner *learner = tn__lease_table_learner(table, slot);
@@ -336,6 +368,7 @@ struct tn__lease_contender *tn__lease_table_contend(struct tn__lease_table *tabl
     *contender = (struct tn__lease_contender){.name = slot};
     name->contender = (index + 1) & (UINT32_MAX >> 2);
     table->contenders_count++;
+    unlist_released(table, slot);
     return contender;
 }
 
@@ -347,6 +380,7 @@ void tn__lease_table_withdraw(struct tn__lease_table *table, struct tn__lease_co
     tn__lease_table_place_ending(table, contender);
     uint32_t index = contender_index(table, contender);
     tn__lease_table_name(table, contender->name)->contender = 0;
+    tn__lease_table_note_release(table, contender->name);
     *contender = (struct tn__lease_contender){.queue = {.next = table->contenders_free}};
     table->contenders_free = index + 1;
     table->contenders_count--;

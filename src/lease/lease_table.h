@@ -13,6 +13,7 @@
  *   contenders  proposer records, only for names this node wants or owns
  *
  * Queues   ages      names by kept_until = last promise or accept + D_A    drop (F2's floor)
+ *          released  free names without a contender, by their release      drop if it is full
  *          work      contenders in an attempt: next resend, or t_d; one    resend, P5
  *                    queue for each length of the wait, so that each is in order
  *          renewals  contenders that hold and idle: renewal start          P1 again
@@ -26,7 +27,8 @@
  *      holds; one that is not wanted holds and is leaving, or rests
  *   3  every queue is sorted by its key
  *   4  names in use are in `ages`
- *   5  a name's contender names that name */
+ *   5  a name's contender names that name
+ *   6  a name in `released` has no contender, no lease and no hint */
 #ifndef TN_LEASE_LEASE_TABLE_H
 #define TN_LEASE_LEASE_TABLE_H
 
@@ -44,7 +46,7 @@
 /* The hot record of a name: one cache line. */
 struct tn__lease_name {
     struct tn__lease_acceptor acceptor;
-    tn_time kept_until;      /* last promise or accept + D_A: not dropped before (F2) */
+    tn_time kept_until;      /* last promise or accept + D_A: then it is dropped (F2) */
     struct tn__link age;     /* in `ages` */
     uint32_t hash;           /* of the spelling; its place in the index follows from it */
     uint32_t contender : 30; /* index + 1 of this node's contender; 0: not wanted here */
@@ -142,12 +144,14 @@ struct tn__lease_table {
     tn_time horizon;          /* Q4: no new attempt has an earlier t_d */
     tn_time forsaken;         /* attempts with this t_d or an earlier one count as lost; 0: none */
     tn_time kept_until;       /* of the name that was touched last */
+    tn_time dropped_until;    /* the latest kept_until of a dropped name (lease_query.h) */
     uint64_t hash_seed;
     uint64_t index_at; /* offsets of the arrays from this struct */
     uint64_t names_at;
     uint64_t spellings_at;
     uint64_t actives_at;
     uint64_t tags_at;
+    uint64_t released_at; /* the links of `released` */
     uint64_t learners_at; /* 0: the table does not observe */
     uint64_t contenders_at;
     uint64_t waiting_at;
@@ -163,6 +167,7 @@ struct tn__lease_table {
     uint32_t owned_count; /* contenders in endings */
     uint32_t waiting_count;
     struct tn__index_list ages;
+    struct tn__index_list released;
     struct tn__index_list work[TN__WORK_QUEUES];
     struct tn__index_list renewals;
     struct tn__index_list endings;
@@ -211,6 +216,10 @@ void tn__lease_table_touch(struct tn__lease_table *table, uint32_t slot, tn_time
 /* The oldest name if it is due to be dropped at `now` (or kept on, if it is still in use), else
  * TN__SLOT_NONE. */
 uint32_t tn__lease_table_oldest_due(const struct tn__lease_table *table, tn_time now);
+
+/* The name was given up. If it is free now, it is in `released` until it is touched or wanted. */
+void tn__lease_table_note_release(struct tn__lease_table *table, uint32_t slot);
+bool tn__lease_table_is_released(const struct tn__lease_table *table, uint32_t slot);
 
 void tn__lease_table_drop(struct tn__lease_table *table, uint32_t slot);
 

@@ -26,6 +26,10 @@ static void check_names(const struct tn__lease_table *table)
         tn_assert(tn__lease_table_find(table, key) == slot); /* 1 */
         tn__lease_acceptor_check(&name->acceptor);
         tn_assert(name->acceptor.deadline <= name->kept_until);
+        if (tn__lease_table_is_released(table, slot)) { /* 6 */
+            tn_assert(name->contender == 0 && name->acceptor.deadline == 0);
+            tn_assert(tn__lease_table_hint_end(table, slot) == 0);
+        }
         if (name->contender != 0) { /* 5 */
             tn_assert(any_contender_at(table, name->contender - 1)->name == slot);
         }

@@ -106,10 +106,11 @@ bool tn__lease_would_return(const struct tn_lease *lease, const struct tn_reques
     return has_successor;
 }
 
-bool tn__own_lease_next(const struct tn_lease *lease, uint32_t table_index, uint32_t *cursor,
-                        tn_time now, struct tn_lease_view *view)
+bool tn__lease_is_full(const struct tn_lease *lease, uint32_t table_index)
 {
-    return tn__lease_next_before(lease, table_index, cursor, UINT32_MAX, now, view);
+    const struct tn__lease_table *table = tn__lease_table_at(lease, table_index);
+    return table->names_count == table->options.names_max &&
+           tn__index_list_first(&table->released) == TN__INDEX_NONE;
 }
 
 uint32_t tn__lease_slots(const struct tn_lease *lease, uint32_t table_index)
@@ -118,7 +119,7 @@ uint32_t tn__lease_slots(const struct tn_lease *lease, uint32_t table_index)
                                              : 0;
 }
 
-bool tn__lease_next_before(const struct tn_lease *lease, uint32_t table_index, uint32_t *cursor,
+static bool view_next_name(const struct tn_lease *lease, uint32_t table_index, uint32_t *cursor,
                            uint32_t end, tn_time now, struct tn_lease_view *view)
 {
     if (table_index >= lease->tables_count) {
@@ -131,6 +132,23 @@ bool tn__lease_next_before(const struct tn_lease *lease, uint32_t table_index, u
         if (tn__lease_table_spelling(table, slot)->bytes_count != 0) {
             memset(view, 0, sizeof(*view));
             view_of(lease, table_index, slot, now, view);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tn__own_lease_next(const struct tn_lease *lease, uint32_t table_index, uint32_t *cursor,
+                        tn_time now, struct tn_lease_view *view)
+{
+    return view_next_name(lease, table_index, cursor, UINT32_MAX, now, view);
+}
+
+bool tn__lease_next_before(const struct tn_lease *lease, uint32_t table_index, uint32_t *cursor,
+                           uint32_t end, tn_time now, struct tn_lease_view *view)
+{
+    while (view_next_name(lease, table_index, cursor, end, now, view)) {
+        if (!tn__lease_table_is_released(tn__lease_table_at(lease, table_index), *cursor - 1)) {
             return true;
         }
     }

@@ -11,6 +11,9 @@
 
 #include <tenure/lease.h>
 
+#include "lease/lease_query.h"
+#include "lease/lease_view.h"
+
 #include "lease/lease_times.h"
 
 #define D_P (10 * TN_SECOND)
@@ -383,6 +386,69 @@ static void a_full_table_is_told_to_the_asker(void **state)
     assert_counted(bench, full);
     assert_null(say(bench, TN_MESSAGE_LEARN, ballot(6, 3), "y"));
     assert_counted(bench, full);
+    end(bench);
+}
+
+static void lock_and_release(struct bench *bench, uint64_t attempt, const char *name)
+{
+    const struct tn_ballot which = ballot(attempt, 2);
+    assert_int_equal(say(bench, TN_MESSAGE_PREPARE, which, name)->kind, TN_MESSAGE_PROMISE);
+    assert_int_equal(say(bench, TN_MESSAGE_ACCEPT, which, name)->kind, TN_MESSAGE_ACCEPTED);
+    say(bench, TN_MESSAGE_LEARN, which, name);
+    say(bench, TN_MESSAGE_RELEASE, which, name);
+}
+
+static bool remembers(const struct bench *bench, const char *name)
+{
+    struct tn_lease_view view;
+    return tn_lease_who(bench->lease, 0, name, (uint32_t)strlen(name), bench->now, &view) == 0;
+}
+
+static void F2_a_full_table_drops_its_oldest_released_name(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(5, TN_OBSERVE_ONLINE);
+    lock_and_release(bench, 1, "held");
+    say(bench, TN_MESSAGE_ACCEPT, ballot(2, 3), "held");
+    say(bench, TN_MESSAGE_RELEASE, ballot(3, 2), "held"); /* of another attempt */
+    say(bench, TN_MESSAGE_LEARN, ballot(4, 3), "announced");
+    say(bench, TN_MESSAGE_RELEASE, ballot(5, 2), "announced");
+    lock_and_release(bench, 6, "wanted");
+    struct tn_request acquire = {.kind = TN_REQUEST_ACQUIRE, .name = "wanted", .name_bytes = 6};
+    step(bench, (struct tn_event){.kind = TN_EVENT_REQUEST, .request = &acquire});
+    for (char name[2] = "a"; name[0] <= 'z'; name[0]++) {
+        lock_and_release(bench, (uint64_t)name[0], name);
+    }
+    assert_true(remembers(bench, "y") && !remembers(bench, "x"));
+    assert_true(remembers(bench, "held") && remembers(bench, "announced") &&
+                remembers(bench, "wanted"));
+    uint32_t listed = 0;
+    struct tn_lease_view view;
+    for (uint32_t at = 0; tn__lease_next_before(bench->lease, 0, &at, 5, bench->now, &view);) {
+        listed++;
+    }
+    assert_int_equal(listed, 3);
+    for (acquire.name_bytes = 1; acquire.name_bytes <= 2; acquire.name_bytes++) {
+        assert_false(tn__lease_is_full(bench->lease, 0));
+        step(bench, (struct tn_event){.kind = TN_EVENT_REQUEST, .request = &acquire});
+        assert_counted(bench, attempts);
+    }
+    assert_true(tn__lease_is_full(bench->lease, 0));
+    end(bench);
+}
+
+static void F2_a_name_that_makes_room_leaves_its_promise_and_its_time(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(1, TN_OBSERVE_ONLINE);
+    lock_and_release(bench, 9, "x");
+    bench->now += D_P / 4;
+    say(bench, TN_MESSAGE_RELEASE, ballot(2, 3), "y");
+    assert_false(remembers(bench, "x"));
+    assert_int_equal(tn__lease_query_report(bench->lease, 0, "x", 1, bench->now).quiet_ns, D_P / 4);
+    const struct tn_message *answer = say(bench, TN_MESSAGE_ACCEPT, ballot(8, 3), "x");
+    assert_answer(answer, TN_MESSAGE_REFUSED, ballot(8, 3));
+    assert_int_equal(answer->promised.counter, ballot(9, 2).counter);
     end(bench);
 }
 
@@ -788,6 +854,8 @@ int main(void)
         cmocka_unit_test(E12_an_answer_of_a_new_member_does_not_count_for_the_former_one),
         cmocka_unit_test(P5_no_prepare_is_repeated_for_a_lease_that_is_nearly_over),
         cmocka_unit_test(a_full_table_is_told_to_the_asker),
+        cmocka_unit_test(F2_a_full_table_drops_its_oldest_released_name),
+        cmocka_unit_test(F2_a_name_that_makes_room_leaves_its_promise_and_its_time),
         cmocka_unit_test(what_cannot_be_is_refused_and_counted),
         cmocka_unit_test(L1_hints_come_and_go_as_their_owner_says),
         cmocka_unit_test(L1_a_hint_outlasts_the_lease_of_an_owner_with_a_slower_clock),

@@ -3,7 +3,7 @@
  * A client uses a lock all the time, so the query must never find the name free. The model allows
  * each history in which a majority has a lease or is in its restart wait at each instant: any
  * acceptor may accept, lose its lease, or restart. That covers renewals, moves and adoptions. A
- * report and its arrival are separate steps. */
+ * report and its arrival are separate steps. A full table may drop the name whenever it is free. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,7 +23,15 @@
 #define TICKS 3U
 
 /* Each variant after the second breaks one rule. */
-enum variant { SOUND, NO_HOLDER, ONE_ROUND, NO_QUIET_TIME, NO_RESTART_WAIT, NO_TIME_LIMIT };
+enum variant {
+    SOUND,
+    NO_HOLDER,
+    ONE_ROUND,
+    NO_QUIET_TIME,
+    NO_RESTART_WAIT,
+    NO_INHERITED_TIME,
+    NO_TIME_LIMIT
+};
 
 struct acceptor {
     uint8_t has_lease;
@@ -94,6 +102,15 @@ static void expand(struct model *model, const struct state *state, uint32_t i)
     reach(model, &next, "loses its lease", i);
     next.acceptors[i] = (struct acceptor){.quiet = LEASE, .wait = LEASE};
     reach(model, &next, "restarts", i);
+    if (!state->acceptors[i].has_lease && (ASKED >> i & 1U) != 0) {
+        /* Unknown names share one time, which the drop of another name may make more recent. */
+        uint8_t most = model->variant == NO_INHERITED_TIME ? LEASE : state->acceptors[i].quiet;
+        next = *state;
+        for (uint8_t quiet = 0; quiet <= most; quiet++) {
+            next.acceptors[i].quiet = quiet;
+            reach(model, &next, "drops a name", i);
+        }
+    }
     if (state->acceptors[i].wait == 0) {
         next.acceptors[i] = (struct acceptor){.has_lease = 1};
         reach(model, &next, "accepts", i);
