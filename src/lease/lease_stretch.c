@@ -39,7 +39,7 @@ bool tn__lease_stretch_update(struct tn__lease_stretch *stretch,
 void tn__lease_stretch_paused(struct tn__lease_stretch *stretch, tn_time pause_ns, tn_time lease_ns,
                               tn_time now)
 {
-    if (pause_ns < lease_ns / 3) {
+    if (!tn__lease_is_too_short(lease_ns, pause_ns)) {
         return;
     }
     if (stretch->paused_at != 0 && now - stretch->paused_at <= 2 * lease_ns) {
