@@ -6,8 +6,8 @@
  *
  * Q6  A member is *late* if two of its last five round trips took more than a fifth of the lease
  *     time. A majority is late if this node has one only by counting late members. An attempt for
- *     the lease of a group is then *stretched*. So it is after two pauses of this process within two
- *     lease times, each of a fifth of one. They make all answers late, but pings pass between them.
+ *     the lease of a group is then *stretched*. That also holds after two pauses of this process
+ *     within two lease times, each of a fifth of one. Pings may pass between such pauses.
  *
  * The round trips are those of pings (base/round_trips.h). A restart wait, a disk write or an
  * election delays no ping, and one pause or lost packet delays only one.

@@ -11,7 +11,7 @@ uint32_t tn__lease_slots(const struct tn_lease *lease, uint32_t table);
 /* Would the table refuse a new name? */
 bool tn__lease_is_full(const struct tn_lease *lease, uint32_t table);
 
-/* As tn_lease_next(), but without released names, and false also when *cursor has come to `end`. */
+/* As tn_lease_next(), but it skips released names, and ends when *cursor has come to `end`. */
 bool tn__lease_next_before(const struct tn_lease *lease, uint32_t table, uint32_t *cursor,
                            uint32_t end, tn_time now, struct tn_lease_view *view);
 

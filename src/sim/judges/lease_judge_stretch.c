@@ -1,6 +1,7 @@
 /* How long a lease may be (inv.L2, Q6). Only the lease of a group may exceed its table's time, and
  * only within 30 lease times after the world has given the process late round trips to a majority,
- * or after two pauses in a row. So a lease that grows without a reason, or does not shrink, breaks inv.L2. */
+ * or after two pauses in a row. So a lease that grows without a reason, or does not shrink,
+ * breaks inv.L2. */
 #include <string.h>
 
 #include <tenure/group.h>
