@@ -40,6 +40,7 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "concepts/lease_times.md": [
         "The order matters",  # tests/cluster/lock.test.py
+        "Members that answer late",  # tests/sim/stretched_lease_test.c
         "Distant members",  # tests/cluster/short_lease.test.py
     ],
     "concepts/witness.md": [
