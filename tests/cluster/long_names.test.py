@@ -72,7 +72,8 @@ def check_locking():
     suite.check("watchers_at_other_members_get_their_name_alone", names == [SIBLING] * 2, names)
     refused = call(1, "acquire", name=NAME)
     suite.check("another_member_refuses_a_held_name_and_names_it",
-                refused["error"] == "held" and f'"{NAME}" is locked by n1' in refused["message"] and
+                refused["error"] == "held" and
+                f'"{NAME}" is locked through member n1.' in refused["message"] and
                 refused["message"].endswith("wait for it."), refused)
     renewed = call(0, "renew", holding=first["holding"])
     suite.check("a_renewal_has_the_name", renewed["name"] == NAME, renewed)

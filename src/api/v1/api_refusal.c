@@ -77,18 +77,14 @@ static void say_name(const struct tn__api *api, const struct tn__forward_outcome
     tn__text_add(text, "\"%.*s\"", (int)name.count, (const char *)name.at);
 }
 
-/* `"deploy" is locked by n1 for 8 s more`, as far as it is known. */
+/* Only the member and its lease are known here. They are not the holder and its time. */
 static void say_locked(const struct tn__api *api, const struct tn__forward_outcome *refusal,
                        struct tn__text *text)
 {
     say_name(api, refusal, text);
     tn__text_add(text, " is locked");
     if (refusal->member != 0) {
-        tn__text_add(text, " by %s", tn__api_member_name(api, refusal->member));
-    }
-    if (refusal->answer.remaining != 0) {
-        tn__text_add(text, " for %llu s more",
-                     (unsigned long long)((refusal->answer.remaining + TN_SECOND - 1) / TN_SECOND));
+        tn__text_add(text, " through member %s", tn__api_member_name(api, refusal->member));
     }
 }
 
