@@ -2244,13 +2244,16 @@ class _LockClaim(_ServerClaim):
         is_balanced = self._is_adoptable and len(servers) == 1
         for server in servers * (_BALANCER_TRIES if is_balanced else 1):
             self._use(server)
-            is_slow = False
+            is_slow = has_answered = False
             try:
+                if self._is_adoptable:
+                    self._probe()
+                    has_answered = True
                 self._repeat_acquire(timeout)
                 return True
             except (OSError, http.client.HTTPException) as error:
                 self._endpoints.has_failed(server)
-                is_slow = isinstance(error, socket.timeout)
+                is_slow = isinstance(error, socket.timeout) and not has_answered
             except Error as error:
                 self._endpoints.has_refused(server, error)
                 if self._is_adoptable and not isinstance(error, _Transient):
@@ -2268,7 +2271,6 @@ class _LockClaim(_ServerClaim):
     def _repeat_acquire(self, timeout: Callable[[], float]) -> None:
         body = {**self._body, "wait_ms": 0}
         if self._is_adoptable:
-            self._probe()
             body["adopt"], self._may_be_adopted = self._id, True
         grant = self._call("/v1/acquire", body, timeout())
         self._leave_home()

@@ -335,6 +335,7 @@ static void a_balancer_may_choose_a_cut_off_member_three_times(void **state)
     (void)state;
     fail_at_the_worst_time(1, TN_MILLISECOND);
     for (int attempts = 0; attempts < 4; attempts++) {
+        assert_int_not_equal(client.action.deadline, TN_TIME_NEVER);
         TAKE(TIMEOUT);
         ANSWER(OPEN_SESSION, 0, OK);
         assert_in_range(client.action.deadline, now + LEASE / 20, tn__lock_client_term_at(&client));
@@ -375,6 +376,30 @@ static void a_refusal_is_followed_by_the_next_endpoint(void **state)
     uint32_t asked = 1U << 0;
     assert_int_equal(tn__lock_endpoints_next(&endpoints, 3, &asked),
                      1); /* silent, but no witness */
+}
+
+static void a_member_without_votes_is_followed_by_the_next_endpoint(void **state)
+{
+    (void)state;
+    hold_adoptable();
+    ANSWER(RENEW, 0, OK, .valid_ns = LEASE / 3, .is_adoptable = true);
+    expect_adoption_at_once(1);
+    TAKE(OK);
+    TAKE(TIMEOUT);
+    expect_adoption_at_once(2);
+}
+
+static void an_id_that_is_known_again_is_not_the_reason(void **state)
+{
+    (void)state;
+    hold_with_endpoints(1);
+    ANSWER(RENEW, 0, NOT_FOUND);
+    TAKE(TIMEOUT); /* the session has no event */
+    TAKE(TIMEOUT);
+    ANSWER(OPEN_SESSION, 0, OK);
+    TAKE(QUEUED, .is_of_stream = true, .id = "a");
+    TAKE(TIMEOUT);
+    assert_int_equal(client.reason.why, TN_LOCK_WHY_NOT_RETURNED);
 }
 
 static void half_of_the_usual_time_starts_an_adoption(void **state)
@@ -490,6 +515,8 @@ int main(void)
         cmocka_unit_test(a_balancer_may_choose_a_cut_off_member_three_times),
         cmocka_unit_test(a_distant_client_has_time_for_four_refusals),
         cmocka_unit_test(a_refusal_is_followed_by_the_next_endpoint),
+        cmocka_unit_test(a_member_without_votes_is_followed_by_the_next_endpoint),
+        cmocka_unit_test(an_id_that_is_known_again_is_not_the_reason),
         cmocka_unit_test(half_of_the_usual_time_starts_an_adoption),
         cmocka_unit_test(an_adoption_does_not_undo_an_end),
         cmocka_unit_test(a_late_adoption_does_not_continue_the_lock),

@@ -118,7 +118,7 @@ struct tn__lock_session {
     bool may_be_adopted; /* one was sent, so members other than `home` may have the lock */
     tn_time usual_ns;    /* the most time that one answer has given to `id` */
     tn_time renewal_ns;  /* how long the last successful renewal took */
-    tn_time silence_ns;  /* the timeout of the last adoption; 0: it has not timed out */
+    tn_time silence_ns;  /* the timeout of the last adoption; 0: its member was not silent */
     tn_time renewed_at;  /* when the last renewal at `home` began */
     enum tn__home_link link;
 };

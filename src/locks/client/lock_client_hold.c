@@ -11,7 +11,7 @@
  *
  * But all members may be slow, and a new connection takes several round trips. So the session and
  * the connection to `home` stay open. After a failed attempt the client looks for the late answer
- * of its renewal. If `home` has answered, and an attempt has timed out, it renews there again.
+ * of its renewal. If `home` has answered, and an attempt gets no answer, it renews there again.
  *
  * The time, in lease times: a sound member grants at least 0.67, and the client renews while 0.6
  * are left. After a timeout of 0.1, it has 0.25 until the margin of 0.25 begins. A member that is
@@ -124,11 +124,8 @@ static void take_followed_lock(struct tn__lock_client *client, const struct tn__
 
 static void note_failed_adoption(struct tn__lock_client *client, const struct tn__lock_event *event)
 {
-    client->session.silence_ns = 0;
     if (event->kind == TN_LOCK_GOT_NOT_FOUND) {
         end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_UNKNOWN_ID, NULL);
-    } else if (event->kind == TN_LOCK_GOT_TIMEOUT) {
-        client->session.silence_ns = client->last_call.deadline - client->called_at;
     } else if (event->kind == TN_LOCK_GOT_ENDING) {
         end_grant(client, TN_GRANT_ENDING, TN_LOCK_WHY_OPERATOR, NULL);
     } else if (event->kind == TN_LOCK_GOT_REFUSED) {
@@ -154,6 +151,10 @@ static void on_follow_event(struct tn__lock_client *client, const struct tn__loc
 {
     struct tn__lock_session *session = &client->session;
     bool is_dismissed = event->kind == TN_LOCK_GOT_ENDING && event->why != TN_LOCK_WHY_STOPPING;
+    if (event->kind == TN_LOCK_GOT_QUEUED && client->phase != TN_LOCK_PHASE_RELEASING &&
+        client->reason.why == TN_LOCK_WHY_UNKNOWN_ID && strcmp(event->id, client->id) == 0) {
+        client->reason.why = TN_LOCK_WHY_NONE; /* a displaced member takes the lock back */
+    }
     if (!tn__lock_ends_acquire(event) && !is_dismissed) {
         tn__lock_listen(client, session->end, on_follow_event);
     } else if (event->kind == TN_LOCK_GOT_GRANTED) {
@@ -183,6 +184,8 @@ static void on_follow_answer(struct tn__lock_client *client, const struct tn__lo
 {
     struct tn__lock_session *session = &client->session;
     session->sent = event->sent;
+    session->silence_ns =
+        event->kind == TN_LOCK_GOT_TIMEOUT ? client->last_call.deadline - client->called_at : 0;
     if (event->kind == TN_LOCK_GOT_OK) {
         /* If all members are slow, the next timeouts are longer, and the adoptions cease. */
         session->trip_ns = session->renewal_ns = client->now - client->called_at;
@@ -351,12 +354,12 @@ static void request_adoption(struct tn__lock_client *client, tn_time timeout_ns)
     bool may_be_balanced = client->options.endpoints->count == 1;
     tn_time answer_ns = tn__larger(may_be_balanced ? tenth / 4 : tenth,
                                    tn__larger(connection_ns, session->silence_ns / 2 * 3));
-    tn_time decision_ns = may_be_balanced ? left / 4 : left / 2;
+    tn_time decision_ns = left == 0 ? timeout_ns : left / (may_be_balanced ? 4 : 2);
     tn_time shortest_ns = tn__smaller(3 * session->renewal_ns, tn__smaller(left, tenth));
     timeout_ns = tn__larger(timeout_ns, shortest_ns);
     answer_ns = tn__smaller(tn__larger(answer_ns, HOLD_RETRY_NS_MIN), timeout_ns);
-    tn__lock_follow(client, client->now + answer_ns,
-                    client->now + tn__larger(decision_ns, answer_ns), after_holder_follow);
+    tn__lock_follow(client, client->now + answer_ns, client->now + decision_ns,
+                    after_holder_follow);
 }
 
 static void follow_at_next_endpoint(struct tn__lock_client *client, tn_time timeout_ns)
