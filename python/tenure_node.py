@@ -121,7 +121,8 @@ _GroupOptions = _struct("tn_group_options", id=_u32, mode=_u32, lease_table=_tex
                         value_bytes_max=_u64, waiting_max=_u32, priority=_u32, log_keep_slots=_u64,
                         accept_loss=_u32, on_notice=_pointer, on_leader=_pointer, data=_pointer,
                         wait_for_machines=_u64, members=_text, on_members=_pointer,
-                        on_comparison=_pointer, on_leadership=_pointer)
+                        on_comparison=_pointer, on_leadership=_pointer,
+                        checkpoint_log_bytes=_u64, checkpoint_replay_ns=_u64)
 _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u32,
                           timeout_ns=_u64, client=_u64, sequence=_u64, leader_version=_u64,
                           context=_pointer, skip_preparation=_u64)

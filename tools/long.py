@@ -60,6 +60,7 @@ STEPS = {
     "seeds-recovery": f"{SEEDS} --seeds 2000 --workload recovery",
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
     "seeds-calm": f"{SEEDS} --seeds 5000 --workload calm",
+    "seeds-day": f"{SEEDS} --seeds 4 --workload day",
     "seeds-slow": f"{SEEDS} --seeds 2000 --slow",
     "seeds-slow-members": f"{SEEDS} --seeds 1000 --slow --workload members",
     "seeds-start": f"make tests && TN_FIRST_SEED={SEED} TN_START_SEEDS=20000 "

@@ -138,8 +138,9 @@ struct tn_group_options {
     uint64_t value_bytes_max; /* of one value that is proposed here. [TN_VALUE_BYTES_DEFAULT] */
     uint32_t waiting_max;     /* proposals that may wait (N6). [4 * window_slots] */
     uint32_t priority;        /* LEASED: 0 is the most preferred leader (H3). [0] */
-    /* Kept of the log before a checkpoint, for members that are a little behind. Long values are
-     * kept up to about 64 MiB only. [4 * window_slots] */
+    /* Kept of the log before a checkpoint, for members that are a little behind. Fewer are kept
+     * if they take more disk space than half of `checkpoint_log_bytes`. Below a larger checkpoint
+     * they may take half of its size, up to `checkpoint_log_bytes`. [4 * window_slots] */
     uint64_t log_keep_slots;
     /* For a single node with a damaged log. 1: continue with the part of the log that can be read.
      * The last committed values may be missing, and this cannot always be detected. Clients with
@@ -182,6 +183,15 @@ struct tn_group_options {
      * A call can come late, for example after a pause of the process, so it is no fence. Call
      * tn_group_is_leader() before each action, or propose with `leader_version`. [none] */
     void (*on_leadership)(struct tn_group *group, const struct tn_leadership *change, void *data);
+    /* A checkpoint is due when the log since the last one takes so much disk space, and as much as
+     * that checkpoint. A value that is written alone takes a whole block of the disk. UINT64_MAX:
+     * no bound. [64 MiB] */
+    uint64_t checkpoint_log_bytes;
+    /* A checkpoint is also due when the values since the last one have taken so long to execute,
+     * as a restart would again. Such checkpoints are put off so that they take at most a tenth of
+     * the time. There are none if all machines have commit() and covered(). TN_TIME_NEVER: no
+     * bound. [10 s] */
+    tn_time checkpoint_replay_ns;
 };
 
 /* Open a group at a running node [not callback]. The group reads its log. Its machines execute all
@@ -485,9 +495,10 @@ TN_EXPORT int tn_group_compare(struct tn_group *group);
 
 /* ---- Checkpoints ----------------------------------------------------------------------------- */
 
-/* The group keeps its log short by itself: when the log since the last checkpoint is longer than 64
- * MiB and than that checkpoint, it makes a new one (state_machine.h) and deletes the log before it.
- * Two things can be asked for. */
+/* The group keeps its log short by itself: it makes a checkpoint (state_machine.h), and deletes the
+ * log before it. `checkpoint_log_bytes` and `checkpoint_replay_ns` are the bounds. Several members
+ * pick different slots from half of a bound on, so that they do not save at the same time. A nearly
+ * full disk makes a checkpoint due earlier. Two things can be asked for. */
 
 /* Make a checkpoint now, and wait until it is on the disk [not callback]. It holds all
  * slots that this member had executed before the call. `timeout_ns`: the longest wait; 0: 10 s.
@@ -507,8 +518,13 @@ TN_EXPORT int tn_group_checkpoint_why(struct tn_group *group, tn_time timeout_ns
  * the log with tn_group_value() needs this. It holds the log of this member only. A member that
  * lacks slots which the others have deleted copies a checkpoint, and its log goes on after that
  * one. The held slots that it had stay readable while they are held, but it never gets those in
- * between. So hold the log at all members. Errors: TN_ERROR_NOT_FOUND (the log begins later
- * already, and nothing has changed), TN_ERROR_CLOSED. */
+ * between. So hold the log at all members.
+ *
+ * Renew the hold after each opening. Until this call, but at most for 10 s, no checkpoint becomes
+ * due, unless the values since the last one are twice as long as `checkpoint_log_bytes`.
+ *
+ * Errors: TN_ERROR_NOT_FOUND (the log begins later already, and nothing has changed),
+ * TN_ERROR_CLOSED. */
 TN_EXPORT int tn_group_hold(struct tn_group *group, uint64_t slot);
 
 /* Return the id of the group [any]. */

@@ -46,7 +46,7 @@ static struct tn__world_options choose_world(struct tn__harness_cluster *cluster
         .lease = {.tables_count = 1, .tables = {{.proposer_ns = TN_SECOND / 2, .names_max = 16}}},
     };
     options.seed = tn__random_next(random);
-    options.checkpoint_bytes = 300ULL << tn__random_below(random, 4);
+    options.checkpoint_bytes = 4096ULL << tn__random_below(random, 4);
     options.keep_slots = 4 * tn__random_below(random, 3);
     return options;
 }

@@ -118,6 +118,7 @@ struct tn__replica_world {
     /* K1: the log does not need the slots of the group below this one any more. Before more is
      * given up, the log of all groups needs about `bytes`. */
     void (*give_up)(void *context, uint32_t group, uint64_t slot, uint64_t bytes);
+    tn__log_space *log_space; /* K1. May be NULL */
     /* K2: the next copied checkpoint leaves the slots below `end` in the log, until they are given
      * up. NULL: nothing is held in this world. */
     void (*keep)(void *context, uint32_t group, uint64_t end);
@@ -866,6 +867,8 @@ int tn__replica_found_placed(struct tn__replica *replica, uint32_t key, const ch
 
 /* replica_checkpoints.c: have one made if it is due, and saved if it was begun. */
 void tn__replica_look_at_checkpoint(struct tn__replica_group *group);
+/* The same for all groups, periodically: time and free space change without an execution. */
+void tn__replica_poll_checkpoints(struct tn__replica *replica);
 /* Let go of the log that nothing needs any more (K1). */
 void tn__replica_shorten_log(struct tn__replica_group *group);
 /* The log machine does not need the slots below this one. The store drops them when the records

@@ -1,5 +1,6 @@
 /* The beginning and the end of a run in a calm world. */
 #include "sim/calm/calm_operator.h"
+#include "sim/calm/disk_judge.h"
 #include "sim/judges/progress_judge.h"
 #include "sim/simulation_internal.h"
 
@@ -11,6 +12,9 @@ void tn__simulation_begin_calm(struct tn__simulation *simulation)
         tn__calm_programs_new(simulation->world, simulation->logs, simulation->calm_judge, options);
     simulation->calm_operator =
         tn__calm_operator_new(simulation->truth, simulation->faults, options);
+    if (simulation->swarm.judges_disks) {
+        tn__disk_judge_start(simulation->world, simulation->swarm.world.checkpoint_bytes);
+    }
 }
 
 static bool is_operator_done(const struct tn__simulation *simulation)

@@ -154,11 +154,11 @@ static void draw_locks(uint64_t *random, struct tn__swarm *swarm)
 static void draw_checkpoints(uint64_t *random, struct tn__swarm *swarm)
 {
     uint64_t kind = tn__random_below(random, 4);
-    uint64_t bytes = PICK(random, 1000, 4000, 16000);
+    uint64_t blocks = PICK(random, 24, 48, 128);
     uint64_t keep = PICK(random, 0, 8, 200);
     if (swarm->world.groups_count > 0 && kind > 0) {
         swarm->faults.harms_checkpoints = kind == 1;
-        swarm->world.checkpoint_bytes = bytes;
+        swarm->world.checkpoint_bytes = blocks * swarm->world.block_bytes;
         swarm->world.keep_slots = keep;
     }
 }
@@ -540,7 +540,7 @@ static void stress_storage(uint64_t *random, struct tn__swarm *swarm)
         swarm->world.log.retain_slots = 128;
         swarm->clients.count = 12;
     }
-    swarm->world.checkpoint_bytes = 1000;
+    swarm->world.checkpoint_bytes = 12ULL * swarm->world.block_bytes;
     swarm->world.keep_slots = PICK(random, 0, 0, 8, 200);
     swarm->clients.padding_max = 1000;
     swarm->clients.batch_percent = (uint32_t)PICK(random, 10, 40);
@@ -727,7 +727,7 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
 
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
-    if (request->workload == TN_WORKLOAD_CALM) {
+    if (tn__workload_is_calm(request->workload)) {
         tn__swarm_draw_calm(request, swarm);
     } else if (request->workload == TN_WORKLOAD_JOBS) {
         draw_with_jobs(request, swarm);

@@ -22,7 +22,13 @@ enum tn__workload {
     TN_WORKLOAD_RECOVERY, /* the same, and each seed loses a majority */
     TN_WORKLOAD_JOBS,     /* leases or etcd's server, with the client of `tenure lock` */
     TN_WORKLOAD_CALM,     /* programs and an operator without faults (calm/calm_judge.h) */
+    TN_WORKLOAD_DAY,      /* the same with a write a second, and a judge of the disks */
 };
+
+static inline bool tn__workload_is_calm(enum tn__workload workload)
+{
+    return workload == TN_WORKLOAD_CALM || workload == TN_WORKLOAD_DAY;
+}
 
 /* What happens to a cluster with etcd's server after the faults, one thing alone. */
 enum tn__trial {
@@ -49,6 +55,7 @@ struct tn__swarm {
     uint32_t losses_count;    /* how often a majority is lost for good under faults (G4) */
     bool has_calm_loss;       /* that also happens once after the healing */
     bool has_jobs;            /* jobs/jobs.h */
+    bool judges_disks;        /* calm/disk_judge.h */
     bool spares_last_crash;   /* the run ends without a crash of all nodes */
 };
 
@@ -56,11 +63,12 @@ struct tn__swarm_request {
     tn__fault_set without; /* faults to leave off, which changes nothing else that is drawn */
     uint64_t seed;
     enum tn__workload workload;
-    uint32_t nodes; /* 0, or a fixed count */
-    bool is_slow;   /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
-    bool aims;      /* with AT_MARK, stress of the storage and comparisons; tenure-sim sets it */
-    bool prepares;  /* the registers have prepare_value(), if the seed begins at its level (N7) */
+    uint32_t nodes;   /* 0, or a fixed count */
+    bool is_slow;     /* only worlds with distances, bandwidths, or one of TN_SLOW_FAULTS */
+    bool aims;        /* with AT_MARK, stress of the storage and comparisons; tenure-sim sets it */
+    bool prepares;    /* the registers have prepare_value(), if the seed begins at its level (N7) */
     tn_time write_ns; /* a calm world's mean time between two values; 0: by the seed */
+    uint64_t log_bytes; /* a day's bound on the log, a multiple of 1 KiB; 0: 8 MiB */
 };
 
 static inline bool tn__swarm_is_calm(const struct tn__swarm *swarm)

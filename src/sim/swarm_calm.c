@@ -5,6 +5,11 @@
 
 #define EVENTS 10000U
 
+/* Blocks, segments and the bound on the log have an eighth of their real sizes. So a day fills as
+ * many segments as a real one, in less memory. */
+#define DAY_BLOCK_BYTES 512U
+#define DAY_LOG_BYTES (TN_CHECKPOINT_LOG_BYTES_DEFAULT / 8)
+
 static void pick_cluster(uint64_t *random, uint32_t nodes, struct tn__world_options *world)
 {
     uint32_t picked = (uint32_t)PICK(random, 3, 3, 3, 3, 4, 5);
@@ -34,7 +39,8 @@ static void pick_groups(uint64_t *random, struct tn__world_options *world)
     world->once_max = 1000;
     world->varies = tn__random_below(random, 8) == 0;
     world->prepares = (uint32_t)PICK(random, 0, 0, 0, 0, UINT32_MAX, 0x55555555);
-    world->checkpoint_bytes = PICK(random, 0, 0, 16000, 64000);
+    world->checkpoint_bytes = PICK(random, 0, 0, 32000, 128000);
+    world->replay_ns = world->checkpoint_bytes != 0 ? 2 * TN_SECOND : 0;
     world->keep_slots = PICK(random, 8, 200);
     world->log.window_slots = (uint32_t)PICK(random, 8, 8, 16);
     world->log.retain_slots = world->log.window_slots * (uint32_t)PICK(random, 2, 4, 16);
@@ -49,6 +55,23 @@ static void pick_machines(uint64_t *random, struct tn__world_options *world)
     world->slow_machines = (tn_member_set)PICK(random, 0, some, UINT32_MAX);
     world->apply_run = (uint32_t)PICK(random, 4, 8);
     world->slow_run_ns = PICK(random, 10, 40) * TN_MILLISECOND;
+}
+
+/* Most values are written alone. The operator has a task for about each segment that they fill. */
+static void make_day(const struct tn__swarm_request *request, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    struct tn__calm_options *calm = &swarm->calm;
+    world->checkpoint_bytes = request->log_bytes != 0 ? request->log_bytes : DAY_LOG_BYTES;
+    world->segment_bytes = world->checkpoint_bytes / 2;
+    world->block_bytes = DAY_BLOCK_BYTES;
+    world->keep_slots = 4096;
+    world->replay_ns = TN_CHECKPOINT_REPLAY_NS_DEFAULT;
+    world->grace_ns = TN_CHECKPOINT_GRACE_NS;
+    calm->burst_percent = 0;
+    calm->write_ns = request->write_ns != 0 ? request->write_ns : TN_SECOND;
+    calm->task_ns = world->segment_bytes / DAY_BLOCK_BYTES * calm->write_ns;
+    swarm->judges_disks = true;
 }
 
 void tn__swarm_draw_calm(const struct tn__swarm_request *request, struct tn__swarm *swarm)
@@ -74,6 +97,9 @@ void tn__swarm_draw_calm(const struct tn__swarm_request *request, struct tn__swa
     calm->write_ns = request->write_ns != 0 ? request->write_ns : calm->write_ns;
     calm->task_ns = PICK(&random, 30, 60) * calm->write_ns;
     calm->changes_members = tn__random_below(&random, 2) == 0;
+    if (request->workload == TN_WORKLOAD_DAY) {
+        make_day(request, swarm);
+    }
 }
 
 void tn__swarm_print_calm(const struct tn__swarm *swarm, struct tn__text *text)

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mark.h"
+#include "base/numbers.h"
 #include "base/text.h"
 #include "store/wal_internal.h"
 
@@ -459,13 +460,35 @@ int tn__wal_move_write(struct tn__wal *wal)
     return settle_batch(wal, batch, tn__wal_put(wal, batch, true));
 }
 
+/* These last for the usual log between two checkpoints, so a load with pauses needs no zeros. */
+#define IDLE_SPARES_MAX 2U
+
+/* How many spare files a log without writes removes. */
+static uint64_t idle_surplus(const struct tn__wal *wal)
+{
+    uint64_t expected = __atomic_load_n(&wal->expected, __ATOMIC_RELAXED);
+    uint64_t kept = expected == 0 || expected == UINT64_MAX ? 0 : IDLE_SPARES_MAX;
+    uint64_t spares = wal->oldest - wal->spare;
+    return spares - tn__smaller(spares, kept);
+}
+
+/* A failing allocation is slow, and takes all free space for a moment, which a checkpoint may need.
+ * So it is repeated only after this part of the segment, or when a batch needs the next one. */
+#define FULL_RETRY_PART 8U
+
+static bool may_make_ahead(const struct tn__wal *wal)
+{
+    return wal->current.at >= wal->current.retry_at;
+}
+
 bool tn__wal_has_ahead(const struct tn__wal *wal, bool idle)
 {
     bool wants = zeros_due(wal) > 0;
     if (idle && !wants) {
         wants = idle_wants_next(wal) && !tn__wal_next_is_made(wal, next_bytes(wal));
     }
-    bool has_spare = idle && wal->sealed && wal->spare < wal->oldest;
+    wants = wants && may_make_ahead(wal);
+    bool has_spare = idle && wal->sealed && idle_surplus(wal) > 0;
     return wal->failed == TN_OK &&
            (wants || has_spare || wal->oldest < wal->segment_first || tn__wal_surplus(wal) > 0);
 }
@@ -479,13 +502,15 @@ int tn__wal_prepare(struct tn__wal *wal, bool idle, bool *more)
     uint64_t removed = wal->oldest + wal->spare;
     tn__wal_remove_old(wal, 4);
     if (idle && wal->sealed) { /* nothing was written for a while */
-        tn__wal_remove_spare(wal, 4);
+        tn__wal_remove_spare(wal, tn__smaller(idle_surplus(wal), 4));
     }
     uint64_t zeros = idle && idle_wants_next(wal) ? TN_WAL_ZEROS_BYTES : zeros_due(wal);
+    zeros = may_make_ahead(wal) ? zeros : 0;
     if (zeros > 0) {
         bool done;
         int error = tn__wal_next_make(wal, next_bytes(wal), zeros, &done);
         if (error != TN_OK) { /* a full disk is reported when the segment is needed */
+            wal->current.retry_at = wal->current.at + wal->current.bytes / FULL_RETRY_PART;
             return error == TN_ERROR_DISK_FULL ? TN_OK : fail_log(wal, error);
         }
     }
@@ -582,6 +607,11 @@ int tn__wal_locate(const struct tn__wal *wal, uint32_t group, uint64_t slot,
         .slot_first = run->slot_first,
     };
     return TN_OK;
+}
+
+uint64_t tn__wal_space(const struct tn__wal *wal, uint32_t group, uint64_t first, uint64_t last)
+{
+    return tn__wal_index_space(&wal->index, group, first, last);
 }
 
 void tn__wal_retain(struct tn__wal *wal, uint32_t group, uint64_t slot)

@@ -140,7 +140,7 @@ int tn__wal_write_end(struct tn__wal *wal, struct tn__wal_batch *batch, int erro
  * of zeros. While batches follow each other the next segment grows with the use of this one, so
  * that no batch waits for many zeros. While the writer is `idle`, all of it is made, from half of a
  * segment on. After tn__wal_seal() one that is begun is completed, and the files that wait to be
- * used again are removed. *more: an idle writer has more to do. A full disk is no error here.
+ * used again are removed, but for two that tn__wal_expect() has announced a need for. *more: an idle writer has more to do. A full disk is no error here.
  * Errors: as tn__wal_write(). */
 int tn__wal_prepare(struct tn__wal *wal, bool idle, bool *more);
 /* Is there anything for tn__wal_prepare() to do? Of the same thread. */
@@ -215,6 +215,10 @@ int tn__wal_slots_read(const struct tn__wal *wal, struct tn__wal_slots *slots,
 void tn__wal_slots_end(struct tn__wal_slots *slots);
 
 /* ---- Space ----------------------------------------------------------------------------------- */
+
+/* K1: the bytes of the segments that the group's slots from `first` to `last` take, with padding. A
+ * record counts for its last slot. It uses the index, and visits each of these records. */
+uint64_t tn__wal_space(const struct tn__wal *wal, uint32_t group, uint64_t first, uint64_t last);
 
 /* K1: slots of the group below `slot` are not needed any more. After the next tn__wal_write(),
  * tn__wal_prepare() gives up the segments that are not needed any more. */

@@ -7,6 +7,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 void tn__wal_index_free(struct tn__wal_index *index)
 {
@@ -73,17 +74,17 @@ static void count_run(struct tn__wal_index *index, const struct tn__wal_run *run
 {
     struct tn__wal_segment_runs *segment = segment_of(index, run);
     segment->runs++;
-    segment->live += run->bytes;
-    index->live += run->bytes;
+    segment->live += run->space;
+    index->live += run->space;
 }
 
 static void uncount_run(struct tn__wal_index *index, const struct tn__wal_run *run)
 {
     struct tn__wal_segment_runs *segment = segment_of(index, run);
-    tn_assert(segment->runs > 0 && segment->live >= run->bytes && index->live >= run->bytes);
+    tn_assert(segment->runs > 0 && segment->live >= run->space && index->live >= run->space);
     segment->runs--;
-    segment->live -= run->bytes;
-    index->live -= run->bytes;
+    segment->live -= run->space;
+    index->live -= run->space;
 }
 
 uint64_t tn__wal_index_needed(const struct tn__wal_index *index)
@@ -99,6 +100,9 @@ uint64_t tn__wal_index_needed(const struct tn__wal_index *index)
 /* A log of fewer segments is short enough. */
 #define SEGMENTS_FEW 4U
 
+/* It is always worth moving less than this part of a segment. */
+#define CHEAP_MOVE_PART 32U
+
 bool tn__wal_index_wastes(const struct tn__wal_index *index, bool is_full)
 {
     if (index->segments_count < (is_full ? 2 : SEGMENTS_FEW)) {
@@ -107,7 +111,8 @@ bool tn__wal_index_wastes(const struct tn__wal_index *index, bool is_full)
     const struct tn__wal_segment_runs *last = &index->segments[index->segments_count - 1];
     uint64_t put = index->put - last->put;
     uint64_t live = index->live - last->live;
-    return put > live && put - live > index->live;
+    const struct tn__wal_segment_runs *oldest = &index->segments[0];
+    return (put > live && put - live > index->live) || oldest->live < oldest->put / CHEAP_MOVE_PART;
 }
 
 /* ---- Groups -------------------------------------------------------------------------------- */
@@ -244,8 +249,8 @@ void tn__wal_index_add(struct tn__wal_index *index, uint32_t group, const struct
     for (uint64_t i = 0; i < count; i++) {
         count_run(index, &pieces[i]);
     }
-    segment_of(index, run)->put += run->bytes;
-    index->put += run->bytes;
+    segment_of(index, run)->put += run->space;
+    index->put += run->space;
 }
 
 const struct tn__wal_run *tn__wal_index_find(const struct tn__wal_index *index, uint32_t group,
@@ -297,6 +302,21 @@ uint64_t tn__wal_index_reach(const struct tn__wal_index *index, uint32_t group, 
         lowest = runs->items[--at].slot_first;
     }
     return lowest;
+}
+
+uint64_t tn__wal_index_space(const struct tn__wal_index *index, uint32_t group, uint64_t first,
+                             uint64_t last)
+{
+    const struct tn__wal_runs *runs = group_find(index, group);
+    if (runs == NULL) {
+        return 0;
+    }
+    uint64_t space = 0;
+    for (uint64_t at = run_bound(runs, first);
+         at < runs->end && run_end(&runs->items[at]) - 1 <= last; at++) {
+        space += runs->items[at].space;
+    }
+    return space;
 }
 
 uint64_t tn__wal_index_last(const struct tn__wal_index *index, uint32_t group)
@@ -382,12 +402,14 @@ int tn__wal_index_record(struct tn__wal_index *index, const struct tn__wal_recor
     }
     int error = tn__wal_index_reserve(index, record->group, place.segment, 2);
     if (error == TN_OK) {
-        tn__wal_index_add(index, record->group,
-                          &(struct tn__wal_run){.slot_first = record->slot_first,
-                                                .segment = place.segment,
-                                                .offset = place.offset,
-                                                .bytes = record->bytes,
-                                                .count = record->count});
+        struct tn__wal_run run = {.slot_first = record->slot_first,
+                                  .segment = place.segment,
+                                  .offset = place.offset,
+                                  .bytes = record->bytes,
+                                  .count = record->count};
+        uint64_t begin = tn__smaller(segment_of(index, &run)->put, place.offset);
+        run.space = place.offset + record->bytes - begin;
+        tn__wal_index_add(index, record->group, &run);
     }
     return error;
 }

@@ -1,9 +1,12 @@
-/* Which record holds which slot: for each group its runs, 32 bytes each, sorted by slot.
+/* Which record holds which slot: for each group its runs, 40 bytes each, sorted by slot.
  *
  * The newest record wins a slot (it may be accepted again under a higher ballot, and learned after
  * that), so a run is cut where a newer one covers it, and what is left of it on either side still
  * points at the whole record. Runs are counted per segment: a segment that no run points into is
  * not needed.
+ *
+ * The *space* of a record with entries is the distance from the end of the previous such record in
+ * its segment to its own end. So padding, seals and records without entries count for some group.
  *
  * Invariants: the runs of a group are sorted, not empty and do not overlap; a segment's count is
  * the number of runs that point into it. */
@@ -17,11 +20,12 @@ struct tn__wal_run {
     uint64_t slot_first;
     uint64_t segment;
     uint64_t offset; /* of the record */
+    uint64_t space;  /* of the record */
     uint32_t bytes;  /* of the record */
     uint32_t count;  /* slots that the record is the newest for */
 };
 
-_Static_assert(sizeof(struct tn__wal_run) == 32, "about 32 bytes a record");
+_Static_assert(sizeof(struct tn__wal_run) == 40, "about 40 bytes a record");
 
 struct tn__wal_runs {
     uint32_t group;
@@ -37,7 +41,7 @@ struct tn__wal_runs {
 struct tn__wal_segment_runs {
     uint64_t number;
     uint64_t runs;
-    uint64_t put;  /* bytes of all records that were entered */
+    uint64_t put;  /* space of all records that were entered */
     uint64_t live; /* and of those that runs point at; a record that was cut in two counts twice */
 };
 
@@ -82,6 +86,10 @@ const struct tn__wal_run *tn__wal_index_find(const struct tn__wal_index *index, 
 /* The lowest slot from which on every slot up to `slot` is there; slot + 1: not even that one. */
 uint64_t tn__wal_index_reach(const struct tn__wal_index *index, uint32_t group, uint64_t slot);
 
+/* The space of the runs whose last slot is from `first` to `last`. */
+uint64_t tn__wal_index_space(const struct tn__wal_index *index, uint32_t group, uint64_t first,
+                             uint64_t last);
+
 /* The highest slot; 0: none. */
 uint64_t tn__wal_index_last(const struct tn__wal_index *index, uint32_t group);
 
@@ -96,8 +104,8 @@ void tn__wal_index_trim(struct tn__wal_index *index, uint64_t segment);
 /* The first segment that a run points into, or the last one that is there. */
 uint64_t tn__wal_index_needed(const struct tn__wal_index *index);
 
-/* Do the segments before the last one hold more that is not needed than the log holds that is? A
- * short log counts only if the disk `is_full`. */
+/* Do the segments before the last one hold more that is not needed than the log holds that is, or
+ * is almost nothing of the oldest one needed? A short log counts only if the disk `is_full`. */
 bool tn__wal_index_wastes(const struct tn__wal_index *index, bool is_full);
 
 /* A place in the index, in the order of groups and slots. All zero: the beginning. */

@@ -57,8 +57,9 @@ struct tn__wal_batch {
 struct tn__wal_current {
     tn__file file;
     uint64_t number;
-    uint64_t bytes; /* of the file */
-    uint64_t at;    /* the next batch goes here */
+    uint64_t bytes;    /* of the file */
+    uint64_t at;       /* the next batch goes here */
+    uint64_t retry_at; /* the disk had no space for the next segment: try again at this offset */
 };
 
 /* The one after it: made as NUMBER.new, zeroed, synced, given a header, and only then its name. Its

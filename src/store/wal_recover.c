@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/mark.h"
+#include "base/numbers.h"
 #include "store/wal_internal.h"
 
 struct recovery {
@@ -392,6 +393,19 @@ static void report_scan(const struct tn__wal_scan *scan, struct tn__wal_report *
     }
 }
 
+static void explain_failed_start(const struct tn__wal *wal, int error, struct tn__text *why)
+{
+    tn__text_add(why, "the log's next segment could not be made: %s", tn_strerror(error));
+    if (error == TN_ERROR_DISK_FULL) {
+        uint64_t first =
+            tn__larger(wal->next.bytes, wal->options.segment_bytes / TN_WAL_FIRST_DIVISOR);
+        uint64_t with_next = 3 * first; /* the second segment is twice as long */
+        tn__text_add(why,
+                     "; free %llu MiB, plus the size of the data for a checkpoint, and start again",
+                     (unsigned long long)(with_next >> 20) + 1);
+    }
+}
+
 /* The rest, once the log has been read. */
 static int finish_recovery(struct tn__wal *wal, struct tn__wal_scan *scan,
                            struct tn__wal_report *report, struct tn__text *why)
@@ -422,9 +436,8 @@ static int finish_recovery(struct tn__wal *wal, struct tn__wal_scan *scan,
         error = tn__wal_seal(wal);
     }
     if (error != TN_OK) {
+        explain_failed_start(wal, error, why);
         tn__wal_next_abandon(wal);
-        tn__text_add(why, "the log's next segment could not be made: %s%s", tn_strerror(error),
-                     error == TN_ERROR_DISK_FULL ? "; free some, and start again" : "");
     }
     return error;
 }

@@ -215,15 +215,6 @@ class Stage:
             self.pad_log(index, min(MIB, (missing + MIB) // 8))
         raise Wrong(f"the log of n{index} does not grow to {mebibytes} MiB")
 
-    def add_slots(self, index, count):
-        connection = http.client.HTTPConnection(self.clients[index], timeout=PATIENCE)
-        for _ in range(count):
-            connection.request("POST", "/v3/kv/deleterange", json.dumps({"key": encode("never")}))
-            answer = connection.getresponse()
-            if not answer.read() or answer.status != 200:
-                raise Wrong(f"n{index} answers a deletion with status {answer.status}")
-        connection.close()
-
     def check_keys(self, index):
         """Checks that the member has each acknowledged key. Returns the revision."""
         answer = self.ask(index, "/v3/kv/range", {"key": encode("key"), "range_end": encode("kez")})

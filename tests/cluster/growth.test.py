@@ -42,7 +42,7 @@ CLIENTS = 3
 HOLDERS = 2
 CHANGE_SECONDS = 300 if ROUNDS > 0 else 60  # with much data to copy
 
-# A group makes a checkpoint after 64 MiB of log, and keeps as much below it.
+# A group makes a checkpoint after at most 64 MiB of log, and keeps up to as much below it.
 FILLING_BYTES = 1 << 20
 FILLINGS = 70
 FILLINGS_MAX = 10

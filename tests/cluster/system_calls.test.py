@@ -55,13 +55,11 @@ def killed_member(stage):
 
 
 def nearly_a_checkpoint(stage):
-    """A checkpoint is due after 64 MiB of log. The log keeps its last 4,096 slots, so these are
-    made small, and the first segment can be deleted."""
+    """A checkpoint is due after 64 MiB of log. Half of that stays, so the first segment goes."""
     tool("init", "--name", "n0", "--data-dir", stage.data(0))
     stage.start(0, *founder(stage))
     stage.put(0, 200000)
     stage.lengthen_log_to(0, 62)
-    stage.add_slots(0, 4200)
     stage.put(0)
     stage.stop(0)
 

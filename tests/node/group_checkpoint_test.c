@@ -139,6 +139,42 @@ static void K1_a_log_that_grows_gets_a_checkpoint_by_itself(void **state)
     group_cluster_end(&cluster);
 }
 
+static void await_checkpoint(void)
+{
+    tn_time since = 0;
+    while (status_of(0).checkpoint_slot == 0) {
+        assert_true(cluster_patience(&since));
+    }
+}
+
+/* Each value takes a block of at least 512 bytes. Their own bytes stay below the bound. */
+static void K3_a_start_shortens_a_long_log_after_the_hold_is_renewed(void **state)
+{
+    (void)state;
+    make(1);
+    group_cluster_start_all(&cluster);
+    add_many(200);
+    cluster.options.checkpoint_log_bytes = 64 << 10;
+    restart(0);
+    add_many(100);
+    assert_true(status_of(0).log_bytes < cluster.options.checkpoint_log_bytes);
+    assert_int_equal(tn_group_hold(cluster.groups[0], 20), 0);
+    await_checkpoint();
+    assert_int_equal(status_of(0).log.retained, 20);
+    group_cluster_end(&cluster);
+}
+
+static void K1_the_time_of_executions_makes_a_checkpoint_due(void **state)
+{
+    (void)state;
+    make(1);
+    cluster.options.checkpoint_replay_ns = TN_MICROSECOND;
+    group_cluster_start_all(&cluster);
+    add_many(100);
+    await_checkpoint();
+    group_cluster_end(&cluster);
+}
+
 static void K3_a_program_holds_the_log_and_lets_go(void **state)
 {
     (void)state;
@@ -385,6 +421,8 @@ int main(void)
         cmocka_unit_test(K1_members_with_checkpoints_stay_equal),
         cmocka_unit_test(K1_a_log_that_grows_gets_a_checkpoint_by_itself),
         cmocka_unit_test(K3_a_program_holds_the_log_and_lets_go),
+        cmocka_unit_test(K3_a_start_shortens_a_long_log_after_the_hold_is_renewed),
+        cmocka_unit_test(K1_the_time_of_executions_makes_a_checkpoint_due),
         cmocka_unit_test(K1_a_machine_that_saves_nothing_keeps_its_log),
         cmocka_unit_test(a_machine_that_saves_half_leaves_the_former_checkpoint),
         cmocka_unit_test(a_checkpoint_is_given_up_with_its_group),

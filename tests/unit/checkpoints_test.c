@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/numbers.h"
 #include "os/memory.h"
 #include "replica/apply/executor.h"
 #include "sim/world/sim_disk.h"
@@ -25,6 +26,37 @@ static struct tn__checkpoints checkpoints;
 static struct tn__system_state state;
 static struct machine data[2];
 static struct tn_state_machine machines[2];
+
+/* The space that the log takes up to each slot. */
+static uint64_t space_upto[2001];
+static uint64_t last_written;
+
+static uint64_t space_of(void *context, uint32_t key, uint64_t first, uint64_t last)
+{
+    (void)context;
+    (void)key;
+    return space_upto[tn__smaller(last, last_written)] -
+           space_upto[tn__smaller(first - 1, last_written)];
+}
+
+static const struct tn__log_meter meter = {.space = space_of};
+
+/* Add slots of equal size, so that the log up to `slot` takes `bytes`. */
+static void write_log(uint64_t slot, uint64_t bytes)
+{
+    for (; last_written < tn__smaller(slot, 2000); last_written++) {
+        uint64_t before = space_upto[last_written];
+        space_upto[last_written + 1] = before + (bytes - before) / (slot - last_written);
+    }
+}
+
+static bool is_wanted(uint64_t slot, uint64_t bytes, tn_time now)
+{
+    const struct tn__checkpoint_poll poll = {
+        .now = now, .meter = meter, .executed = slot, .stored = slot, .executed_bytes = bytes};
+    write_log(slot, bytes);
+    return tn__checkpoints_look(&checkpoints, &poll);
+}
 
 static void *pin(void *context, uint32_t group)
 {
@@ -71,6 +103,7 @@ static int set_up(void **unused)
 {
     (void)unused;
     disk = tn__sim_disk_new(1);
+    last_written = 0;
     memset(data, 0, sizeof(data));
     machines[0] = (struct tn_state_machine){.id = 1, .data = &data[0], .save = save, .load = load};
     machines[1] = machines[0];
@@ -106,6 +139,7 @@ static int tear_down(void **unused)
 /* One try at a slot, all in a row. */
 static int try_at(uint64_t slot, uint64_t bytes, tn_time now)
 {
+    write_log(slot, bytes);
     state.slot = slot;
     state.checksum = slot * 7;
     tn__checkpoints_begin(&checkpoints, &state, machines, 2, NULL, bytes);
@@ -117,7 +151,7 @@ static int try_at(uint64_t slot, uint64_t bytes, tn_time now)
     data[1].value += 1;
     tn__checkpoints_save(&checkpoints);
     assert_int_equal(data[1].pins, 0);
-    int error = tn__checkpoints_saved(&checkpoints, now);
+    int error = tn__checkpoints_saved(&checkpoints, &meter, now);
     tn__checkpoints_check(&checkpoints, slot);
     return error;
 }
@@ -125,18 +159,18 @@ static int try_at(uint64_t slot, uint64_t bytes, tn_time now)
 static void K1_one_is_due_when_the_log_is_longer_than_64_mib_and_than_the_last(void **unused)
 {
     (void)unused;
-    assert_false(tn__checkpoints_look(&checkpoints, 0, 0, 1, 1));
-    assert_false(tn__checkpoints_look(&checkpoints, 100, 64 * MIB, 1, 1));
+    assert_false(is_wanted(0, 0, 1));
+    assert_false(is_wanted(99, 64 * MIB - 1, 1));
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 1);
-    assert_true(tn__checkpoints_look(&checkpoints, 100, 64 * MIB + 1, 1, 1));
-    assert_false(tn__checkpoints_look(&checkpoints, 100, 64 * MIB + 1, 1, 1)); /* it is asked for */
+    assert_true(is_wanted(100, 64 * MIB + 1, 1));
+    assert_false(is_wanted(100, 64 * MIB + 1, 1)); /* it is asked for */
     assert_int_equal(try_at(101, 65 * MIB, 1), 0);
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 101 + 1 - 10);
     assert_int_equal(tn__checkpoints_log_bytes(&checkpoints, 66 * MIB), MIB);
-    assert_false(tn__checkpoints_look(&checkpoints, 200, 129 * MIB, 1, 1));
+    assert_false(is_wanted(198, 129 * MIB - 1, 1));
     checkpoints.bytes = 100 * MIB;
-    assert_false(tn__checkpoints_look(&checkpoints, 200, 165 * MIB, 1, 1));
-    assert_true(tn__checkpoints_look(&checkpoints, 200, 166 * MIB, 1, 1));
+    assert_false(is_wanted(199, 165 * MIB - 1, 1));
+    assert_true(is_wanted(200, 166 * MIB, 1));
 }
 
 static void K1_a_start_has_the_state_of_the_slot(void **unused)
@@ -145,7 +179,7 @@ static void K1_a_start_has_the_state_of_the_slot(void **unused)
     data[0].value = 70;
     data[1].value = 80;
     tn__checkpoints_ask(&checkpoints, 9);
-    assert_true(tn__checkpoints_look(&checkpoints, 9, 5, 1, 1));
+    assert_true(is_wanted(9, 5, 1));
     assert_int_equal(try_at(9, 5, 1), 0);
     tn__sim_disk_restart(disk, TN_SIM_DISK_LOSE_ALL);
     struct tn__checkpoint_place place = checkpoints.options.place;
@@ -211,7 +245,7 @@ static void K1_what_a_start_has_found_outlasts_a_loss_of_power(void **unused)
     char name[TN_CHECKPOINT_NAME_BYTES];
     tn__checkpoint_name(name, 5, "");
     tn__checkpoints_ask(&checkpoints, 9);
-    assert_true(tn__checkpoints_look(&checkpoints, 9, 5, 1, 1));
+    assert_true(is_wanted(9, 5, 1));
     assert_int_equal(try_at(9, 5, 1), 0);
     assert_int_equal(operations->rename(place->files.context, place->directory, name, "new"), 0);
     assert_int_equal(operations->sync_directory(place->files.context, place->directory), 0);
@@ -228,7 +262,7 @@ static void plain_data_is_saved_and_loaded_by_the_group(void **unused)
     uint64_t plain[3] = {1, 2, 3};
     machines[0] = (struct tn_state_machine){.id = 1, .data = plain, .data_bytes = sizeof(plain)};
     tn__checkpoints_ask(&checkpoints, 9);
-    assert_true(tn__checkpoints_look(&checkpoints, 9, 5, 1, 1));
+    assert_true(is_wanted(9, 5, 1));
     assert_int_equal(try_at(9, 5, 1), 0);
     const uint64_t covered[2] = {0, 0};
     for (uint32_t bytes = sizeof(plain) - 8; bytes <= sizeof(plain) + 8; bytes += 8) {
@@ -287,7 +321,7 @@ static void K6_a_restored_checkpoint_refuses_data_that_it_does_not_replace(void 
     const uint64_t slot = TN_RESTORE_SKIPPED_SLOTS + 9;
     data[0].value = 7;
     tn__checkpoints_ask(&checkpoints, slot);
-    assert_true(tn__checkpoints_look(&checkpoints, slot, 5, 1, 1));
+    assert_true(is_wanted(slot, 5, 1));
     assert_int_equal(try_at(slot, 5, 1), 0);
     machines[0].covered = machines[1].covered = covered_value;
     machines[1].id = 3;
@@ -307,7 +341,7 @@ static void after_a_failure_it_pauses_unless_a_program_asks(void **unused)
     (void)unused;
     for (uint32_t i = 0; i < 2; i++) { /* a machine without pin(), and one with it */
         uint64_t slot = 50 * (i + 1);
-        assert_true(tn__checkpoints_look(&checkpoints, slot, 900 * MIB, 400 * TN_SECOND * i, 1));
+        assert_true(is_wanted(slot, 900 * MIB, 400 * TN_SECOND * i));
         data[i].error = TN_ERROR_BUSY;
         assert_int_equal(try_at(slot, 900 * MIB, 400 * TN_SECOND * i), TN_ERROR_BUSY);
         assert_int_equal(checkpoints.failure[strlen("state machine ")], '1' + i);
@@ -315,47 +349,47 @@ static void after_a_failure_it_pauses_unless_a_program_asks(void **unused)
         data[i].error = 0;
     }
     tn_time now = 400 * TN_SECOND;
-    assert_false(tn__checkpoints_look(&checkpoints, 200, 900 * MIB, now + 59 * TN_SECOND, 1));
+    assert_false(is_wanted(200, 900 * MIB, now + 59 * TN_SECOND));
     tn__checkpoints_ask(&checkpoints, 200);
-    assert_true(tn__checkpoints_look(&checkpoints, 200, 900 * MIB, now + TN_SECOND, 1));
+    assert_true(is_wanted(200, 900 * MIB, now + TN_SECOND));
     tn__sim_disk_arm(disk, &(struct tn__sim_disk_plan){.fail_at = 3});
     assert_int_equal(try_at(200, 900 * MIB, now), TN_ERROR_IO);
     assert_string_equal(checkpoints.failure, "");
-    assert_true(tn__checkpoints_look(&checkpoints, 200, 900 * MIB, now + 61 * TN_SECOND, 1));
+    assert_true(is_wanted(200, 900 * MIB, now + 61 * TN_SECOND));
     assert_int_equal(try_at(200, 900 * MIB, now), 0);
 }
 
-/* 1,000 values of 1 MiB: the tail has about 64 of them. */
+/* 1,000 values of 1 MiB: the tail has 32 of them. */
 static void K1_a_tail_of_long_values_is_short(void **unused)
 {
     (void)unused;
     struct tn__checkpoints_options options = checkpoints.options;
     options.keep_slots = 4096;
     tn__checkpoints_init(&checkpoints, &options);
-    assert_true(tn__checkpoints_look(&checkpoints, 1000, 1000 * MIB, 1, 1));
+    assert_true(is_wanted(1000, 1000 * MIB, 1));
     assert_int_equal(try_at(1000, 1000 * MIB, 1), 0);
-    assert_in_range(tn__checkpoints_first_kept(&checkpoints), 930, 940);
+    assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 1000 + 1 - 32);
 }
 
 /* 1,000 short values, then 300 of 1 MiB, then short ones again. */
-static void K1_frequent_checkpoints_keep_64_mib_of_log(void **unused)
+static void K1_frequent_checkpoints_keep_32_mib_of_log(void **unused)
 {
     (void)unused;
     struct tn__checkpoints_options options = checkpoints.options;
     options.keep_slots = 1024;
     for (uint64_t period = 2; period <= 50; period *= 5) {
         tn__checkpoints_init(&checkpoints, &options);
-        uint64_t bytes = 0;
+        uint64_t bytes = last_written = 0;
         for (uint64_t slot = period; slot <= 1500; slot += period) {
             bytes += period * (slot > 1000 && slot <= 1300 ? MIB : 10);
             tn__checkpoints_ask(&checkpoints, slot);
-            assert_true(tn__checkpoints_look(&checkpoints, slot, bytes, 1, 1));
+            assert_true(is_wanted(slot, bytes, 1));
             assert_int_equal(try_at(slot, bytes, 1), 0);
             uint64_t first = tn__checkpoints_first_kept(&checkpoints);
             if (slot <= 1024) {
                 assert_int_equal(first, 1);
             } else if (slot >= 1150) {
-                assert_in_range((slot < 1300 ? slot : 1300) + 1 - first, 63, 64);
+                assert_in_range((slot < 1300 ? slot : 1300) + 1 - first, 31, 32);
             }
         }
     }
@@ -371,19 +405,19 @@ static void K1_one_is_due_when_the_state_has_shrunk(void **unused)
     assert_false(tn__checkpoints_sized(&checkpoints, 0)); /* too little is freed */
     assert_false(tn__checkpoints_sized(&checkpoints, 40 * MIB));
     assert_false(tn__checkpoints_sized(&checkpoints, 10 * MIB + 1)); /* too much is left */
-    assert_false(tn__checkpoints_look(&checkpoints, 1000, 40 * MIB, 1, 1));
+    assert_false(is_wanted(1000, 40 * MIB, 1));
     assert_true(tn__checkpoints_sized(&checkpoints, 10 * MIB));
-    assert_true(tn__checkpoints_look(&checkpoints, 1000, 40 * MIB, 1, 1));
+    assert_true(is_wanted(1000, 40 * MIB, 1));
     tn__checkpoints_refuse(&checkpoints, TN_ERROR_DISK_FULL);
     assert_true(tn__checkpoints_may_save(&checkpoints, 1000));
     tn__checkpoints_save(&checkpoints);
-    assert_int_equal(tn__checkpoints_saved(&checkpoints, 1), TN_ERROR_DISK_FULL);
-    assert_true(tn__checkpoints_look(&checkpoints, 1000, 40 * MIB, 61 * TN_SECOND, 1));
+    assert_int_equal(tn__checkpoints_saved(&checkpoints, &meter, 1), TN_ERROR_DISK_FULL);
+    assert_true(is_wanted(1000, 40 * MIB, 61 * TN_SECOND));
     assert_int_equal(try_at(1000, 40 * MIB, 1), 0);
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 1000 + 1 - 10);
     assert_false(tn__checkpoints_sized(&checkpoints, 10 * MIB));
-    assert_false(tn__checkpoints_look(&checkpoints, 2000, 41 * MIB, 1, 1));
-    assert_true(tn__checkpoints_look(&checkpoints, 2000, 105 * MIB, 1, 1));
+    assert_false(is_wanted(1001, 41 * MIB, 1));
+    assert_true(is_wanted(2000, 105 * MIB, 1));
     assert_int_equal(try_at(2000, 105 * MIB, 1), 0);
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 2000 + 1 - 160);
 }
@@ -392,7 +426,7 @@ static void K3_what_a_program_holds_is_kept(void **unused)
 {
     (void)unused;
     tn__checkpoints_ask(&checkpoints, 100);
-    assert_true(tn__checkpoints_look(&checkpoints, 100, 0, 1, 1));
+    assert_true(is_wanted(100, 0, 1));
     assert_int_equal(try_at(100, 0, 1), 0);
     checkpoints.hold = 40;
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 40);
@@ -409,16 +443,41 @@ static void K1_one_of_an_earlier_process_lets_nothing_go(void **unused)
     tn__checkpoints_init(&checkpoints, &options);
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 1);
     tn__checkpoints_ask(&checkpoints, 120);
-    assert_true(tn__checkpoints_look(&checkpoints, 120, 0, 1, 1));
+    assert_true(is_wanted(120, 0, 1));
     assert_int_equal(try_at(120, 0, 1), 0);
     assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 111);
+}
+
+/* The earlier process has ended before it could shorten its log. */
+static void K1_a_long_log_below_a_found_checkpoint_counts(void **unused)
+{
+    (void)unused;
+    struct tn__checkpoints_options options = checkpoints.options;
+    options.slot = 100;
+    tn__checkpoints_init(&checkpoints, &options);
+    write_log(100, 120 * MIB);
+    assert_false(is_wanted(101, 127 * MIB, 1));
+    assert_true(is_wanted(102, 128 * MIB, 1));
+}
+
+static void K3_none_is_due_while_the_program_may_renew_its_hold(void **unused)
+{
+    (void)unused;
+    struct tn__checkpoints_options options = checkpoints.options;
+    options.grace_ns = 10;
+    tn__checkpoints_init(&checkpoints, &options);
+    assert_false(is_wanted(100, 100 * MIB, 50));
+    assert_false(is_wanted(100, 100 * MIB, 59));
+    assert_true(is_wanted(100, 100 * MIB, 60));
+    tn__checkpoints_init(&checkpoints, &options);
+    assert_true(is_wanted(200, 128 * MIB, 70));
 }
 
 static void one_that_was_begun_is_given_up_with_its_group(void **unused)
 {
     (void)unused;
     tn__checkpoints_ask(&checkpoints, 100);
-    assert_true(tn__checkpoints_look(&checkpoints, 100, 0, 1, 1));
+    assert_true(is_wanted(100, 0, 1));
     state.slot = 100;
     tn__checkpoints_begin(&checkpoints, &state, machines, 2, NULL, 0);
     assert_int_equal(data[1].pins, 1);
@@ -503,13 +562,15 @@ static void K1_none_is_made_while_a_machine_is_ahead(void **unused)
                                            .read_back = no_read,
                                            .context_of = no_context,
                                            .answered = no_answer};
-    options.checkpoints.log_bytes_min = 1;
+    options.checkpoints.bounds.replay_ns = 1;
     assert_int_equal(tn__executor_new(&executor, &options), 0);
     for (uint64_t slot = 1; slot <= 2; slot++) {
         const struct tn_log_entry entry = {.slot = slot, .value = {.kind = TN_LOG_VALUE_NOOP}};
         tn__executor_commit(executor, &entry, 1);
         (void)tn__executor_run(executor, 0, 1);
-        assert_int_equal(tn__executor_wants_checkpoint(executor, 0, 1), slot == 2);
+        tn__executor_add_time(executor, 1);
+        struct tn__checkpoint_poll poll = {0};
+        assert_int_equal(tn__executor_wants_checkpoint(executor, &poll), slot == 2);
     }
     tn__executor_close(executor);
     tn__executor_free(executor); /* with the contents of the state */
@@ -528,11 +589,13 @@ int main(void)
         TEST(K6_a_restored_checkpoint_refuses_data_that_it_does_not_replace),
         TEST(after_a_failure_it_pauses_unless_a_program_asks),
         TEST(K1_a_tail_of_long_values_is_short),
-        TEST(K1_frequent_checkpoints_keep_64_mib_of_log),
+        TEST(K1_frequent_checkpoints_keep_32_mib_of_log),
         TEST(K1_one_is_due_when_the_state_has_shrunk),
         TEST(K3_what_a_program_holds_is_kept),
         TEST(K1_none_is_made_while_a_machine_is_ahead),
         TEST(K1_one_of_an_earlier_process_lets_nothing_go),
+        TEST(K1_a_long_log_below_a_found_checkpoint_counts),
+        TEST(K3_none_is_due_while_the_program_may_renew_its_hold),
         TEST(one_that_was_begun_is_given_up_with_its_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -92,6 +92,27 @@ static void the_newest_record_wins_each_slot_as_in_a_dumb_model(void **state)
     }
 }
 
+/* Records of 100 bytes, each in a block of its own. A segment has 100 blocks. Group 1 has the first
+ * record, and group 7 all others. */
+static void K1_a_record_counts_with_its_padding(void **state)
+{
+    (void)state;
+    struct tn__wal_index index = {.memory = memory};
+    for (uint64_t i = 0; i < 400; i++) {
+        const struct tn__wal_record record = {
+            .group = i == 0 ? 1 : 7, .slot_first = i + 1, .count = 1, .bytes = 100};
+        const struct tn__wal_place place = {1 + i / 100, i % 100 * 4096};
+        assert_int_equal(tn__wal_index_record(&index, &record, place), TN_OK);
+    }
+    assert_int_equal(tn__wal_index_space(&index, 7, 11, 20), 10 * 4096);
+    assert_int_equal(tn__wal_index_space(&index, 1, 1, 400), 100);
+    assert_false(tn__wal_index_wastes(&index, false));
+    tn__wal_index_retain(&index, 7, 101); /* only group 1 keeps the first segment */
+    assert_true(tn__wal_index_wastes(&index, false));
+    tn__wal_index_check(&index);
+    tn__wal_index_free(&index);
+}
+
 static void K1_the_first_segment_needed_is_the_first_that_a_run_points_into(void **state)
 {
     (void)state;
@@ -326,6 +347,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_newest_record_wins_each_slot_as_in_a_dumb_model),
         cmocka_unit_test(K1_the_first_segment_needed_is_the_first_that_a_run_points_into),
+        cmocka_unit_test(K1_a_record_counts_with_its_padding),
         cmocka_unit_test(V3_a_promise_never_falls_and_a_learned_slot_touches_none),
         cmocka_unit_test(V4_a_group_whose_last_promise_lies_at_the_damage_is_doubted),
         cmocka_unit_test(V4_a_restated_key_gets_no_doubt_from_the_former_one),

@@ -177,6 +177,23 @@ static void W4_files_that_a_shorter_log_does_not_need_are_removed(void **state)
     rig_free(&rig);
 }
 
+static void W4_a_pause_keeps_two_files_for_the_expected_log(void **state)
+{
+    (void)state;
+    struct rig rig;
+    begin(&rig, NULL);
+    rig_write_many(&rig, BATCHES);
+    tn__wal_expect(rig.wal, 100 * rig.options.segment_bytes);
+    write_on(&rig, BATCHES + 10);
+    enum tn__log_job job = TN_LOG_JOB_SEAL;
+    for (uint32_t i = 0; job != TN_LOG_JOB_NONE; i++) {
+        assert_in_range(i, 0, 50);
+        assert_int_equal(tn__log_writer_carry_out(rig.wal, job, NULL, &job), TN_OK);
+    }
+    assert_int_equal(count_spare(&rig), 2);
+    rig_free(&rig);
+}
+
 /* W4: files that wait for their next use are removed once nothing is written any more. */
 static void W4_a_quiet_log_keeps_no_spare_file(void **state)
 {
@@ -290,6 +307,7 @@ int main(void)
         cmocka_unit_test(D8_files_of_an_earlier_run_are_not_used_again),
         cmocka_unit_test(W4_files_that_a_shorter_log_does_not_need_are_removed),
         cmocka_unit_test(W4_a_quiet_log_keeps_no_spare_file),
+        cmocka_unit_test(W4_a_pause_keeps_two_files_for_the_expected_log),
         cmocka_unit_test(D3_a_lost_write_leaves_the_former_segment_and_is_noticed),
         cmocka_unit_test(a_record_whose_file_is_used_again_meanwhile_is_not_found),
     };

@@ -358,6 +358,24 @@ static void W4_a_quiet_log_gives_its_space_back(void **state)
     rig_free(&rig);
 }
 
+static void W4_a_failed_allocation_is_not_repeated_at_once(void **state)
+{
+    (void)state;
+    struct rig rig;
+    rig_init(&rig, 1);
+    rig_must_recover(&rig);
+    rig_write_many(&rig, 8);
+    tn__sim_disk_arm(rig.disk, &(struct tn__sim_disk_plan){.space_bytes = 1});
+    bool more;
+    assert_true(tn__wal_has_ahead(rig.wal, true));
+    assert_int_equal(tn__wal_prepare(rig.wal, true, &more), TN_OK);
+    uint64_t operations = tn__sim_disk_operations(rig.disk);
+    assert_int_equal(tn__wal_prepare(rig.wal, true, &more), TN_OK);
+    assert_int_equal(tn__sim_disk_operations(rig.disk), operations);
+    assert_false(tn__wal_has_ahead(rig.wal, true));
+    rig_free(&rig);
+}
+
 /* The disk is full, so no segment can be made in which to say that old ones may go. */
 static void W4_a_full_log_goes_on_once_it_is_truncated(void **state)
 {
@@ -734,6 +752,7 @@ int main(void)
         cmocka_unit_test(a_batch_larger_than_a_segment_gets_one_of_its_own_size),
         cmocka_unit_test(W1_a_group_without_records_keeps_its_promise_and_committed_prefix),
         cmocka_unit_test(W4_segments_that_nobody_needs_go_away_and_the_promises_stay),
+        cmocka_unit_test(W4_a_failed_allocation_is_not_repeated_at_once),
         cmocka_unit_test(W4_a_quiet_log_gives_its_space_back),
         cmocka_unit_test(W4_a_full_log_goes_on_once_it_is_truncated),
         cmocka_unit_test(a_record_read_after_its_segment_went_is_not_found),

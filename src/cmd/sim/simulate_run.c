@@ -8,13 +8,16 @@
 #include "flags/flags.h"
 
 /* With --seconds alone, that many events: the seconds decide. */
-#define EVENTS_UNBOUNDED 100000000U
+#define EVENTS_UNBOUNDED 1000000000U
+
+#define DAY_NS (86400 * TN_SECOND)
 
 const char *const tn__run_workloads[] = {
     [TN_WORKLOAD_NODE] = "node",       [TN_WORKLOAD_LEASE] = "lease",
     [TN_WORKLOAD_LOG] = "log",         [TN_WORKLOAD_STORE] = "store",
     [TN_WORKLOAD_MEMBERS] = "members", [TN_WORKLOAD_RECOVERY] = "recovery",
     [TN_WORKLOAD_JOBS] = "jobs",       [TN_WORKLOAD_CALM] = "calm",
+    [TN_WORKLOAD_DAY] = "day",
 };
 
 static const struct tn__flag option_table[] = {
@@ -34,8 +37,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(CHOICE, "workload",
             "what is run: leases, logs, any of all,\netcd's server on a key-value store,\n"
             "members with witnesses and moving groups,\nthe recovery of such a cluster,\n"
-            "jobs under tenure lock, or programs under\noverload and restarts, without faults",
-            .fallback = "node", .choices = "node|lease|log|store|members|recovery|jobs|calm"),
+            "jobs under tenure lock, programs under\noverload and restarts, without faults,\n"
+            "or a day of theirs with a write a second",
+            .fallback = "node", .choices = "node|lease|log|store|members|recovery|jobs|calm|day"),
     TN_FLAG(SWITCH, "slow",
             "only worlds with distant members, or with links\nand disks that are slow or flap"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),
@@ -87,6 +91,9 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
     request->swarm.is_slow = tn__flag_switch(flags, "slow");
     request->swarm.aims = true;
     request->span_ns = tn__flag_number(flags, "seconds") * TN_SECOND;
+    if (request->span_ns == 0 && request->swarm.workload == TN_WORKLOAD_DAY) {
+        request->span_ns = DAY_NS;
+    }
     request->events_max = tn__flag_number(flags, "events");
     if (request->span_ns != 0 && request->events_max == 0) {
         request->events_max = EVENTS_UNBOUNDED;
@@ -109,14 +116,15 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
         return tn__flags_refuse(flags, "--nodes: at most %u with --workload %s", TN_WORLD_NODES_MAX,
                                 workload);
     }
-    bool is_calm = request->swarm.workload == TN_WORKLOAD_CALM;
+    bool is_calm = tn__workload_is_calm(request->swarm.workload);
     if (is_calm && request->swarm.nodes != 0 && request->swarm.nodes < TN_CALM_MEMBERS_MIN) {
         return tn__flags_refuse(flags,
-                                "--nodes: at least %d with --workload calm, so that one may stop",
-                                TN_CALM_MEMBERS_MIN);
+                                "--nodes: at least %d with --workload %s, so that one may stop",
+                                TN_CALM_MEMBERS_MIN, workload);
     }
     if (is_calm && request->swarm.is_slow) {
-        return tn__flags_refuse(flags, "--slow adds faults: leave it out with --workload calm");
+        return tn__flags_refuse(flags, "--slow adds faults: leave it out with --workload %s",
+                                workload);
     }
     return true;
 }

@@ -299,7 +299,7 @@ static void shrink_first_failure(const struct tn__run_totals *totals)
 static void explain_failure(const struct tn__run_totals *totals)
 {
     const struct tn__run_campaign *campaign = totals->campaign;
-    if (campaign->request.swarm.workload != TN_WORKLOAD_CALM) { /* which has no fault to omit */
+    if (!tn__workload_is_calm(campaign->request.swarm.workload)) { /* which has no fault to omit */
         shrink_first_failure(totals);
     }
     for (uint32_t i = 0; i < totals->failed_count; i++) {

@@ -92,7 +92,7 @@ void tn__run_print_summary(const struct tn__run_totals *totals, double took)
     printf(LABEL "%.0f simulated seconds and %" PRIu64 " events, in %.1f s\n", "time",
            totals->simulated_seconds, totals->events, took);
     print_counts(totals, "work", TN_RUN_TENURES, TN_RUN_CALLS);
-    if (request->workload == TN_WORKLOAD_CALM) {
+    if (tn__workload_is_calm(request->workload)) {
         print_counts(totals, "operation", TN_RUN_STOPS, TN_RUN_OVERLOADS);
         printf(LABEL "none\n", "faults");
     } else {

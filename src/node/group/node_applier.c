@@ -161,6 +161,7 @@ static tn_time run_group(struct tn_group *group, tn_time now)
     if (executed > 0) { /* two looks at the clock for all these values */
         tn_time took = tn__clock_now() - begun_at;
         tn__histogram_add(&group->node->replica->latencies.execution, took / executed, executed);
+        tn__executor_add_time(group->executor, took);
         group->is_slow = took >= SLOW_RUN_NS && took / executed >= SLOW_VALUE_NS;
     }
     report_passed_over(group);

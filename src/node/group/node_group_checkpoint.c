@@ -13,10 +13,12 @@
  *
  * The saver's mutex guards the queue and what is marked so in struct tn_group. */
 #define _GNU_SOURCE
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/random.h"
 #include "node/group/group_name.h"
 #include "node/group/node_group_export.h"
@@ -210,11 +212,20 @@ void tn__saver_stop(struct tn__groups *groups)
 
 static void log_failure(const struct tn_group *group, int error, const char *failure)
 {
+    const struct tn__checkpoints *checkpoints = &group->executor->checkpoints;
+    char remedy[96] = "";
+    if (error == TN_ERROR_DISK_FULL) {
+        uint64_t bytes = tn__larger(checkpoints->bytes, checkpoints->state_bytes_most) +
+                         group->node->config.log_segment_bytes;
+        snprintf(remedy, sizeof(remedy),
+                 ". It needs about %llu MiB of free space, or more if its data has grown",
+                 (unsigned long long)(bytes >> 20) + 1);
+    }
     tn__node_log_event(group->node, TN_NODE_EVENT_CHECKPOINT, TN_LEVEL_ERROR,
                        "%s: no checkpoint was made: %s. The WAL grows until a checkpoint "
-                       "(snapshot) succeeds. This member tries again in a minute",
+                       "(snapshot) succeeds. This member tries again in a minute%s",
                        tn__group_name(group->id).text,
-                       failure[0] != '\0' ? failure : tn_strerror(error));
+                       failure[0] != '\0' ? failure : tn_strerror(error), remedy);
 }
 
 void tn__group_saved(struct tn_group *group)

@@ -247,6 +247,19 @@ static int recover(struct tn_group *group, struct tn__opening *opening, char *wh
     return error == TN_ERROR_NOT_EMPTY ? TN_ERROR_DAMAGED : error; /* as for stray files */
 }
 
+static struct tn__checkpoints_options checkpoint_options(struct tn_group *group,
+                                                         const struct tn_group_options *options)
+{
+    bool is_of_program = group->id != TN_STORE_GROUP && group->id != TN_CLUSTER_GROUP;
+    return (struct tn__checkpoints_options){
+        .place = tn__group_place(group),
+        .bounds = {.space_bytes = options->checkpoint_log_bytes,
+                   .replay_ns = options->checkpoint_replay_ns},
+        .grace_ns = is_of_program ? TN_CHECKPOINT_GRACE_NS : 0,
+        .keep_slots = options->log_keep_slots,
+    };
+}
+
 int tn__group_recover(struct tn_group *group, const struct tn_group_options *options, char *why,
                       size_t why_size)
 {
@@ -275,8 +288,7 @@ int tn__group_recover(struct tn_group *group, const struct tn_group_options *opt
                      .halts_if_different = group->id == TN_STORE_GROUP,
                      .compare_every_ns = config->compare_every_ns,
                      .compared = tn__group_compared,
-                     .checkpoints = {.place = tn__group_place(group),
-                                     .keep_slots = options->log_keep_slots},
+                     .checkpoints = checkpoint_options(group, options),
                      .transfer_bytes_per_second = config->catch_up_bytes_per_second,
                      .machines_count = group->machines_count,
                      .machines = group->machines,

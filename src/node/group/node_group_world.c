@@ -58,6 +58,12 @@ static void world_give_up(void *context, uint32_t id, uint64_t slot, uint64_t by
     tn__store_retain(&groups_of(context)->store, id, slot);
 }
 
+/* Only the loop changes the index, so it reads it without the mutex. */
+static uint64_t world_log_space(void *context, uint32_t key, uint64_t first, uint64_t last)
+{
+    return tn__wal_space(groups_of(context)->store.wal, key, first, last);
+}
+
 static void world_keep(void *context, uint32_t key, uint64_t end)
 {
     struct tn__store *store = &groups_of(context)->store;
@@ -321,6 +327,7 @@ void tn__groups_world(struct tn__replica_world *world)
     world->read = world_read;
     world->save = world_save;
     world->give_up = world_give_up;
+    world->log_space = world_log_space;
     world->keep = world_keep;
     world->notify_log = world_notify;
     world->transfer_failed = tn__store_transfer_failed;

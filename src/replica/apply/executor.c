@@ -484,10 +484,24 @@ void tn__executor_begin_checkpoint(struct tn__executor *executor)
     } else if (tn__executor_halted(executor) == TN_HALT_DIFFERS) {
         tn__checkpoints_refuse(&executor->checkpoints, TN_ERROR_DAMAGED);
     } else {
+        executor->has_used_disk = true;
         tn__executor_await_covered(executor);
         tn__checkpoints_begin(
             &executor->checkpoints, &executor->state, executor->machines, options->machines_count,
             executor->given, atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed));
+    }
+}
+
+/* A start does not repeat the values of a machine that commits them to its own storage. */
+void tn__executor_add_time(struct tn__executor *executor, tn_time took_ns)
+{
+    bool is_replayed = false;
+    for (uint32_t i = 0; i < executor->options.machines_count && !is_replayed; i++) {
+        is_replayed = executor->machines[i].commit == NULL || executor->machines[i].covered == NULL;
+    }
+    if (is_replayed && !executor->has_used_disk) {
+        tn_time before = atomic_load_explicit(&executor->executed_ns, memory_order_relaxed);
+        atomic_store_explicit(&executor->executed_ns, before + took_ns, memory_order_relaxed);
     }
 }
 
@@ -543,6 +557,7 @@ static enum progress execute_items(struct tn__executor *executor, uint32_t limit
 tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t limit)
 {
     tn_assert(limit > 0 && executor->delay <= RETRY_NS_MAX);
+    executor->has_used_disk = tn__executor_has_work(executor);
     tn_time again_at = tn__executor_work(executor, now);
     if (again_at != 0) {
         return again_at;

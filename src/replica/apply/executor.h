@@ -284,6 +284,7 @@ struct tn__executor {
     _Atomic uint64_t executed;       /* the last slot */
     _Atomic uint64_t passed_over;    /* the first slot for a machine that is not here; 0: none */
     _Atomic uint64_t executed_bytes; /* of the log, since the start */
+    _Atomic uint64_t executed_ns;    /* what a replay of those bytes would take */
     _Atomic uint64_t retries_all;    /* of all slots */
     _Atomic uint32_t steps;          /* of long executions; the count wraps */
     _Atomic uint32_t clients;        /* in the once-only table */
@@ -293,7 +294,8 @@ struct tn__executor {
     _Atomic uint64_t level;          /* the slot that has brought it * 256, and the level */
     _Atomic uint64_t voters;         /* the bytes of struct tn__executed_voters */
     struct tn__executor_place next;
-    uint32_t retries; /* of the next slot */
+    uint32_t retries;   /* of the next slot */
+    bool has_used_disk; /* the last tn__executor_run() has saved, sent or loaded a checkpoint */
     tn_time delay;
     tn_time retry_at;
     tn_time failing_since;        /* the first retry began then; valid once it has failed, too */
@@ -383,7 +385,7 @@ void tn__executor_loaded(struct tn__executor *executor, const struct tn_log_entr
 tn_time tn__executor_deadline(const struct tn__executor *executor);
 
 /* Is a checkpoint to be made now? Then the executor's side is to be run. */
-bool tn__executor_wants_checkpoint(struct tn__executor *executor, tn_time now, uint64_t random);
+bool tn__executor_wants_checkpoint(struct tn__executor *executor, struct tn__checkpoint_poll *poll);
 
 /* A checkpoint was begun, and can be saved now: have tn__checkpoints_save() called. */
 bool tn__executor_may_save(struct tn__executor *executor);
@@ -439,6 +441,9 @@ void tn__executor_close(struct tn__executor *executor);
  * TN_TIME_NEVER: when something was put, or it has halted; else a machine has asked for a retry, or
  * a checkpoint waits for covered(). */
 tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t limit);
+
+/* K1: the last tn__executor_run() has executed values, and has taken so long. */
+void tn__executor_add_time(struct tn__executor *executor, tn_time took_ns);
 
 /* Is little to be done: a few values, and each of them is brief? `is_brief` gets what a machine
  * would execute. */

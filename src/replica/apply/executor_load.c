@@ -84,7 +84,8 @@ bool tn__executor_end_load(struct tn__executor *executor, struct tn_log_recovere
         executor->readable = slot;
     }
     tn__checkpoints_received(&executor->checkpoints, slot, loading->bytes,
-                             atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed));
+                             atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed),
+                             atomic_load_explicit(&executor->executed_ns, memory_order_relaxed));
     return true;
 }
 

@@ -475,15 +475,18 @@ static enum tn_checkpoint_obstacle find_obstacle(const struct tn__executor *exec
                                                    : TN_CHECKPOINT_NO_OBSTACLE;
 }
 
-bool tn__executor_wants_checkpoint(struct tn__executor *executor, tn_time now, uint64_t random)
+bool tn__executor_wants_checkpoint(struct tn__executor *executor, struct tn__checkpoint_poll *poll)
 {
     enum tn_checkpoint_obstacle obstacle = find_obstacle(executor);
-    uint64_t bytes = atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed);
     uint64_t executed = tn__executor_executed(executor);
+    poll->executed = executed;
+    poll->stored = executor->readable;
+    poll->executed_bytes = atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed);
+    poll->executed_ns = atomic_load_explicit(&executor->executed_ns, memory_order_relaxed);
     return obstacle != TN_CHECKPOINT_NO_SAVE && obstacle != TN_CHECKPOINT_NO_MACHINE &&
            tn__executor_halted(executor) != TN_HALT_LEFT && !executor->loading.is_under_way &&
            tn__executor_halted(executor) != TN_HALT_DIFFERS && executed >= executor->ahead_upto &&
-           tn__checkpoints_look(&executor->checkpoints, executed, bytes, now, random);
+           tn__checkpoints_look(&executor->checkpoints, poll);
 }
 
 bool tn__executor_may_save(struct tn__executor *executor)

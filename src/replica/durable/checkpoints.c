@@ -11,13 +11,11 @@
 #include "base/random.h"
 #include "base/text.h"
 
-#define LOG_BYTES_MIN_DEFAULT (64ULL << 20)
-
-/* A state has shrunk when it has this part of its highest size, and has lost this part of
- * `log_bytes_min`. So the checkpoint writes at most a third of what it frees. */
+/* A state has shrunk when it has this part of its highest size, and has lost this part of the
+ * bound on space. So the checkpoint writes at most a third of what it frees. */
 #define SHRUNK_PART 4U
 
-/* Of the usual tail, what is kept then. */
+/* Of the usual tail, what is kept then, or on a nearly full disk. */
 #define SHORT_TAIL_PART 16U
 
 /* After a failure. A full disk is full for longer as a rule, and each try costs the disk's time. */
@@ -41,12 +39,17 @@ void tn__checkpoints_init(struct tn__checkpoints *checkpoints,
                                             .slot = options->slot,
                                             .bytes = options->bytes,
                                             .state_bytes_most = options->bytes,
-                                            .tail_slots = UINT64_MAX,
-                                            .short_tail_slots = UINT64_MAX,
+                                            .tail_slots = options->keep_slots,
+                                            .grace_until = TN_TIME_NEVER,
                                             .hold = UINT64_MAX};
     struct tn__checkpoints_options *own = &checkpoints->options;
     own->block_bytes = own->block_bytes != 0 ? own->block_bytes : TN_CHECKPOINT_BLOCK_BYTES_DEFAULT;
-    own->log_bytes_min = own->log_bytes_min != 0 ? own->log_bytes_min : LOG_BYTES_MIN_DEFAULT;
+    if (own->bounds.space_bytes == 0) {
+        own->bounds.space_bytes = TN_CHECKPOINT_LOG_BYTES_DEFAULT;
+    }
+    if (own->bounds.replay_ns == 0) {
+        own->bounds.replay_ns = TN_CHECKPOINT_REPLAY_NS_DEFAULT;
+    }
 }
 
 /* ---- The loop -------------------------------------------------------------------------------- */
@@ -58,20 +61,62 @@ uint64_t tn__checkpoints_log_bytes(const struct tn__checkpoints *checkpoints,
     return executed_bytes - checkpoints->executed_then;
 }
 
-/* With a log as long as the checkpoint, both together need at most three times the disk space of
- * the state, and at most half of what is written is checkpoints. */
-static bool is_due(const struct tn__checkpoints *checkpoints, uint64_t executed_bytes)
+static uint64_t log_space_max(const struct tn__checkpoints *checkpoints)
 {
-    uint64_t log_bytes = tn__checkpoints_log_bytes(checkpoints, executed_bytes);
-    return checkpoints->has_shrunk ||
-           (log_bytes > checkpoints->options.log_bytes_min && log_bytes > checkpoints->bytes);
+    return tn__schedule_log_bytes(&checkpoints->options.bounds, checkpoints->bytes);
+}
+
+/* Only a new checkpoint frees the log below one that the opening has found. So that part counts,
+ * too, as far as it exceeds a tail and the rest of its segment. */
+static void measure_log_space(struct tn__checkpoints *checkpoints,
+                              const struct tn__checkpoint_poll *poll)
+{
+    struct tn__checkpoint_interval *interval = &checkpoints->interval;
+    if (interval->measured < checkpoints->slot) {
+        uint64_t below = tn__meter_read(&poll->meter, 1, checkpoints->slot);
+        interval->space_bytes = below - tn__smaller(below, log_space_max(checkpoints));
+        interval->measured = checkpoints->slot;
+    }
+    uint64_t last = tn__smaller(poll->executed, poll->stored);
+    interval->space_bytes += tn__meter_read(&poll->meter, interval->measured + 1, last);
+    interval->measured = tn__larger(interval->measured, last);
+}
+
+/* K3. The limit on the values is for a program that never runs as long as the grace period. */
+static bool awaits_hold(const struct tn__checkpoints *checkpoints,
+                        const struct tn__checkpoint_poll *poll)
+{
+    return poll->now < checkpoints->grace_until &&
+           tn__checkpoints_log_bytes(checkpoints, poll->executed_bytes) / 2 <
+               log_space_max(checkpoints);
+}
+
+static enum tn__checkpoint_need find_checkpoint_need(struct tn__checkpoints *checkpoints,
+                                                     const struct tn__checkpoint_poll *poll)
+{
+    struct tn__checkpoint_interval *interval = &checkpoints->interval;
+    if (awaits_hold(checkpoints, poll)) {
+        return TN_CHECKPOINT_NOT_DUE;
+    }
+    measure_log_space(checkpoints, poll);
+    const struct tn__log_cost cost = {
+        .executed = poll->executed,
+        .slots = poll->executed - checkpoints->slot,
+        .space_bytes = interval->space_bytes,
+        .replay_ns = poll->executed_ns - interval->executed_ns,
+        .checkpoint_bytes = checkpoints->bytes,
+        .checkpoint_ns = checkpoints->saved_ns,
+        .checkpoint_age_ns = poll->now - checkpoints->saved_at,
+    };
+    return tn__schedule_decide(&checkpoints->options.bounds, &cost, &poll->member,
+                               &interval->planned);
 }
 
 bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_bytes)
 {
     uint64_t most = tn__larger(checkpoints->state_bytes_most, state_bytes);
     bool shrinks = state_bytes <= most / SHRUNK_PART &&
-                   most - state_bytes > checkpoints->options.log_bytes_min / SHRUNK_PART;
+                   most - state_bytes > checkpoints->options.bounds.space_bytes / SHRUNK_PART;
     checkpoints->state_bytes_most = shrinks ? state_bytes : most;
     checkpoints->has_shrunk = checkpoints->has_shrunk || shrinks;
     return shrinks;
@@ -85,22 +130,32 @@ static void choose_id(struct tn__checkpoints *checkpoints, uint64_t random)
     }
 }
 
-bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed,
-                          uint64_t executed_bytes, tn_time now, uint64_t random)
+bool tn__checkpoints_look(struct tn__checkpoints *checkpoints,
+                          const struct tn__checkpoint_poll *poll)
 {
     enum tn__checkpoints_state state = state_of(checkpoints);
-    tn_assert(executed >= checkpoints->slot);
+    tn_assert(poll->executed >= checkpoints->slot);
+    if (checkpoints->grace_until == TN_TIME_NEVER) {
+        checkpoints->grace_until = poll->now + checkpoints->options.grace_ns;
+    }
     if ((state != TN_CHECKPOINTS_REST && state != TN_CHECKPOINTS_PAUSE) ||
-        executed == checkpoints->slot) {
+        poll->executed == checkpoints->slot) {
         return false;
     }
-    bool pauses = state == TN_CHECKPOINTS_PAUSE && now < checkpoints->resume_at;
+    enum tn__checkpoint_need need = find_checkpoint_need(checkpoints, poll);
+    bool is_due = checkpoints->has_shrunk || need != TN_CHECKPOINT_NOT_DUE;
+    bool pauses = state == TN_CHECKPOINTS_PAUSE && poll->now < checkpoints->resume_at;
     bool is_asked = checkpoints->asked > checkpoints->slot;
-    if (!is_asked && (pauses || !is_due(checkpoints, executed_bytes))) {
+    if (!is_asked && (pauses || !is_due)) {
         return false;
     }
-    choose_id(checkpoints, random);
-    checkpoints->wanted_at = now;
+    choose_id(checkpoints, poll->random);
+    checkpoints->wanted_at = poll->now;
+    checkpoints->job_executed_ns = poll->executed_ns;
+    checkpoints->job_tail_part = checkpoints->has_shrunk ? SHORT_TAIL_PART : 1;
+    if (need == TN_CHECKPOINT_URGENT) {
+        checkpoints->job_tail_part = SHORT_TAIL_PART * tn__larger(poll->member.groups_count, 1);
+    }
     checkpoints->job_follows_shrinking = checkpoints->has_shrunk;
     checkpoints->has_shrunk = false;
     hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_WANTED);
@@ -177,28 +232,28 @@ void tn__checkpoints_truncate(struct tn__checkpoints *checkpoints, uint64_t slot
     }
 }
 
-/* The tail behind a state that has shrunk. The job has so many slots since the last checkpoint. */
-static uint64_t short_tail(const struct tn__checkpoints *checkpoints, uint64_t slots)
+static void begin_interval(struct tn__checkpoints *checkpoints, uint64_t slot, uint64_t bytes,
+                           uint64_t executed_bytes, tn_time executed_ns)
 {
-    uint64_t usual = tn__smaller(checkpoints->options.keep_slots, checkpoints->tail_slots);
-    uint64_t slot_bytes = (checkpoints->job_executed - checkpoints->executed_then) / slots + 1;
-    return tn__smaller(usual, checkpoints->options.log_bytes_min / slot_bytes) / SHORT_TAIL_PART;
+    checkpoints->slot = slot;
+    checkpoints->bytes = bytes;
+    checkpoints->executed_then = executed_bytes;
+    checkpoints->interval =
+        (struct tn__checkpoint_interval){.measured = slot, .executed_ns = executed_ns};
 }
 
-/* With frequent checkpoints the tail reaches back over several of them. */
-static void measure_tail(struct tn__checkpoints *checkpoints)
+static void measure_tail(struct tn__checkpoints *checkpoints, const struct tn__log_meter *meter)
 {
-    const struct tn__tail_sample last = {checkpoints->slot, checkpoints->executed_then};
-    const struct tn__tail_sample end = {checkpoints->job_slot, checkpoints->job_executed};
-    uint64_t bytes_max = checkpoints->options.log_bytes_min;
-    uint64_t times = (end.bytes - last.bytes) / bytes_max;
-    tn__tail_add_sample(&checkpoints->samples, last, bytes_max);
-    checkpoints->tail_slots = times > 0
-                                  ? (end.slot - last.slot) / times
-                                  : tn__tail_count_slots(&checkpoints->samples, end, bytes_max);
+    const struct tn__checkpoints_options *options = &checkpoints->options;
+    uint64_t part = checkpoints->job_tail_part;
+    uint64_t bytes = tn__schedule_tail_bytes(&options->bounds, checkpoints->bytes);
+    checkpoints->tail_slots =
+        tn__tail_count_slots(meter, checkpoints->slot, options->keep_slots / part, bytes / part);
+    checkpoints->has_freed_all = part > 1;
 }
 
-int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
+int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, const struct tn__log_meter *meter,
+                          tn_time now)
 {
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_SAVING && checkpoints->to == NULL);
     checkpoints->tries += 1;
@@ -212,14 +267,12 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
         return checkpoints->error;
     }
     tn_assert(checkpoints->job_slot > checkpoints->slot);
-    uint64_t slots = checkpoints->job_slot - checkpoints->slot;
     tn_mark("checkpoint: it is saved");
-    measure_tail(checkpoints);
-    checkpoints->short_tail_slots =
-        checkpoints->job_follows_shrinking ? short_tail(checkpoints, slots) : UINT64_MAX;
-    checkpoints->slot = checkpoints->job_slot;
-    checkpoints->bytes = checkpoints->job_bytes;
-    checkpoints->executed_then = checkpoints->job_executed;
+    begin_interval(checkpoints, checkpoints->job_slot, checkpoints->job_bytes,
+                   checkpoints->job_executed, checkpoints->job_executed_ns);
+    measure_tail(checkpoints, meter);
+    checkpoints->saved_at = now;
+    checkpoints->saved_ns = now - checkpoints->wanted_at;
     hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_REST);
     return TN_OK;
 }
@@ -231,13 +284,10 @@ bool tn__checkpoints_rest(const struct tn__checkpoints *checkpoints)
 }
 
 void tn__checkpoints_received(struct tn__checkpoints *checkpoints, uint64_t slot, uint64_t bytes,
-                              uint64_t executed_bytes)
+                              uint64_t executed_bytes, tn_time executed_ns)
 {
     tn_assert(tn__checkpoints_rest(checkpoints) && slot > checkpoints->slot);
-    checkpoints->slot = slot;
-    checkpoints->bytes = bytes;
-    checkpoints->executed_then = executed_bytes;
-    checkpoints->samples.count = 0;
+    begin_interval(checkpoints, slot, bytes, executed_bytes, executed_ns);
     if (checkpoints->error == TN_ERROR_CANCELLED) { /* it has made way for this one */
         checkpoints->error = TN_OK;
         hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_REST);
@@ -246,15 +296,16 @@ void tn__checkpoints_received(struct tn__checkpoints *checkpoints, uint64_t slot
 
 uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints)
 {
-    uint64_t least = checkpoints->options.log_bytes_min;
-    uint64_t bytes = checkpoints->bytes;
-    return checkpoints->slot == 0 ? 0 : least + (bytes > least ? bytes : least);
+    if (checkpoints->slot == 0 || checkpoints->has_freed_all) {
+        return 0;
+    }
+    uint64_t tail = tn__schedule_tail_bytes(&checkpoints->options.bounds, checkpoints->bytes);
+    return tail + tn__smaller(log_space_max(checkpoints), UINT64_MAX - tail);
 }
 
 uint64_t tn__checkpoints_tail(const struct tn__checkpoints *checkpoints)
 {
-    uint64_t keep = tn__smaller(checkpoints->options.keep_slots, checkpoints->tail_slots);
-    return tn__smaller(keep, checkpoints->short_tail_slots);
+    return checkpoints->tail_slots;
 }
 
 uint64_t tn__checkpoints_first_kept(const struct tn__checkpoints *checkpoints)

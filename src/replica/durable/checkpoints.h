@@ -23,8 +23,8 @@
  *   PAUSES  the loop      Failure: the old checkpoint and the log stay. It tries again a minute
  *                         later, or when a program asks.
  *
- * The length of the log is the sum of the values that were executed since the last checkpoint. A
- * restart executes the same values again, so the sum need not be stored.
+ * checkpoint_schedule.h decides when the log is long enough. A hold on the log ends with its
+ * opening (K3), so a program gets a grace period to renew it before a checkpoint becomes due.
  *
  * A group may report the size of its state. When that has fallen to a quarter, most of the last
  * checkpoint and of the log is deleted data. So a checkpoint is due, and it keeps a shorter tail.
@@ -67,6 +67,7 @@
 #include "base/feature_level.h"
 #include "replica/apply/skipped_slots.h"
 #include "replica/apply/system_state.h"
+#include "replica/durable/checkpoint_schedule.h"
 #include "replica/durable/log_tail.h"
 #include "store/machine_files.h"
 
@@ -85,16 +86,38 @@ enum tn__checkpoints_state {
 struct tn__checkpoints_options {
     struct tn__checkpoint_place place;
     uint8_t cluster_id[16];
-    uint32_t group;         /* its id */
-    uint32_t key;           /* its key: the id, and how often it was deleted */
-    uint32_t block_bytes;   /* [TN_CHECKPOINT_BLOCK_BYTES_DEFAULT] */
-    uint64_t log_bytes_min; /* a shorter log needs no checkpoint [64 MiB] */
-    /* Kept below a checkpoint, for members that are a little behind. Long values are kept up to
-     * `log_bytes_min` only. */
+    uint32_t group;               /* its id */
+    uint32_t key;                 /* its key: the id, and how often it was deleted */
+    uint32_t block_bytes;         /* [TN_CHECKPOINT_BLOCK_BYTES_DEFAULT] */
+    struct tn__log_bounds bounds; /* 0: the default */
+    tn_time grace_ns;             /* K3; 0: no program can have held this log */
+    /* Kept below a checkpoint, for members that are a little behind, if they fit into
+     * tn__schedule_tail_bytes(). */
     uint64_t keep_slots;
     /* Of the checkpoint that the group was loaded from; 0: there is none. */
     uint64_t slot;
     uint64_t bytes;
+};
+
+/* What the loop knows when it checks whether a checkpoint is due. */
+struct tn__checkpoint_poll {
+    tn_time now;
+    uint64_t random; /* for the file's id */
+    struct tn__log_meter meter;
+    struct tn__checkpoint_member member;
+    /* tn__executor_wants_checkpoint() sets the rest. */
+    uint64_t executed;       /* the last executed slot */
+    uint64_t stored;         /* the WAL has all slots up to this one */
+    uint64_t executed_bytes; /* of all values executed since the opening */
+    tn_time executed_ns;     /* the time of their execution */
+};
+
+/* The log since the last checkpoint. */
+struct tn__checkpoint_interval {
+    uint64_t measured; /* the last slot that `space_bytes` includes */
+    uint64_t space_bytes;
+    uint64_t planned;    /* of tn__schedule_decide() */
+    tn_time executed_ns; /* of the poll at its beginning */
 };
 
 /* A machine that is saved beside executions. */
@@ -113,7 +136,7 @@ struct tn__checkpoints {
     /* The loop. */
     uint64_t slot;          /* of the last checkpoint; 0: there is none */
     uint64_t bytes;         /* of its file */
-    uint64_t tail_slots;    /* so many took `log_bytes_min`: no more are kept below it */
+    uint64_t tail_slots;    /* so many are kept below it */
     uint64_t executed_then; /* bytes that were executed before it, since the start */
     uint64_t asked;         /* a program wants a checkpoint of this slot or a later one; 0: none */
     uint64_t hold;          /* a program needs the log from this slot on; UINT64_MAX: none does */
@@ -124,17 +147,22 @@ struct tn__checkpoints {
     uint64_t truncated; /* the machines cover this slot, and the log above it stays; 0: no report */
     uint64_t state_bytes_most; /* the highest size of the state since it has last shrunk */
     bool has_shrunk;           /* the state, since the last checkpoint was wanted */
-    uint64_t short_tail_slots; /* if the last checkpoint followed that, at most so many are kept */
-    struct tn__tail_samples samples;    /* of earlier checkpoints, for `tail_slots` */
-    uint64_t tries;                     /* that have ended */
-    tn_time wanted_at;                  /* when the last try began */
-    tn_time resume_at;                  /* PAUSES: until then */
-    int error;                          /* of the last try; 0: it succeeded */
+    bool has_freed_all; /* the last checkpoint has kept a short tail, and no spare segments */
+    struct tn__checkpoint_interval interval;
+    tn_time grace_until; /* K3; TN_TIME_NEVER: the period begins with the first poll */
+    tn_time saved_at;    /* when this process has finished its last checkpoint */
+    tn_time saved_ns;    /* how long that one took; 0: there is none */
+    uint64_t tries;      /* that have ended */
+    tn_time wanted_at;   /* when the last try began */
+    tn_time resume_at;   /* PAUSES: until then */
+    int error;           /* of the last try; 0: it succeeded */
     uint8_t id[TN_CHECKPOINT_ID_BYTES]; /* of the next file */
 
     /* The job: from WANTED until the loop has it back. */
     struct tn_checkpoint *to;
     bool job_follows_shrinking;
+    uint64_t job_tail_part;  /* it keeps this part of the usual tail */
+    tn_time job_executed_ns; /* of the poll that has wanted it */
     uint64_t job_slot;
     uint64_t job_executed; /* bytes, since the start */
     uint64_t job_bytes;
@@ -152,11 +180,9 @@ void tn__checkpoints_init(struct tn__checkpoints *checkpoints,
 
 /* ---- The loop -------------------------------------------------------------------------------- */
 
-/* Is a checkpoint to be made now? Then the state is WANTED, and the executor is to be woken.
- * `executed`: the last executed slot; `executed_bytes`: of all values executed since the start;
- * `random`: for the file's id. */
-bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed,
-                          uint64_t executed_bytes, tn_time now, uint64_t random);
+/* Is a checkpoint to be made now? Then the state is WANTED, and the executor is to be woken. */
+bool tn__checkpoints_look(struct tn__checkpoints *checkpoints,
+                          const struct tn__checkpoint_poll *poll);
 
 /* One was begun, and the log has its slots on the disk: all up to `stored`. Then it is SAVING: have
  * tn__checkpoints_save() called. */
@@ -185,10 +211,11 @@ bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_b
 void tn__checkpoints_truncate(struct tn__checkpoints *checkpoints, uint64_t slot);
 
 /* The saver is done. Returns the error of the try; 0: there is a new checkpoint. */
-int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now);
+int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, const struct tn__log_meter *meter,
+                          tn_time now);
 
 /* How many bytes the log needs until it is shortened again, with what it keeps then. 0: the group
- * has made no checkpoint. */
+ * has made no checkpoint, or the last one was to free all that it could. */
 uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints);
 
 /* How many slots the log keeps below a checkpoint. */
@@ -294,7 +321,7 @@ int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkp
 
 /* The group has loaded it: a start would execute nothing. The loop owns the object [loop]. */
 void tn__checkpoints_received(struct tn__checkpoints *checkpoints, uint64_t slot, uint64_t bytes,
-                              uint64_t executed_bytes);
+                              uint64_t executed_bytes, tn_time executed_ns);
 
 /* None is being made [loop]. */
 bool tn__checkpoints_rest(const struct tn__checkpoints *checkpoints);

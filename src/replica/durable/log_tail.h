@@ -1,33 +1,25 @@
-/* How many of a log's last slots fit into a number of bytes (K1).
- *
- * The lengths of single values are not kept. Checkpoints leave samples, and all values between two
- * samples count as equally long. */
+/* How many of a log's last slots fit into an amount of disk space (K1). */
 #ifndef TN_REPLICA_LOG_TAIL_H
 #define TN_REPLICA_LOG_TAIL_H
 
 #include <stdint.h>
 
-#define TN_TAIL_SAMPLES_MAX 9U
+/* The result of tn__wal_space() for the node's WAL. */
+typedef uint64_t tn__log_space(void *context, uint32_t key, uint64_t first, uint64_t last);
 
-struct tn__tail_sample {
-    uint64_t slot;
-    uint64_t bytes; /* executed up to that slot, since the group was opened */
+/* Measures the log of one group. */
+struct tn__log_meter {
+    tn__log_space *space; /* NULL: there is no WAL, so the log takes no space */
+    void *context;
+    uint32_t key;
 };
 
-/* All zero: there is no sample. */
-struct tn__tail_samples {
-    struct tn__tail_sample list[TN_TAIL_SAMPLES_MAX]; /* the newest first */
-    uint64_t count;
-};
+/* The bytes that the slots from `first` to `last` take on the disk. */
+uint64_t tn__meter_read(const struct tn__log_meter *meter, uint64_t first, uint64_t last);
 
-/* Add a sample of a later slot. One that is close to the newest is dropped, so that a full list
- * spans `bytes_max`. */
-void tn__tail_add_sample(struct tn__tail_samples *samples, struct tn__tail_sample sample,
-                         uint64_t bytes_max);
-
-/* The number of slots up to `end` that take about `bytes_max`. There must be a sample, and `end`
- * must be of a later slot. */
-uint64_t tn__tail_count_slots(const struct tn__tail_samples *samples, struct tn__tail_sample end,
+/* The number of slots up to `last` that fit into `bytes_max`. Returns `slots_max` if so many fit,
+ * or if the whole log does. */
+uint64_t tn__tail_count_slots(const struct tn__log_meter *meter, uint64_t last, uint64_t slots_max,
                               uint64_t bytes_max);
 
 #endif

@@ -27,7 +27,7 @@
  *   WRITE    what was gathered
  *   PREPARE  the next segment is made, if nothing was written for 5 ms: a batch would have to wait
  *   SEAL     nothing was written for a while: confirm the last batch. PREPARE follows, and removes
- *            the files that wait to become segments again
+ *            most files that wait to become segments again
  *
  * Invariants (tn__log_writer_check):
  *   1. The log has an owner exactly while there is a job.

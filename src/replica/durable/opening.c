@@ -355,6 +355,9 @@ static int start_executor(struct tn__opening *opening, uint64_t committed,
     options->committed = committed;
     options->checkpoints.slot = from != NULL ? tn__checkpoint_head(from)->slot : 0;
     options->checkpoints.bytes = from != NULL ? tn__checkpoint_bytes(from) : 0;
+    if (committed == 0) { /* K3: a new log had no hold */
+        options->checkpoints.grace_ns = 0;
+    }
     int error = tn__replica_executor(executor, options);
     opening->has_state = error != TN_OK;
     error = error == TN_OK ? check_own_states(opening, *executor) : error;

@@ -19,11 +19,38 @@
 #include "base/random.h"
 #include "log/log_forward.h"
 
+static struct tn__log_meter log_meter_of(const struct tn__replica_group *group)
+{
+    const struct tn__replica_world *world = &group->replica->world;
+    return (struct tn__log_meter){world->log_space, world->context, group->id};
+}
+
+static struct tn__checkpoint_member checkpoint_member_of(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    tn_member_set self = (tn_member_set)1 << replica->frames.options.self;
+    tn_member_set members =
+        ((status.voters | status.learners) & ~replica->members.roster.witnesses) | self;
+    return (struct tn__checkpoint_member){
+        .rank = tn__log_members_in(members & (self - 1)),
+        .members_count = tn__log_members_in(members),
+        .groups_count = replica->groups_count,
+        .free_bytes = replica->health.space.free_bytes,
+        .wanted_bytes = replica->health.space.wanted_bytes,
+    };
+}
+
 void tn__replica_look_at_checkpoint(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
     tn_assert(group->executor != NULL && group->presence == TN__GROUP_HERE);
-    if (tn__executor_wants_checkpoint(group->executor, replica->now, replica->random)) {
+    struct tn__checkpoint_poll poll = {.now = replica->now,
+                                       .random = replica->random,
+                                       .meter = log_meter_of(group),
+                                       .member = checkpoint_member_of(group)};
+    if (tn__executor_wants_checkpoint(group->executor, &poll)) {
         (void)tn__random_next(&replica->random);
         tn__replica_wake_executor(group, true);
     }
@@ -33,6 +60,20 @@ void tn__replica_look_at_checkpoint(struct tn__replica_group *group)
     if (tn__checkpoints_are_awaited(&group->executor->checkpoints) &&
         group->release_at == TN_TIME_NEVER) {
         group->release_at = replica->now + TN_REPLICA_LOOK_NS;
+    }
+}
+
+void tn__replica_poll_checkpoints(struct tn__replica *replica)
+{
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE || group->executor == NULL || group->is_witnessed) {
+            continue;
+        }
+        tn__replica_look_at_checkpoint(group);
+        if (!tn__checkpoints_rest(&group->executor->checkpoints)) {
+            tn__replica_follow(replica, group);
+        }
     }
 }
 
@@ -77,8 +118,11 @@ static uint64_t log_ahead(const struct tn__replica *replica)
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
-        const struct tn__executor *executor = replica->groups[replica->order[i]].executor;
-        bytes += executor != NULL ? tn__checkpoints_log_ahead(&executor->checkpoints) : 0;
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->executor != NULL && !group->is_witnessed && group->part == TN_GROUP_KEPT) {
+            uint64_t ahead = tn__checkpoints_log_ahead(&group->executor->checkpoints);
+            bytes += tn__smaller(ahead, UINT64_MAX - bytes);
+        }
     }
     return bytes;
 }
@@ -107,7 +151,8 @@ int tn__replica_saved(struct tn__replica *replica, uint32_t group, tn_time now, 
 {
     struct tn__replica_group *here = enter(replica, group, now, random);
     tn_assert(here != NULL); /* the world ends savings before it removes a group */
-    int error = tn__checkpoints_saved(&here->executor->checkpoints, replica->now);
+    const struct tn__log_meter meter = log_meter_of(here);
+    int error = tn__checkpoints_saved(&here->executor->checkpoints, &meter, replica->now);
     if (error == TN_OK) {
         tn__histogram_add(&replica->latencies.checkpoint,
                           replica->now - here->executor->checkpoints.wanted_at, 1);
@@ -182,6 +227,7 @@ bool tn__replica_hold(struct tn__replica *replica, uint32_t group, uint64_t slot
     }
     bool had_older = here->executor->checkpoints.hold < status.retained; /* K2 */
     here->executor->checkpoints.hold = slot;
+    here->executor->checkpoints.grace_until = 0;
     if (had_older) {
         tn__replica_drop_log(here, status.retained);
     }

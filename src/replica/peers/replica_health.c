@@ -276,6 +276,7 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
     tn__replica_report_delays(replica);
     tn__replica_seek_configurations(replica);
     tn__replica_follow_replays(replica);
+    tn__replica_poll_checkpoints(replica);
     send_reports(replica, true);
 }
 

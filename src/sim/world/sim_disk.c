@@ -144,6 +144,11 @@ static struct tn__disk_bytes *bytes_of(struct tn__sim_disk *disk, const struct h
     return &disk->files.list[handle->file].bytes[TN_DISK_CACHED];
 }
 
+uint64_t tn__sim_disk_used(const struct tn__sim_disk *disk)
+{
+    return tn__disk_used(&disk->files);
+}
+
 /* Is there space for the file to end there? */
 static bool has_space(struct tn__sim_disk *disk, const struct handle *handle, uint64_t end)
 {

@@ -82,6 +82,9 @@ void tn__sim_disk_restart_with(struct tn__sim_disk *disk, const bool *lands);
 
 /* ---- For tests: look at and harm the files directly, without faults and without numbers ------ */
 
+/* The size of all files together. */
+uint64_t tn__sim_disk_used(const struct tn__sim_disk *disk);
+
 /* The bytes of a file as a reader sees them, valid until the next call for this disk; NULL if there
  * is none. */
 const uint8_t *tn__sim_disk_peek(struct tn__sim_disk *disk, const char *name, uint64_t *bytes);

@@ -88,7 +88,9 @@ struct tn__world_options {
     uint32_t once_bytes_max; /* of the results that it keeps for them; 0: TN_ONCE_BYTES_MAX */
     uint32_t block_bytes;    /* of the write-ahead log */
     uint64_t segment_bytes;
-    uint64_t checkpoint_bytes; /* so long a log gets a checkpoint; 0: never */
+    uint64_t checkpoint_bytes; /* a log that takes so much space gets a checkpoint; 0: never */
+    tn_time replay_ns;         /* so does one that a slow machine has executed so long; 0: never */
+    tn_time grace_ns;          /* K3: no checkpoint is due for so long after an opening */
     uint64_t keep_slots;       /* of the log below a checkpoint */
     uint32_t awaits;           /* 1: at half of the nodes, clients wait for each commit (C1) */
     uint32_t store;            /* 1: group 0 is a key-value store, with etcd's server on it */

@@ -231,6 +231,7 @@ void tn__sim_apply_run(struct tn__world_group *group)
     if (!work_on_disk(group)) {
         return;
     }
+    uint64_t executed = tn__executor_executed(group->executor);
     if (has_program(group)) { /* it judges its machine itself, so a run may have several values */
         due = tn__executor_run(group->executor, process->world->now,
                                process->world->options.apply_run);
@@ -238,6 +239,9 @@ void tn__sim_apply_run(struct tn__world_group *group)
         for (uint32_t i = 0; i < process->world->options.apply_run && execute_next(group, &due);
              i++) {
         }
+    }
+    if (tn__executor_executed(group->executor) > executed) {
+        tn__executor_add_time(group->executor, tn__sim_run_ns(process, group->index));
     }
     bool waits = tn__executor_look(group->executor, 0) != NULL &&
                  tn__executor_halted(group->executor) == TN_HALT_NONE;
@@ -375,7 +379,10 @@ void tn__sim_apply_prepare(struct tn__world_group *group, struct tn__opening *op
         executor->machines_count = 1;
     }
     executor->checkpoints.block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN;
-    executor->checkpoints.log_bytes_min = bytes != 0 ? bytes : UINT64_MAX;
+    executor->checkpoints.bounds.space_bytes = bytes != 0 ? bytes : UINT64_MAX;
+    executor->checkpoints.bounds.replay_ns =
+        world->options.replay_ns != 0 ? world->options.replay_ns : TN_TIME_NEVER;
+    executor->checkpoints.grace_ns = opening->decides_members ? 0 : world->options.grace_ns;
     executor->checkpoints.keep_slots = group->keep_slots;
     executor->items_max = ITEMS_MAX;
     executor->machines = &group->machine;

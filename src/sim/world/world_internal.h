@@ -71,6 +71,8 @@ struct tn_log *tn__sim_enlarge(void *context, uint32_t group, size_t bytes);
 void tn__sim_plan(struct tn__world_process *process, uint32_t job, tn_time at);
 /* The same for a job that begins now: the hook sets the time, and the faults. */
 void tn__sim_begin(struct tn__world_process *process, enum tn__world_job kind, uint32_t which);
+/* How long the machine of this group needs for one run of its executor. */
+tn_time tn__sim_run_ns(const struct tn__world_process *process, uint32_t group);
 /* What the hook says of such a job. */
 tn_time tn__sim_when(struct tn__world_process *process, enum tn__world_job kind, tn_time due,
                      struct tn__sim_disk_plan *faults);
@@ -143,6 +145,7 @@ void tn__sim_store_finish(struct tn__world_process *process);
 /* The process crashes in the midst of it. */
 void tn__sim_store_crash(struct tn__world_process *process);
 /* The replica's world: these slots are not needed any more; and: read the log. */
+uint64_t tn__sim_store_space(void *context, uint32_t key, uint64_t first, uint64_t last);
 void tn__sim_store_give_up(void *context, uint32_t group, uint64_t slot, uint64_t bytes);
 bool tn__sim_store_load(void *context, uint32_t group, const struct tn_log_load *load);
 void tn__sim_store_serve(struct tn__world_process *process, uint32_t which);

@@ -203,14 +203,19 @@ tn_time tn__sim_when(struct tn__world_process *process, enum tn__world_job kind,
     return due;
 }
 
+tn_time tn__sim_run_ns(const struct tn__world_process *process, uint32_t group)
+{
+    const struct tn__world_options *options = &process->world->options;
+    bool is_slow = (options->slow_machines >> process->index & 1U) != 0 &&
+                   !tn__world_decides_members(options, group) &&
+                   !tn__world_is_witness(process->world, process->index);
+    return is_slow ? options->slow_run_ns : 0;
+}
+
 void tn__sim_begin(struct tn__world_process *process, enum tn__world_job kind, uint32_t which)
 {
     uint32_t job = (uint32_t)kind + which;
-    const struct tn__world_options *options = &process->world->options;
-    bool is_slow = kind == TN_JOB_APPLY && (options->slow_machines >> process->index & 1U) != 0 &&
-                   !tn__world_decides_members(options, which) &&
-                   !tn__world_is_witness(process->world, process->index);
-    tn_time due = process->world->now + (is_slow ? options->slow_run_ns : 0);
+    tn_time due = process->world->now + (kind == TN_JOB_APPLY ? tn__sim_run_ns(process, which) : 0);
     tn__sim_plan(process, job, tn__sim_when(process, kind, due, &process->faults[job]));
 }
 
@@ -468,6 +473,7 @@ static void open_replica(struct tn__world_process *process)
                   .read = tn__sim_store_load,
                   .save = tn__sim_save,
                   .give_up = tn__sim_store_give_up,
+                  .log_space = tn__sim_store_space,
                   .enlarge = tn__sim_enlarge,
                   .write_node_file = on_record,
                   .lease_time = tn__sim_on_lease_time,

@@ -560,6 +560,12 @@ void tn__sim_store_give_up(void *context, uint32_t group, uint64_t slot, uint64_
     }
 }
 
+uint64_t tn__sim_store_space(void *context, uint32_t key, uint64_t first, uint64_t last)
+{
+    const struct tn__world_process *process = context;
+    return process->is_dying ? 0 : tn__wal_space(process->wal, key, first, last);
+}
+
 /* ---- Loads ----------------------------------------------------------------------------------- */
 
 bool tn__sim_store_load(void *context, uint32_t group, const struct tn_log_load *load)
