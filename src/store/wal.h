@@ -140,8 +140,8 @@ int tn__wal_write_end(struct tn__wal *wal, struct tn__wal_batch *batch, int erro
  * of zeros. While batches follow each other the next segment grows with the use of this one, so
  * that no batch waits for many zeros. While the writer is `idle`, all of it is made, from half of a
  * segment on. After tn__wal_seal() one that is begun is completed, and the files that wait to be
- * used again are removed, but for two that tn__wal_expect() has announced a need for. *more: an idle writer has more to do. A full disk is no error here.
- * Errors: as tn__wal_write(). */
+ * used again are removed. Two stay if tn__wal_expect() has announced a need. *more: an idle writer
+ * has more to do. A full disk is no error here. Errors: as tn__wal_write(). */
 int tn__wal_prepare(struct tn__wal *wal, bool idle, bool *more);
 /* Is there anything for tn__wal_prepare() to do? Of the same thread. */
 bool tn__wal_has_ahead(const struct tn__wal *wal, bool idle);

@@ -7,7 +7,7 @@
 
 #include "sim/world/world.h"
 
-/* Check each member once a simulated second from now on. `log_bytes` is the bound in the formula. */
+/* Check each member once a simulated second. `log_bytes` is the bound in the formula. */
 void tn__disk_judge_start(struct tn__world *world, uint64_t log_bytes);
 
 #endif
