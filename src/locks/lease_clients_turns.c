@@ -374,12 +374,13 @@ static void renewed(struct tn__clients_turn *turn, uint32_t slot, const struct t
     }
 }
 
-/* No member has room for the name, so every wait fails. The timer answers them, some a step. */
-static void fail_all(struct tn__clients_turn *turn, struct tn__clients_name *name)
+/* This node can't get the name, so every wait fails. The timer answers them, some a step. */
+static void fail_all(struct tn__clients_turn *turn, struct tn__clients_name *name,
+                     enum tn__client_verdict verdict)
 {
     uint32_t next = name->queue.first;
     while (next != 0) {
-        set_verdict(turn, next - 1, TN__CLIENT_FULL);
+        set_verdict(turn, next - 1, verdict);
         next = tn__clients_client(turn->clients, next - 1)->link.next;
     }
 }
@@ -397,7 +398,9 @@ static void attempt_over(struct tn__clients_turn *turn, uint32_t slot,
         tn__larger(name->blocked_ns, turn->clients->options.proposer_ns[name->table]);
     name->blocked_ns = is_contended ? tn__larger(at_least, notice->remaining) : 0;
     if (notice->reason == TN_REASON_FULL) {
-        fail_all(turn, name);
+        fail_all(turn, name, TN__CLIENT_FULL);
+    } else if (notice->reason == TN_REASON_CEILING) {
+        fail_all(turn, name, TN__CLIENT_NO_QUORUM);
     } else if (notice->reason == TN_REASON_HELD) {
         tn__clients_end_tries(turn, slot, TN__CLIENT_HELD, notice->node, notice->remaining);
     } else if (!is_contended) { /* else the machine goes on trying */

@@ -144,6 +144,54 @@ static void H7_a_name_with_a_waiter_does_not_stay_free(void **state)
     run(tn__lock_trials_churn, 10);
 }
 
+static tn_time hang_first_disk(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                               struct tn__sim_disk_plan *faults)
+{
+    (void)context;
+    (void)faults;
+    return process == 0 && job == TN_JOB_RECORD ? due + 1000 * LEASE : due;
+}
+
+static void keep_answer(void *answers, uint32_t client, const struct tn__client_answer *answer)
+{
+    ((struct tn__client_answer *)answers)[client] = *answer;
+}
+
+/* The ballots of a restarted member are above the ceilings of the others. */
+static void F1_a_waiter_is_sent_away_from_a_disk_that_hangs(void **state)
+{
+    (void)state;
+    const struct tn__world_options options = {
+        .nodes_count = 3,
+        .lease = {.tables_count = 1, .tables = {{.proposer_ns = LEASE, .names_max = 16}}}};
+    const struct tn__lock_clients_options locks = {.think_ns = LEASE, .count = 2, .names_count = 1};
+    struct tn__world *world = tn__world_new(&options, NULL, 0);
+    struct network network = {.world = world};
+    world->hooks = (struct tn__world_hooks){.context = &network, .sent = frame_sent};
+    struct world_script script = {world, tn__lease_judge_new(world)};
+    struct tn__lock_clients *clients = tn__lock_clients_new(world, &locks);
+    struct tn__client_answer answers[2] = {0};
+    const struct tn__lock_listener listener = {.context = answers, .answered = keep_answer};
+    tn__lock_clients_stop(clients);
+    tn__lock_clients_listen(clients, &listener);
+    for (uint32_t i = 0; i < options.nodes_count; i++) {
+        assert_int_equal(tn__world_start(world, i), 0);
+    }
+    tn__world_run(world, world->now + 2 * LEASE);
+    world->hooks.when = hang_first_disk;
+    tn__world_crash(world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    assert_int_equal(tn__world_start(world, 1), 0);
+    for (uint32_t client = 0; client < 2; client++) {
+        const struct tn__scripted_acquire wait = {.process = 1 - client, .wait_ns = 100 * LEASE};
+        tn__lock_clients_acquire(clients, client, &wait);
+        tn__world_run(world, world->now + 4 * LEASE);
+    }
+    assert_int_equal(world->counts.locks, 1);
+    assert_int_equal(answers[1].verdict, TN__CLIENT_NO_QUORUM);
+    script_end(&script);
+    tn__lock_clients_free(clients);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +199,7 @@ int main(void)
         cmocka_unit_test(H5_members_with_waiters_take_turns),
         cmocka_unit_test(H5_a_lock_without_contention_takes_two_round_trips),
         cmocka_unit_test(H7_a_name_with_a_waiter_does_not_stay_free),
+        cmocka_unit_test(F1_a_waiter_is_sent_away_from_a_disk_that_hangs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -328,6 +328,16 @@ static void a_wait_ends_at_its_limit_and_is_cancelled_by_going(void **state)
     asks(stage, "");
 }
 
+static void a_hanging_disk_sends_the_waiters_away(void **state)
+{
+    struct stage *stage = *state;
+    struct tn__lock_id first = waiter(stage, (struct wish){0});
+    notice(stage, TN_NOTICE_FAILED, 0, 0, TN_REASON_CEILING);
+    timer(stage, stage->now);
+    assert_int_equal(tells(stage, TN__CLIENT_FAILED, first)->verdict, TN__CLIENT_NO_QUORUM);
+    asks(stage, "r");
+}
+
 static void a_full_table_fails_everybody_who_waits(void **state)
 {
     struct stage *stage = *state;
@@ -659,6 +669,7 @@ int main(void)
         STORY(C10_a_try_is_refused_only_for_a_confirmed_owner),
         STORY(a_try_ends_even_if_the_machine_is_silent),
         STORY(a_wait_ends_at_its_limit_and_is_cancelled_by_going),
+        STORY(a_hanging_disk_sends_the_waiters_away),
         STORY(a_full_table_fails_everybody_who_waits),
         STORY(the_number_of_clients_is_bounded),
         STORY(a_renewal_extends_a_holding),

@@ -46,6 +46,14 @@ static struct tn__lock_gate get_gate(void *context)
                                   .has_left = tn__node_greeting_of(node)->removed};
 }
 
+static bool awaits_disk(void *context)
+{
+    struct tn_lease_status status;
+    tn_lease_status(tn__node_leases_of(((const struct tn__api *)context)->node), tn__clock_now(),
+                    &status);
+    return status.ceiling != 0 && status.counter >= status.ceiling;
+}
+
 static bool request_lease(void *context, const struct tn_request *request)
 {
     const struct tn__api *api = context;
@@ -293,6 +301,7 @@ static const struct tn__lock_host host = {
                 .is_stalled = is_stalled,
                 .read_keys = read_keys},
     .gate = get_gate,
+    .awaits_disk = awaits_disk,
     .store_use = get_store_use,
     .request_lease = request_lease,
     .send_lock = send_lock,

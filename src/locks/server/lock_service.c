@@ -192,12 +192,21 @@ void tn__lock_service_closed(struct tn__lock_service *service, uint32_t slot,
     }
 }
 
+/* A wait outlasts a lack of quorum. But if a whole attempt has waited for this member's own disk,
+ * the waiters must go to another member. No probe would show them that. */
 void tn__lock_service_notice(struct tn__lock_service *service, const struct tn_notice *notice,
                              tn_time now)
 {
     struct tn__lease_clients_output output;
     if (begin_lock_event(service, now)) {
         tn__forward_notice(service->forward, notice, now);
+        struct tn_notice for_disk;
+        if (notice->kind == TN_NOTICE_FAILED && notice->reason == TN_REASON_NO_QUORUM &&
+            service->options.host->awaits_disk(service)) {
+            for_disk = *notice;
+            for_disk.reason = TN_REASON_CEILING;
+            notice = &for_disk;
+        }
         tn__lease_clients_notice(service->clients, notice, now, &output);
         tn__lock_service_carry_out(service, &output);
     }

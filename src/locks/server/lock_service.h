@@ -92,6 +92,7 @@ struct tn__lock_host {
      * only for MOVE. `reveal_name` to member 0 means to all. */
     struct tn__forward_host members;
     struct tn__lock_gate (*gate)(void *context);
+    bool (*awaits_disk)(void *context); /* F1: its ballots need a ceiling that is not written */
     enum tn__store_use (*store_use)(void *context);
     /* Pass a request to the lease machine. False: it is not carried out. */
     bool (*request_lease)(void *context, const struct tn_request *request);

@@ -245,6 +245,13 @@ static struct tn__lock_gate get_gate(void *context)
         .has_left = process->greeting.removed};
 }
 
+static bool awaits_disk(void *context)
+{
+    struct tn_lease_status status;
+    tn_lease_status(process_of(context)->lease, tn__lock_port_now(context), &status);
+    return status.ceiling != 0 && status.counter >= status.ceiling;
+}
+
 static struct tn__forward_cluster get_cluster(void *context)
 {
     const struct tn__world_process *process = process_of(context);
@@ -370,6 +377,7 @@ static const struct tn__lock_host host_table = {
                 .is_stalled = is_stalled,
                 .read_keys = read_keys},
     .gate = get_gate,
+    .awaits_disk = awaits_disk,
     .store_use = get_store_use,
     .request_lease = request_lease,
     .send_lock = send_gift,
