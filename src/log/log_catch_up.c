@@ -179,10 +179,8 @@ void tn__log_on_connected(struct tn__log_turn *turn)
     if (log->prepare_at != TN_TIME_NEVER) {
         log->prepare_at = turn->now;
     }
-    /* A FETCH from before this connection may be lost, as the first one after a start is. */
-    bool may_ask = log->fetch_from == TN__LOG_NOBODY || log->fetch_from == member;
-    if (log->proposer.phase != TN__LOG_LEADING && may_ask && log->full == 0 &&
-        !tn__log_rests(log)) {
+    if (log->proposer.phase != TN__LOG_LEADING && log->fetch_from == TN__LOG_NOBODY &&
+        log->full == 0 && !tn__log_rests(log)) {
         ask_member(turn, member); /* C2: at once; the answer tells how far it is */
     }
 }
