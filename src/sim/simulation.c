@@ -432,7 +432,7 @@ static void run_healed(struct tn__simulation *simulation)
     }
     try_leaders(simulation);
     tn__jobs_try(simulation->jobs, simulation->service);
-    tn__jobs_try_kinds(simulation->jobs);
+    tn__jobs_try_kinds(simulation->jobs, simulation->faults);
 }
 
 static void restart_all(struct tn__simulation *simulation)
@@ -535,11 +535,17 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.member_answers = tn__answer_judge_new(simulation.truth);
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
     simulation.digests = tn__digest_judge_new(world);
-    simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
+    if (world->options.has_new_store == 0) {
+        simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
+    }
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
     simulation.jobs = tn__jobs_new(simulation.locks, &simulation.swarm);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
+    if (world->options.has_new_store != 0) {
+        tn__jobs_try_first_use(simulation.jobs, simulation.faults);
+        simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
+    }
     bool is_calm = tn__swarm_is_calm(&simulation.swarm);
     if (is_calm) {
         tn__simulation_begin_calm(&simulation);

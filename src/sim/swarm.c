@@ -684,6 +684,11 @@ static bool suits_adoption(const struct tn__world_options *world)
            (world->has_witnesses == 0 || world->witnesses_count > 0);
 }
 
+static bool has_witnessed_store(const struct tn__world_options *world)
+{
+    return world->store != 0 && world->witnesses_count > 0;
+}
+
 /* job.keeps applies only while a majority has no fault, which is rare under the usual rates. */
 static void thin_out_faults(struct tn__swarm *swarm)
 {
@@ -711,10 +716,15 @@ static void draw_with_jobs(const struct tn__swarm_request *request, struct tn__s
     }
     /* Three of four seeds look for such a world, but the request may exclude it. */
     int tries = request->seed % 4 == 0 ? 0 : JOBS_TRIES_MAX;
+    int store_tries = JOBS_TRIES_MAX;
     do {
         base.seed = tn__random_next(&random);
         draw_options(&base, swarm);
-    } while (!suits_jobs(swarm) || (!suits_adoption(&swarm->world) && tries-- > 0));
+    } while (!suits_jobs(swarm) || (!suits_adoption(&swarm->world) && tries-- > 0) ||
+             (request->seed % 10 == 0 && !has_witnessed_store(&swarm->world) && store_tries-- > 0));
+    /* Below that level a member relies on announcements of the store, which are not simulated. */
+    swarm->world.has_new_store = swarm->world.store != 0 && request->seed % 2 == 0 &&
+                                 swarm->world.level >= TN_FEATURE_KIND_CHECKS;
     if (request->seed % 3 == 0) {
         thin_out_faults(swarm);
     }

@@ -314,7 +314,10 @@ static void reveal_name(void *context, tn_node_id to, struct tn__span name)
 
 static enum tn__store_use get_store_use(void *context)
 {
-    return process_of(context)->world->options.store != 0 ? TN_STORE_IN_USE : TN_STORE_NOT_OFFERED;
+    const struct tn__world_process *process = process_of(context);
+    return process->world->options.store == 0                     ? TN_STORE_NOT_OFFERED
+           : tn__world_uses_store(process->world, process->index) ? TN_STORE_IN_USE
+                                                                  : TN_STORE_UNUSED;
 }
 
 static bool is_stalled(void *context, struct tn__span name)

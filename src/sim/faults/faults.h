@@ -213,6 +213,10 @@ void tn__faults_heal(struct tn__faults *faults);
  * or one of TN_LINK_FAULTS on its bulk channel, until tn__faults_lift(). */
 void tn__faults_impose(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
 void tn__faults_lift(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
+
+/* Cut the links of a process to all others except witnesses, for so long. False: the network has
+ * another fault now. */
+bool tn__faults_leave_to_witnesses(struct tn__faults *faults, uint32_t process, tn_time lasts);
 /* Likewise: each write of a log that begins from now on takes so much longer. */
 void tn__faults_slow_disks(struct tn__faults *faults, tn_time extra_ns);
 

@@ -336,6 +336,24 @@ bool tn__faults_begin_network(struct tn__faults *faults, enum tn__fault fault, u
     return false; /* what it does to frames is counted */
 }
 
+bool tn__faults_leave_to_witnesses(struct tn__faults *faults, uint32_t process, tn_time lasts)
+{
+    if (faults->network != TN_FAULTS_COUNT) {
+        return false;
+    }
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        if (i != process && !tn__world_is_witness(faults->world, i)) {
+            faults->cut[i] |= 1U << process;
+            faults->cut[process] |= 1U << i;
+        }
+    }
+    faults->network = TN_FAULT_GRAPH;
+    faults->network_end = faults->world->now + lasts;
+    tn__faults_watch_connections(faults);
+    tn__faults_wake(faults, lasts, tn__faults_network_end, 0);
+    return true;
+}
+
 void tn__faults_network_end(void *context, uint64_t whom)
 {
     struct tn__faults *faults = context;

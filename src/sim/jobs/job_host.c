@@ -317,7 +317,9 @@ static void guard_command(struct tn__job *job)
     }
     tn__job_judge_alone(job);
     tn_time kill_at = real_time(job, client->deadline - client->margin / 2);
-    if (client->state == TN_GRANT_LOST) {
+    if (job->plan.is_detached) { /* its user stops before the lock expires */
+        job->ends_at = tn__smaller(job->ends_at, kill_at - 1);
+    } else if (client->state == TN_GRANT_LOST) {
         kill_at = tn__smaller(job->end.at, world->now + client->margin / 2);
     }
     tn__world_plan(world, &job->end, tn__smaller(kill_at, job->ends_at), end_command, job,
@@ -351,6 +353,7 @@ void tn__job_repeat(struct tn__job *job)
     struct tn__lock_client_options options = {.endpoints = &job->endpoints,
                                               .timeout_ns = TN_JOBS_TIMEOUT_NS,
                                               .mode = job->plan.mode,
+                                              .is_detached = job->plan.is_detached,
                                               .has_durable_outer =
                                                   job->plan.outer != NULL && !job->plan.is_durable,
                                               .is_durable = job->plan.is_durable};
@@ -360,7 +363,7 @@ void tn__job_repeat(struct tn__job *job)
     tn_time now = local_now(job);
     tn_time wait = job->plan.wait_ns;
     tn_assert(!job->is_active);
-    job->has_run = false;
+    job->has_run = job->has_lost_key = false;
     tn__lock_client_init(&job->client, &options);
     tn__lock_client_start(&job->client, wait == TN_LOCK_ONCE ? wait : tn__time_after(now, wait),
                           now);
@@ -392,4 +395,20 @@ void tn__job_kill(struct tn__job *job)
 {
     stop_command(job);
     kill_program(job);
+}
+
+void tn__job_orphan(struct tn__job *job)
+{
+    const struct tn__lock_client_options options = job->client.options;
+    const struct tn__lock_claim claim = tn__lock_client_claim(&job->client);
+    hang_up(job->call, false);
+    hang_up(job->stream, false);
+    tn__job_kill(job);
+    if (claim.lease != 0 || claim.id[0] != '\0') {
+        job->connected = 0;
+        tn__lock_client_init(&job->client, &options);
+        tn__lock_client_inherit(&job->client, &claim);
+        tn__lock_client_release(&job->client, local_now(job));
+        carry_out(job);
+    }
 }

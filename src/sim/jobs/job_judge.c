@@ -13,14 +13,21 @@ static bool may_run_together(const struct tn__job *one, const struct tn__job *ot
     return one->plan.mode.kind != TN_DURABLE_WRITER && one->plan.mode.kind == other->plan.mode.kind;
 }
 
+/* A durable holder learns of the loss of its key only with its next renewal. */
+static bool has_claim(const struct tn__job *job)
+{
+    return job->is_running && !(job->plan.is_durable && job->has_lost_key);
+}
+
 void tn__job_judge_alone(const struct tn__job *job)
 {
     const struct tn__jobs *jobs = job->jobs;
     uint32_t limited_count = 0;
     bool is_alone = true;
     for (const struct tn__job *other = jobs->all; other < jobs->all + TN_JOBS_COUNT; other++) {
-        is_alone &= other == job || !other->is_running || may_run_together(job, other);
-        limited_count += other->is_running && other->plan.mode.kind == TN_DURABLE_LIMITED;
+        is_alone &=
+            other == job || !has_claim(job) || !has_claim(other) || may_run_together(job, other);
+        limited_count += has_claim(other) && other->plan.mode.kind == TN_DURABLE_LIMITED;
     }
     /* The hostile clients make no check for a durable lock. */
     for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX && !job->plan.is_durable; i++) {
@@ -88,7 +95,10 @@ static bool is_reason_true(const struct tn__job *job)
     case TN_LOCK_WHY_HANDED_OVER:
     case TN_LOCK_WHY_FORCED:
         return !job->plan.is_durable && job->jobs->locks->forced_count > 0 && !can_be_renewed(job);
-    default: /* no client deletes a job's key or uses its id, and no lease ends early */
+    case TN_LOCK_WHY_KEY_DELETED:
+    case TN_LOCK_WHY_LEASE_ENDED:
+        return job->has_lost_key;
+    default: /* no other client uses a job's id */
         return false;
     }
 }
@@ -101,6 +111,7 @@ static void judge_survival(const struct tn__job *job)
     tn_time longest_ns = world->options.lease.tables[0].proposer_ns;
     tn_time since = world->now - tn__smaller(world->now, longest_ns);
     tn_time lease_ns = tn__jobs_lease_time(world);
+    lease_ns = job->plan.ttl_ns != 0 ? tn__smaller(lease_ns, job->plan.ttl_ns) : lease_ns;
     bool has_time = 2 * job->delay_ns <= lease_ns / TN_JOBS_ROUND_TRIPS_MIN &&
                     job->client.margin <= lease_ns / 4;
     if (job->plan.is_durable || jobs->locks->forced_at[*TN_JOBS_LOCK - 'x'] > since) {

@@ -18,6 +18,7 @@ struct kinds_trial {
     struct tn__job *third;
     uint32_t voters[TN_MEMBERS_MAX];
     uint32_t voters_count;
+    struct tn__faults *faults;
     bool has_checks; /* the feature level allows QUERY and STALL */
 };
 
@@ -252,6 +253,46 @@ static void try_lone_stall(const struct kinds_trial *trial)
     stall_stores(trial, false);
 }
 
+/* A reader and a plain job, each at one full member. False: there are no two such members. */
+static bool plan_apart(const struct kinds_trial *trial, struct tn__job_plan plans[2])
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < trial->world->nodes_count && count < 2; i++) {
+        if (has_store(trial, i)) {
+            plans[count++] = (struct tn__job_plan){.has_balancer = true,
+                                                   .has_one_member = true,
+                                                   .first = i,
+                                                   .wait_ns = TN_TIME_NEVER,
+                                                   .work_ns = TN_TIME_NEVER};
+        }
+    }
+    plans[0].is_durable = true;
+    plans[0].mode.kind = TN_DURABLE_READER;
+    return count == 2;
+}
+
+/* A member lacks a reader's key, and reaches only witnesses. False: the trial is not made. */
+static bool try_stale_server(const struct kinds_trial *trial)
+{
+    struct tn__job_plan plans[2];
+    if (trial->world->options.has_witnesses == 0 || !trial->has_checks ||
+        !plan_apart(trial, plans) || !tn__jobs_can_spare_voter(trial->world) ||
+        tn__jobs_below(trial->jobs, 4) == 0) {
+        return false;
+    }
+    tn__world_service(trial->world, plans[1].first)->is_stalled = true;
+    tn__job_start(trial->first, &plans[0]);
+    if (gets_lock(trial, trial->first, "another member stalls a reader") &&
+        tn__faults_leave_to_witnesses(trial->faults, plans[1].first, 2 * FAULT_NS)) {
+        tn__job_start(trial->second, &plans[1]);
+        pass_time(trial, 2 * FAULT_NS);
+        (void)demand(trial, !trial->second->is_unchecked, "job.check",
+                     "a witness calls a working store stalled");
+    }
+    stall_stores(trial, false);
+    return true;
+}
+
 static void try_only_readers(const struct kinds_trial *trial)
 {
     const struct tn__job_request *before = trial->jobs->newest;
@@ -279,7 +320,7 @@ static void end_all_jobs(const struct kinds_trial *trial)
     }
 }
 
-void tn__jobs_try_kinds(struct tn__jobs *jobs)
+void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *network)
 {
     /* Those with a fault leave locks behind, so a run has only one of them, at its end. */
     static void (*const trials[])(const struct kinds_trial *trial) = {try_only_readers, try_turns,
@@ -290,8 +331,13 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs)
         return;
     }
     struct tn__world *world = jobs->world;
-    struct kinds_trial trial = {jobs,          world,         &jobs->all[0],
-                                &jobs->all[1], &jobs->all[2], .has_checks = true};
+    struct kinds_trial trial = {jobs,
+                                world,
+                                &jobs->all[0],
+                                &jobs->all[1],
+                                &jobs->all[2],
+                                .faults = network,
+                                .has_checks = true};
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__lock_trials_is_voter(world, i)) {
             trial.voters[trial.voters_count++] = i;
@@ -309,7 +355,36 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs)
         trials[i](&trial);
         end_all_jobs(&trial);
     }
-    faults[tn__jobs_below(jobs, sizeof(faults) / sizeof(faults[0]))](&trial);
+    if (!try_stale_server(&trial)) {
+        faults[tn__jobs_below(jobs, sizeof(faults) / sizeof(faults[0]))](&trial);
+    }
     end_all_jobs(&trial);
     pass_time(&trial, expiry_ns);
+}
+
+/* Other faults go on, so only the rules of safety are judged. */
+void tn__jobs_try_first_use(struct tn__jobs *jobs, struct tn__faults *faults)
+{
+    struct tn__world *world = jobs->world;
+    const struct kinds_trial trial = {.jobs = jobs, .world = world};
+    struct tn__job_plan plans[2];
+    tn_time lease_ns = world->options.lease.tables[0].acceptor_ns;
+    tn_time until = world->now + 4 * lease_ns;
+    bool is_cut = false;
+    pass_time(&trial, lease_ns);
+    while (!is_cut && tn__world_step(world, until)) {
+        is_cut = plan_apart(&trial, plans) &&
+                 tn__faults_leave_to_witnesses(faults, plans[1].first, 8 * lease_ns);
+    }
+    until = world->now + 8 * lease_ns;
+    for (uint32_t i = 0; is_cut && i < 2; i++) {
+        plans[i].work_ns = 4 * lease_ns;
+        tn__job_start(&jobs->all[i], &plans[i]);
+        while (!jobs->all[i].has_run && tn__world_step(world, until)) {
+        }
+    }
+    for (uint32_t i = 0; i <= world->nodes_count; i++) {
+        tn__world_want_store(world, i);
+    }
+    world->options.has_new_store = 0;
 }

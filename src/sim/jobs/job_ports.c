@@ -179,7 +179,9 @@ static void call_service(struct tn__job_request *request, enum tn__lock_method m
         .request_id = {(const uint8_t *)&request->request_id, sizeof(request->request_id)},
         .lock = tn__job_parse_id(action->id),
         .wait_ns = action->wait_ns,
-        .ttl_ns = is_check ? TN_KIND_TTL_NS : 0,
+        .ttl_ns = is_check ? TN_KIND_TTL_NS
+                  : has_id ? 0
+                           : request->job->plan.ttl_ns,
         .names_count = 1,
         .names = &name};
     if (request->job->plan.is_former &&

@@ -156,6 +156,32 @@ static void send_about_keys(const struct tn__job_request *request)
     }
 }
 
+static void ignore_parcel(void *context, const struct tn__world_parcel *parcel)
+{
+    (void)context, (void)parcel;
+}
+
+void tn__job_store_unlock(struct tn__job *job)
+{
+    char key[KEY_BYTES] = TN_JOBS_LOCK;
+    (void)tn__durable_suffix(key + 1, job->client.options.mode, job->client.lease);
+    bool revokes = tn__jobs_below(job->jobs, 2) == 0;
+    const struct tn__world_stream_options options = {.process = job->plan.first,
+                                                     .method = revokes ? "Lease/LeaseRevoke"
+                                                                       : "KV/DeleteRange",
+                                                     .delay_ns = job->delay_ns,
+                                                     .share_bytes = TN_ETCD_ARENA_BYTES_MAX,
+                                                     .take = ignore_parcel};
+    const struct tn__job_request request = {.call =
+                                                tn__world_stream_open(job->jobs->world, &options)};
+    job->has_lost_key = true;
+    if (revokes) {
+        send_only(&request, &(struct tn__etcd_lease_revoke_request){job->client.lease});
+    } else {
+        send_only(&request, &(struct tn__etcd_delete_range_request){.key = tn__span_of(key)});
+    }
+}
+
 bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns)
 {
     static const char *const methods[TN_LOCK_OP_CHECK_STATUS + 1] = {

@@ -12,6 +12,7 @@ static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
                                                     {TN_DURABLE_READER, 0},
                                                     {TN_DURABLE_LIMITED, 2}};
     const tn_time waits[] = {TN_LOCK_ONCE, 2 * lease_ns, TN_TIME_NEVER, TN_TIME_NEVER};
+    const tn_time ttls[] = {0, 0, lease_ns / 4 * 3, 2 * lease_ns};
     struct tn__job_plan plan = {0};
     plan.is_durable = jobs->world->options.store != 0 && tn__jobs_below(jobs, 3) != 0;
     plan.mode = modes[plan.is_durable ? tn__jobs_below(jobs, 4) : 0];
@@ -20,6 +21,8 @@ static struct tn__job_plan pick_plan(struct tn__jobs *jobs, tn_time lease_ns)
     plan.wait_ns = waits[tn__jobs_below(jobs, 4)];
     plan.work_ns = tn__jobs_below(jobs, 3 * lease_ns);
     plan.is_former = jobs->world->options.store != 0 && tn__jobs_below(jobs, 4) == 0;
+    plan.ttl_ns = plan.is_durable ? 0 : ttls[tn__jobs_below(jobs, 4)];
+    plan.is_detached = tn__jobs_below(jobs, 8) == 0;
     for (const struct tn__job *job = jobs->all; job < jobs->all + TN_JOBS_COUNT; job++) {
         if (job->is_running && job->plan.outer == NULL && job->plan.is_durable != plan.is_durable &&
             tn__jobs_below(jobs, 2) == 0) {
@@ -39,13 +42,19 @@ static void act(void *context, uint64_t unused)
     if (jobs->is_stopped) {
         return;
     }
-    if (!job->is_active) {
+    if (jobs->world->options.has_new_store != 0) {
+        /* tn__jobs_try_first_use() has the jobs. */
+    } else if (!job->is_active) {
         const struct tn__job_plan plan = pick_plan(jobs, lease_ns);
         tn__job_start(job, &plan);
     } else if (what < 2) {
         tn__job_cancel(job);
     } else if (what < 3) {
         tn__job_kill(job);
+    } else if (what < 5 && job->client.phase != TN_LOCK_PHASE_RELEASING) {
+        tn__job_orphan(job);
+    } else if (what < 9 && job->is_running && job->client.lease != 0) {
+        tn__job_store_unlock(job);
     }
     tn__world_wake(jobs->world, jobs->world->now + 1 + tn__jobs_below(jobs, lease_ns), act, job, 0);
 }

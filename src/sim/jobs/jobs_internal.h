@@ -28,6 +28,7 @@
 
 struct tn__job_plan {
     bool is_durable;
+    bool is_detached;
     bool has_balancer;
     bool has_one_member;         /* with `has_balancer`: its one address leads only to `first` */
     bool is_former;              /* it behaves as a client of 0.5.0 */
@@ -35,6 +36,7 @@ struct tn__job_plan {
     struct tn__durable_mode mode;
     uint32_t first;  /* the process that it asks first */
     tn_time wait_ns; /* or TN_LOCK_ONCE, TN_TIME_NEVER */
+    tn_time ttl_ns;  /* of a plain lock; 0: the lease time */
     tn_time work_ns; /* or TN_TIME_NEVER */
 };
 
@@ -79,6 +81,7 @@ struct tn__job {
     bool is_active;    /* the program has not ended */
     bool is_running;   /* its command runs */
     bool has_run;      /* under this lock */
+    bool has_lost_key; /* an operator has sent its deletion, or the revocation of its lease */
     bool is_unchecked; /* it has warned of that */
     tn_time ends_at;   /* real: its command ends by itself, or has ended */
     struct tn__world_plan timer;
@@ -154,6 +157,9 @@ void tn__job_cancel(struct tn__job *job);
 /* The job's machine fails, and closes no connection. */
 void tn__job_kill(struct tn__job *job);
 
+/* SIGKILL: the job's guardian ends the command, and releases the lock or the wait. */
+void tn__job_orphan(struct tn__job *job);
+
 /* Send an event to the request's job. */
 void tn__job_reply(struct tn__job_request *request, struct tn__lock_event event);
 
@@ -163,6 +169,9 @@ void tn__job_reply(struct tn__job_request *request, struct tn__lock_event event)
 tn__happening tn__job_port_serve, tn__job_port_hang_up;
 struct tn__lock_guests tn__job_port_guests(struct tn__jobs *jobs);
 struct tn__lock_id tn__job_parse_id(const char *text);
+
+/* An operator deletes the key of the job's lock, or revokes its lease. */
+void tn__job_store_unlock(struct tn__job *job);
 
 /* False: the request is not for etcd's server. */
 bool tn__job_store_send(struct tn__job_request *request, tn_time late_ns);

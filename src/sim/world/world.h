@@ -95,9 +95,10 @@ struct tn__world_options {
     uint32_t awaits;           /* 1: at half of the nodes, clients wait for each commit (C1) */
     uint32_t store;            /* 1: group 0 is a key-value store, with etcd's server on it */
     uint32_t unsafe;           /* enum tn__world_unsafe, a set: for canaries */
-    uint32_t unchecked;    /* 1: lease.tables are taken as they are, also if they break T2 or T3 */
-    uint32_t changes;      /* 1: members come and go, and the last group is the cluster log */
-    uint32_t listed_count; /* so many of the first names run with the list of just these (G1) */
+    uint32_t unchecked;     /* 1: lease.tables are taken as they are, also if they break T2 or T3 */
+    uint32_t changes;       /* 1: members come and go, and the last group is the cluster log */
+    uint32_t listed_count;  /* so many of the first names run with the list of just these (G1) */
+    uint32_t has_new_store; /* 1: each member opens the store at its first use */
     uint32_t unopened;  /* groups that programs have not yet, a bit each; tn__world_open_group() */
     uint32_t varies;    /* 1: each opening of a group draws its own options (world_options.c) */
     uint32_t covers;    /* 1: the registers have durable state of their own, and covered() */
@@ -380,6 +381,7 @@ struct tn__world_directory {
     struct tn__sim_disk *disk;
     uint64_t starts;    /* that it has counted */
     bool is_new;        /* a node may begin in it (V4) */
+    bool uses_store;    /* counts only with `has_new_store` */
     bool was_recovered; /* `tenure recover` has run, and the store was not opened since */
     bool accepts_loss;  /* its program sets accept_loss while the member is alone */
 };
@@ -811,6 +813,9 @@ int tn__world_recover(struct tn__world *world, uint32_t process);
 void tn__world_restore(struct tn__world *world, uint32_t process);
 /* The programs have this group from now on. */
 void tn__world_open_group(struct tn__world *world, uint32_t group);
+/* Has the process opened the store, or begun to? And let it begin, unless it is down. */
+bool tn__world_uses_store(const struct tn__world *world, uint32_t process);
+void tn__world_want_store(struct tn__world *world, uint32_t process);
 /* One program closes a group. False: it can't now. */
 bool tn__world_close_group(struct tn__world *world, uint32_t process, uint32_t group);
 /* After that, until it returns true: the program opens the group again, or deletes it if it

@@ -232,6 +232,36 @@ void tn__world_open_group(struct tn__world *world, uint32_t group)
     }
 }
 
+bool tn__world_uses_store(const struct tn__world *world, uint32_t index)
+{
+    return world->options.has_new_store == 0 || world->processes[index].data.uses_store;
+}
+
+static void open_wanted_store(void *context, uint64_t restart_word)
+{
+    struct tn__world_process *process = context;
+    struct tn__world *world = process->world;
+    if (process->replica == NULL || process->restart_word != restart_word) {
+        return; /* its next start opens the store */
+    }
+    if (process->is_paused) {
+        tn__world_wake_uncounted(world, world->now + 10 * TN_MILLISECOND, open_wanted_store,
+                                 process, restart_word);
+    } else {
+        tn__sim_add_group(&process->groups[0]);
+        tn__sim_turn_end(process);
+    }
+}
+
+void tn__world_want_store(struct tn__world *world, uint32_t index)
+{
+    struct tn__world_process *process = &world->processes[index];
+    if (process->replica != NULL && !tn__world_uses_store(world, index)) {
+        process->data.uses_store = true;
+        tn__world_wake(world, world->now, open_wanted_store, process, process->restart_word);
+    }
+}
+
 bool tn__world_close_group(struct tn__world *world, uint32_t index, uint32_t which)
 {
     struct tn__world_process *process = &world->processes[index];

@@ -367,7 +367,8 @@ void tn__sim_add_group(struct tn__world_group *group)
         .recovery = &process->recovery,
         .writer = &process->writer,
         .founders = names_founders ? wanted->founders[group->index] : NULL};
-    if (group->log != NULL && (wanted->unopened >> group->index & 1U) == 0) {
+    if (group->log != NULL && (wanted->unopened >> group->index & 1U) == 0 &&
+        (group->index != 0 || tn__world_uses_store(process->world, process->index))) {
         tn_time now = tn__sim_now(process);
         bool is_awaited = wanted->awaits != 0 && (process->restart_word >> group->index & 1U) != 0;
         tn_assert(tn__replica_add(process->replica, &added, now, process->restart_word) == TN_OK);
@@ -415,6 +416,15 @@ static void on_unfounded(void *context, uint32_t group, int error)
     const struct tn__world_process *process = context;
     process->world->unfoundable |=
         error != TN_ERROR_NO_QUORUM ? 1U << tn__world_index_of(group) : 0;
+}
+
+static void on_stray(void *context, uint32_t member, uint32_t key)
+{
+    const struct tn__world_process *process = context;
+    (void)member;
+    if (key == process->groups[0].key) {
+        tn__world_want_store(process->world, process->index);
+    }
 }
 
 static bool on_note(void *context, tn_node_id from, struct tn__span bytes)
@@ -478,6 +488,7 @@ static void open_replica(struct tn__world_process *process)
                   .write_node_file = on_record,
                   .lease_time = tn__sim_on_lease_time,
                   .note = on_note,
+                  .stray = on_stray,
                   .has_commands = tn__sim_service_has_commands,
                   .notify_lease = on_lease},
         .watch = {.context = process,

@@ -317,7 +317,7 @@ static bool awaits_first_leader(void *context, tn_time begun_at)
     return false;
 }
 
-/* In the simulation, the replicated log of the key-value store is open from the start. */
+/* The first stream of a client has opened the store already: see tn__world_want_store(). */
 static void do_nothing(void *context)
 {
     (void)context;

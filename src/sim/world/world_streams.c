@@ -192,6 +192,7 @@ struct tn__world_stream *tn__world_stream_open(struct tn__world *world,
         stream->member = host->process->id;
         stream->next = host->streams;
         host->streams = stream;
+        tn__world_want_store(world, options->process);
     } else {
         break_connection(stream);
     }
