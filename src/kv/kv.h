@@ -265,6 +265,10 @@ enum tn__etcd_error tn__kv_scan_begin(struct tn__kv *kv,
                                       const struct tn__etcd_range_request *request,
                                       struct tn__kv_scan **scan);
 
+/* The same for a valid range of the present revision, even under the alarm CORRUPT. */
+struct tn__kv_scan *tn__kv_scan_copy(struct tn__kv *kv,
+                                     const struct tn__etcd_range_request *request);
+
 /* Look at up to `keys_max` keys, and take pairs of up to `bytes_max` bytes, at least one. `part`
  * gets the pairs found, in the arena; they point into the store. Returns false when it was the last
  * part: then `part` has `count` and `more`, too. Each part has a header with the store's revision

@@ -493,6 +493,12 @@ enum tn__etcd_error tn__kv_scan_begin(struct tn__kv *kv,
     return error;
 }
 
+struct tn__kv_scan *tn__kv_scan_copy(struct tn__kv *kv,
+                                     const struct tn__etcd_range_request *request)
+{
+    return tn__kv_scan_new(kv->store, request, tn__kv_present(kv->store));
+}
+
 void tn__kv_scan_free(struct tn__kv_scan *scan)
 {
     struct tn__kv_store *store = scan->store;

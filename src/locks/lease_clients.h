@@ -187,6 +187,7 @@ enum tn__client_verdict {
     TN__CLIENT_NO_ENTROPY,
     TN__CLIENT_REVOKED,     /* the client has lost its access while it waited */
     TN__CLIENT_NOT_OFFERED, /* at this feature level */
+    TN__CLIENT_OPENING,     /* this member has just learned of the store */
     TN__CLIENT_CONGESTED,   /* too many requests wait for other members */
 };
 

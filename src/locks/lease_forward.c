@@ -503,8 +503,9 @@ bool tn__forward_receive(struct tn__forward *forward, tn_node_id from, struct tn
     }
     const struct tn__roster *roster = tn__forward_cluster(forward).roster;
     int32_t place = tn__roster_find(roster, from);
-    if (place < 0 || (tn__roster_is_witness(roster, (uint32_t)place) &&
-                      request.operation != TN_FORWARD_WHO)) { /* C17 */
+    if (place < 0 ||
+        (tn__roster_is_witness(roster, (uint32_t)place) && request.operation != TN_FORWARD_WHO &&
+         request.operation != TN_FORWARD_STALL)) { /* C17 */
         return true;
     }
     if (request.operation == TN_FORWARD_STOPPED) {

@@ -24,7 +24,7 @@
  *   C16 An operator's request names the token or the leader's version that it means, and has no
  *       effect under another one.
  *   C17 The owner applies its own rules of access to the client's identity. A witness may only ask
- *       who has a lock.
+ *       who has a lock, and whether a store is stalled.
  *   C18 Where a link is missing, the host sends the notes through a third member.
  *   C20 After an adoption several members may have one lock (H14). A release that states the name
  *       goes to all of them.
@@ -107,6 +107,9 @@ struct tn__forward_host {
                     struct tn__forward_reply *reply);
     /* The reply to WHO follows. The member may lack the long name of this lease (lock_name.h). */
     void (*reveal_name)(void *context, tn_node_id to, struct tn__span name);
+    /* STORE: may this member have voted in the store's log? And begin to open the store. */
+    bool (*has_store)(void *context);
+    void (*open_store)(void *context);
     /* STALL: has this member no store, or a stalled one without a key of this lock? */
     bool (*is_stalled)(void *context, struct tn__span name);
     /* STALL: begin a linearizable read of the lock's keys, with the rights of the request's client.
@@ -149,10 +152,12 @@ bool tn__forward_defer_end(struct tn__forward *forward, const struct tn__forward
 /* Does the feature level allow QUERY and STALL? */
 bool tn__forward_can_check(const struct tn__forward *forward);
 
-/* Begin QUERY, of a lease in the first table, or STALL. False: there is no capacity. Otherwise
- * finish() follows once, perhaps within this call, with one of these verdicts:
+/* Begin QUERY, of a lease in the first table, STALL or STORE. False: there is no capacity.
+ * Otherwise finish() follows once, perhaps within this call, with one of these verdicts:
  *
  *   OK          QUERY: the name is free. STALL: another member's read has found no key
+ *               STORE: it has no key, as it was never founded
+ *   OPENING     STORE: another member has it
  *   HELD        QUERY: it may be in use. STALL: that read has found one
  *   UNAUTHORIZED, FORBIDDEN   STALL: the client may not read the keys
  *   UNCHECKED   QUERY: too many members are in their restart wait. STALL: the store is stalled
@@ -188,7 +193,7 @@ bool tn__forward_receive(struct tn__forward *forward, tn_node_id from, struct tn
 /* The reply of a node that has no client port, and so no clients. Empty: the note needs none.
  * `leases` may be NULL. */
 struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note,
-                                    const struct tn_lease *leases, tn_time now);
+                                    const struct tn_lease *leases, bool has_store, tn_time now);
 
 /* Send the result of read_keys() to the origin: OK, HELD, UNAUTHORIZED or FORBIDDEN. `number` and
  * `sent` are those of the request. */

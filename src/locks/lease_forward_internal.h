@@ -109,13 +109,14 @@ void tn__forward_finish(struct tn__forward *forward, struct tn__forward_entry *e
 
 /* ---- lease_forward_check.c --------------------------------------------------------------- */
 
-/* This member's reply: to QUERY, and to either operation. */
+/* This member's reply to QUERY. */
 struct tn__forward_reply tn__forward_query_reply(const struct tn_lease *leases,
                                                  const struct tn__forward_request *request,
-                                                 tn_time now);
-struct tn__forward_reply tn__forward_check_serve(struct tn__forward *forward,
-                                                 const struct tn__forward_request *request,
-                                                 tn_time now);
+                                                 bool has_store, tn_time now);
+
+/* Another member has sent QUERY or STALL. */
+void tn__forward_check_serve(struct tn__forward *forward, tn_node_id from,
+                             const struct tn__forward_request *request, tn_time now);
 
 /* A member has replied, or no further reply is awaited. */
 void tn__forward_check_reply(struct tn__forward *forward, struct tn__forward_entry *entry,

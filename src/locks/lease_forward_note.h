@@ -52,15 +52,17 @@ enum tn__forward_operation {
     TN_FORWARD_EVENT,       /* only a reply: for a session at the receiver */
     TN_FORWARD_RELEASE_ALL, /* to all members: release the lock under each of its ids (H14) */
     /* The reply is a struct tn__query_report: `ttl_ns` has the lease time, `held_ns` the quiet
-     * time, and the verdict NO_QUORUM stands for the restart wait. */
+     * time, and the verdict NO_QUORUM stands for the restart wait. `is_owner`: it has the store. */
     TN_FORWARD_QUERY,
     TN_FORWARD_STALL, /* with the lock's whole name. `is_held`: the member objects */
     TN_FORWARD_OPERATIONS_END,
+    TN_FORWARD_STORE, /* was the store founded? It is sent as QUERY */
 };
 
 static inline bool tn__forward_is_check(uint32_t operation)
 {
-    return operation == TN_FORWARD_QUERY || operation == TN_FORWARD_STALL;
+    return operation == TN_FORWARD_QUERY || operation == TN_FORWARD_STALL ||
+           operation == TN_FORWARD_STORE;
 }
 
 static inline struct tn__span tn__lock_text(const char *text, size_t count)

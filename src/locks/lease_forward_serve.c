@@ -245,12 +245,8 @@ void tn__forward_serve(struct tn__forward *forward, tn_node_id from,
         break;
     case TN_FORWARD_QUERY:
     case TN_FORWARD_STALL:
-        call.reply = tn__forward_check_serve(forward, request, now);
-        if (request->operation == TN_FORWARD_STALL &&
-            TN__FORWARD_HOST(forward, admit, request, (struct tn__span){0}) == TN__CLIENT_OK) {
-            TN__FORWARD_HOST(forward, read_keys, from, request);
-        }
-        break;
+        tn__forward_check_serve(forward, from, request, now);
+        return;
     case TN_FORWARD_GONE:
         serve_gone(&call);
         break;
@@ -268,15 +264,20 @@ void tn__forward_serve(struct tn__forward *forward, tn_node_id from,
 }
 
 struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note,
-                                    const struct tn_lease *leases, tn_time now)
+                                    const struct tn_lease *leases, bool has_store, tn_time now)
 {
     struct tn__forward_request request;
     if (!tn__forward_request_read(note, &request) || request.operation == TN_FORWARD_GONE ||
         request.operation == TN_FORWARD_STOPPED) {
         return (struct tn__span){0};
     }
+    if (request.operation == TN_FORWARD_STALL && has_store) {
+        return (struct tn__span){
+            0}; /* it is a witness, and can't ask the members that it reaches */
+    }
     if (request.operation == TN_FORWARD_QUERY && leases != NULL) {
-        const struct tn__forward_reply report = tn__forward_query_reply(leases, &request, now);
+        const struct tn__forward_reply report =
+            tn__forward_query_reply(leases, &request, has_store, now);
         return tn__forward_reply_write(bytes, &report);
     }
     bool is_query = request.operation == TN_FORWARD_WHO || request.operation == TN_FORWARD_LEADER;

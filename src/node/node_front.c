@@ -62,11 +62,6 @@ struct tn__net *tn__node_net_of(const struct tn_node *node)
     return node->net;
 }
 
-const char *tn__node_failure_of(const struct tn_node *node)
-{
-    return node->failure.reason;
-}
-
 tn_time tn__node_time_of(const struct tn_node *node)
 {
     return node->now;

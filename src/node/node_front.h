@@ -129,8 +129,8 @@ struct tn__tls_context *tn__node_peer_tls_of(const struct tn_node *node);
 struct tn__tls_context *tn__node_client_tls_of(const struct tn_node *node);
 /* The node's network layer, on which the client API opens its own listeners and streams. */
 struct tn__net *tn__node_net_of(const struct tn_node *node);
-/* The reason that was passed to tn__node_fail(); NULL: the node has not failed. */
-const char *tn__node_failure_of(const struct tn_node *node);
+/* Is this node a witness that has the store's log, open or on its disk? */
+bool tn__node_witnesses_store(const struct tn_node *node);
 /* The time at which the node last read its clock. */
 tn_time tn__node_time_of(const struct tn_node *node);
 /* The node file, which stores the member's identity and an upper bound on its ballots. Once the

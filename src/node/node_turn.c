@@ -229,8 +229,8 @@ static bool world_note(void *context, tn_node_id from, struct tn__span bytes)
         return node->front.on_note(node->front.context, from, bytes);
     }
     uint8_t buffer[TN_FORWARD_NOTE_BYTES_MAX];
-    const struct tn__span reply =
-        tn__forward_decline(buffer, bytes, tn__node_leases_of(node), tn__clock_now());
+    const struct tn__span reply = tn__forward_decline(
+        buffer, bytes, tn__node_leases_of(node), tn__node_witnesses_store(node), tn__clock_now());
     if (reply.count > 0) { /* else the other member would wait for it */
         tn__replica_route_note(node->replica, from, reply);
     }

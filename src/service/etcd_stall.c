@@ -9,9 +9,12 @@
 /* The timeout of the read. After so long without a question, nothing is known any more. */
 #define STALL_MEMORY_NS (30 * TN_SECOND)
 
+/* The results of so many long searches are kept, and so many run at once. */
+#define COPY_SEARCHES_MAX 64U
+
 static void on_stall_read(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
-    if (error == TN_ETCD_ERROR_NONE) {
+    if (error == TN_ETCD_ERROR_NONE && !tn__etcd_brief_view(ask->service).has_halted) {
         ask->service->stall.known_until = 0;
     }
 }
@@ -38,7 +41,7 @@ static void init_key_search(struct key_search *search, struct tn__span name)
     search->scan = NULL;
 }
 
-/* The caller of this function and the next two holds the store's lock. */
+/* The caller of this function and the next one holds the store's lock. */
 static enum key_finding step_key_search(struct tn__service *service, struct key_search *search,
                                         tn__key_filter *filter)
 {
@@ -68,32 +71,122 @@ static void end_key_search(const struct key_search *search)
     }
 }
 
-static bool may_have_key(struct tn__service *service, struct tn__span name, tn__key_filter *filter)
+/* ---- This member's copy ---------------------------------------------------------------------- */
+
+/* A search that needs several steps. Its result answers a later question about the same name. */
+struct tn__copy_search {
+    struct tn__copy_search *next;
+    struct key_search keys;
+    tn__key_filter *filter;
+    enum key_finding finding;
+};
+
+static void step_copy_search(struct tn__service *service, struct tn__copy_search *search)
 {
-    struct key_search search;
-    init_key_search(&search, name);
-    bool may = step_key_search(service, &search, filter) != KEY_NONE;
-    end_key_search(&search);
-    return may;
+    tn__etcd_lock(service);
+    if (search->keys.scan == NULL) {
+        search->keys.scan = tn__kv_scan_copy(service->kv, &search->keys.range);
+    }
+    search->finding = step_key_search(service, &search->keys, search->filter);
+    if (search->finding != KEY_SEARCH_GOES_ON) {
+        end_key_search(&search->keys);
+    }
+    tn__etcd_unlock(service);
+}
+
+static void drop_copy_search(struct tn__service *service, struct tn__copy_search **link)
+{
+    struct tn__copy_search *search = *link;
+    *link = search->next;
+    if (search->finding == KEY_SEARCH_GOES_ON) {
+        tn__etcd_lock(service);
+        end_key_search(&search->keys);
+        tn__etcd_unlock(service);
+    }
+    tn__etcd_free(service->options.heap, search);
+}
+
+void tn__etcd_stall_end(struct tn__service *service)
+{
+    while (service->stall.searches != NULL) {
+        drop_copy_search(service, &service->stall.searches);
+    }
+}
+
+static struct tn__copy_search *first_unfinished_search(const struct tn__service *service)
+{
+    struct tn__copy_search *search = service->stall.searches;
+    while (search != NULL && search->finding != KEY_SEARCH_GOES_ON) {
+        search = search->next;
+    }
+    return search;
+}
+
+tn_time tn__etcd_stall_deadline(const struct tn__service *service)
+{
+    return first_unfinished_search(service) != NULL ? service->now + 1 : TN_TIME_NEVER;
+}
+
+void tn__etcd_stall_timer(struct tn__service *service)
+{
+    struct tn__copy_search *search = first_unfinished_search(service);
+    if (search != NULL) {
+        step_copy_search(service, search);
+    }
+}
+
+static enum key_finding search_own_copy(struct tn__service *service, struct tn__span name,
+                                        tn__key_filter *filter)
+{
+    const struct tn__memory *heap = service->options.heap;
+    struct tn__copy_search **first = &service->stall.searches;
+    struct tn__copy_search **link = first;
+    uint32_t count = 0;
+    for (; *link != NULL; link = &(*link)->next, count++) {
+        const struct tn__span prefix = (*link)->keys.range.key;
+        if (prefix.count == name.count + 1 && memcmp(prefix.at, name.at, name.count) == 0) {
+            return (*link)->finding;
+        }
+    }
+    struct tn__copy_search *search = *link = heap->allocate(heap->context, NULL, sizeof(*search));
+    if (search == NULL) {
+        return KEY_SEARCH_FAILED;
+    }
+    *search = (struct tn__copy_search){.filter = filter};
+    init_key_search(&search->keys, name);
+    step_copy_search(service, search);
+    enum key_finding finding = search->finding;
+    if (finding != KEY_SEARCH_GOES_ON) {
+        drop_copy_search(service, link);
+    } else if (count == COPY_SEARCHES_MAX) {
+        drop_copy_search(service, (*first)->finding != KEY_SEARCH_GOES_ON ? first : link);
+    }
+    return finding;
 }
 
 bool tn__service_is_stalled(struct tn__service *service, struct tn__span name,
-                            tn__key_filter *filter, tn_time now)
+                            tn__key_filter *filter, bool has_files, tn_time now)
 {
     struct tn__etcd_stall *stall = &service->stall;
     struct tn__kv_status status;
     tn__etcd_event_begin(service, now);
     tn__etcd_lock(service);
     tn__kv_status(service->kv, &status);
+    tn__etcd_unlock(service);
+    if (status.revision != stall->revision) {
+        tn__etcd_stall_end(service);
+    }
     if (now >= stall->known_until || status.revision != stall->revision ||
         service->opened_at > stall->since) {
         stall->since = now;
         stall->revision = status.revision;
     }
     stall->known_until = now + STALL_MEMORY_NS;
-    bool is_stalled = now >= stall->since + tn__etcd_hold(service->options.election_ns) &&
-                      !may_have_key(service, name, filter);
-    tn__etcd_unlock(service);
+    bool is_loaded = !has_files || service->member.opening != TN_ETCD_OPENING_CLOSED;
+    bool cannot_read =
+        status.corrupt || now >= stall->since + tn__etcd_hold(service->options.election_ns);
+    bool is_stalled =
+        is_loaded && cannot_read && search_own_copy(service, name, filter) == KEY_NONE;
     if (service->is_open && stall->ask.state == TN_ETCD_ASK_IDLE) {
         stall->ask = (struct tn__etcd_ask){
             .service = service, .done = on_stall_read, .avoids_read_lease = true};

@@ -3,7 +3,7 @@
  *
  * The first question starts a linearizable read. The store is *stalled* once no such read has
  * succeeded, and its revision has not changed, for as long as a client's read waits for a
- * leader.
+ * leader. Under the alarm CORRUPT it refuses all reads, and is stalled at once.
  *
  * If only the store of the client's member fails, another member reads the keys in its place. */
 #ifndef TN_SERVICE_ETCD_STALL_H
@@ -14,9 +14,14 @@
 typedef bool tn__key_filter(const char *key, size_t key_bytes, size_t name_bytes, int64_t lease);
 
 /* True: the store is stalled, and its copy has no key below `name`/ that passes the filter. False
- * also if there are more keys than one step may read. */
+ * also while a long search goes on, and while a store that `has_files` has not loaded them. */
 bool tn__service_is_stalled(struct tn__service *service, struct tn__span name,
-                            tn__key_filter *filter, tn_time now);
+                            tn__key_filter *filter, bool has_files, tn_time now);
+
+/* The service's timer takes the further steps of long searches. The end frees them. */
+tn_time tn__etcd_stall_deadline(const struct tn__service *service);
+void tn__etcd_stall_timer(struct tn__service *service);
+void tn__etcd_stall_end(struct tn__service *service);
 
 /* A read of a lock's keys for the client of another member. */
 struct tn__key_read {

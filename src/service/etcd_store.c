@@ -1,6 +1,7 @@
 /* The service as a whole: its events, and what it tells of the store and the members. See
  * service.h. */
 #include "service/etcd_internal.h"
+#include "service/etcd_stall.h"
 
 #include <string.h>
 
@@ -43,6 +44,7 @@ void tn__service_end(struct tn__service *service)
         tn__etcd_drop_watchers(service);
         tn__etcd_unlock(service);
     }
+    tn__etcd_stall_end(service);
     tn__etcd_renewals_end(service);
     tn__activity_expire(&service->activity, TN_TIME_NEVER);
 }
@@ -250,6 +252,7 @@ tn_time tn__service_deadline(const struct tn__service *service)
     tn_time own_at =
         tn__smaller(tn__smaller(service->tick_at, service->member.try_at), service->feed.step_at);
     own_at = tn__smaller(own_at, tn__etcd_activity_deadline(service));
+    own_at = tn__smaller(own_at, tn__etcd_stall_deadline(service));
     return tn__smaller(own_at, tn__smaller(keeper_at, tn__etcd_renewals_deadline(service)));
 }
 
@@ -292,6 +295,7 @@ void tn__service_timer(struct tn__service *service, tn_time now)
     tn__etcd_keeper_timer(service);
     tn__etcd_renewals_timer(service);
     tn__etcd_activity_timer(service);
+    tn__etcd_stall_timer(service);
     tn__etcd_event_end(service);
 }
 

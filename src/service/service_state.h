@@ -378,8 +378,9 @@ struct tn__etcd_counters {
 /* See etcd_stall.h. */
 struct tn__etcd_stall {
     struct tn__etcd_ask ask;
-    tn_time known_until; /* the other fields are valid before this time */
-    tn_time since;       /* the store has made no progress since then */
+    tn_time known_until;              /* the other fields are valid before this time */
+    tn_time since;                    /* the store has made no progress since then */
+    struct tn__copy_search *searches; /* at `revision`, the oldest first */
     int64_t revision;
 };
 

@@ -468,7 +468,8 @@ static void the_longest_messages_fit_and_no_part_of_one_is_read(void **state)
         assert_int_equal(tn__forward_reply_read((struct tn__span){replied.at, count}, &reply),
                          count == replied.count);
     }
-    assert_true(tn__forward_reply_read(tn__forward_decline(bytes[1], asked, NULL, 0), &reply));
+    assert_true(
+        tn__forward_reply_read(tn__forward_decline(bytes[1], asked, NULL, false, 0), &reply));
     assert_int_equal(reply.verdict, TN__CLIENT_NO_HOLDING);
 }
 

@@ -246,19 +246,23 @@ static void reveal_name(void *context, tn_node_id to, struct tn__span lease)
     }
 }
 
-static enum tn__store_use get_store_use(void *context)
+static bool has_store(void *context)
 {
-    const struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
-    return store == NULL                    ? TN_STORE_NOT_OFFERED
-           : atomic_load(&store->is_wanted) ? TN_STORE_IN_USE
-                                            : TN_STORE_UNUSED;
+    const struct tn__api *api = context;
+    return api->store != NULL ? atomic_load(&api->store->is_wanted)
+                              : tn__node_witnesses_store(api->node);
+}
+
+static void open_store(void *context)
+{
+    tn__etcd_store_want(((const struct tn__api *)context)->store);
 }
 
 static bool is_stalled(void *context, struct tn__span name)
 {
     struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
-    return store == NULL ||
-           tn__service_is_stalled(&store->service, name, tn__durable_is_lock_key, tn__clock_now());
+    return store == NULL || tn__service_is_stalled(&store->service, name, tn__durable_is_lock_key,
+                                                   store->had_log, tn__clock_now());
 }
 
 static void on_keys_read(const struct tn__key_read *read, enum tn__etcd_error denial, bool has_key)
@@ -298,11 +302,12 @@ static const struct tn__lock_host host = {
                 .leader_version = get_leader_version,
                 .operate = tn__api_leader_operate,
                 .reveal_name = reveal_name,
+                .has_store = has_store,
+                .open_store = open_store,
                 .is_stalled = is_stalled,
                 .read_keys = read_keys},
     .gate = get_gate,
     .awaits_disk = awaits_disk,
-    .store_use = get_store_use,
     .request_lease = request_lease,
     .send_lock = send_lock,
     .draw_secret = draw_secret,
@@ -332,6 +337,7 @@ int tn__api_locks_open(struct tn__api *api)
                    .member = lease->members[lease->self],
                    .run = (uint8_t)(lease->restart_word >> 32),
                    .random = random[0]},
+        .offers_store = tn__node_config_of(api->node)->store,
         .slots_max = api->slots_max,
         .forwards_max = TN_FORWARD_ENTRIES_DEFAULT,
         .random = random[1],

@@ -54,6 +54,7 @@ static const char *const sentences[] = {
     [TN__CLIENT_NO_MAJORITY] = "this member can't adopt a lock now: ask another one",
     [TN__CLIENT_NO_ENTROPY] = "the operating system gives no randomness",
     [TN__CLIENT_NOT_OFFERED] = "this request needs feature level 6: upgrade all members",
+    [TN__CLIENT_OPENING] = "this member is opening its key-value store: try again",
     [TN__CLIENT_CONGESTED] = "too many requests wait for other members: try again",
 };
 

@@ -84,8 +84,6 @@ struct tn__lock_gate {
     bool has_left;
 };
 
-enum tn__store_use { TN_STORE_NOT_OFFERED, TN_STORE_UNUSED, TN_STORE_IN_USE };
-
 /* Each function gets the service as `context`, so a host has it as its first field. */
 struct tn__lock_host {
     /* The service adds `carry_out`, `identify`, `report`, `finish` and `keys`. It calls `operate`
@@ -93,7 +91,6 @@ struct tn__lock_host {
     struct tn__forward_host members;
     struct tn__lock_gate (*gate)(void *context);
     bool (*awaits_disk)(void *context); /* F1: its ballots need a ceiling that is not written */
-    enum tn__store_use (*store_use)(void *context);
     /* Pass a request to the lease machine. False: it is not carried out. */
     bool (*request_lease)(void *context, const struct tn_request *request);
     void (*send_lock)(void *context, tn_node_id to, const struct tn__moved_lock *lock);
@@ -116,6 +113,7 @@ struct tn__lock_service_options {
     const struct tn__lock_host *host;
     const struct tn_lease *leases;
     struct tn__lease_clients_options queues;
+    bool offers_store;
     uint32_t slots_max;
     uint32_t forwards_max;
     uint64_t random;   /* fresh; other members see it */

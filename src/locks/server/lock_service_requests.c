@@ -270,24 +270,36 @@ static void serve_lock_reports(struct lock_serving *call)
     tn__lock_service_finish(service, &call->caller, &call->answer.outcome);
 }
 
+static void ask_members_to_check(struct lock_serving *call, enum tn__forward_operation operation,
+                                 struct tn__span name)
+{
+    struct tn__forward *forward = call->service->forward;
+    if (!tn__forward_can_check(forward)) {
+        /* Below that level a member relies on the announcement of the store by those that have it. */
+        bool is_unused = operation == TN_FORWARD_STORE;
+        answer_at_once(call, TN__CLIENT_FAILED, is_unused ? TN__CLIENT_OK : TN__CLIENT_NOT_OFFERED);
+    } else if (!tn__forward_check_name(forward, operation, name, &call->caller, call->now)) {
+        answer_at_once(call, TN__CLIENT_FAILED, TN__CLIENT_CONGESTED);
+    }
+}
+
+/* A leader's lease is no lock, and only the first table shares its names with durable locks. */
 static void serve_kind_check(struct lock_serving *call)
 {
     struct tn__lock_service *service = call->service;
     const struct tn__lock_request *request = call->request;
     bool is_plain = request->method == TN_METHOD_PLAIN;
-    /* A leader's lease is no lock. A member that has the store open tells each other one. */
-    if (is_plain
-            ? tn__lock_service_judge_name(service, 0, request->name) == TN__CLIENT_RESERVED
-            : request->table != 0 || service->options.host->store_use(service) != TN_STORE_IN_USE) {
+    if (is_plain ? tn__lock_service_judge_name(service, 0, request->name) == TN__CLIENT_RESERVED
+                 : request->table != 0 || !service->options.offers_store) {
         answer_at_once(call, TN__CLIENT_FAILED, TN__CLIENT_OK);
+    } else if (is_plain) {
+        ask_members_to_check(call, TN_FORWARD_QUERY, request->name);
+    } else if (!service->options.host->members.has_store(service)) { /* Y5: a read would found it */
+        ask_members_to_check(call, TN_FORWARD_STORE, request->name);
     } else if (request->method == TN_METHOD_DURABLE) {
         answer_at_once(call, TN__CLIENT_MUST_READ, TN__CLIENT_OK);
-    } else if (!tn__forward_can_check(service->forward)) {
-        answer_at_once(call, TN__CLIENT_FAILED, TN__CLIENT_NOT_OFFERED);
-    } else if (!tn__forward_check_name(
-                   service->forward, is_plain ? TN_FORWARD_QUERY : TN_FORWARD_STALL,
-                   is_plain ? request->name : request->whole_name, &call->caller, call->now)) {
-        answer_at_once(call, TN__CLIENT_FAILED, TN__CLIENT_CONGESTED);
+    } else {
+        ask_members_to_check(call, TN_FORWARD_STALL, request->whole_name);
     }
 }
 

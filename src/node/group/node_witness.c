@@ -86,6 +86,16 @@ static bool open_all_witnessed(void *context)
     return error == TN_OK;
 }
 
+bool tn__node_witnesses_store(const struct tn_node *node)
+{
+    if (!node->config.is_witness || node->groups == NULL) {
+        return false;
+    }
+    const struct tn__recovery_group *found = node->groups->store.recovery.groups[TN_STORE_GROUP];
+    return node->groups->by_id[TN_STORE_GROUP] != NULL ||
+           (found != NULL && !tn__recovery_is_empty(found));
+}
+
 void tn__node_witness_init(struct tn_node *node)
 {
     node->witness.opening = (struct tn__opener_job){.run = open_all_witnessed, .context = node};

@@ -312,12 +312,16 @@ static void reveal_name(void *context, tn_node_id to, struct tn__span name)
     (void)context, (void)to, (void)name;
 }
 
-static enum tn__store_use get_store_use(void *context)
+static bool has_store(void *context)
 {
-    const struct tn__world_process *process = process_of(context);
-    return process->world->options.store == 0                     ? TN_STORE_NOT_OFFERED
-           : tn__world_uses_store(process->world, process->index) ? TN_STORE_IN_USE
-                                                                  : TN_STORE_UNUSED;
+    const struct tn__lock_port *port = context;
+    return tn__world_uses_store(port->clients->world, port->process);
+}
+
+static void open_store(void *context)
+{
+    const struct tn__lock_port *port = context;
+    tn__world_want_store(port->clients->world, port->process);
 }
 
 static bool is_stalled(void *context, struct tn__span name)
@@ -330,7 +334,7 @@ static bool is_stalled(void *context, struct tn__span name)
     }
     tn__sim_service_wake(host, world->now);
     bool is = tn__service_is_stalled(&host->service, name, tn__durable_is_lock_key,
-                                     tn__lock_port_now(port));
+                                     has_store(context), tn__lock_port_now(port));
     tn__sim_service_turned(host, 1);
     return is;
 }
@@ -377,11 +381,12 @@ static const struct tn__lock_host host_table = {
                 .send = send_note,
                 .admit = admit,
                 .reveal_name = reveal_name,
+                .has_store = has_store,
+                .open_store = open_store,
                 .is_stalled = is_stalled,
                 .read_keys = read_keys},
     .gate = get_gate,
     .awaits_disk = awaits_disk,
-    .store_use = get_store_use,
     .request_lease = request_lease,
     .send_lock = send_gift,
     .draw_secret = draw_secret,
@@ -407,6 +412,7 @@ void tn__lock_port_open(struct tn__lock_port *port)
                    .random = random,
                    .proposer_ns = {lease->tables[0].proposer_ns},
                    .names_max = {PLACES}},
+        .offers_store = port->clients->world->options.store != 0,
         .slots_max = TN_LOCK_SLOTS,
         .forwards_max = ENTRIES,
         .random = random};
