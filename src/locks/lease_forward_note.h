@@ -28,11 +28,8 @@
 #ifndef TN_LOCKS_LEASE_FORWARD_NOTE_H
 #define TN_LOCKS_LEASE_FORWARD_NOTE_H
 
+#include "base/note_kinds.h"
 #include "locks/lease_waiters.h"
-
-/* Above the kinds of all other notes. */
-#define TN_FORWARD_REQUEST_KIND 1024U
-#define TN_FORWARD_REPLY_KIND 1025U
 
 #define TN_FORWARD_CLIENT_BYTES_MAX 255U /* a name in a certificate: a DNS name */
 #define TN_FORWARD_TOKEN_BYTES_MAX 500U

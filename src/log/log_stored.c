@@ -70,15 +70,6 @@ tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot)
     return members;
 }
 
-uint64_t tn__log_first_missing(const struct tn_log *log)
-{
-    uint64_t slot = tn__log_committed(log) + 1;
-    while (tn__log_acceptor_holds(&log->acceptor, tn__log_slots(log), slot)) {
-        slot++;
-    }
-    return slot;
-}
-
 bool tn__log_has_lost_promise(const struct tn_log *log)
 {
     return log->damaged == 2;

@@ -12,9 +12,6 @@
 /* The members that are known to have committed this slot, this one included. */
 tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot);
 
-/* The first slot after the committed ones for which this member has no value. */
-uint64_t tn__log_first_missing(const struct tn_log *log);
-
 /* Has any member shown a ballot to this machine? Unlike the leader, that is never forgotten. */
 bool tn__log_has_seen_ballot(const struct tn_log *log);
 

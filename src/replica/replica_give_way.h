@@ -20,9 +20,9 @@
 #ifndef TN_REPLICA_REPLICA_GIVE_WAY_H
 #define TN_REPLICA_REPLICA_GIVE_WAY_H
 
+#include "base/note_kinds.h"
 #include "replica/replica.h"
 
-#define TN_WAY_REPORT_KIND 520U
 #define TN_WAY_REPORT_BYTES 52U
 
 bool tn__is_way_note(struct tn__span note);

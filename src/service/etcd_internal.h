@@ -2,6 +2,7 @@
 #ifndef TN_SERVICE_ETCD_INTERNAL_H
 #define TN_SERVICE_ETCD_INTERNAL_H
 
+#include "base/note_kinds.h"
 #include "service/etcd_budgets.h"
 #include "service/etcd_call.h"
 
@@ -191,10 +192,6 @@ void tn__etcd_make_timed(struct tn__etcd_call *call);
 void tn__etcd_account_end(struct tn__etcd_call *call, tn_time took);
 
 /* ---- etcd_activity.c ------------------------------------------------------------------------- */
-
-/* Kinds of notes, above those of api/v1/api_hints.h and replica/peers/health.h. */
-#define TN_ACTIVITY_QUERY 768U
-#define TN_ACTIVITY_REPORT 769U
 
 bool tn__etcd_is_activity_note(struct tn__span note);
 /* False: it is malformed. */

@@ -18,12 +18,14 @@
 #include <stdint.h>
 
 #include "base/buffer.h"
+#include "base/note_kinds.h"
 #include "base/span.h"
 
 #define TN_NOTE_ITEMS_MAX 2048U
 
 enum tn__note_kind {
-    TN_NOTE_RENEW = 1, /* member to leader: renew leases (Y1); values: enum tn__note_wish */
+    /* Member to leader: renew leases (Y1); values: enum tn__note_wish. */
+    TN_NOTE_RENEW = TN_RENEWAL_KINDS_FIRST,
     /* Reply to RENEW. Each lease's value is its remaining TTL in seconds, TN_NOTE_MISSING (no such
      * lease) or TN_NOTE_LATER (retry). */
     TN_NOTE_RENEWED,

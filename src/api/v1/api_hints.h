@@ -42,6 +42,7 @@
 
 #include <tenure/lease.h>
 
+#include "base/note_kinds.h"
 #include "base/span.h"
 
 #define TN_HINT_KEPT_NS (5 * TN_SECOND)
@@ -51,7 +52,7 @@
 #define TN_HINT_HOLDERS_MAX 256U
 
 enum tn__hint_kind {
-    TN_HINT_QUERY_LAG = 256,
+    TN_HINT_QUERY_LAG = TN_HINT_KINDS_FIRST,
     TN_HINT_LAG,
     TN_HINT_QUERY_HOLDER,
     TN_HINT_HOLDER,

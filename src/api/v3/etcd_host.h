@@ -92,11 +92,6 @@ static inline struct tn__etcd_store *tn__etcd_store_of(const struct tn__etcd_cal
     return call->service->options.context;
 }
 
-static inline struct tn_node *tn__etcd_node_of(const struct tn__etcd_call *call)
-{
-    return tn__etcd_store_of(call)->node;
-}
-
 /* ---- etcd_host.c ----------------------------------------------------------------------------- */
 
 /* Create the store, without opening its replicated log. This may be called before the event loop

@@ -46,11 +46,6 @@ void tn__group_report_halt(struct tn_group *group)
                  (unsigned long long)tn__executor_executed(group->executor) + 1);
 }
 
-bool tn__group_has_halted(const struct tn_group *group)
-{
-    return tn__executor_halted(group->executor) != TN_HALT_NONE;
-}
-
 static enum tn_halt halt_of(const struct tn_group *group)
 {
     enum tn_halt halt = group->here ? tn__executor_halted(group->executor) : TN_HALT_NONE;

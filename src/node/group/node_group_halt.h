@@ -12,9 +12,6 @@
  */
 void tn__group_report_halt(struct tn_group *group);
 
-/* Has the consensus group halted, that is, stopped applying entries? Any thread may call this. */
-bool tn__group_has_halted(const struct tn_group *group);
-
 /* The reason why a consensus group on this node has stopped applying entries, as a sentence without
  * quotation marks; NULL: no group has stopped. Call it on the event loop's thread. */
 const char *tn__node_halt_fault(const struct tn_node *node);

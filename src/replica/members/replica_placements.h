@@ -58,12 +58,6 @@ static inline bool tn__replica_is_relied_on(const struct tn__replica_group *grou
 
 /* ---- Shared by replica*.c -------------------------------------------------------------------- */
 
-/* Is the group on members of its own, or about to be founded on them? */
-static inline bool tn__replica_is_placed(const struct tn__replica_group *group)
-{
-    return group->placement.version != 0 || group->founders != NULL;
-}
-
 /* Take the foundings and the placements that the cluster log has executed. Take its roster next.
  * False: there is no memory for them, so try again. */
 bool tn__replica_take_placements(struct tn__replica *replica);

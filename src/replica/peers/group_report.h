@@ -19,9 +19,9 @@
 #include <tenure/limits.h>
 #include <tenure/types.h>
 
+#include "base/note_kinds.h"
 #include "base/span.h"
 
-#define TN_GROUP_REPORT_KIND 513U
 #define TN_GROUP_REPORT_HEAD_BYTES 16U
 #define TN_GROUP_REPORT_RANGE_BYTES 14U
 #define TN_GROUP_REPORT_BYTES_MAX                                                                  \

@@ -22,9 +22,9 @@
 #ifndef TN_REPLICA_REPLICA_DELAYS_H
 #define TN_REPLICA_REPLICA_DELAYS_H
 
+#include "base/note_kinds.h"
 #include "replica/replica.h"
 
-#define TN_DELAY_REPORT_KIND 530U
 #define TN_DELAY_REPORT_BYTES 48U
 
 /* ---- Questions ------------------------------------------------------------------------------- */

@@ -26,13 +26,10 @@
 #ifndef TN_REPLICA_REPLICA_LINKS_H
 #define TN_REPLICA_REPLICA_LINKS_H
 
+#include "base/note_kinds.h"
 #include "replica/replica.h"
 
-#define TN_PROBE_KIND 521U
-#define TN_RECEIPT_KIND 522U
 #define TN_RECEIPT_BYTES 68U
-#define TN_BULK_PING_KIND 523U
-#define TN_BULK_PONG_KIND 524U
 #define TN_BULK_PING_BYTES 16U
 
 /* The other members that have a control connection. */

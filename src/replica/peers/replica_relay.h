@@ -22,9 +22,9 @@
 #ifndef TN_REPLICA_REPLICA_RELAY_H
 #define TN_REPLICA_REPLICA_RELAY_H
 
+#include "base/note_kinds.h"
 #include "replica/replica.h"
 
-#define TN_RELAY_KIND 540U
 #define TN_RELAY_HEAD_BYTES 28U
 
 /* The longest note that is relayed. */
