@@ -12,6 +12,7 @@
 #include "base/ascii.h"
 #include "base/text_append.h"
 #include "os/journal.h"
+#include "os/log_batch.h"
 
 static struct {
     FILE *out; /* NULL: not open yet */
@@ -95,7 +96,7 @@ static bool takes_line(FILE *out)
     return messages.is_file || file.fd < 0 || poll(&file, 1, 0) != 0;
 }
 
-static void write_line(enum tn_level level, const char *text)
+static void write_line(enum tn_level level, const char *text, bool defers)
 {
     static const char padding[] = "        "; /* as wide as "warning" and a space */
     char bytes[2048];
@@ -111,6 +112,10 @@ static void write_line(enum tn_level level, const char *text)
     tn__text_append(&line, messages.json ? "\",\"message\":\"" : ": ");
     add_escaped(&line, text, messages.json);
     memcpy(bytes + line.length, messages.json ? "\"}\n" : "\n", messages.json ? 4 : 2);
+    if (defers) {
+        tn__log_batch_add(bytes);
+        return;
+    }
     /* A log that fails (its reader has ended, the disk is full) is no reason to stop. */
     fputs(bytes, messages.out);
     fflush(messages.out);
@@ -122,6 +127,12 @@ void tn__message_text(enum tn_level level, const char *text, void *data)
     if (level > messages.level) {
         return;
     }
+    messages.lost += tn__log_batch_take_dropped();
+    if (messages.lost == 0 && tn__log_batch_defers()) {
+        write_line(level, text, true);
+        return;
+    }
+    tn__log_batch_flush();
     if (!takes_line(messages.out)) {
         messages.lost += 1;
         return;
@@ -132,9 +143,9 @@ void tn__message_text(enum tn_level level, const char *text, void *data)
         snprintf(gap, sizeof(gap),
                  "%llu messages are missing here, because standard error was not read",
                  (unsigned long long)lost);
-        write_line(TN_LEVEL_WARNING, gap);
+        write_line(TN_LEVEL_WARNING, gap, false);
     }
-    write_line(level, text);
+    write_line(level, text, false);
 }
 
 void tn__message(enum tn_level level, const char *format, ...)

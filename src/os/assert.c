@@ -7,9 +7,11 @@
 #include <stdlib.h>
 
 #include "os/journal.h"
+#include "os/log_batch.h"
 
 _Noreturn void tn__assert_failed(const char *expression, const char *file, int line)
 {
+    tn__log_batch_rescue();
     fprintf(stderr, "%stenure: assertion failed: %s (%s:%d)\n", tn__journal_stderr(TN_LEVEL_ERROR),
             expression, file, line);
     fflush(stderr);

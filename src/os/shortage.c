@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "os/journal.h"
+#include "os/log_batch.h"
 
 /* How long to wait for standard error to accept the exit message. A blocked standard error must not
  * keep the process alive. */
@@ -22,6 +23,7 @@ _Noreturn void tn__shortage_end(enum tn__shortage shortage)
             "tenure: this member ends, because it cannot open or watch another file or connection. "
             "Raise ulimit -n or fs.epoll.max_user_watches, and start it again\n",
     };
+    tn__log_batch_rescue();
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
     if (poll(&out, 1, WRITE_WAIT_MS) != 0) {
         const char *prefix = tn__journal_stderr(TN_LEVEL_ERROR);

@@ -27,8 +27,9 @@ sources="$work/main.c src/cmd/sim/simulate_run_*.c src/check/linear.c \
     src/check/linear_search.c src/check/kv_model*.c src/check/watch_judge.c"
 for file in src/sim/*.c src/sim/*/*.c src/replica/*.c src/replica/*/*.c \
     src/lease/*.c src/log/*.c src/wire/*.c src/store/*.c \
-    src/locks/*.c src/service/*.c src/kv/*.c src/etcd/*.c src/convert/*.c src/start/*.c \
-    src/base/*.c src/os/assert.c src/os/journal.c; do
+    src/locks/*.c src/locks/*/*.c \
+    src/service/*.c src/kv/*.c src/etcd/*.c src/convert/*.c src/start/*.c \
+    src/base/*.c src/os/assert.c src/os/journal.c src/os/log_batch.c; do
     case "$file" in
     src/sim/scenario*) ;; # plays scripts, not seeds
     *) sources="$sources $file" ;;

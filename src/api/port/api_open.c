@@ -19,6 +19,7 @@
 #include "node/node_lobby.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
+#include "os/log_batch.h"
 #include "os/memory.h"
 #include "os/process.h"
 
@@ -78,7 +79,9 @@ static void front_turn_end(void *context)
                                   tn__node_time_of(api->node));
     }
     tn__api_probes_look(api, tn__node_time_of(api->node));
+    tn__log_batch_flush();
     tn__api_turn_end(api);
+    tn__log_batch_flush(); /* a connection that ends there may pass its lock on */
     tn__api_bury(api);
     tn__etcd_share_room(api);
     tn__etcd_queue_yielded(api);

@@ -5,6 +5,7 @@
 #include "api/port/api.h"
 #include "base/plain.h"
 #include "base/text_append.h"
+#include "os/log_batch.h"
 
 /* The longest name of a lock in a message. With a longer one the token might not fit the line. */
 #define LOGGED_NAME_BYTES_MAX 256
@@ -84,7 +85,9 @@ void tn__api_log_answer(void *context, const struct tn__client_answer *answer)
     add_quoted(&text, answer->label, answer->label_bytes);
     tn__text_append(&text, ", token ");
     tn__text_append_number(&text, answer->token);
+    tn__log_batch_defer(!api->stopping); /* after the stop no turn ends */
     tn__node_log(api->node, TN_LEVEL_INFO, "%s", line);
+    tn__log_batch_defer(false);
 }
 
 void tn__api_log_end(void *context, const struct tn__forward_request *request)

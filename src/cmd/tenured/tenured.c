@@ -40,6 +40,7 @@
 #include "node/reporter.h"
 #include "os/clock.h"
 #include "os/journal.h"
+#include "os/log_batch.h"
 #include "os/memory.h"
 #include "os/process.h"
 #include "os/standard_streams.h"
@@ -220,6 +221,7 @@ static bool is_started_as_etcd(const struct tn__flags *flags)
 static void end_now(int number)
 {
     (void)number;
+    tn__log_batch_rescue();
     _exit(shown_status(atomic_load(&end_status)));
 }
 
@@ -441,6 +443,7 @@ int main(int argc, char **argv)
         return TN_CMD_FAILED;
     }
     tn__daemon_end_on_shortage();
+    tn__log_batch_enable();
     tn__memory_allow_leaving(true);
     ignore_signals();
     end_at_once_by_signals();
