@@ -194,14 +194,17 @@ static void take_stall_reply(struct tn__forward *forward, struct tn__forward_ent
     }
 }
 
-/* A member with newer voters does not count: a majority of the former ones proves nothing. */
+/* A member with newer voters does not count: a majority of the former ones proves nothing. Nor
+ * does a witness in its restart wait, which may not have read its logs yet. */
 static void take_store_reply(struct tn__forward *forward, struct tn__forward_entry *entry,
                              tn_node_id from, const struct tn__forward_reply *reply)
 {
     struct tn__lease_query *query = &entry->query;
     tn_member_set place = tn__forward_place(forward, from);
     entry->awaited &= ~place;
-    query->free |= reply->version <= query->version ? place : 0;
+    bool is_starting = reply->verdict != TN__CLIENT_OK &&
+                       (tn__forward_cluster(forward).roster->witnesses & place) != 0;
+    query->free |= reply->version <= query->version && !is_starting ? place : 0;
     if (reply->is_owner) {
         forward->options.host.open_store(forward->options.host.context);
         tn__forward_fail(forward, entry, TN__CLIENT_OPENING);

@@ -231,6 +231,8 @@ static void take(struct world *world, const struct tn__lease_clients_output *out
             assert_true(person->end != 0);
             person->end = 0;
             break;
+        default:
+            fail_msg("only the lock service gives the answer %u", answer->kind);
         }
     }
     for (uint32_t i = 0; i < out->requests_count; i++) {

@@ -571,7 +571,7 @@ void tn__api_json_token(json_t *object, uint64_t token);
 /* The reason, in a message, why a request is not passed on to another member. */
 #define TN_API_NOT_FORWARDED "members pass requests on only from feature level 5 on"
 
-/* Write the sentence for a refusal of the lock service, and return its error; or answer with both. */
+/* Write the sentence for a refusal of a lock, and return its error; or answer with both. */
 enum tn__api_error tn__api_refusal_say(const struct tn__api *api,
                                        const struct tn__lock_answer *answer, struct tn__text *text);
 void tn__api_refuse(struct tn__connection *connection, const struct tn__lock_answer *answer);

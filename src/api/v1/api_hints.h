@@ -102,7 +102,7 @@ bool tn__hints_ask_applied(struct tn__api *api, tn_node_id member, tn_time now, 
 bool tn__hints_committed(struct tn__api *api, uint64_t *slot);
 
 /* If the store is open here, make `member` open it, too. Otherwise only the store's leader would,
- * and a member without a link to it would take the store for unused below TN_FEATURE_KIND_CHECKS. */
+ * and a member without a link to it would take the store for unused below feature level 6. */
 void tn__hints_announce_store(struct tn__api *api, tn_node_id member);
 
 /* Ask which client holds the lock that `view` describes. A client gets a lock through one member,

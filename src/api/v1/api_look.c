@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "kv/kv_lease_users.h"
 #include "kv/kv_prefix_quotas.h"
+#include "lease/lease_view.h"
 #include "replica/replica_view.h"
 
 /* ---- The node ---------------------------------------------------------------------------- */
@@ -115,7 +116,8 @@ static json_t *tables_of(const struct tn_node_status *status, const struct tn_no
         uint32_t names = status->lease.table_names[i];
         json_object_set_new(table, "names_max", json_integer(options->names_max));
         json_object_set_new(table, "names", json_integer(names));
-        json_object_set_new(table, "full", json_boolean(names >= options->names_max));
+        json_object_set_new(table, "full",
+                            json_boolean(tn__lease_is_full(tn__node_leases_of(node), i)));
         json_array_append_new(tables, table);
     }
     return tables;

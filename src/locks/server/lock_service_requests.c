@@ -275,7 +275,7 @@ static void ask_members_to_check(struct lock_serving *call, enum tn__forward_ope
 {
     struct tn__forward *forward = call->service->forward;
     if (!tn__forward_can_check(forward)) {
-        /* Below that level a member relies on the announcement of the store by those that have it. */
+        /* Below that level a member relies on announcements of the store. */
         bool is_unused = operation == TN_FORWARD_STORE;
         answer_at_once(call, TN__CLIENT_FAILED, is_unused ? TN__CLIENT_OK : TN__CLIENT_NOT_OFFERED);
     } else if (!tn__forward_check_name(forward, operation, name, &call->caller, call->now)) {

@@ -42,8 +42,6 @@
 #include "base/span.h"
 #include "replica/durable/free_space.h"
 
-/* The message type of a health report. It is higher than the types of the other messages that
- * bypass the log (service/etcd_note.h, api/v1/api_hints.h), so that they do not collide. */
 #define TN_HEALTH_NOTE_HEAD_BYTES 16U
 #define TN_HEALTH_NOTE_BYTES_MAX (TN_HEALTH_NOTE_HEAD_BYTES + 8U * TN_MEMBERS_MAX)
 

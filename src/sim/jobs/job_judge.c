@@ -118,6 +118,7 @@ static void judge_survival(const struct tn__job *job)
         return;
     }
     tn_member_set majority = tn__jobs_steady_majority(jobs, since);
+    majority &= job->plan.has_one_member ? 1U << job->plan.first : UINT32_MAX; /* that it reaches */
     if (majority != 0 && !TN_ALLOWS(world, HASTY_JOB, !has_time)) {
         tn__world_object(
             world, TN_WORLD_NONE, "job.keeps",

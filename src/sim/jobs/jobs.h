@@ -3,7 +3,8 @@
  * A job waits for one name, works for some time, and releases it. Its lock is plain, or durable if
  * the world has a store. It has its own clock, and either all members as its endpoints, or one load
  * balancer that passes a closed connection on late. Under faults, jobs are started, cancelled and
- * killed at random, and operators delete their keys. Some have a TTL, or are detached. They share their name with the hostile clients of lock_clients.h.
+ * killed at random, and operators delete their keys. Some have a TTL, or are detached. They share
+ * their name with the hostile clients of lock_clients.h.
  *
  * Judged all the time:
  *   job.alone     the processes of two jobs run together only if their modes allow it, or if their
@@ -57,8 +58,8 @@ void tn__jobs_free(struct tn__jobs *jobs);
 /* Run the trials of both kinds on one name, if the world has a store. */
 void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *faults);
 
-/* Begin a world with `has_new_store`: a durable job is the first user of the store, while one member
- * reaches only witnesses. Afterwards all members have the store. */
+/* Begin a world with `has_new_store`: a durable job is the first user of the store, while one
+ * member reaches only witnesses. Afterwards all members have the store. */
 void tn__jobs_try_first_use(struct tn__jobs *jobs, struct tn__faults *faults);
 
 /* Cancel all jobs, and start no more. */
