@@ -41,8 +41,6 @@ static struct tn__lock_gate get_gate(void *context)
     return (struct tn__lock_gate){.self = 1U << config->self,
                                   .voters = tn__roster_voters(&config->roster),
                                   .barred = config->roster.followers | config->roster.held,
-                                  .connected =
-                                      tn__replica_view(tn__node_replica_of(node)).connected,
                                   .has_left = tn__node_greeting_of(node)->removed};
 }
 
@@ -134,6 +132,7 @@ void tn__api_lock_request(struct tn__api_call *call, const struct tn__api_name *
         request->name = tn__lock_text(name->lease.bytes, name->lease.length);
         request->whole_name = tn__lock_text(name->text, name->bytes);
     }
+    request->client = call->connection->client_key;
     uint32_t slot = call->connection->slot;
     tn__lock_service_request(&call->api->locks, slot, request, call->now);
     if (call->api->locks.connections[slot].state == TN_CONNECTION_WAITING) {

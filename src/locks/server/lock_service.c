@@ -106,7 +106,10 @@ void tn__lock_service_carry_out(void *context, const struct tn__lease_clients_ou
         if (!tn__forward_takes_answer(service->forward, terms, url, service->now) &&
             terms->cookie < service->slots_count &&
             tn__lock_same_slot(service->connections[terms->cookie].lock, terms->lock)) {
-            struct tn__lock_answer answer = {.outcome = {.url = url, .answer = *terms}};
+            struct tn__lock_answer answer; /* an initializer would write the large terms twice */
+            memset(&answer, 0, offsetof(struct tn__lock_answer, outcome.answer));
+            answer.outcome.url = url;
+            answer.outcome.answer = *terms;
             answer_acquire(service, (uint32_t)terms->cookie, &answer);
         }
     }

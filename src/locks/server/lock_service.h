@@ -53,6 +53,7 @@ struct tn__lock_request {
     struct tn__span whole_name; /* as the client has sent it */
     struct tn__span label;
     struct tn__span request_id;
+    uint64_t client; /* tn__lock_key() of the client's name */
     struct tn__lock_id lock;
     tn_time wait_ns;
     tn_time ttl_ns;
@@ -80,7 +81,6 @@ struct tn__lock_gate {
     tn_member_set self;
     tn_member_set voters;
     tn_member_set barred; /* members that get no vote without an operator */
-    tn_member_set connected;
     bool has_left;
 };
 

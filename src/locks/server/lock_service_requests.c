@@ -79,7 +79,8 @@ static enum tn__client_verdict pass_lock_gate(struct lock_serving *call, struct 
     if (!request->adopts) {
         return host->draw_secret(call->service, secret) ? TN__CLIENT_OK : TN__CLIENT_NO_ENTROPY;
     }
-    bool has_majority = tn__quorum_reached((gate.connected | gate.self) & gate.voters, gate.voters);
+    tn_member_set connected = host->members.cluster(call->service).connected | gate.self;
+    bool has_majority = tn__quorum_reached(connected & gate.voters, gate.voters);
     return has_majority && (gate.voters & gate.self) != 0 ? TN__CLIENT_OK : TN__CLIENT_NO_MAJORITY;
 }
 
@@ -87,7 +88,8 @@ static void serve_lock_acquire(struct lock_serving *call)
 {
     struct tn__lock_service *service = call->service;
     const struct tn__lock_request *request = call->request;
-    const struct tn__forward_identity *identity = &call->forwarded.identity;
+    const struct tn__forward_identity identity =
+        service->options.host->identify(service, call->slot);
     /* A name that is leaving is held until it is released here. Another owner is a hint (C10). */
     const struct tn_lease_view view = view_requested(service, &call->forwarded);
     struct tn__client_acquire acquire = {
@@ -104,15 +106,15 @@ static void serve_lock_acquire(struct lock_serving *call)
         .priority = request->priority,
         .name_bytes = (uint8_t)request->name.count,
         .label_bytes = (uint8_t)request->label.count,
-        .address_bytes = (uint8_t)identity->address.count,
-        .client_bytes = (uint8_t)identity->client.count,
+        .address_bytes = (uint8_t)identity.address.count,
+        .client_bytes = (uint8_t)identity.client.count,
         .request_bytes = (uint8_t)request->request_id.count,
-        .certified = identity->is_certified,
+        .certified = identity.is_certified,
         .adopts = request->adopts,
         .name = (const char *)request->name.at,
         .label = (const char *)request->label.at,
-        .address = (const char *)identity->address.at,
-        .client_name = (const char *)identity->client.at,
+        .address = (const char *)identity.address.at,
+        .client_name = (const char *)identity.client.at,
         .request_text = (const char *)request->request_id.at,
     };
     enum tn__client_verdict verdict = pass_lock_gate(call, &acquire.secret);
@@ -230,6 +232,7 @@ static void serve_lock_operator(struct lock_serving *call)
     struct tn__forward_reply reply = {.verdict = TN__CLIENT_NOT_OWNER,
                                       .remaining_ns = view.remaining};
     call->forwarded.operation = ends ? TN_FORWARD_END : TN_FORWARD_MOVE;
+    call->forwarded.identity = service->options.host->identify(service, call->slot);
     call->caller.owner = view.node;
     if (request->forwards && !view.owned && tn__forward_is_on(service->forward)) {
         pass_request_on(call, call->forwarded.operation);
@@ -317,12 +320,11 @@ void tn__lock_service_request(struct tn__lock_service *service, uint32_t slot,
     call.forwarded.ttl_ns = request->ttl_ns;
     call.forwarded.lock = request->lock;
     call.forwarded.name = request->name;
-    call.forwarded.identity = service->options.host->identify(service, slot);
     service->now = tn__larger(service->now, now);
     service->slots_count = (uint32_t)tn__larger(service->slots_count, slot + 1);
     connection->state = TN_CONNECTION_WAITING;
     connection->method = request->method;
-    connection->client = tn__lock_key(service->options.key_seed, call.forwarded.identity.client);
+    connection->client = request->client;
     if (request->method == TN_METHOD_ACQUIRE) {
         serve_lock_acquire(&call);
     } else if (request->method == TN_METHOD_RENEW || request->method == TN_METHOD_RELEASE) {

@@ -220,6 +220,7 @@ void tn__lock_port_request(struct tn__lock_port *port, struct tn__lock_user user
     }
     (void)snprintf(user.token, sizeof(user.token), "%u", (unsigned)user.number);
     port->users[slot] = user;
+    request.client = tn__lock_client_key(user.name);
     request.whole_name = request.name;
     request.label = request.label.at != NULL ? request.label : tn__span_of("");
     tn__lease_clients_use_time(port->queue, 0, process_of(port)->replica->lease_ns[0]);
@@ -237,12 +238,11 @@ static struct tn__lock_gate get_gate(void *context)
     bool has_roster = process->world->options.changes != 0;
     struct tn_lease_status status;
     tn_lease_status(process->lease, tn__lock_port_now(context), &status);
-    return (struct tn__lock_gate){
-        .self = 1U << process->member,
-        .voters = has_roster ? tn__roster_voters(roster) : status.voters,
-        .barred = has_roster ? roster->followers | roster->held : ~status.voters,
-        .connected = process->replica->frames.connected[TN_CHANNEL_CONTROL],
-        .has_left = process->greeting.removed};
+    return (struct tn__lock_gate){.self = 1U << process->member,
+                                  .voters = has_roster ? tn__roster_voters(roster) : status.voters,
+                                  .barred = has_roster ? roster->followers | roster->held
+                                                       : ~status.voters,
+                                  .has_left = process->greeting.removed};
 }
 
 static bool awaits_disk(void *context)

@@ -285,7 +285,9 @@ static bool try_stale_server(const struct kinds_trial *trial)
     if (gets_lock(trial, trial->first, "another member stalls a reader") &&
         tn__faults_leave_to_witnesses(trial->faults, plans[1].first, 2 * FAULT_NS)) {
         tn__job_start(trial->second, &plans[1]);
+        trial->world->bad_links |= 1U << plans[1].first;
         pass_time(trial, 2 * FAULT_NS);
+        trial->world->bad_links &= ~(1U << plans[1].first);
         (void)demand(trial, !trial->second->is_unchecked, "job.check",
                      "a witness calls a working store stalled");
     }
@@ -320,12 +322,12 @@ static void end_all_jobs(const struct kinds_trial *trial)
     }
 }
 
-void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *network)
+void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *faults)
 {
     /* Those with a fault leave locks behind, so a run has only one of them, at its end. */
     static void (*const trials[])(const struct kinds_trial *trial) = {try_only_readers, try_turns,
                                                                       try_nesting, try_upgrade};
-    static void (*const faults[])(const struct kinds_trial *trial) = {try_silence, try_stall,
+    static void (*const faulty[])(const struct kinds_trial *trial) = {try_silence, try_stall,
                                                                       try_lone_stall};
     if (jobs == NULL || jobs->world->options.store == 0 || jobs->world->lasting != 0) {
         return;
@@ -336,7 +338,7 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *network)
                                 &jobs->all[0],
                                 &jobs->all[1],
                                 &jobs->all[2],
-                                .faults = network,
+                                .faults = faults,
                                 .has_checks = true};
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         if (tn__lock_trials_is_voter(world, i)) {
@@ -356,7 +358,7 @@ void tn__jobs_try_kinds(struct tn__jobs *jobs, struct tn__faults *network)
         end_all_jobs(&trial);
     }
     if (!try_stale_server(&trial)) {
-        faults[tn__jobs_below(jobs, sizeof(faults) / sizeof(faults[0]))](&trial);
+        faulty[tn__jobs_below(jobs, sizeof(faulty) / sizeof(faulty[0]))](&trial);
     }
     end_all_jobs(&trial);
     pass_time(&trial, expiry_ns);
