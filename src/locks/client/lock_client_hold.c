@@ -152,8 +152,10 @@ static void on_follow_event(struct tn__lock_client *client, const struct tn__loc
     struct tn__lock_session *session = &client->session;
     bool is_dismissed = event->kind == TN_LOCK_GOT_ENDING && event->why != TN_LOCK_WHY_STOPPING;
     if (event->kind == TN_LOCK_GOT_QUEUED && client->phase != TN_LOCK_PHASE_RELEASING &&
-        client->reason.why == TN_LOCK_WHY_UNKNOWN_ID && strcmp(event->id, client->id) == 0) {
-        client->reason.why = TN_LOCK_WHY_NONE; /* a displaced member takes the lock back */
+        (client->reason.why == TN_LOCK_WHY_UNKNOWN_ID ||
+         client->reason.why == TN_LOCK_WHY_EXPIRED) &&
+        strcmp(event->id, client->id) == 0) {
+        client->reason.why = TN_LOCK_WHY_NONE; /* the member takes the lock back */
     }
     if (!tn__lock_ends_acquire(event) && !is_dismissed) {
         tn__lock_listen(client, session->end, on_follow_event);
