@@ -279,8 +279,7 @@ static void show_leader(struct tn__http *node, const json_t *status, tn_time dea
         tn__cmd_print(stdout, "  leader %s\n",
                       tn__tool_text(json_object_get(group, "leader"), "name", "not known now"));
     } else {
-        tn__cmd_print(stdout,
-                      "  leader none: no store is open here, and plain locks need no leader\n");
+        tn__cmd_print(stdout, "  leader none: no store is open here, and plain locks need none\n");
     }
     json_decref(answer.json);
 }
