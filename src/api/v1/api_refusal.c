@@ -129,7 +129,9 @@ enum tn__api_error tn__api_refusal_say(const struct tn__api *api,
     } else if (verdict == TN__CLIENT_UNREACHABLE && !tn__forward_is_on(api->locks.forward)) {
         tn__text_add(text, "%s has this lock, so ask it: " TN_API_NOT_FORWARDED, member);
     } else if (verdict == TN__CLIENT_LIMIT) {
-        tn__text_add(text, "you have %u names, as many as are still free here: release some",
+        tn__text_add(text,
+                     "clients with your address or certificate have %u names, as many as are still "
+                     "free here: release some, or raise --names-max",
                      refusal->answer.places);
     } else if (verdict == TN__CLIENT_RESERVED) {
         tn__text_add(text, "%s", tn_strerror(TN_ERROR_RESERVED));

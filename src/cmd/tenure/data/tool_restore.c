@@ -97,7 +97,7 @@ static void warn_of_revision(const struct tn__kv_status *status, uint64_t ceilin
             "%stenure: warning: with --bump-revision, the store continues at exactly revision "
             "%lld. Revisions and the fencing tokens of durable locks rise only if that is above "
             "all that clients have seen, also since earlier restores and recoveries. If it is "
-            "not, restore again with a larger number\n",
+            "not, restore again without the option, or with a larger number\n",
             tn__journal_stderr(TN_LEVEL_WARNING), (long long)status->revision);
     } else if (status->revision > tn__revision_floor(ceiling, TN_FEATURE_LEVEL, status->revision)) {
         fprintf(
