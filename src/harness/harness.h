@@ -95,9 +95,10 @@ struct tn__harness_cluster {
     struct tn__harness *harness;
     struct tn__world *world;
     uint64_t random;
-    uint32_t crashes;     /* so far */
-    uint32_t values_left; /* to propose */
-    bool is_calm;         /* no further fault begins */
+    uint64_t values_random; /* for draw() alone, so that other timings give the same values */
+    uint32_t crashes;       /* so far */
+    uint32_t values_left;   /* to propose */
+    bool is_calm;           /* no further fault begins */
     bool has_first_digest;
     uint64_t first_digest;                          /* of a new state */
     struct tn__harness_own_digest first_own_digest; /* likewise */

@@ -46,7 +46,7 @@ static struct tn__world_options choose_world(struct tn__harness_cluster *cluster
         .lease = {.tables_count = 1, .tables = {{.proposer_ns = TN_SECOND / 2, .names_max = 16}}},
     };
     options.seed = tn__random_next(random);
-    options.checkpoint_bytes = 4096ULL << tn__random_below(random, 4);
+    options.checkpoint_bytes = 1536ULL << tn__random_below(random, 4);
     options.keep_slots = 4 * tn__random_below(random, 3);
     return options;
 }
@@ -97,9 +97,9 @@ static void propose_burst(void *context, uint64_t unused)
            tn__world_runs(world, process);
          count--) {
         struct tn__world_proposal proposal = {.timeout_ns = PROPOSAL_TIMEOUT_NS};
-        struct tn__span value =
-            tn__harness_draw(cluster->harness, cluster->members[process].data,
-                             tn__random_next(&cluster->random), room, &proposal.skips_preparation);
+        struct tn__span value = tn__harness_draw(cluster->harness, cluster->members[process].data,
+                                                 tn__random_next(&cluster->values_random), room,
+                                                 &proposal.skips_preparation);
         tn__world_propose_bytes(world, process, value, &proposal);
         cluster->values_left -= 1;
     }
@@ -184,6 +184,7 @@ void tn__harness_run_seed(struct tn__harness *harness)
     cluster->random = harness->seed;
     cluster->values_left = harness->options.values_count;
     const struct tn__world_options options = choose_world(cluster);
+    cluster->values_random = tn__random_next(&cluster->random);
     struct tn__world *world = cluster->world = tn__world_new(&options, why, sizeof(why));
     tn_assert(world != NULL);
     world->program =
