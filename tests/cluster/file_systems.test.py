@@ -83,6 +83,7 @@ def test_full_btrfs():
     with server_on_btrfs() as (server, disk):
         if server is None:
             return suite.skip("a_full_btrfs", "it needs root, a loop device and btrfs-progs")
+        assert tenure(server, "lock", "--durable", "--detach", "--ttl", "1h", "taken")[0] == 0
         fill(disk)
         suite.check("on_a_full_btrfs_the_preallocated_log_takes_writes", put(server, 10000),
                     server.log(0))
@@ -90,8 +91,11 @@ def test_full_btrfs():
         server.members[0].wait(cluster.PATIENCE)
         server.start(0)
         suite.check("a_member_starts_on_a_full_btrfs_and_grants_a_lock",
-                    wait_for(lambda: tenure(server, "lock", "--wait", "5s", "job", "--", "true")[0]
-                             == 0), server.log(0))
+                    wait_for(lambda: tenure(server, "lock", "--table", "leader", "--wait", "5s",
+                                            "job", "--", "true")[0] == 0), server.log(0))
+        plain = tenure(server, "lock", "--wait", "5s", "taken", "--", "echo", "beside")
+        suite.check("a_store_that_is_not_loaded_still_has_its_durable_lock",
+                    plain[:2] == (124, ""), plain)
         for other in disk.glob("other*"):
             other.unlink()
         hosts.must(["sync", "-f", str(disk)])
