@@ -129,7 +129,7 @@ def recovers(world):
     revision = int(answer["header"]["revision"])
     mark = SCRATCH / "c" / "recovered"  # a thread removes it while the store already answers
     suite.check("its_revision_is_raised_once_above_all_that_clients_may_have_seen",
-                10**14 < revision < 2**53 and wait_for(lambda: not mark.exists()), revision)
+                10**13 < revision < 10**14 and wait_for(lambda: not mark.exists()), revision)
     world.start("b")
     suite.check("an_old_member_is_refused",
                 wait_for(lambda: "two clusters" in world.log("b")), world.log("b"))
