@@ -267,6 +267,7 @@ bool tn__world_close_group(struct tn__world *world, uint32_t index, uint32_t whi
     struct tn__world_process *process = &world->processes[index];
     struct tn__world_group *group = &process->groups[which];
     if (!tn__world_runs(world, index) || group->log == NULL || group->service != NULL ||
+        tn__replica_here(process->replica, group->key) == NULL || /* a store before its first use */
         process->jobs[TN_JOB_SAVE + which].at != 0) {
         return false;
     }
