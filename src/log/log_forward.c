@@ -470,6 +470,9 @@ tn_time tn__log_own_turn_at(const struct tn_log *log, uint32_t target)
     if (before == NULL || before->member == target || before->member == TN__LOG_NOBODY) {
         return 0;
     }
+    if (tn__log_is_leased(log) && log->forwarding[before->member].answers_until <= before->since) {
+        return 0; /* it has lost its lease without a release, and a wait would slow the failover */
+    }
     /* If the target is only a guess, no new leader may come to end the wait. */
     return target == log->leader ? silence_time(log, before->member)
                                  : arrival_time(log, before->member, before->since);

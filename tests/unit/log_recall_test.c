@@ -152,10 +152,30 @@ static void N8_later_values_wait_for_a_forward_to_the_former_leader(void **state
         cluster_propose(cluster, 1, 2);
         drop_first(cluster, TN_LOG_FORWARD);
         cluster_tenure(cluster, 0, 1, 0);
+        struct tn_log_event release = {.kind = TN_LOG_EVENT_LEFT, .number = TN__LOG_LEFT_RELEASED};
+        cluster_step(cluster, 1, &release);
         cluster_tenure(cluster, successor, 2, FAR);
         cluster_event(cluster, 1, TN_LOG_EVENT_LEADER, successor);
         cluster_propose(cluster, 1, 2);
         expect_all_in_order(cluster, MS);
+    }
+}
+
+static void N8_no_value_waits_for_a_leader_that_has_failed(void **state)
+{
+    (void)state;
+    for (uint32_t successor = 1; successor <= 2; successor++) {
+        struct log_cluster *cluster = led(TN_FEATURE_RECALLS);
+        const struct cluster_node *node = &cluster->nodes[1];
+        cluster_propose(cluster, 1, 1);
+        drop_first(cluster, TN_LOG_FORWARD);
+        cluster_crash(cluster, 0);
+        cluster_tenure(cluster, successor, 2, FAR);
+        cluster_event(cluster, 1, TN_LOG_EVENT_LEADER, successor);
+        cluster_propose(cluster, 1, 1);
+        cluster_run(cluster, cluster->now + MS);
+        assert_int_equal(node->proposals[node->number].fate, CLUSTER_ASSIGNED);
+        cluster_free(cluster);
     }
 }
 
@@ -232,6 +252,7 @@ int main(void)
         cmocka_unit_test(N9_a_forward_may_wait_long_in_the_queue_of_the_leader),
         cmocka_unit_test(N9_a_forward_whose_answer_is_lost_is_not_sent_again),
         cmocka_unit_test(N8_later_values_wait_for_a_forward_to_the_former_leader),
+        cmocka_unit_test(N8_no_value_waits_for_a_leader_that_has_failed),
         cmocka_unit_test(N10_a_drain_commits_the_slots_in_flight_and_returns_the_rest),
         cmocka_unit_test(N4_the_log_is_kept_for_the_outcome_of_a_forward_for_a_limited_time),
         cmocka_unit_test(N4_a_member_that_is_stuck_does_not_renew_its_hold_on_the_log),
