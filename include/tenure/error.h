@@ -58,7 +58,9 @@ extern "C" {
     X(-43, NOT_MEMBER, "no cluster has admitted this node yet")                                    \
     X(-44, WITNESS, "this node is a witness, which holds no data: use another member")             \
     X(-45, ONLY_COPY, "the member has the only copy of a group's data")                            \
-    X(-46, NOT_IN_GROUP, "this node is no member of the group")
+    X(-46, NOT_IN_GROUP, "this node is no member of the group")                                    \
+    X(-47, DENIED, "the cluster has refused the request")                                          \
+    X(-48, COMPACTED, "the changes of that revision are no longer stored")
 
 enum tn_error {
     TN_OK = 0,
