@@ -177,6 +177,8 @@ struct tn_log *tn__own_log_init(void *memory, const struct tn_log_options *optio
     log->random = options->restart_word;
     log->stamps = first_stamp(options->restart_word, now);
     begin_quietly(log);
+    /* C2: a poll before the first connection would be lost, and hold up the next FETCH. */
+    log->poll_at = tn__log_later(now, options->election_ns);
     for (uint32_t i = 0; i < TN_LOG_NODES_MAX; i++) {
         const struct tn_log_forwarded *forwarded = &recovered->forwarded[i];
         log->forwarded_before[i] = *forwarded;

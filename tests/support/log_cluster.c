@@ -555,7 +555,7 @@ static void restore(struct cluster_node *node, const struct tn_log_recovered *re
     assert_int_equal(tn__recovery_fill(&found, &source, recovered, node->log), 0);
 }
 
-void log_cluster_start(struct log_cluster *cluster, uint32_t index)
+void log_cluster_start_unconnected(struct log_cluster *cluster, uint32_t index)
 {
     struct cluster_node *node = &cluster->nodes[index];
     char why[200] = "";
@@ -592,6 +592,11 @@ void log_cluster_start(struct log_cluster *cluster, uint32_t index)
     restore(node, &recovered);
     tn_log_check(node->log, cluster->now);
     cluster_fire(cluster, index);
+}
+
+void log_cluster_start(struct log_cluster *cluster, uint32_t index)
+{
+    log_cluster_start_unconnected(cluster, index);
     for (uint32_t i = 0; i < cluster->nodes_count; i++) {
         if (i != index) {
             log_cluster_connect(cluster, index, i);

@@ -146,6 +146,7 @@ void cluster_free(struct log_cluster *cluster);
 
 void cluster_crash(struct log_cluster *cluster, uint32_t node);
 void log_cluster_start(struct log_cluster *cluster, uint32_t node);
+void log_cluster_start_unconnected(struct log_cluster *cluster, uint32_t node);
 void log_cluster_connect(struct log_cluster *cluster, uint32_t node, uint32_t to);
 
 /* A message reaches a node, as new payloads of its own. */

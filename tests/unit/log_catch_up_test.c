@@ -45,6 +45,21 @@ static void C2_asks_at_once_when_a_connection_is_made(void **state)
     cluster_free(cluster);
 }
 
+static void C2_a_start_before_the_connections_does_not_delay_catching_up(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(NULL);
+    cluster_crash(cluster, 2);
+    propose_many(cluster, 2);
+    cluster_run(cluster, cluster->now + 10 * TN_SECOND);
+    log_cluster_start_unconnected(cluster, 2);
+    cluster_drop_all(cluster);
+    log_cluster_connect(cluster, 2, 1);
+    cluster_deliver_all(cluster);
+    assert_int_equal(cluster->nodes[2].committed, 20);
+    cluster_free(cluster);
+}
+
 /* Catch the FETCH messages to node 1, and note the slot of the last one. */
 static bool catch_fetch(struct log_cluster *cluster, uint32_t from, uint32_t to,
                         const struct tn_log_message *message)
@@ -772,6 +787,7 @@ int main(void)
         cmocka_unit_test(C2_a_poll_without_news_does_not_delay_a_new_leader),
         cmocka_unit_test(C2_a_process_that_has_ended_does_not_delay_a_new_leader),
         cmocka_unit_test(C2_a_stream_does_not_outrun_the_disk_it_is_written_to),
+        cmocka_unit_test(C2_a_start_before_the_connections_does_not_delay_catching_up),
         cmocka_unit_test(C2_nothing_is_fetched_while_all_goes_well),
         cmocka_unit_test(C2_catching_up_does_not_delay_new_commits),
         cmocka_unit_test(C2_a_leader_never_learns_what_it_may_have_proposed),

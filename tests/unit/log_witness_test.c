@@ -434,9 +434,9 @@ static void X6_a_member_that_needs_a_checkpoint_is_no_copy_however_little_it_lag
     cluster_store_position(cluster, W); /* it is at its bound */
     cluster_crash(cluster, W);          /* both forget the slots that they have in memory */
     cluster_crash(cluster, A);
+    cluster->nodes[A].disk->checkpoint = cluster->nodes[W].disk->checkpoint;
     log_cluster_start(cluster, W);
     log_cluster_start(cluster, A);
-    cluster_event(cluster, A, TN_LOG_EVENT_RETAIN, 4);
     lead(cluster, A, 2);
     log_cluster_start(cluster, B);
     pass(cluster, 20 * TN_SECOND);
