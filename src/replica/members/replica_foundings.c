@@ -261,12 +261,15 @@ bool tn__replica_found_groups(struct tn__replica *replica)
             continue;
         }
         const struct tn__founding *founding = tn__founding_of(members->placements, group->id);
-        bool is_queued = founding == NULL && group->founders != NULL && !is_former;
+        /* After a recovery the cluster log may lack the founding of a key that was deleted. */
+        bool is_unnamed =
+            founding == NULL && tn__foundings_last_key(members->placements, group->id) == group->id;
+        bool is_queued = is_unnamed && group->founders != NULL && !is_former;
         if (founding != NULL && !is_founded(group) && is_founder(group, founding)) {
             found_group(group, founding);
         } else if (is_queued) {
             has_proposed = has_proposed || found_on_founders(replica, group);
-        } else if (founding == NULL && !group->is_witnessed) {
+        } else if (is_unnamed && !group->is_witnessed) {
             add_unnamed(&unnamed, group, is_former);
         }
         if (!is_queued && (founding == NULL || !is_founded(group))) {
