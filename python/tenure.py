@@ -29,6 +29,7 @@ import encodings.idna  # noqa: F401 (a child hangs if it is forked while a threa
 import functools
 import gc
 import http.client
+import inspect
 import io
 import itertools
 import json
@@ -46,6 +47,7 @@ import sys
 import threading
 import time
 import urllib.parse
+import warnings
 import weakref
 from typing import Any, Callable, Iterator, NamedTuple
 
@@ -74,6 +76,9 @@ _DRIFT = 0.0005
 _SETTINGS_SECONDS = 60.0  # for so long a server's settings are used
 _FIT_SECONDS = 1.0  # for so long a server that could grant locks is not probed again
 _FIT_PROBES = ("/readyz/majority", "/readyz/non_learner")
+
+_IDLE_MAX = 16  # a client keeps so many connections to a server between its locks
+_IDLE_SECONDS = 50.0  # and uses one for so long. A member closes it after 60 s
 
 # A caller that gives up a wait stays so many seconds for the server to confirm it.
 _GIVE_UP_SECONDS = 1.0
@@ -123,6 +128,18 @@ def now():
 def _check_seconds(option: str, value: object) -> None:
     if value is not None and not hasattr(value, "__float__"):
         raise TypeError(f"{option}={value!r}: write a number of seconds, such as {option}=5")
+
+
+def _refuse_deferred(name: str, function: object, *, may_await: bool = False,
+                     may_yield: bool = False) -> None:
+    """Refuse a callback whose call only makes a coroutine or a generator, and runs no code."""
+    for one in (function, type(function).__call__):
+        if inspect.iscoroutinefunction(one) and not may_await:
+            raise TypeError(f"{name}() is called by a thread that does not await it: write `def` "
+                            "in place of `async def`")
+        if inspect.isasyncgenfunction(one) or inspect.isgeneratorfunction(one) and not may_yield:
+            raise TypeError(f"{name}() is a generator, so a call would not run it: write a plain "
+                            "`def` without `yield`")
 
 
 class Error(Exception):
@@ -219,6 +236,7 @@ class _Thread(threading.Thread):
 _exiting = _Latch()  # the interpreter runs its exit functions
 _running: set[_Claim] = set()  # the claims of this process whose thread runs
 _connections: weakref.WeakSet = weakref.WeakSet()
+_pools: weakref.WeakSet[_Pool] = weakref.WeakSet()
 
 
 def _caller() -> object:
@@ -254,6 +272,8 @@ def _in_child() -> None:
     """Drop the parent's sockets. Else the server would keep the waits of a parent that has died.
     The descriptors stay in use, because their objects close them later."""
     _running.clear()
+    for pool in list(_pools):
+        pool.clear()
     for connection in list(_connections):
         if connection.sock is not None and connection.sock.fileno() >= 0:
             with open(os.devnull, "rb") as null:
@@ -336,6 +356,53 @@ class _TlsConnection(http.client.HTTPConnection):
         self.sock = context.wrap_socket(self.sock, server_hostname=self.host)
 
 
+def _has_input(sock: socket.socket) -> bool:
+    poll = select.poll()
+    poll.register(sock, select.POLLIN)
+    return bool(poll.poll(0))
+
+
+class _Pool:
+    """The idle connections to one server. None has a request outstanding. A thread owns the one
+    that it has popped, so there is no mutex for a child of fork() to inherit."""
+
+    def __init__(self) -> None:
+        self._idle: list[tuple[http.client.HTTPConnection, float]] = []  # and since when
+        weakref.finalize(self, self._close, self._idle)
+        _pools.add(self)
+
+    def __reduce__(self) -> tuple:
+        """The pickled copy of a client has no connections."""
+        return _Pool, ()
+
+    def put(self, connection: http.client.HTTPConnection) -> None:
+        if connection.sock is None or len(self._idle) >= _IDLE_MAX or _exiting.is_set:
+            connection.close()
+        else:
+            self._idle.append((connection, now()))
+
+    def take(self, tls: _Tls | None) -> tuple[http.client.HTTPConnection | None, float]:
+        """The latest connection that is still open and has the present certificates, and its idle
+        seconds. Input on an idle connection can only be its end."""
+        with contextlib.suppress(IndexError):
+            while True:
+                connection, since = self._idle.pop()
+                if (now() - since < _IDLE_SECONDS and not _has_input(connection.sock) and
+                        (tls is None or connection.sock.context is tls.context())):
+                    return connection, now() - since
+                connection.close()
+        return None, 0.0
+
+    def clear(self) -> None:
+        self._close(self._idle)
+
+    @staticmethod
+    def _close(idle: list[tuple[http.client.HTTPConnection, float]]) -> None:
+        with contextlib.suppress(IndexError):
+            while True:
+                idle.pop()[0].close()
+
+
 class _Server:
     """One server: how to connect to it."""
 
@@ -356,6 +423,7 @@ class _Server:
         self.settings = (_Settings(), -math.inf)  # as the server has stated them, and when
         self._fit_at = -math.inf
         self._last_probe = -math.inf
+        self.pool = _Pool()
 
     def connect(self, timeout):
         """A connection that is not made yet. Proxies in the environment are not used."""
@@ -365,6 +433,20 @@ class _Server:
             connection = _TlsConnection(*self._address, timeout, self._tls)
         _connections.add(connection)
         return connection
+
+    def reuse(self, timeout: float, may_be_balancer: bool) -> http.client.HTTPConnection:
+        """An idle connection, or else as connect(). A load balancer may have dropped the member of
+        an idle connection meanwhile, so that member must pass a probe first."""
+        connection, idle_seconds = self.pool.take(self._tls)
+        if connection is None:
+            return self.connect(timeout)
+        _connect(connection, timeout)
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            if not (may_be_balancer and idle_seconds >= _FIT_SECONDS and
+                    self._fails(_FIT_PROBES, min(timeout, _PROBE_MIN), connection)):
+                return connection
+        self.pool.clear()
+        return self.connect(timeout)
 
     def is_healthy(self, timeout):
         """Can this server grant locks now? They need no store, and no vote of this member."""
@@ -380,10 +462,15 @@ class _Server:
         finally:
             connection.close()
 
-    def _fails(self, paths: tuple[str, ...], timeout: float) -> bool:
+    def _fails(self, paths: tuple[str, ...], timeout: float,
+               kept: http.client.HTTPConnection | None = None) -> bool:
         """Does one of these probes fail? A server that does not know them passes. They carry the
-        token, so that the login of a waiter stays fresh."""
-        with contextlib.closing(self.connect(timeout)) as connection:
+        token, so that the login of a waiter stays fresh. If `kept` is open, they use that
+        connection, and close it unless they pass."""
+        connection = kept if kept is not None and kept.sock is not None else self.connect(timeout)
+        usual_timeout, has_passed = connection.timeout, False
+        try:
+            _connect(connection, timeout)
             for path in paths:
                 token = self._login and self._login.token
                 connection.request("GET", path, headers={"Authorization": token} if token else {})
@@ -393,15 +480,20 @@ class _Server:
                 response.read()
                 if response.status == 503:
                     return True
-        return False
+            has_passed = True
+            return False
+        finally:
+            connection.timeout = usual_timeout
+            if connection is not kept or not has_passed:
+                connection.close()
 
-    def is_unfit(self, timeout: float) -> bool:
+    def is_unfit(self, timeout: float, kept: http.client.HTTPConnection | None = None) -> bool:
         """Does it report that it lacks a majority or a vote? Raises if it is silent."""
         if abs(now() - self._fit_at) < _FIT_SECONDS:
             return False
         # After one of these errors, the request that follows meets the same fault.
         with contextlib.suppress(ConnectionError, http.client.HTTPException):
-            if self._fails(_FIT_PROBES, timeout):
+            if self._fails(_FIT_PROBES, timeout, kept):
                 return True
             self._fit_at = now()
         return False
@@ -451,6 +543,7 @@ class _Endpoints:
 
     def has_failed(self, server: _Server) -> None:
         self._failed_at[server] = now()
+        server.pool.clear()  # the server may be frozen, or short of connections
 
     def has_refused(self, server: _Server, error: Error) -> None:
         if error.code == "witness":
@@ -690,7 +783,8 @@ class Client:
     limits of their own.
 
     With `user` and `password` the client logs in, and again when its login has ended. A client may
-    be used by all threads, and by children of fork().
+    be used by all threads, and by children of fork(). It keeps the connection of a released lock
+    for the next one.
     """
 
     def __init__(self, endpoints="127.0.0.1:2379", *, ca=None, certificate=None, key=None,
@@ -786,7 +880,7 @@ class Client:
             raise ValueError(f"ttl={ttl!r}: write a number of seconds above 0")
         kind = "shared" if shared else _WRITER if limit is None else f"limit{limit}"
         return DurableLock(name, functools.partial(_DurableClaim, self, name, wait, on_lost, kind,
-                                                   math.ceil(ttl), label or ""))
+                                                   math.ceil(ttl), label or ""), wait)
 
     def who(self, name: str, *, table: str | None = None) -> list[Holder]:
         """The holders of a name, in all tables and of its durable lock, or only in `table`. The
@@ -973,13 +1067,26 @@ class Holding:
 
     __slots__ = ("_block", "__dict__", "__weakref__")  # a handle shares all but `_block`
 
-    def __init__(self, name: str, new_claim: Callable[[], _Claim]) -> None:
+    def __init__(self, name: str, new_claim: Callable[[], _Claim],
+                 wait: float | None = None) -> None:
         self.name = name
+        self._tries_once = wait == 0
         self._block: _Claim | None = None  # the claim of a handle
         self._identity = _Identity()
         self._new_claim = new_claim
         self._claims: list[_Claim] = []  # until their release, or the end of their block
         self._latest: _Claim | None = None
+
+    def __bool__(self) -> bool:
+        """Never false, because `with lock or nullcontext():` would then run without the lock."""
+        if self._latest is None and self._block is None:
+            message = (f'the lock "{self.name}" was never acquired, and a truth test does not '
+                       "acquire it: write `with lock:`, and catch tenure.LockTaken. Otherwise test "
+                       "`lock.held()`, or `lock is not None`")
+            if self._tries_once:
+                raise TypeError(message)
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
+        return True
 
     def __eq__(self, other: object) -> bool:
         return self._identity is other._identity if isinstance(other, Holding) else NotImplemented
@@ -1201,7 +1308,8 @@ class Lock(Holding):
     """A plain lock: see Client.lock()."""
 
     def __init__(self, client, body, wait, on_lost):
-        super().__init__(body["name"], functools.partial(_LockClaim, client, body, wait, on_lost))
+        super().__init__(body["name"], functools.partial(_LockClaim, client, body, wait, on_lost),
+                         wait)
 
 
 class DurableLock(Holding):
@@ -1351,6 +1459,7 @@ class _ServerClaim(_Claim):
                  on_lost: Callable[[Holding], Any] | None) -> None:
         if client.timeout is None:  # without a limit, no other server would be tried
             raise TypeError("a lock needs a Client with a time limit, such as timeout=5")
+        _refuse_deferred("on_lost", on_lost, may_await=True)
         super().__init__(name, wait)
         self.release_seconds = 2 * client.timeout
         self._client = client
@@ -1448,7 +1557,9 @@ class _ServerClaim(_Claim):
 
     def _ask_at(self, server: _Server) -> None:
         self._stop_if_released()
-        self._use(server)
+        self._connection.close()
+        self._server = server
+        self._connection = server.reuse(self._client.timeout, len(self._client.servers) == 1)
         try:
             self._ask()
         except (OSError, http.client.HTTPException, _Transient):
@@ -1462,7 +1573,7 @@ class _ServerClaim(_Claim):
         """A member without a majority or a vote lets a request wait until it has them. So the
         request goes there only if no other server serves."""
         others = list(self._endpoints.each(but=self._server))
-        if others and self._server.is_unfit(timeout) and any(
+        if others and self._server.is_unfit(timeout, self._connection) and any(
                 server.serves(min(timeout, 1.0)) for server in others):
             raise _Transient("no_quorum", f"{self._server.endpoint} is not ready to grant locks")
 
@@ -1568,11 +1679,15 @@ class _ServerClaim(_Claim):
                     raise
 
     def _repeat_release(self, attempt: Callable[[], None], round_size: int) -> None:
-        """Make one round of attempts, and further ones while there is time."""
+        """Make one round of attempts, and further ones while there is time. After a success
+        the connection serves the client's next lock."""
         end = min(now() + _RELEASE_SECONDS, self._until)
         for count in itertools.count(1):
             try:
-                return attempt()
+                attempt()
+                self._server.pool.put(self._connection)
+                self._connection = self._server.connect(self._client.timeout)
+                return None
             except (OSError, http.client.HTTPException, Error) as error:
                 _log.debug('the lock "%s" is not released, and may end by itself: %r', self.name,
                            error)
@@ -1593,7 +1708,8 @@ class _ServerClaim(_Claim):
 
         def shut_down() -> None:
             with mutex, contextlib.suppress(OSError):
-                socket.socket.shutdown(sock, socket.SHUT_RDWR)  # below TLS
+                if not keeps_open.closed:  # else another claim may have the connection by now
+                    socket.socket.shutdown(sock, socket.SHUT_RDWR)  # below TLS
 
         try:
             with self.released.calling(shut_down):
@@ -1902,9 +2018,7 @@ class _Home(NamedTuple):
     sent: float | None  # of the outstanding renewal. None: it was answered, with little time
 
     def has_late_answer(self) -> bool:
-        poll = select.poll()
-        poll.register(self.connection.sock, select.POLLIN)
-        return self.sent is not None and bool(poll.poll(0))
+        return self.sent is not None and _has_input(self.connection.sock)
 
 
 class _LockClaim(_ServerClaim):
@@ -2044,8 +2158,11 @@ class _LockClaim(_ServerClaim):
 
     def _acquire(self, wait: float, patience: float, read: Callable = _answer,
                  **more: bool) -> tuple[dict, float]:
+        """A kept connection may end just as it is used. The try is then repeated on a new one,
+        where its request_id returns the same lock if the first try has got it."""
         self._stop_if_released()
         body = {**self._body, "wait_ms": int(wait * 1000), **more}
+        may_repeat = wait == 0 and self._connection.sock is not None
         try:
             with self._interruptible(self._connection):
                 self._unanswered = self._server
@@ -2053,6 +2170,11 @@ class _LockClaim(_ServerClaim):
         except Error:
             self._unanswered = None
             raise
+        except (OSError, http.client.HTTPException) as error:
+            if not may_repeat or isinstance(error, socket.timeout):
+                raise
+            self._connection.close()
+            return self._acquire(wait, patience, read, **more)
         self._unanswered = None
         return grant
 

@@ -24,6 +24,7 @@ import concurrent.futures
 import contextlib
 import ctypes
 import functools
+import gc
 import hashlib
 import itertools
 import logging
@@ -36,10 +37,11 @@ import sys
 import threading
 import time
 import traceback
+import types
 from typing import Any, Callable, Iterator, NamedTuple, Sequence
 
 from tenure import (_WAIT_MAX, Error, Holding, LockTaken, _check_seconds, _Claim, _ended, _exiting,
-                    _Latch, _Thread, now)
+                    _Latch, _refuse_deferred, _Thread, now)
 
 __all__ = ["Comparison", "Group", "GroupMembers", "Leadership", "Member", "Node", "NodeLock",
            "Obstacle", "RolledBack", "backup_from_files", "restore_backups"]
@@ -816,7 +818,7 @@ class NodeLock(Holding):
     """A lock of a node: see Node.lock(). The library renews it."""
 
     def __init__(self, node, name, wait, table):
-        super().__init__(name, functools.partial(_NodeClaim, node, name, wait, table))
+        super().__init__(name, functools.partial(_NodeClaim, node, name, wait, table), wait)
 
 
 class _Waiters:
@@ -997,21 +999,99 @@ class _Proposal:
                                   b"it has no effect. Give it more time, or propose fewer at once")
 
 
-def _as_text(value: Any) -> str:
-    """Returns the same text for equal values, whatever the order of their dicts and sets."""
-    if isinstance(value, dict):
-        return repr(sorted((_as_text(key), _as_text(item)) for key, item in value.items()))
-    if isinstance(value, (set, frozenset)):
-        return repr(sorted(map(_as_text, value)))
-    if isinstance(value, (list, tuple)):
-        return repr(list(map(_as_text, value)))
-    if all("__repr__" not in vars(kind) for kind in type(value).__mro__[:-1]):
-        return _as_text(vars(value))  # repr() would show the address
-    return repr(value)
+class _StateText:
+    """Writes one state as a text that is the same in each process.
+
+    Members of different releases compare its hash. So an object with its own __repr__, such as a
+    dataclass, keeps that text, except for the parts that differ between processes: a set is sorted,
+    and an address is replaced by the object's state. A part counts as a set or an address only if
+    the state refers to such an object."""
+    _SCALARS = {str, bytes, int, float, bool, type(None)}
+    _CODE = (type, types.ModuleType, types.FunctionType, types.FrameType)  # these are not searched
+    _SET_OR_ADDRESS = re.compile(r"\{|\b0x[0-9a-fA-F]{6,}\b|\b[1-9][0-9]{13,14}\b")
+
+    def __init__(self) -> None:
+        self._objects: dict[int, Any] = {}  # by address
+        self._sets: dict[str, dict[str, list]] = {}  # by the text before the first "}", then by all
+
+    def of(self, value: Any) -> str:
+        if isinstance(value, dict):
+            return repr(sorted((self.of(key), self.of(item)) for key, item in value.items()))
+        if isinstance(value, (set, frozenset)):
+            return repr(sorted(map(self.of, value)))
+        if isinstance(value, (list, tuple)):
+            return repr(list(map(self.of, value)))
+        if all("__repr__" not in vars(kind) for kind in type(value).__mro__[:-1]):
+            return self._contents(value)
+        return self._stable_repr(value)
+
+    def _contents(self, value: Any) -> str:
+        """For an object whose repr() shows its address."""
+        if isinstance(value, memoryview):
+            return repr(value.tobytes())
+        if hasattr(value, "__dict__"):
+            return self.of(vars(value))
+        if hasattr(value, "__slots__") or type(value) is object:
+            return self.of({name: getattr(value, name) for kind in type(value).__mro__
+                            for name, slot in vars(kind).items()
+                            if isinstance(slot, types.MemberDescriptorType)
+                            and hasattr(value, name)})
+        raise TypeError(f"the state has an object of type {type(value).__name__}, whose contents "
+                        "can't be compared: let digest() return plain data, such as a list")
+
+    def _stable_repr(self, value: Any) -> str:
+        text = repr(value)
+        if type(value) in self._SCALARS:
+            return text
+        parts, done = [], 0
+        while match := self._SET_OR_ADDRESS.search(text, done):
+            self._index(value)
+            start, shown, stable = match.start(), match[0], match[0]
+            if shown == "{":
+                shown, stable = self._set_at(text, start)
+            elif int(shown, 0) in self._objects:
+                stable = self._contents(self._objects[int(shown, 0)])
+            parts += [text[done:start], stable]
+            done = start + len(shown)
+        return "".join(parts) + text[done:]
+
+    def _set_at(self, text: str, start: int) -> tuple[str, str]:
+        """The text of the set that begins there, and its sorted form. Shorter items come first, so
+        that {9, 10} stays as it is. Without a set, both are only the brace."""
+        for shown, items in self._sets.get(text[start:text.find("}", start)], {}).items():
+            if text.startswith(shown, start):
+                ordered = sorted(map(self._stable_repr, items), key=lambda one: (len(one), one))
+                return shown, "{%s}" % ", ".join(ordered)
+        return "{", "{"
+
+    def _index(self, root: Any) -> None:
+        """Adds each object to which `root` refers, directly or not."""
+        pending = [root]
+        while pending:
+            one = pending.pop()
+            if type(one) in self._SCALARS or id(one) in self._objects:
+                continue
+            self._objects[id(one)] = one
+            if not issubclass(type(one), self._CODE):
+                pending += gc.get_referents(one)
+            if issubclass(type(one), (set, frozenset)):
+                with contextlib.suppress(Exception):  # if repr() fails, no text shows this set
+                    shown = "{%s}" % ", ".join(map(repr, items := list(one)))
+                    self._sets.setdefault(shown.partition("}")[0], {})[shown] = items
 
 
 def _hash(value: Any) -> int:
-    return int.from_bytes(hashlib.blake2b(_as_text(value).encode(), digest_size=8).digest(), "big")
+    text = _StateText().of(value)
+    return int.from_bytes(hashlib.blake2b(text.encode(), digest_size=8).digest(), "big")
+
+
+def _completed(result: Any) -> Any:
+    """Returns a callback's result. A decorator or a lambda can hide an `async def` until now."""
+    if isinstance(result, types.CoroutineType):
+        result.close()
+        raise TypeError(f"{result.__name__}() is called by a thread that does not await it: write "
+                        "`def` in place of `async def`")
+    return result
 
 
 class _Adapter:
@@ -1074,7 +1154,7 @@ class _Adapter:
         try:
             value = ctypes.string_at(entry.bytes, entry.bytes_count)
             with self.mutex:
-                reply = self.machine.execute(value)
+                reply = _completed(self.machine.execute(value))
             self.fault = None
         except BaseException as fault:  # pylint: disable=broad-exception-caught
             self.failed(f"slot {entry.slot} can't be executed; trying again", fault,
@@ -1143,7 +1223,7 @@ class _Adapter:
                                                       ctypes.byref(count)))
                 state += buffer[:count.value]
             with self.mutex:
-                self.machine.load(bytes(state))
+                _completed(self.machine.load(bytes(state)))
             self.fault = None
 
         return self._guarded("the state can't be loaded", read)
@@ -1151,7 +1231,7 @@ class _Adapter:
     def commit(self, _group: int, slot: int) -> int:
         try:
             with self.mutex:
-                self.machine.commit(slot)
+                _completed(self.machine.commit(slot))
             self.fault = None
             return 0
         except RolledBack as fault:
@@ -1190,14 +1270,14 @@ class _Adapter:
     def unpin_files(self, _group: int) -> None:
         def call() -> None:
             with self.mutex:
-                self.machine.unpin_files()
+                _completed(self.machine.unpin_files())
 
         self._guarded("the files can't be unpinned", call)
 
     def load_files(self, _group: int, directory: bytes) -> int:
         def call() -> None:
             with self.mutex:
-                self.machine.load_files(os.fsdecode(directory))
+                _completed(self.machine.load_files(os.fsdecode(directory)))
             self.fault = None
 
         return self._guarded("the files can't be loaded", call)
@@ -1230,6 +1310,9 @@ def _machine_struct(machine: Any, adapter_of: Callable[[Any], _Adapter]) -> Any:
         names += [name for name in ("unpin_files", "load") if hasattr(machine, name)]
     names += ["stall_reason", *(["prepare_value"] if hasattr(machine, "prepare_value") else [])]
     names += ["digest"] if callable(getattr(machine, "digest", None)) else []
+    for name in names:
+        if name != "stall_reason":  # that one is the adapter's own
+            _refuse_deferred(name, getattr(machine, name, None), may_yield=name == "pin_files")
     kinds = dict(_Machine._fields_)
     return _Machine(id=_MACHINE,
                     **{name: kinds[name](functools.partial(forward, name)) for name in names})
@@ -1388,12 +1471,18 @@ class Group:
     raises TN_ERROR_INVALID, with that exception in `__cause__`. In both cases nothing is executed.
 
     With digest(), the members compare their states: see compare(). It returns the state as plain
-    data, or a hash of it. The order of dicts and sets does not matter.
+    data, or a hash of it. The order of sets does not matter. Nor does that of dicts, except inside
+    an object with its own repr(), such as a dataclass.
+
+    Threads of the library call the methods, so `async def` is refused with a TypeError.
     """
 
     def __init__(self, node, machine, number, members=None, on_members=None, on_comparison=None,
                  on_leadership=None):
         node._handle.expect_open()
+        _refuse_deferred("on_members", on_members)
+        _refuse_deferred("on_comparison", on_comparison)
+        _refuse_deferred("on_leadership", on_leadership)
         self._node = node
         self._callbacks = _machine_struct(machine, lambda _data: self._adapter)  # used until close
         self._adapter = _Adapter(machine, node)
@@ -1555,7 +1644,7 @@ class Group:
 
     def _call_back(self, name: str, callback: Callable[[Any], Any], argument: Any) -> None:
         try:
-            callback(argument)
+            _completed(callback(argument))
         except Exception:  # pylint: disable=broad-exception-caught
             _log.exception("%s of group %d has failed", name, self._number)
 

@@ -25,7 +25,8 @@ import warnings
 from typing import Any, Callable
 
 import tenure_node
-from tenure_node import _hash, _int, _pointer, _size, _text, _u32, _u64
+from tenure import _refuse_deferred
+from tenure_node import _completed, _hash, _int, _pointer, _size, _text, _u32, _u64
 
 __all__ = ["Fault", "Report", "run"]
 
@@ -85,7 +86,7 @@ def _attributes(machine: Any) -> dict[str, Any]:
 
 def _close(machine: Any) -> None:
     if hasattr(machine, "close"):
-        machine.close()
+        _completed(machine.close())
 
 
 def _execute(machine: Any, value: bytes, slot: int) -> Any:
@@ -252,7 +253,8 @@ class _Simulation:
     def invariant(self, data: int) -> int | None:
         """Checks the invariant. Also ends the run if any other function has raised an exception."""
         def check() -> None:
-            if self._invariant is not None and self._invariant(self.members[data].machine) is False:
+            machine = self.members[data].machine
+            if self._invariant is not None and _completed(self._invariant(machine)) is False:
                 raise AssertionError("it has returned False")
 
         self.guarded("the invariant", check)()
@@ -300,6 +302,9 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
     __tracebackhide__ = True  # pytest shows the caller's line
     if seed < 1 or seeds < 1 or values < 1:
         raise ValueError("seed, seeds and values must be at least 1")
+    for name, function in (("make", make), ("draw", draw), ("digest", digest),
+                           ("invariant", invariant), ("skip_preparation", skip_preparation)):
+        _refuse_deferred(name, function)
     program = _Program(make, digest)
     simulation = _Simulation(program, draw, invariant)
     with tempfile.TemporaryDirectory() as directory:

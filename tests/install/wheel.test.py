@@ -57,6 +57,9 @@ def check_files(site):
     stems = {re.match(r"tenure-(lib[a-z]+)", name)[1] for name in libraries} - {"libtenure"}
     suite.check("each_library_has_its_licence",
                 "libuv" in stems and all(stem in licences for stem in stems), (stems, licences))
+    suite.check("each_module_has_its_stubs",
+                all((site / f"{name}-stubs/__init__.pyi").exists()
+                    for name in ("tenure", "tenure_node", "tenure_sim")))
 
 
 def check_other_libraries(site):

@@ -29,6 +29,7 @@ BLOCKS_WITHOUT_RECIPE = {
     "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
     "guides/javascript.md": ["new Etcd3"],  # Debian does not have the package
+    "guides/python.md": ["except tenure.LockTaken", "Etcd3Client"],  # python_guide.test.py
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
 }
@@ -70,6 +71,7 @@ TITLES_WITHOUT_RECIPE = {
     "guides/javascript.md": ["With the package etcd3"],  # Debian does not have the package
     "guides/python.md": [
         "A lost lock", "A server that is stopped", "TLS",  # tests/cluster/python.test.py
+        "Skip the work if the lock is taken", "Read and write keys",  # python_guide.test.py
     ],
     "guides/sites.md": [
         "What a request costs",  # bench/sites.py
