@@ -1,10 +1,10 @@
 # tenure: distributed locks, leader election and a replicated log.
 #
 # One object library a folder under src/, found by glob: a file is in the build because it is
-# in its folder, no list is kept by hand. Which folder may include which is checked by
-# tools/tidy.py, and so is that the pure ones are pure (ld -r, then nm).
+# in its folder. src/entry/parts.cmake says which library has it. Which folder may include which is
+# checked by tools/tidy.py, and so is that the pure ones are pure (ld -r, then nm).
 #
-# Inside another project (add_subdirectory, FetchContent) there is only the library. That project
+# Inside another project (add_subdirectory, FetchContent) there are only libraries. That project
 # chooses the build type and the flags, and names in its cache begin with TN_ or contain it.
 cmake_minimum_required(VERSION 3.22)
 
@@ -82,23 +82,32 @@ endif()
 include_directories(BEFORE src)
 include_directories(BEFORE include)
 
-# tn_folder(NAME): the object library of src/NAME.
+include(src/entry/parts.cmake)
+set(TN_LIBRARY_FOLDERS ${TN_NODE_FOLDERS} ${TN_SERVER_FOLDERS})
+foreach(files TN_NODE_FILES TN_SERVER_FILES TN_NODE_ONLY)
+    list(TRANSFORM ${files} PREPEND ${PROJECT_SOURCE_DIR}/src/)
+endforeach()
+
+# tn_folder(NAME): the object library of src/NAME, without the files that parts.cmake names.
 function(tn_folder name)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${name}/*.c)
-    if(sources)
-        add_library(tn_${name} OBJECT ${sources})
-        target_link_libraries(tn_${name} PUBLIC ${tn_world})
+    list(REMOVE_ITEM sources ${TN_NODE_FILES} ${TN_SERVER_FILES} ${TN_NODE_ONLY})
+    add_library(tn_${name} OBJECT ${sources})
+    if(name IN_LIST TN_NODE_FOLDERS)
+        target_link_libraries(tn_${name} PUBLIC ${tn_node_world})
     else()
-        add_library(tn_${name} INTERFACE)
+        target_link_libraries(tn_${name} PUBLIC ${tn_world})
     endif()
 endfunction()
 
-# What the library is made of: the pure folders, then those that touch the world.
-set(TN_LIBRARY_FOLDERS base wire store http etcd lease log kv convert replica service locks
-    start os net flags node backup api)
 foreach(folder IN LISTS TN_LIBRARY_FOLDERS)
     tn_folder(${folder})
 endforeach()
+add_library(tn_node_files OBJECT ${TN_NODE_FILES})
+add_library(tn_node_only OBJECT ${TN_NODE_ONLY})
+add_library(tn_server_files OBJECT ${TN_SERVER_FILES})
+target_link_libraries(tn_node_only PUBLIC ${tn_node_world})
+target_link_libraries(tn_server_files PUBLIC ${tn_world})
 # The only sources that depend on what the libraries offer.
 set_property(SOURCE src/os/file_ring.c PROPERTY COMPILE_DEFINITIONS
     $<$<NOT:$<TARGET_EXISTS:tn::liburing>>:TN_NO_LIBURING>)
@@ -124,12 +133,10 @@ endforeach()
 configure_file(src/api/monitor/status_page.c.in status_page.c @ONLY)
 target_sources(tn_api PRIVATE ${PROJECT_BINARY_DIR}/status_page.c)
 
-set(tn_objects)
-foreach(folder IN LISTS TN_LIBRARY_FOLDERS)
-    file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${folder}/*.c)
-    if(sources)
-        list(APPEND tn_objects $<TARGET_OBJECTS:tn_${folder}>)
-    endif()
+set(tn_objects ${TN_LIBRARY_FOLDERS} node_files server_files)
+set(tn_node_objects ${TN_NODE_FOLDERS} node_files node_only)
+foreach(objects tn_objects tn_node_objects)
+    list(TRANSFORM ${objects} REPLACE ".+" "$<TARGET_OBJECTS:tn_\\0>")
 endforeach()
 
 # The shared library and the benchmarks of the log are optimised across files: that saves a tenth of
@@ -163,6 +170,7 @@ function(tn_across_files target)
 endfunction()
 if(tn_across_works)
     tn_sources(across ${TN_LIBRARY_FOLDERS})
+    list(REMOVE_ITEM across ${TN_NODE_ONLY})
     add_library(tn_across OBJECT EXCLUDE_FROM_ALL ${across} ${PROJECT_BINARY_DIR}/status_page.c)
     target_link_libraries(tn_across PUBLIC ${tn_world})
     set_target_properties(tn_across PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON)
@@ -175,21 +183,32 @@ else()
     add_library(tenure_shared SHARED ${tn_objects})
 endif()
 add_library(tenure_static STATIC ${tn_objects})
-set_target_properties(tenure_shared PROPERTIES OUTPUT_NAME tenure VERSION ${tn_version}
-    SOVERSION 0 LINKER_LANGUAGE C)
-set_target_properties(tenure_static PROPERTIES OUTPUT_NAME tenure LINKER_LANGUAGE C)
-target_link_libraries(tenure_shared PRIVATE ${tn_world})
-target_link_libraries(tenure_static PUBLIC "$<BUILD_INTERFACE:${tn_world}>")
-set(tn_symbols ${PROJECT_SOURCE_DIR}/packaging/libtenure.map)
-# The library calls its own functions, also in a process that has another copy, such as the wheel's.
-target_link_options(tenure_shared PRIVATE LINKER:--version-script=${tn_symbols}
-    LINKER:-Bsymbolic-functions)
-# The thread of a name lookup may outlive its node, so dlclose() must not unmap the library.
-target_link_options(tenure_shared PRIVATE LINKER:-z,nodelete)
-set_target_properties(tenure_shared PROPERTIES LINK_DEPENDS ${tn_symbols})
-if(NOT TN_SANITIZE)
-    target_link_options(tenure_shared PRIVATE -Wl,-z,relro,-z,now,-z,defs)
-endif()
+add_library(tenure_node_shared SHARED ${tn_node_objects})
+add_library(tenure_node_static STATIC ${tn_node_objects})
+
+# tn_library(NAME map libraries...): completes the targets NAME_shared and NAME_static. `map` is the
+# file in packaging/ with the exported symbols.
+function(tn_library name map)
+    string(REPLACE _ - file ${name})
+    set(symbols ${PROJECT_SOURCE_DIR}/packaging/${map})
+    set_target_properties(${name}_shared ${name}_static PROPERTIES OUTPUT_NAME ${file}
+        LINKER_LANGUAGE C
+        INTERFACE_INCLUDE_DIRECTORIES $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
+    set_target_properties(${name}_shared PROPERTIES VERSION ${tn_version} SOVERSION 0
+        LINK_DEPENDS ${symbols})
+    target_link_libraries(${name}_shared PRIVATE ${ARGN})
+    target_link_libraries(${name}_static PUBLIC "$<BUILD_INTERFACE:${ARGN}>")
+    # The library calls its own functions, also in a process with another copy, such as the wheel's.
+    target_link_options(${name}_shared PRIVATE LINKER:--version-script=${symbols}
+        LINKER:-Bsymbolic-functions)
+    # The thread of a name lookup may outlive its node, so dlclose() must not unmap the library.
+    target_link_options(${name}_shared PRIVATE LINKER:-z,nodelete)
+    if(NOT TN_SANITIZE)
+        target_link_options(${name}_shared PRIVATE -Wl,-z,relro,-z,now,-z,defs)
+    endif()
+endfunction()
+tn_library(tenure libtenure.map ${tn_world})
+tn_library(tenure_node libtenure.map ${tn_node_world})
 
 # tenure/sim.h. The shared one has a private copy of the core, of which the linker takes what the
 # simulated world needs. It asks libtenure.so for the version.
@@ -211,9 +230,9 @@ endif()
 add_library(tenure::sim ALIAS tenure_sim_shared)
 add_library(tenure::tenure ALIAS tenure_shared)
 add_library(tenure::tenure_static ALIAS tenure_static)
+add_library(tenure::node ALIAS tenure_node_shared)
+add_library(tenure::node_static ALIAS tenure_node_static)
 if(NOT PROJECT_IS_TOP_LEVEL)
-    target_include_directories(tenure_shared INTERFACE ${PROJECT_SOURCE_DIR}/include)
-    target_include_directories(tenure_static INTERFACE ${PROJECT_SOURCE_DIR}/include)
     return()
 endif()
 

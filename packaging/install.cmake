@@ -12,39 +12,44 @@ if(CMAKE_CROSSCOMPILING)
     set(tn_library_folders "")
 endif()
 set_property(TARGET tenure_sim_shared APPEND PROPERTY INSTALL_RPATH $ORIGIN) # for libtenure.so
-set_property(TARGET tenure_shared tenure_sim_shared program_tenured program_tenure
-    program_tenure_sim APPEND PROPERTY INSTALL_RPATH ${tn_library_folders})
+set_property(TARGET tenure_sim_shared program_tenured program_tenure program_tenure_sim
+    APPEND PROPERTY INSTALL_RPATH ${tn_library_folders})
 # A linker with a sysroot, such as conda-forge's, does not follow the run path of libtenure.so.
-list(TRANSFORM tn_library_folders PREPEND -Wl,-rpath-link, OUTPUT_VARIABLE TN_LINK_PATH)
-foreach(option IN LISTS TN_LINK_PATH)
-    target_link_options(tenure_shared INTERFACE ${option})
-endforeach()
-list(JOIN TN_LINK_PATH " " TN_LINK_PATH)
+list(TRANSFORM tn_library_folders PREPEND -Wl,-rpath-link, OUTPUT_VARIABLE tn_link_path)
+list(JOIN tn_link_path " " TN_LINK_PATH)
 
-# What a user of the static library links, for the files of CMake and of pkg-config.
+# What a user of a static library links, for the files of CMake and of pkg-config.
 list(JOIN tn_modules " " TN_MODULES)
+list(JOIN tn_node_modules " " TN_NODE_MODULES)
 list(TRANSFORM tn_library_folders PREPEND -L OUTPUT_VARIABLE TN_OTHER_LIBS)
 list(APPEND TN_OTHER_LIBS -lhttp_parser -lcrypt -lpthread -lm)
 list(JOIN TN_OTHER_LIBS " " TN_OTHER_LIBS)
-target_link_libraries(tenure_static INTERFACE $<INSTALL_INTERFACE:tenure::dependencies>)
 
-# The library, for those who link it dynamically (tenure::tenure) and statically
-# (tenure::tenure_static). Two export sets: only the static one needs the libraries below it.
-foreach(kind shared static)
-    target_include_directories(tenure_${kind} INTERFACE
-        $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-endforeach()
-set_target_properties(tenure_shared PROPERTIES EXPORT_NAME tenure)
+# tn_install(NAME part): NAME_shared as tenure::<part>, and NAME_static as tenure::<part>_static.
+# Each static library has an export set of its own, because it needs the libraries below it.
+set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/tenure)
+function(tn_install name part)
+    set_property(TARGET ${name}_shared APPEND PROPERTY INSTALL_RPATH ${tn_library_folders})
+    target_link_options(${name}_shared INTERFACE ${tn_link_path})
+    target_link_libraries(${name}_static INTERFACE
+        $<INSTALL_INTERFACE:tenure::${part}_dependencies>)
+    set_target_properties(${name}_shared PROPERTIES EXPORT_NAME ${part})
+    set_target_properties(${name}_static PROPERTIES EXPORT_NAME ${part}_static)
+    install(TARGETS ${name}_shared EXPORT tenureTargets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR}
+        INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+    install(TARGETS ${name}_static EXPORT ${part}StaticTargets
+        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR}
+        INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+    install(EXPORT ${part}StaticTargets NAMESPACE tenure:: DESTINATION ${package_dir})
+endfunction()
+tn_install(tenure tenure)
+tn_install(tenure_node node)
 set_target_properties(tenure_sim_shared PROPERTIES EXPORT_NAME sim)
-install(TARGETS tenure_shared tenure_sim_shared EXPORT tenureTargets
-    LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
-install(TARGETS tenure_static EXPORT tenureStaticTargets
-    ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+install(TARGETS tenure_sim_shared EXPORT tenureTargets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(DIRECTORY include/tenure DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
     FILES_MATCHING PATTERN "*.h" PATTERN "*.hpp")
 
 # CMake package files.
-set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/tenure)
 configure_package_config_file(${packaging}/tenureConfig.cmake.in ${configured}/tenureConfig.cmake
     INSTALL_DESTINATION ${package_dir})
 # A project that asks for a release works with each later one.
@@ -53,11 +58,10 @@ write_basic_package_version_file(${configured}/tenureConfigVersion.cmake
 install(FILES ${configured}/tenureConfig.cmake ${configured}/tenureConfigVersion.cmake
     DESTINATION ${package_dir})
 install(EXPORT tenureTargets NAMESPACE tenure:: DESTINATION ${package_dir})
-install(EXPORT tenureStaticTargets NAMESPACE tenure:: DESTINATION ${package_dir})
 
 # pkg-config: the prefix is where the file lies, less the path from the prefix to it.
 file(RELATIVE_PATH TN_PREFIX_FROM_PKGCONFIG /p/${CMAKE_INSTALL_LIBDIR}/pkgconfig /p)
-foreach(name tenure tenure-static tenure-sim)
+foreach(name tenure tenure-static tenure-node tenure-node-static tenure-sim)
     configure_file(${packaging}/${name}.pc.in ${configured}/${name}.pc @ONLY)
     install(FILES ${configured}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 endforeach()

@@ -5,6 +5,7 @@
 # that the code uses: distributions add functions to old versions. The results are:
 #   tn_world            the targets that libtenure uses
 #   tn_modules          their names for pkg-config, without libuv, whose archive has another one
+#   tn_node_world, tn_node_modules   the same for libtenure-node
 #   tn_library_folders  the folders of the product's libraries that the linker does not search
 #   tn_nghttp2_features a macro for each optional function that nghttp2 has
 include(CheckSymbolExists)
@@ -22,6 +23,21 @@ function(tn_check_symbol variable target header symbol)
     if(NOT ${variable})
         unset(${variable} CACHE)
     endif()
+endfunction()
+
+# tn_missing(NAME "message"): a required library is missing. Another project may use only a part of
+# tenure, so there the error comes when a target that needs tn::NAME is built.
+function(tn_missing name problem)
+    string(CONCAT text "${problem}. Install its development package, or add its prefix to "
+        "CMAKE_PREFIX_PATH, and run CMake again. See docs/start/build.md.")
+    if(PROJECT_IS_TOP_LEVEL)
+        message(FATAL_ERROR "${text}")
+    endif()
+    add_custom_target(tn_needs_${name}
+        COMMAND ${CMAKE_COMMAND} -E echo "error: this part of ${text}"
+        COMMAND ${CMAKE_COMMAND} -E false COMMENT "Checking for ${name}" VERBATIM)
+    add_library(tn::${name} INTERFACE IMPORTED)
+    add_dependencies(tn::${name} tn_needs_${name})
 endfunction()
 
 # tn_find(NAME "name for the user" ...) makes the target tn::NAME.
@@ -63,11 +79,10 @@ function(tn_find name title)
         foreach(result IN LISTS results)
             unset(${result} CACHE)
         endforeach()
-        if(arg_OPTIONAL)
-            return()
+        if(NOT arg_OPTIONAL)
+            tn_missing(${name} "tenure needs ${title}. ${problem}")
         endif()
-        message(FATAL_ERROR "tenure needs ${title}. ${problem}. Install its development package, "
-            "or add its prefix to CMAKE_PREFIX_PATH. See docs/start/build.md.")
+        return()
     endif()
 
     add_library(tn::${name} INTERFACE IMPORTED)
@@ -112,15 +127,17 @@ tn_nghttp2_feature(TN_HAS_EXTENSIBLE_PRIORITIES nghttp2_session_change_extpri_st
 tn_nghttp2_feature(TN_HAS_RESET_LIMIT nghttp2_option_set_stream_reset_rate_limit)
 tn_nghttp2_feature(TN_HAS_GLITCH_LIMIT nghttp2_option_set_glitch_rate_limit)
 
-set(tn_world tn::libuv tn::openssl tn::jansson tn::nghttp2 tn::yaml tn::zlib tn::xxhash
-    tn::http_parser tn::crypt Threads::Threads m)
-set(tn_modules openssl jansson libnghttp2 yaml-0.1 zlib)
+set(tn_node_world tn::libuv tn::openssl Threads::Threads m)
+set(tn_node_modules openssl)
 if(TARGET tn::liburing)
-    list(APPEND tn_world tn::liburing)
-    list(APPEND tn_modules liburing)
+    list(APPEND tn_node_world tn::liburing)
+    list(APPEND tn_node_modules liburing)
 else()
     message(STATUS "liburing 2.2 or later was not found, so a thread writes the log")
 endif()
+set(tn_world ${tn_node_world} tn::jansson tn::nghttp2 tn::yaml tn::zlib tn::xxhash tn::http_parser
+    tn::crypt)
+set(tn_modules ${tn_node_modules} jansson libnghttp2 yaml-0.1 zlib)
 
 if(NOT PROJECT_IS_TOP_LEVEL)
     return()

@@ -39,7 +39,7 @@ endif()
 set(unit_words cmd lease log wal)
 set(tests_alone api_probes backup backup_read backup_schedule dial_names first_symbols group_threads
     "kv(_.*)?" listener_memory log_check planner_check "renewals.*" replica_logs "service.*"
-    system_state)
+    system_state without_server)
 list(JOIN tests_alone | tests_alone)
 file(GLOB test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*_test.c)
 if(NOT TARGET tn::leveldb)
@@ -90,6 +90,7 @@ foreach(program IN LISTS test_programs)
         TN_BINARY_DIR="${CMAKE_BINARY_DIR}")
     target_link_libraries(${program} PRIVATE test_support tenure_cmd tenure_judges)
 endforeach()
+target_sources(without_server_test_alone PRIVATE $<TARGET_OBJECTS:tn_node_only>)
 set_property(SOURCE node/etcd_floods_test.c APPEND PROPERTY COMPILE_DEFINITIONS
     ${tn_nghttp2_features})
 if(TARGET tn::leveldb)
@@ -104,6 +105,8 @@ foreach(source IN LISTS cluster_sources)
     add_executable(${stem} ${source})
     target_link_libraries(${stem} PRIVATE tenure_judges)
 endforeach()
+add_executable(node_counter ../examples/counter.c)
+target_link_libraries(node_counter PRIVATE tenure::node_static)
 
 # What they load by LD_PRELOAD: build/tests/<stem>.so, without the sanitizers of the build.
 file(GLOB preload_sources CONFIGURE_DEPENDS cluster/preload/*.c)

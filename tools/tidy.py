@@ -16,6 +16,7 @@ import re
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 
 # ---- who may include whom: a folder may include every folder of a lower level, and itself
 
@@ -27,8 +28,9 @@ LEVELS = {
     "start": 4,
     "flags": 5, "node": 5, "sim": 5,
     "backup": 6, "harness": 6,
-    "api": 7,
-    "cmd": 8,
+    "entry": 7,
+    "api": 8,
+    "cmd": 9,
 }
 # Folders below that a folder does without all the same.
 BARRED = {"replica": {"http", "etcd", "kv"}, "sim": {"net", "os", "http"},
@@ -36,12 +38,13 @@ BARRED = {"replica": {"http", "etcd", "kv"}, "sim": {"net", "os", "http"},
           "start": {"net", "os", "check", "http", "kv", "service", "locks"},
           "service": {"wire", "store", "http", "lease", "log", "convert"}}
 # Headers that these folders do without: node_front.h has what they may use of a node.
-HIDDEN = {"node/node_internal.h": {"api", "backup"}, "node/group/node_groups.h": {"api", "backup"}}
-# What a folder may call although a higher one defines it: the end of an assertion, and the reply of
-# a state machine.
-CALLS_UP = {"tn__assert_failed", "tn_execution_reply"}
+HIDDEN = {header: {"api", "backup", "entry"}
+          for header in ("node/node_internal.h", "node/group/node_groups.h")}
+# What a folder may call although a higher one defines it: the end of an assertion, the reply of a
+# state machine, and the table by which the server attaches.
+CALLS_UP = {"tn__assert_failed", "tn_execution_reply", "tn__server_hooks"}
 # Folders that ask the replica by its functions, and read none of its fields.
-REPLICA_CALLERS = {"api", "backup"}
+REPLICA_CALLERS = {"api", "backup", "entry"}
 PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert", "replica",
         "service", "locks", "start")
 
@@ -60,13 +63,13 @@ SYSTEM_HEADERS = VALUE_HEADERS | set("""inttypes.h fnmatch.h
     threads.h time.h unistd.h wchar.h""".split())
 PUBLIC_HEADERS = set("stdarg.h stdbool.h stddef.h stdint.h".split())
 OUTSIDE = {
-    "base": VALUE_HEADERS | {"stdatomic.h", "sys/auxv.h", "xxhash.h"},
-    "lease": VALUE_HEADERS | {"xxhash.h"},
-    "log": VALUE_HEADERS | {"xxhash.h"},
-    "replica": VALUE_HEADERS | {"stdatomic.h", "xxhash.h"},
+    "base": VALUE_HEADERS | {"stdatomic.h", "sys/auxv.h"},
+    "lease": VALUE_HEADERS,
+    "log": VALUE_HEADERS,
+    "replica": VALUE_HEADERS | {"stdatomic.h"},
     "wire": VALUE_HEADERS,
     "store": VALUE_HEADERS,
-    "convert": VALUE_HEADERS | {"xxhash.h"},
+    "convert": VALUE_HEADERS,
     "http": VALUE_HEADERS | {"http_parser.h"},
     "etcd": VALUE_HEADERS,
     "kv": VALUE_HEADERS | {"xxhash.h"},
@@ -78,15 +81,20 @@ OUTSIDE = {
     "check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
                               "inttypes.h", "stdlib.h", "sys/mman.h", "time.h", "unistd.h",
                               "xxhash.h"},
-    "node": SYSTEM_HEADERS | {"uv.h", "openssl/", "xxhash.h"},
+    "node": SYSTEM_HEADERS | {"uv.h", "openssl/"},
     "harness": SYSTEM_HEADERS | {"ftw.h", "sys/sendfile.h", "xxhash.h"},
     "backup": SYSTEM_HEADERS | {"openssl/"},
+    "entry": SYSTEM_HEADERS,
     "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h", "zlib.h",
                                "crypt.h"},
     "sim": VALUE_HEADERS | {"errno.h", "inttypes.h", "math.h", "stdlib.h", "xxhash.h"},
     "flags": SYSTEM_HEADERS | {"yaml.h"},
     "cmd": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "ares.h"},
 }
+# The sources of libtenure-node, which PARTS names, include none of these, not even indirectly.
+SERVER_HEADERS = {"ares.h", "crypt.h", "http_parser.h", "jansson.h", "nghttp2/", "xxhash.h",
+                  "yaml.h", "zlib.h"}
+PARTS = pathlib.Path("src/entry/parts.cmake")
 
 # ---- sizes
 
@@ -218,9 +226,38 @@ def check_include_direction(tree):
                 yield path, number, f"{folder} may not include {header}: use node/node_front.h"
 
 
+def is_listed(tree: Tree, name: str, path: pathlib.Path) -> bool:
+    """Whether the list TN_<name> of PARTS has this source, or its folder."""
+    found = re.search(rf"set\(TN_{name} ([^)]*)", tree.text(PARTS))
+    return found is not None and any(path.is_relative_to(f"src/{one}") for one in found[1].split())
+
+
+def object_of(tree: Tree, path: pathlib.Path) -> pathlib.Path:
+    target = next((name.lower() for name in ("NODE_FILES", "SERVER_FILES", "NODE_ONLY")
+                   if is_listed(tree, name, path)), path.parts[1])
+    return pathlib.Path(tree.build, f"CMakeFiles/tn_{target}.dir/{path}.o")
+
+
+def check_node_headers(tree: Tree) -> Iterator[tuple[pathlib.Path, int, str]]:
+    """The linker checks the calls of libtenure-node, but a compiler finds any installed header."""
+    pending = [(path, path) for path in tree.below("src", suffixes=(".c",))
+               if (is_listed(tree, "NODE_FOLDERS", path) or is_listed(tree, "NODE_FILES", path))
+               and not is_listed(tree, "SERVER_FILES", path)]
+    unseen = set(tree.below("src"))
+    while pending:
+        source, path = pending.pop()
+        for number, quote, header in includes(tree, path):
+            own = pathlib.Path("src", header)
+            if quote == "<" and allowed_outside(SERVER_HEADERS, header):
+                yield path, number, f"{source} is in libtenure-node, which may not use <{header}>"
+            elif own in unseen:
+                unseen.remove(own)
+                pending.append((source, own))
+
+
 def check_call_direction(tree):
     """A public header declares functions of all levels, so only the objects show such a call."""
-    objects = {path: tree.build / f"CMakeFiles/tn_{path.parts[1]}.dir/{path}.o"
+    objects = {path: object_of(tree, path)
                for path in tree.below("src", suffixes=(".c",)) if path.parts[1] in LEVELS}
     paths = {str(built): path for path, built in objects.items() if built.exists()}
     _, said = output_of("nm", "--extern-only", "--print-file-name", "--format=posix", *paths)
@@ -354,7 +391,7 @@ def check_purity(tree):
     objects = {}
     for path in tree.below(*["src"], suffixes=(".c",)):
         if path.parts[1] in PURE:
-            built = tree.build / f"CMakeFiles/tn_{path.parts[1]}.dir/{path}.o"
+            built = object_of(tree, path)
             if built.exists():
                 objects[path] = built
             else:
@@ -525,6 +562,7 @@ RULES = {
     "call_direction": (check_call_direction, "no folder calls a higher one"),
     "replica_fields": (check_replica_fields, "the client API reads no field of the replica"),
     "outside_headers": (check_outside_headers, "each folder uses only the outside it may"),
+    "node_headers": (check_node_headers, "libtenure-node needs none of the server's packages"),
     "function_length": (check_function_length, "functions are under 70 lines"),
     "file_length": (check_file_length, "files of 700 lines and more are named"),
     "columns": (check_columns, "lines keep within the columns"),

@@ -179,6 +179,14 @@ int tn__backup_open_unchecked(struct tn__backup_reader *reader, const char *path
 int tn__backup_open_at(struct tn__backup_reader *reader, int file, const char *name,
                        const struct tn__backup_progress *progress, char *why, size_t why_size);
 
+/* The `read` of a struct tn__kv_source, and for a snapshot that of a struct tn__bolt_source.
+ * `context` is the reader. The state's last bytes come only after the whole file was verified. */
+int tn__backup_read_state(void *context, void *bytes, size_t capacity, size_t *count);
+int tn__backup_read_pages(void *context, uint64_t at, void *bytes, size_t count);
+
+/* Skip to the end of the file, and verify it. The result is in `reader->error`. */
+void tn__backup_read_rest(struct tn__backup_reader *reader);
+
 /* Give the state to the store of another cluster, if every byte is right. It has no secret
  * (kv/kv_secret.h). Errors: as at the opening, and TN_ERROR_TOO_LARGE, with `why`. */
 int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv);

@@ -19,7 +19,6 @@
 
 #include "base/bytes.h"
 #include "base/feature_level.h"
-#include "kv/kv_secret.h"
 #include "os/file_posix.h"
 
 /* The bytes of a backup's header that hold fields. The rest of the header is zero. */
@@ -250,6 +249,7 @@ static int read_head(struct tn__backup_reader *reader)
         read_more(reader);
     }
     reader->is_snapshot = is_snapshot(&reader->check);
+    reader->head.is_of_group = is_of_group(&reader->check);
     if (reader->error != TN_OK || reader->is_snapshot) {
         return reader->error;
     }
@@ -393,9 +393,7 @@ int tn__backup_open_unchecked(struct tn__backup_reader *reader, const char *path
     return take_path(reader, path, progress, why, why_size);
 }
 
-/* Read callback for tn__kv_load(). It returns the last bytes of the store's state only after the
- * whole file was verified. */
-static int read_state(void *context, void *bytes, size_t capacity, size_t *count)
+int tn__backup_read_state(void *context, void *bytes, size_t capacity, size_t *count)
 {
     struct tn__backup_reader *reader = context;
     while (has_more(reader) && reader->count <= TRAILER_BYTES_MAX) {
@@ -416,7 +414,7 @@ static int read_state(void *context, void *bytes, size_t capacity, size_t *count
     return TN_OK;
 }
 
-static int read_pages(void *context, uint64_t at, void *bytes, size_t count)
+int tn__backup_read_pages(void *context, uint64_t at, void *bytes, size_t count)
 {
     struct tn__backup_reader *reader = context;
     for (size_t done = 0; done < count;) {
@@ -434,51 +432,12 @@ static int read_pages(void *context, uint64_t at, void *bytes, size_t count)
     return TN_OK;
 }
 
-static int load_snapshot(struct tn__backup_reader *reader, struct tn__kv *kv)
+void tn__backup_read_rest(struct tn__backup_reader *reader)
 {
-    uint64_t bytes = reader->check.bytes - (reader->lacks_digest ? 0 : TN_BACKUP_DIGEST_BYTES);
-    const struct tn__bolt_source source = {.context = reader, .bytes = bytes, .read = read_pages};
-    struct tn__kv_snapshot_found found;
-    struct tn__kv_status status;
-    const uint8_t placeholder[TN_KV_SECRET_BYTES] = {0};
-    int error = tn__kv_snapshot_load(kv, &source, placeholder, &found, &reader->why);
-    if (error == TN_OK) {
-        tn__kv_forget_secret(kv);
-        tn__kv_status(kv, &status);
-        reader->head =
-            (struct tn__backup_head){.revision = status.revision, .ceiling = found.ceiling};
-        reader->orphans = found.orphans;
-    } else if (error == TN_ERROR_DAMAGED) {
-        tn__text_add(&reader->why, ". Take a snapshot of another member, or use an older one");
-    }
-    return error;
-}
-
-int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv)
-{
-    if (reader->is_snapshot) {
-        return load_snapshot(reader, kv);
-    }
-    if (is_of_group(&reader->check)) {
-        tn__text_add(&reader->why, "it is the backup of a program's group, and has no keys. To "
-                                   "check or restore it, name it as a regular file");
-        return TN_ERROR_INVALID;
-    }
-    const struct tn__kv_source source = {.context = reader, .read = read_state};
-    int error = tn__kv_load(kv, &source);
-    tn__kv_forget_members(kv);
-    tn__kv_forget_secret(kv);
-    /* Read to the end, so that the SHA-256 check shows whether file damage caused a load error. */
     while (has_more(reader)) {
         reader->count = 0;
         read_more(reader);
     }
-    if (reader->error == TN_OK && error == TN_ERROR_VERSION) {
-        tn__text_add(&reader->why, "it " TN_WRITTEN_LATER);
-    } else if (reader->error == TN_OK && error != TN_OK) {
-        tn__text_add(&reader->why, "this version of tenure can't use it: %s", tn_strerror(error));
-    }
-    return reader->error != TN_OK ? reader->error : error;
 }
 
 void tn__backup_close(struct tn__backup_reader *reader)

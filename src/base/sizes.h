@@ -5,7 +5,7 @@
  *
  * For each public function tn_f(), the library has three functions. tn_f_sized() converts the
  * structs with this file. tn__own_f() does the work, and uses only the library's own structs. The
- * exported symbol tn_f (api/port/first_symbols.c) calls tn_f_sized() with NULL for `sizes`, which
+ * exported symbol tn_f (entry/first_symbols.c) calls tn_f_sized() with NULL for `sizes`, which
  * means version 0.1.0.
  *
  * This relies on the rule that tools/interface.py checks: a struct grows only at its end, and

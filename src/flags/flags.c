@@ -14,7 +14,6 @@
 #include <tenure/version.h>
 
 #include "base/assert.h"
-#include "flags/flags_file.h"
 #include "flags/flags_guess.h"
 #include "flags/flags_help.h"
 #include "os/journal.h"
@@ -550,11 +549,6 @@ enum tn__flags_outcome tn__flags_read(struct tn__flags *options,
     }
     if (!read_flags(options, argc, argv) || !check_arguments(options) ||
         !read_environment(options)) {
-        return TN_FLAGS_WRONG;
-    }
-    size_t file = tn__flags_find(options, "config-file");
-    if (file < program->options_count && options->values[file].count > 0 &&
-        !tn__flags_file_read(options, options->values[file].texts[0])) {
         return TN_FLAGS_WRONG;
     }
     return TN_FLAGS_GO_ON;

@@ -129,7 +129,7 @@ enum tn__flags_outcome {
     TN_FLAGS_WRONG, /* `complaint` has the reason: end with status 2 */
 };
 
-/* Read flags, environment and, if an option "config-file" names one, the file. */
+/* Read flags and environment. A program with a configuration file reads it next: flags_file.h. */
 enum tn__flags_outcome tn__flags_read(struct tn__flags *options,
                                       const struct tn__flags_program *program, int argc,
                                       char **argv);

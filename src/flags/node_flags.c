@@ -12,9 +12,7 @@
 
 #include "base/assert.h"
 #include "base/roster.h"
-#include "base/sizes.h"
 #include "flags/etcd_flags.h"
-#include "flags/flags_help.h"
 #include "flags/messages.h"
 #include "net/address.h"
 
@@ -437,6 +435,7 @@ static void report_unknown_variables(const struct tn__flags_program *program)
 
 enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
                                            const struct tn__flags_program *program,
+                                           tn__config_file_reader *read_file,
                                            struct tn_node_options *options, int argc, char **argv)
 {
     struct tn__flags *flags = &read->flags;
@@ -444,6 +443,10 @@ enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
     enum tn__flags_outcome outcome = tn__flags_read(flags, program, argc, argv);
     if (outcome != TN_FLAGS_GO_ON) {
         return outcome;
+    }
+    if (tn__flag_given(flags, "config-file") &&
+        !read_file(flags, tn__flag_text(flags, "config-file"))) {
+        return TN_FLAGS_WRONG;
     }
     take_texts(flags, options);
     options->bootstrap |= tn__flag_switch(flags, "bootstrap");
@@ -531,12 +534,12 @@ void **tn__node_flags_arrays(void)
     return parsed->arrays;
 }
 
-int tn__own_node_options_parse(struct tn_node_options *options, int *argc, char **argv, char *why,
-                               size_t why_size)
+int tn__node_flags_parse(tn__config_file_reader *read_file, struct tn_node_options *options,
+                         int *argc, char **argv, char *why, size_t why_size)
 {
     struct tn__node_flags *read = room_of_thread();
-    if (read == NULL ||
-        tn__node_flags_read(read, &tn__shared_program, options, *argc, argv) != TN_FLAGS_GO_ON) {
+    if (read == NULL || tn__node_flags_read(read, &tn__shared_program, read_file, options, *argc,
+                                            argv) != TN_FLAGS_GO_ON) {
         if (why != NULL && why_size > 0) {
             snprintf(why, why_size, "%s",
                      read != NULL ? read->flags.complaint : tn_strerror(TN_ERROR_NO_MEMORY));
@@ -546,15 +549,4 @@ int tn__own_node_options_parse(struct tn_node_options *options, int *argc, char 
     *argc = (*argc > 0 ? 1 : 0) + (int)read->flags.arguments_count;
     argv[*argc] = NULL;
     return TN_OK;
-}
-
-const char *tn_node_options_help(void)
-{
-    static char text[8192];
-    FILE *out = text[0] == '\0' ? fmemopen(text, sizeof(text), "w") : NULL;
-    if (out != NULL) {
-        tn__flags_help_options(out, &tn__shared_program, NULL);
-        fclose(out);
-    }
-    return text;
 }

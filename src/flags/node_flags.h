@@ -28,13 +28,22 @@ struct tn__node_flags {
 extern const struct tn__flags_program tn__daemon_program;
 extern const struct tn__flags_program tn__shared_program; /* of tn_node_options_parse() */
 
+/* Enters the values of --config-file, as tn__flags_file_read() does. It is a parameter, because a
+ * library without YAML refuses the file. */
+typedef bool tn__config_file_reader(struct tn__flags *flags, const char *path);
+
 /* Read the flags of `program`, which is tn__daemon_program or shares its table, and set `options`
  * from them. An option that is not given anywhere stays as it is. Messages go to standard error
  * from here on. If the outcome is TN_FLAGS_WRONG, `flags.complaint` gives the reason. Free
  * `read->flags` with tn__flags_free() when the options are not used any more. */
 enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
                                            const struct tn__flags_program *program,
+                                           tn__config_file_reader *read_file,
                                            struct tn_node_options *options, int argc, char **argv);
+
+/* The work of tn_node_options_parse(). */
+int tn__node_flags_parse(tn__config_file_reader *read_file, struct tn_node_options *options,
+                         int *argc, char **argv, char *why, size_t why_size);
 
 /* Two pointers for memory of malloc(), which lives as long as the options that this thread has just
  * parsed with tn_node_options_parse(). */

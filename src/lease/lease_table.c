@@ -3,10 +3,8 @@
 
 #include <string.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/numbers.h"
 
 static uint32_t index_slots(uint32_t names_max)
@@ -184,7 +182,7 @@ struct tn__lease_key tn__lease_table_key(const struct tn__lease_table *table, co
                                          uint32_t name_bytes)
 {
     tn_assert(name_bytes >= 1 && name_bytes <= TN_NAME_BYTES_MAX);
-    uint64_t hash = XXH3_64bits_withSeed(name, name_bytes, table->hash_seed);
+    uint64_t hash = tn__hash(table->hash_seed, name, name_bytes);
     return (struct tn__lease_key){name, name_bytes, (uint32_t)(hash >> 32)};
 }
 

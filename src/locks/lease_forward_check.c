@@ -20,25 +20,6 @@
 #include "lease/quorum.h"
 #include "locks/lease_forward_internal.h"
 
-struct tn__forward_reply tn__forward_query_reply(const struct tn_lease *leases,
-                                                 const struct tn__forward_request *request,
-                                                 bool has_store, tn_time now)
-{
-    const struct tn__query_report report = tn__lease_query_report(
-        leases, request->table, (const char *)request->name.at, (uint32_t)request->name.count, now);
-    return (struct tn__forward_reply){
-        .operation = TN_FORWARD_QUERY,
-        .verdict = report.is_waiting ? TN__CLIENT_NO_QUORUM : TN__CLIENT_OK,
-        .is_owner = has_store,
-        .is_held = report.has_lease,
-        .number = request->number,
-        .sent = request->sent,
-        .ttl_ns = report.lease_ns,
-        .held_ns = report.quiet_ns,
-        .version = report.version,
-    };
-}
-
 static struct tn__forward_reply
 own_check_reply(struct tn__forward *forward, const struct tn__forward_request *request, tn_time now)
 {

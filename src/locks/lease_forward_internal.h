@@ -2,6 +2,7 @@
  *
  *   lease_forward.c          the table, timers, and the operations of an origin     C12-C14 C16
  *   lease_forward_check.c    the checks for the other kind of lock
+ *   lease_forward_decline.c  the replies of a node without a client port
  *   lease_forward_search.c   an acquire that looks for itself                       C15
  *   lease_forward_ends.c     releases at all members, and operators that wait       C20 C21
  *   lease_forward_serve.c    the owner's replies                                    C16 C17 */

@@ -262,29 +262,3 @@ void tn__forward_serve(struct tn__forward *forward, tn_node_id from,
     }
     TN__FORWARD_HOST(forward, carry_out, &call.output);
 }
-
-struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], struct tn__span note,
-                                    const struct tn_lease *leases, bool has_store, tn_time now)
-{
-    struct tn__forward_request request;
-    if (!tn__forward_request_read(note, &request) || request.operation == TN_FORWARD_GONE ||
-        request.operation == TN_FORWARD_STOPPED) {
-        return (struct tn__span){0};
-    }
-    if (request.operation == TN_FORWARD_STALL && has_store) {
-        return (struct tn__span){
-            0}; /* it is a witness, and can't ask the members that it reaches */
-    }
-    if (request.operation == TN_FORWARD_QUERY && leases != NULL) {
-        const struct tn__forward_reply report =
-            tn__forward_query_reply(leases, &request, has_store, now);
-        return tn__forward_reply_write(bytes, &report);
-    }
-    bool is_query = request.operation == TN_FORWARD_WHO || request.operation == TN_FORWARD_LEADER;
-    const struct tn__forward_reply reply = {.operation = request.operation,
-                                            .verdict = is_query ? TN__CLIENT_NO_PORT
-                                                                : TN__CLIENT_NO_HOLDING,
-                                            .number = request.number,
-                                            .sent = request.sent};
-    return tn__forward_reply_write(bytes, &reply);
-}

@@ -16,9 +16,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
+#include "base/hash.h"
 #include "net/tls_dates.h"
 #include "os/clock.h"
 
@@ -97,7 +95,7 @@ static uint64_t stamp_of(const struct port *port)
             const uint64_t facts[] = {status.st_dev, status.st_ino, (uint64_t)status.st_size,
                                       (uint64_t)status.st_ctim.tv_sec,
                                       (uint64_t)status.st_ctim.tv_nsec};
-            stamp = XXH3_64bits_withSeed(facts, sizeof(facts), stamp);
+            stamp = tn__hash(stamp, facts, sizeof(facts));
         }
     }
     return stamp;
@@ -173,7 +171,7 @@ static void remark(const struct tn_node *node, const struct port *port,
     char text[900];
     struct tn__tls_files names = names_of(port);
     bool has_text = tn__tls_context_remark(context, &names, text, sizeof(text));
-    uint64_t hash = has_text ? XXH3_64bits(text, strlen(text)) : 0;
+    uint64_t hash = has_text ? tn__hash(0, text, strlen(text)) : 0;
     if (has_text && hash != port->stamps->remarked) {
         tn__node_log(node, TN_LEVEL_WARNING, "TLS for %s: %s", port->clients, text);
     }

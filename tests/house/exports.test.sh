@@ -2,7 +2,7 @@
 # The shared library shows what packaging/libtenure.map lists, what include/tenure declares, and
 # nothing else.
 # build: plain
-# needs: tenure_shared tenure_sim_shared
+# needs: tenure_shared tenure_node_shared tenure_sim_shared
 cd "$TN_SOURCE_DIR" || exit 1
 scratch=$TMPDIR
 failed=0
@@ -20,8 +20,11 @@ report() {
 
 awk '/^TENURE_.*\{/ { version = $1 } /^ +tn_/ { sub(/;/, ""); print $1 "@@" version }' \
     packaging/libtenure.map | LC_ALL=C sort >"$scratch/listed"
-nm -D --defined-only --format=posix "$TN_BUILD_DIR/lib/libtenure.so" |
-    awk '$1 !~ /^TENURE_/ { print $1 }' | LC_ALL=C sort | diff "$scratch/listed" - >"$scratch/said"
+has_the_list() {
+    nm -D --defined-only --format=posix "$TN_BUILD_DIR/lib/$1" |
+        awk '$1 !~ /^TENURE_/ { print $1 }' | LC_ALL=C sort | diff "$scratch/listed" -
+}
+{ has_the_list libtenure.so && has_the_list libtenure-node.so; } >"$scratch/said"
 report 1 $? are_those_of_the_list
 
 # Each declaration is TN_EXPORT <type> <name>(...; the name is the word before the first bracket.

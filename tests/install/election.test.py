@@ -3,7 +3,7 @@
 
 The program and its commands come from the page. Only the ports are changed.
 """
-# needs: tenure_shared
+# needs: tenure_node_shared
 # build: plain
 # quiet
 import contextlib

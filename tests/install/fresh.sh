@@ -121,7 +121,7 @@ library_of_the_packages_is_embedded() {
 }
 
 packages_are_removed() {
-    inside package 'apt-get purge -y -q tenure libtenure0 libtenure-sim0 libtenure-dev' &&
+    inside package 'apt-get purge -y -q tenure libtenure0 "libtenure-*"' &&
         ! find "$folder/package"/{usr,etc} -not -type d -iname '*tenure*' | grep .
 }
 

@@ -29,7 +29,7 @@ VERSION = re.search(r'TN_VERSION_TEXT "(.*)"', HEADERS)[1]
 OF_CALLBACKS = {"tn_execution", "tn_proposal_result", "tn_read_result", "tn_leader_change",
                 "tn_preparation"}
 CONVERTING = ["base/sizes.c", "base/text.c", "lease/lease_sized.c", "log/log_sized.c",
-              "api/port/api_sized.c", "api/port/first_symbols.c"]
+              "entry/entry_sized.c", "entry/first_symbols.c"]
 CXX_PROGRAM = """#include <cstdio>
 #include <tenure/tenure.h>
 int main() {

@@ -3,7 +3,7 @@
 # dynamically and statically, after the whole installation was moved to another place.
 # serial
 # build: plain
-# needs: tenure_shared tenure_sim_shared bin/tenure-sim
+# needs: all
 set -u
 # shellcheck source=/dev/null
 . "${TN_SOURCE_DIR:?}/tests/install/page_examples.sh"
@@ -16,7 +16,7 @@ check() {
     shift
     count=$((count + 1))
     if said=$("$@" 2>&1); then
-        echo "ok $count - install_$name"
+        echo "ok $count - install_$name$(grep -o -m 1 ' # SKIP .*' <<<"$said")"
     else
         failed=$((failed + 1))
         echo "not ok $count - install_$name"
@@ -109,17 +109,16 @@ staged_files_lie_below_destdir() {
 # Each installed file belongs to one Debian package, and no line of their lists is out of date.
 # `make deb` builds the packages themselves.
 lists_of_the_packages_are_complete() {
-    local list=$TMPDIR/listed file pattern wrong=0
+    local list=$TMPDIR/listed file path pattern wrong=0
     sed 's/ .*//' "$TN_SOURCE_DIR"/packaging/debian/{*.install,not-installed} | sort >"$list"
     while read -r pattern; do
-        compgen -G "$TMPDIR/stage/$pattern" >/dev/null || { echo "no file: $pattern"; wrong=1; }
-    done <"$list"
+        (cd "$TMPDIR/stage" && compgen -G "$pattern") || { echo "no file: $pattern" >&2; wrong=1; }
+    done <"$list" >"$list.paths"
     while read -r file; do
         local owners=0
-        while read -r pattern; do
-            # shellcheck disable=SC2254
-            case $file in $pattern | $pattern/*) owners=$((owners + 1)) ;; esac
-        done <"$list"
+        while read -r path; do
+            case $file in "$path" | "$path"/*) owners=$((owners + 1)) ;; esac
+        done <"$list.paths"
         [ $owners -eq 1 ] || { echo "$file is in $owners packages"; wrong=1; }
     done < <(cd "$TMPDIR/stage" && find usr -not -type d)
     return $wrong
@@ -161,7 +160,7 @@ pkg_config_with_private_libraries() {
 }
 
 pkg_config_without_shared_libraries() {
-    first_example tenure-static -static && ! readelf -d "$TMPDIR/embed" | grep NEEDED &&
+    first_example "$1" -static && ! readelf -d "$TMPDIR/embed" | grep NEEDED &&
         leads "$TMPDIR/embed"
 }
 
@@ -216,11 +215,13 @@ check fits_the_lists_of_the_debian_packages lists_of_the_packages_are_complete
 check gives_a_dynamic_program_by_pkg_config pkg_config_dynamic
 check gives_a_static_program_by_pkg_config pkg_config_static
 check links_with_its_private_libraries pkg_config_with_private_libraries
-check gives_a_program_without_shared_libraries pkg_config_without_shared_libraries
+check gives_a_program_without_shared_libraries pkg_config_without_shared_libraries tenure-static
+check gives_a_node_without_shared_libraries pkg_config_without_shared_libraries tenure-node-static
 check has_an_archive_that_fits_into_a_shared_object archive_fits_into_a_shared_object
 check tells_its_version_to_pkg_config pkg_config_version_is_the_header_s
 check gives_a_test_in_the_simulator simulator_by_pkg_config
 check gives_a_program_in_cxx_without_the_simulator cxx_by_pkg_config
 check gives_both_programs_by_cmake cmake_package
+check gives_the_node_alone "$TN_SOURCE_DIR/tests/install/part.py" node "$prefix"
 echo "1..$count"
 exit $((failed > 0))

@@ -87,8 +87,8 @@ upgrades() {
             rm -r "$folder/next/tree" || return 1
     done
     write_settings && apart -i "$folder"/next/*.deb && dpkg-query --admindir="$root/var/lib/dpkg" \
-        -W -f '${Version} ${db:Status-Status}\n' tenure libtenure{0,-sim0,-dev} |
-        grep -c '+next installed$' | grep -x 4
+        -W -f '${Version} ${db:Status-Status}\n' tenure libtenure{0,-node0,-sim0,-dev} |
+        grep -c '+next installed$' | grep -x 5
 }
 
 # README.md, "Try it", without the ports of this machine.
@@ -112,8 +112,13 @@ library_links() {
         -L "$root/usr/lib" -ltenure && LD_LIBRARY_PATH=$root/usr/lib "$folder/consumer"
 }
 
+depends_only_on() { # depends_only_on PACKAGE PATTERN, beside the C library and OpenSSL
+    dpkg-deb -f "$packages/$1"_*.deb Depends | tr , '\n' >"$folder/depends" &&
+        grep libssl "$folder/depends" && ! grep -vE "^ ?lib(c6|ssl|$2)" "$folder/depends"
+}
+
 removes() {
-    apart --purge tenure libtenure{0,-sim0,-dev} &&
+    apart --purge tenure libtenure{0,-node0,-sim0,-dev} &&
         ! find "$root" -not -type d -path '*tenure*' | grep .
 }
 
@@ -161,6 +166,7 @@ check have_the_manual has_the_manual
 check have_commented_settings has_commented_settings
 check run_the_first_example example_runs
 check give_a_library_that_links library_links
+check have_a_node_without_the_server depends_only_on libtenure-node0 'uv|uring'
 check upgrade upgrades
 check keep_edited_settings settings_are_kept
 check run_the_example_after_the_upgrade example_runs

@@ -64,6 +64,14 @@ package_has_what_its_manual_needs() {
         ! grep -r -E '/usr/local/(share|bin/tenure )' $manual/README.md $manual/docs/guides
 }
 
+each_library_of_the_packages_works_alone() {
+    local package
+    for package in "$release"/*.deb; do
+        dpkg-deb -x "$package" all || return 1
+    done
+    "$here/part.py" node "$folder/all/usr"
+}
+
 programs_of_the_image_run_the_readme() {
     skopeo copy -q "oci-archive:$release/$binary.oci.tar" oci:layout:image &&
         umoci unpack --rootless --image layout:image bundle &&
@@ -129,6 +137,7 @@ check static_programs_run_the_readme
 check static_archive_has_what_the_manual_needs
 check programs_of_the_package_run_the_readme
 check package_has_what_its_manual_needs
+check each_library_of_the_packages_works_alone
 check programs_of_the_image_run_the_readme
 check docker_archive_has_the_same_image
 check one_image_has_the_programs_of_each_architecture

@@ -3,7 +3,7 @@
 
 Without an option the test configures that project, and compiles only the project's own source. With
 --build (`make subproject`) it also builds the library, and runs the programs that are linked to it.
-One of them is a server, against which the commands of the README run.
+One of them is a server, against which the commands of the README run. And it runs part.py.
 """
 # build: plain
 import json
@@ -78,6 +78,15 @@ def try_programs(build):
             suite.check("the_readme_runs_against_the_library", done.returncode == 0, done.stdout)
 
 
+def try_part(part, url):
+    name = f"the_{part}_builds_without_the_other_packages"
+    done = run(SOURCE / "tests/install/part.py", part, url)
+    if done.returncode == 0 and "# SKIP" in done.stdout:
+        suite.skip(name, "it needs namespaces")
+    else:
+        suite.check(name, done.returncode == 0, done.stdout)
+
+
 def main(scratch):
     alone = scratch / "alone"
     configure(alone).check_returncode()
@@ -89,6 +98,7 @@ def main(scratch):
         suite.skip("fetch_content", "no git here")
     if sys.argv[1:] == ["--build"]:
         try_programs(scratch / "fetched")
+        try_part("node", url)
 
 
 with tempfile.TemporaryDirectory(prefix="subproject-") as folder:

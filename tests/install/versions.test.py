@@ -65,7 +65,7 @@ def main(prefix):
     if not suite.check("the_required_functions_are_enough", done.returncode == 0, done.stdout):
         return
     suite.check("the_headers_of_the_prefix_are_used",
-                f"{prefix}/libxxhash" in command_of(prefix, "/lease_table.c"))
+                f"{prefix}/libxxhash" in command_of(prefix, "/kv_checkpoint.c"))
     suite.check("an_old_liburing_is_not_used", "NO_LIBURING" in command_of(prefix, "/file_ring.c"))
     suite.check("an_old_sqlite_leaves_its_example_out_with_one_line",
                 done.stdout.count("SQLite") == 1 and not command_of(prefix, "sqlite/main.c"),

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "flags/etcd_flags.h"
+#include "flags/flags_file.h"
 #include "support/temporary.h"
 
 static struct tn__node_flags flags;
@@ -41,7 +42,8 @@ static enum tn__flags_outcome take(const char *words)
     tn__flags_free(&flags.flags);
     memset(&flags, 0, sizeof(flags));
     options = (struct tn_node_options){0};
-    return tn__node_flags_read(&flags, &tn__daemon_program, &options, argc, argv);
+    return tn__node_flags_read(&flags, &tn__daemon_program, tn__flags_file_read, &options, argc,
+                               argv);
 }
 
 static void refuses(const char *words, const char *said)

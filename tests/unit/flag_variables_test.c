@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "flags/flags_file.h"
 #include "flags/node_flags.h"
 
 static struct tn__node_flags flags;
@@ -23,7 +24,8 @@ static enum tn__flags_outcome take(void)
 {
     tn__flags_free(&flags.flags);
     options = (struct tn_node_options){0};
-    return tn__node_flags_read(&flags, &tn__daemon_program, &options, 1, (char *[]){line, NULL});
+    return tn__node_flags_read(&flags, &tn__daemon_program, tn__flags_file_read, &options, 1,
+                               (char *[]){line, NULL});
 }
 
 static void set_variable(const char *prefix, const char *option, const char *value)

@@ -104,7 +104,14 @@ static enum tn__flags_outcome read_words(const struct tn__flags_program *program
     }
     argv[argc] = NULL;
     tn__flags_free(&options);
-    return tn__flags_read(&options, program, argc, argv);
+    enum tn__flags_outcome outcome = tn__flags_read(&options, program, argc, argv);
+    if (outcome == TN_FLAGS_GO_ON &&
+        tn__flags_find(&options, "config-file") < program->options_count &&
+        tn__flag_given(&options, "config-file") &&
+        !tn__flags_file_read(&options, tn__flag_text(&options, "config-file"))) {
+        return TN_FLAGS_WRONG;
+    }
+    return outcome;
 }
 
 static void refuses(const struct tn__flags_program *program, const char *words, const char *said)

@@ -1,6 +1,6 @@
 /* The inside of the client API, for the files of this folder only.
  *
- *   api_open.c      tn_node_open(): the node with this API beside it
+ *   api_open.c      attaches this API to a node
  *   api_connections.c   connections: accepted, timed, ended
  *   api_turns.c     what clients send, taken at the pace that the loop can bear
  *   api_answer.c    answers, whole or as streams of lines

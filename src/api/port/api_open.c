@@ -1,4 +1,4 @@
-/* tn_node_open(): a node with the client API beside it, a guest on its loop (struct
+/* Attaches the client API to a node (entry/server_hooks.h), as a guest on its loop (struct
  * tn__node_front). */
 #define _GNU_SOURCE
 #include "api/port/api.h"
@@ -15,7 +15,8 @@
 #include "api/v3/etcd_host.h"
 #include "api/v1/api_group_backup.h"
 #include "base/assert.h"
-#include "base/sizes.h"
+#include "entry/server_hooks.h"
+#include "flags/flags_file.h"
 #include "node/node_lobby.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
@@ -433,37 +434,14 @@ int tn__api_open(struct tn_node **node, const struct tn_node_options *options,
     return error;
 }
 
-int tn__own_node_open(struct tn_node **node, const struct tn_node_options *options, char *why,
-                      size_t why_size)
+static bool has_flag(const char *name)
 {
-    struct tn__node_opening opening = {0};
-    char reason[1024] = "";
-    char logged[sizeof(reason)] = "";
-    tn_time begun_at = tn__clock_now();
-    int error;
-    /* Each try waits for the other members. The ports stay open between two tries. */
-    while ((error = tn__api_open(node, options, &opening, reason, sizeof(reason))) ==
-               TN_ERROR_NOT_MEMBER &&
-           tn__clock_now() - begun_at < options->admission_wait_ns) {
-        if (options->on_log != NULL && strcmp(reason, logged) != 0) {
-            char line[sizeof(reason) + 32];
-            snprintf(line, sizeof(line), "not started yet: %s", reason);
-            options->on_log(TN_LEVEL_INFO, line, options->data);
-            memcpy(logged, reason, sizeof(logged));
-        }
-    }
-    if (error == TN_ERROR_NOT_MEMBER) { /* tenure_node.py knows these words */
-        size_t length = strlen(reason);
-        snprintf(reason + length, sizeof(reason) - length,
-                 ". To wait longer for the other members, set admission_wait_ns in the program's "
-                 "struct tn_node_options");
-    }
-    /* A handler sets the flag, then reads `*node`. This thread has set `*node`, and reads the flag
-     * now. So one of them stops the node. */
-    if (tn__node_stop_flag_is_set(options)) {
-        tn_node_stop(*node);
-    }
-    tn__node_why(why, why_size, reason);
-    tn__ports_close(&opening.ports);
-    return error;
+    (void)name;
+    return true;
 }
+
+const struct tn__server_hooks tn__server_hooks = {
+    .open_node = tn__api_open,
+    .read_config_file = tn__flags_file_read,
+    .has_flag = has_flag,
+};

@@ -34,6 +34,7 @@
 #include "cmd/tenured/daemon_shortage.h"
 #include "cmd/tenured/daemon_systemd.h"
 #include "cmd/tenured/daemon_takeover.h"
+#include "flags/flags_file.h"
 #include "flags/messages.h"
 #include "flags/node_flags.h"
 #include "node/node_health.h"
@@ -460,7 +461,8 @@ int main(int argc, char **argv)
     daemon->options.data = daemon;
     int status = TN_CMD_DONE;
     show_etcd_version(argc, argv);
-    switch (tn__node_flags_read(&daemon->read, &tn__daemon_program, &daemon->options, argc, argv)) {
+    switch (tn__node_flags_read(&daemon->read, &tn__daemon_program, tn__flags_file_read,
+                                &daemon->options, argc, argv)) {
     case TN_FLAGS_SHOWN:
         break;
     case TN_FLAGS_WRONG:

@@ -72,6 +72,17 @@ static void world_keep(void *context, uint32_t key, uint64_t end)
     pthread_mutex_unlock(&store->index);
 }
 
+static void warn_of_store(struct tn_node *node)
+{
+    if (!node->has_warned_of_store) {
+        node->has_warned_of_store = true;
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "the cluster has a key-value store, but this member neither replicates it nor "
+                     "votes for its writes. Run tenured here, or set the option store, which needs "
+                     "the whole library libtenure");
+    }
+}
+
 static void world_stray(void *context, uint32_t member, uint32_t id)
 {
     struct tn_node *node = context;
@@ -79,6 +90,8 @@ static void world_stray(void *context, uint32_t member, uint32_t id)
         tn__node_members_want_log(node);
     } else if (id == TN_STORE_GROUP && node->config.store) {
         node->front.on_store_missing(node->front.context);
+    } else if (id == TN_STORE_GROUP && !node->config.is_witness) {
+        warn_of_store(node);
     } else if (node->groups != NULL && !node->groups->stopped && !node->config.is_witness) {
         tn__group_hear_other_key(node->groups, member, id, node->now);
     }

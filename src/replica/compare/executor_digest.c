@@ -1,11 +1,8 @@
 /* See executor_digest.h. */
 #include "replica/compare/executor_digest.h"
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #include "base/assert.h"
-#include "base/bytes.h"
+#include "base/hash.h"
 #include "replica/apply/executor.h"
 #include "store/differs_file.h"
 
@@ -47,9 +44,7 @@ static int call_digest(struct tn__executor *executor, uint32_t place)
     int result = machine->digest(machine->data, executor->options.group, digest->pinned[place],
                                  &digest->partial);
     if (result == TN_OK) {
-        uint8_t bytes[8];
-        tn__put_u64(bytes, digest->partial);
-        digest->sum += XXH64(bytes, sizeof(bytes), machine->id);
+        digest->sum += tn__hash_xxh64(machine->id, digest->partial);
         digest->partial = 0;
         unpin_for_digest(executor, place);
     }

@@ -23,6 +23,15 @@ void **tn__node_flags_arrays(void)
     return arrays;
 }
 
+/* The real library does not export these two, and the test needs neither. */
+void tn__node_log(const struct tn_node *node, enum tn_level level, const char *format, ...)
+{
+}
+
+void tn__node_note_opening(struct tn_node *node, bool is_opening)
+{
+}
+
 /* The real library would refuse a group whose callbacks expect longer structs. */
 static const struct tn_size sizes_of_opening[] = {{TN__STRUCT_tn_execution, 0},
                                                   {TN__STRUCT_tn_proposal_result, 0},

@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""Members with libtenure-node and with libtenure form one cluster, and open each other's data
+directories. A key-value store outlasts a run without the server."""
+# stdbuf loads a library before that of the sanitizer.
+# build: plain
+# needs: node_counter example_counter bin/tenured bin/tenure
+import pathlib
+import re
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+import cluster  # noqa: E402
+import tap  # noqa: E402
+
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="node-library-"))
+SMALL, WHOLE = cluster.BUILD / "tests/node_counter", cluster.BUILD / "bin/examples/counter"
+WARNING = "the cluster has a key-value store, but this member neither replicates it"
+A, B, C, CLIENTS = (f"127.0.0.1:{port}" for port in cluster.free_ports(4))
+suite = tap.Suite()
+
+
+def start(name, program, *flags):
+    with open(SCRATCH / f"{name}.log", "w") as log:
+        return cluster.start(["stdbuf", "-oL", program, "--name", name, "--cluster=counter",
+                              "--lease=1s", *flags], cwd=SCRATCH, stdout=log, stderr=log)
+
+
+def log_of(name):
+    return (SCRATCH / f"{name}.log").read_text()
+
+
+def stop(*processes):
+    for process in processes:
+        process.terminate()
+    for process in processes:
+        assert process.wait(cluster.PATIENCE) == 0, process.args
+
+
+def totals(name):
+    return [int(one) for one in re.findall(r"done, total (\d+)", log_of(name))]
+
+
+def tool(*words):
+    assert cluster.wait_for(
+        lambda: cluster.run([cluster.TENURE, "status", "--endpoints", CLIENTS])[0] == 0)
+    return cluster.run([cluster.TENURE, *words, "--endpoints", CLIENTS, "--timeout=20s"])
+
+
+def count_together():
+    highest = 0
+    for title, programs in (("both_libraries_share_a_log", (SMALL, WHOLE)),
+                            ("they_open_each_other_s_directory", (WHOLE, SMALL))):
+        flags = ["--peers", f"a={A},b={B}", *([] if highest else ["--bootstrap"])]
+        members = [start(name, program, *flags) for name, program in zip("ab", programs)]
+        counts = cluster.wait_for(lambda: totals("a") and totals("b"))
+        stop(*members)
+        seen = totals("a") + totals("b")
+        suite.check(title, counts and len(set(seen)) == len(seen) and min(seen) > highest,
+                    log_of("a") + log_of("b"))
+        highest = max(seen)
+
+
+def keep_the_store():
+    server = start("alone", cluster.TENURED, "--listen-client", CLIENTS)
+    assert tool("put", "key", "kept")[0] == 0, log_of("alone")
+    stop(server)
+    counter = start("alone", SMALL)
+    suite.check("it_opens_the_directory_of_a_server", cluster.wait_for(lambda: totals("alone")),
+                log_of("alone"))
+    stop(counter)
+    server = start("alone", cluster.TENURED, "--listen-client", CLIENTS)
+    suite.check("the_store_is_still_there", "kept" in tool("get", "key")[1], log_of("alone"))
+    stop(server)
+
+
+def run_beside_servers():
+    flags = ("--peers", f"x={A},y={B},z={C}", "--bootstrap")
+    start("x", cluster.TENURED, "--listen-client", CLIENTS, *flags)
+    second = start("y", cluster.TENURED, "--listen-client=127.0.0.1:0", *flags)
+    start("z", SMALL, *flags)
+    done = tool("put", "key", "value")
+    suite.check("a_majority_of_servers_has_a_store", done[0] == 0, done)
+    cluster.wait_for(lambda: WARNING in log_of("z"))
+    stop(second)
+    suite.check("the_member_without_it_warns_once", log_of("z").count(WARNING) == 1, log_of("z"))
+
+
+def main():
+    count_together()
+    keep_the_store()
+    run_beside_servers()
+
+
+cluster.play(main, suite, SCRATCH)
