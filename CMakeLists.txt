@@ -209,6 +209,7 @@ function(tn_library name map)
 endfunction()
 tn_library(tenure libtenure.map ${tn_world})
 tn_library(tenure_node libtenure.map ${tn_node_world})
+include(packaging/client.cmake)
 
 # tenure/sim.h. The shared one has a private copy of the core, of which the linker takes what the
 # simulated world needs. It asks libtenure.so for the version.
@@ -267,7 +268,7 @@ target_link_libraries(tenure_judges INTERFACE tenure_static)
 add_library(tenure_cmd INTERFACE)
 file(GLOB cmd_shared CONFIGURE_DEPENDS src/cmd/cmd_*.c)
 if(cmd_shared)
-    add_library(tenure_cmd_archive STATIC ${cmd_shared})
+    add_library(tenure_cmd_archive STATIC ${cmd_shared} $<TARGET_OBJECTS:tn_client>)
     target_link_libraries(tenure_cmd_archive PUBLIC tenure_static)
     target_link_libraries(tenure_cmd INTERFACE tenure_cmd_archive)
 endif()

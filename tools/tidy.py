@@ -27,7 +27,7 @@ LEVELS = {
     "replica": 3, "service": 3, "locks": 3, "net": 3, "os": 3, "check": 3,
     "start": 4,
     "flags": 5, "node": 5, "sim": 5,
-    "backup": 6, "harness": 6,
+    "backup": 6, "harness": 6, "client": 6,
     "entry": 7,
     "api": 8,
     "cmd": 9,
@@ -35,6 +35,7 @@ LEVELS = {
 # Folders below that a folder does without all the same.
 BARRED = {"replica": {"http", "etcd", "kv"}, "sim": {"net", "os", "http"},
           "locks": {"http", "etcd", "kv"},
+          "client": {"wire", "store", "lease", "log", "kv", "replica", "service", "start", "node"},
           "start": {"net", "os", "check", "http", "kv", "service", "locks"},
           "service": {"wire", "store", "http", "lease", "log", "convert"}}
 # Headers that these folders do without: node_front.h has what they may use of a node.
@@ -85,6 +86,7 @@ OUTSIDE = {
     "harness": SYSTEM_HEADERS | {"ftw.h", "sys/sendfile.h", "xxhash.h"},
     "backup": SYSTEM_HEADERS | {"openssl/"},
     "entry": SYSTEM_HEADERS,
+    "client": SYSTEM_HEADERS | {"openssl/", "jansson.h"},
     "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h", "zlib.h",
                                "crypt.h"},
     "sim": VALUE_HEADERS | {"errno.h", "inttypes.h", "math.h", "stdlib.h", "xxhash.h"},

@@ -23,8 +23,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cmd/cmd_http.h"
-#include "cmd/cmd_resolve.h"
+#include "client/http/client_http.h"
+#include "client/http/client_resolve.h"
 #include "os/clock.h"
 
 #define SOON (tn__clock_now() + 20 * TN_SECOND)
@@ -299,7 +299,9 @@ static void hosts_are_looked_up(void **state)
         struct tn__resolve *resolve = tn__resolve_open(hosts[i], 80);
         struct pollfd wait = {.fd = tn__resolve_descriptor(resolve), .events = POLLIN};
         assert_int_equal(poll(&wait, 1, 20000), 1);
-        assert_non_null(tn__resolve_result(resolve, &error));
+        struct addrinfo *found = tn__resolve_result(resolve, &error);
+        assert_non_null(found);
+        freeaddrinfo(found);
         assert_int_equal(error, 0);
         tn__resolve_close(resolve);
     }

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/cmd_outer.h"
+#include "client/locks/outer.h"
 
 static const char *const variables[] = {"TENURE_LOCK_NAME", "TENURE_LOCK_TABLE",
                                         "TENURE_LOCK_TOKEN", "TENURE_LOCK_ENDPOINT",

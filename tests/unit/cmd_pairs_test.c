@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/cmd_pairs.h"
+#include "client/calls/pairs.h"
 #include "cmd/cmd_print.h"
 
 #define HEADER "{\"header\":{\"revision\":\"9\"}"
@@ -19,13 +19,13 @@ static void expect(const char *answer, const char *lines)
 {
     char *printed = NULL;
     size_t length = 0;
-    struct tn__cmd_pairs pairs = {0};
+    struct tn__pairs pairs = {0};
     struct tn__span key;
     struct tn__span value;
     char *body = strdup(answer);
     FILE *out = open_memstream(&printed, &length);
-    assert_int_equal(tn__cmd_pairs_begin(&pairs, body, strlen(body)), lines != NULL);
-    while (lines != NULL && tn__cmd_pairs_next(&pairs, &key, &value)) {
+    assert_int_equal(tn__pairs_begin(&pairs, body, strlen(body)), lines != NULL);
+    while (lines != NULL && tn__pairs_next(&pairs, &key, &value)) {
         tn__cmd_write_visible(out, key.at, key.count);
         fputc('=', out);
         tn__cmd_write_visible(out, value.at, value.count);

@@ -8,7 +8,7 @@
 
 #include <tenure/error.h>
 
-#include "cmd/cmd_verdict.h"
+#include "client/calls/verdict.h"
 #include "etcd/errors.h"
 
 #define FINAL TN_ANSWER_FINAL

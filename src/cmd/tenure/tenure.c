@@ -8,7 +8,6 @@
 #include "base/assert.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
-#include "cmd/tenure/calls/tool_caller.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/tool.h"
 #include "cmd/tenure/tool_former.h"
@@ -123,7 +122,7 @@ static int log_in(struct tn__tool *tool, size_t command)
     if (command >= TN_TOOL_GET) { /* it uses the store */
         return tn__tool_login(tool, "user");
     }
-    if (command == TN_TOOL_LOCK && tn__tool_must_log_in_first(tool)) {
+    if (command == TN_TOOL_LOCK && tn__caller_must_log_in_first(&tool->caller)) {
         /* The login is a part of the wait for the lock, which outlasts a lost quorum. */
         return tn__tool_load_password(tool) ? TN_CMD_DONE : TN_CMD_USAGE;
     }
@@ -191,7 +190,7 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
         return TN_CMD_USAGE;
     }
     if (needs_serving_member(tool, command)) {
-        tn__tool_prefer_serving(tool);
+        tn__caller_prefer_serving(&tool->caller);
     }
     int status = log_in(tool, command);
     if (status != TN_CMD_DONE) {

@@ -1,7 +1,7 @@
 /* What the commands of `tenure` share: options, endpoints, answers, and how a command ends.
  *
  * A command gets a struct tn__tool and returns a status. Calls go to the endpoint that answered
- * last, and calls/tool_caller.h goes on to the next. Text for people is printed by tn__cmd_print()
+ * last, and calls/caller.h goes on to the next. Text for people is printed by tn__cmd_print()
  * only. */
 #ifndef TN_CMD_TOOL_H
 #define TN_CMD_TOOL_H
@@ -14,21 +14,11 @@
 #include <tenure/limits.h>
 
 #include "base/text.h"
-#include "cmd/cmd_http.h"
-#include "cmd/cmd_pairs.h"
-#include "flags/flags.h"
+#include "client/calls/caller.h"
+#include "client/calls/causes.h"
+#include "client/calls/login.h"
 #include "cmd/cmd_print.h"
-
-#define TN_TOOL_ENDPOINTS_MAX 16
-
-/* The longest URL that a server accepts. Each byte of a lock's name may take three. */
-#define TN_TOOL_URL_BYTES 4096
-
-/* A sentence for the user. It may have a lock's name twice, as it quotes the server. */
-#define TN_TOOL_MESSAGE_BYTES (2 * TN_LOCK_NAME_BYTES_MAX + 1024)
-
-#define TN_TOOL_MAY_BE_DONE                                                                        \
-    "The change may have been done, or may be done yet: check before you repeat it"
+#include "flags/flags.h"
 
 /* Statuses of `tenure` beyond those of every program. */
 #define TN_TOOL_LOCKED 3
@@ -79,20 +69,8 @@ struct tn__tool {
     const char *name; /* of the lock that the command is about; NULL: of none, or of all */
     bool json;
     bool sets_former_variables; /* a command under the lock gets those of `tenure hold` too */
-    tn_time timeout;
-    struct tn__http_tls tls;
-    struct tn__http nodes[TN_TOOL_ENDPOINTS_MAX];
-    uint32_t nodes_count;
-    uint32_t current; /* the endpoint that answered last */
+    struct tn__caller caller;
     const char *side; /* of migrate: "from" or "to"; NULL: the command has only one */
-    json_t *user;     /* of --user: name and password; NULL: not known yet */
-};
-
-/* An answer of a node. */
-struct tn__tool_answer {
-    int status;   /* of HTTP */
-    tn_time sent; /* when the request was sent */
-    json_t *json; /* an object; release with json_decref() */
 };
 
 extern const struct tn__flags_program tn__tool_program;
@@ -111,7 +89,8 @@ int tn__tool_login(struct tn__tool *tool, const char *option);
 /* The same for --user, unless the tool has a token. */
 static inline int tn__tool_ensure_login(struct tn__tool *tool)
 {
-    return *tn__http_token(&tool->nodes[0]) != '\0' ? TN_CMD_DONE : tn__tool_login(tool, "user");
+    return *tn__http_token(&tool->caller.nodes[0]) != '\0' ? TN_CMD_DONE
+                                                           : tn__tool_login(tool, "user");
 }
 
 /* Print how a command failed: on stderr for people, with --json as an object on stdout. Returns
@@ -119,26 +98,13 @@ static inline int tn__tool_ensure_login(struct tn__tool *tool)
 __attribute__((format(printf, 4, 5))) int tn__tool_fail(const struct tn__tool *tool, int status,
                                                         const char *error, const char *format, ...);
 
-/* What to append to the reason of a failure. `is_late`: the time of --timeout has run out. */
-const char *tn__tool_timeout_advice(bool is_late);
-
-/* What to append to a failure at the current endpoint: the reason why that member is not healthy,
- * or else `otherwise`. etcd's errors can't carry it, because clients compare them to the letter. */
-struct tn__tool_cause {
-    char text[640];
-};
-struct tn__tool_cause tn__tool_find_cause(struct tn__tool *tool, const char *otherwise);
-
-/* Append only the warning of that member that a lease time is too short, if it has one. */
-void tn__tool_add_short_lease(struct tn__tool *tool, struct tn__text *text);
-
 /* The object alone, without the words for people. `details` is taken over and may be NULL. */
 int tn__tool_end(const struct tn__tool *tool, int status, const char *error, const char *message,
                  json_t *details);
 
 /* As tn__tool_fail(), for an answer that is an error of the API; chooses the status. Takes the
  * answer's JSON. */
-int tn__tool_refused(const struct tn__tool *tool, struct tn__tool_answer *answer);
+int tn__tool_refused(const struct tn__tool *tool, struct tn__call_answer *answer);
 
 /* Ask a person, who must type yes. */
 bool tn__tool_is_sure(const char *question);
@@ -146,20 +112,17 @@ bool tn__tool_is_sure(const char *question);
 /* Print an object as one line of ASCII. Takes it over. */
 void tn__tool_print(json_t *object);
 
-/* Call one endpoint. `body` is taken over and may be NULL. Errors: as tn__http_call(), and
- * TN_ERROR_MALFORMED when the answer is no JSON object. */
-int tn__tool_call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
-                       tn_time deadline, struct tn__tool_answer *answer);
+/* Complain of a request without an answer, and return the command's status. */
+int tn__tool_unanswered(struct tn__tool *tool, const struct tn__call_failure *failure);
 
-/* Short for tn__tool_request() (calls/tool_caller.h) with a repeatable request. TN_OK or, after a
+/* tn__caller_send(), with that complaint. TN_CMD_DONE: there is an answer, which may be a refusal. */
+int tn__tool_request(struct tn__tool *tool, const struct tn__call_request *request,
+                     struct tn__call_answer *answer);
+
+/* Short for tn__tool_request() with a repeatable request. TN_OK or, after a
  * complaint, an error; `*status` is then the command's status. */
 int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,
-                  const char *elsewhere, struct tn__tool_answer *answer, int *status);
-
-/* Fields of an answer, with a value for those that are missing or of another type. */
-const char *tn__tool_text(const json_t *object, const char *name, const char *otherwise);
-int64_t tn__tool_number(const json_t *object, const char *name, int64_t otherwise);
-bool tn__tool_flag(const json_t *object, const char *name);
+                  const char *elsewhere, struct tn__call_answer *answer, int *status);
 
 /* All pages of a node's groups into the field `groups` of `into`. False: the node is gone, or has
  * no such list; node->why has the reason. */

@@ -90,9 +90,9 @@ static void show_grant(const struct tn__tool *tool, json_t *grant)
         tn__tool_print(grant);
         return;
     }
-    tn__cmd_print(stdout, "holding %s\n", tn__tool_text(grant, "holding", ""));
-    tn__cmd_print(stdout, "token %s\n", tn__tool_text(grant, "token_text", "0"));
-    tn__cmd_print(stdout, "valid %lld ms\n", (long long)tn__tool_number(grant, "valid_ms", 0));
+    tn__cmd_print(stdout, "holding %s\n", tn__json_text(grant, "holding", ""));
+    tn__cmd_print(stdout, "token %s\n", tn__json_text(grant, "token_text", "0"));
+    tn__cmd_print(stdout, "valid %lld ms\n", (long long)tn__json_number(grant, "valid_ms", 0));
     fflush(stdout);
     json_decref(grant);
 }
@@ -111,7 +111,7 @@ static int show_release(const struct tn__tool *tool, json_t *release)
 
 /* Send one request to acquire the lock, without renewing it. Returns TN_OK, or an error with the
  * exit status in `*status`. */
-static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_answer *answer,
+static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__call_answer *answer,
                         int *status)
 {
     const struct tn__flags *options = &tool->options;
@@ -126,7 +126,7 @@ static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_ans
     }
     /* The timeout is divided among the endpoints, and each may block for `wait` until the lock is
      * free. So add `wait` once per endpoint. */
-    tool->timeout = tn__flag_duration(options, "timeout") + wait * tool->nodes_count;
+    tool->caller.timeout = tn__flag_duration(options, "timeout") + wait * tool->caller.nodes_count;
     return tn__tool_call(tool, "POST", "/v1/acquire", body, NULL, answer, status);
 }
 
@@ -135,7 +135,7 @@ static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_ans
 static int acquire_once(struct tn__tool *tool)
 {
     const struct timespec pause = {.tv_nsec = ASK_AGAIN_NS};
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = TN_CMD_FAILED;
     tn_time wait = tn__flag_duration(&tool->options, "wait");
     tn_time end = tn__clock_now() + wait;
@@ -148,7 +148,7 @@ static int acquire_once(struct tn__tool *tool)
             return status;
         }
         tn_time next = tn__clock_now() + ASK_AGAIN_NS;
-        if (strcmp(tn__tool_text(answer.json, "error", ""), "timeout") != 0 ||
+        if (strcmp(tn__json_text(answer.json, "error", ""), "timeout") != 0 ||
             next + TN_MILLISECOND > end) {
             break;
         }
@@ -159,31 +159,32 @@ static int acquire_once(struct tn__tool *tool)
     if (answer.status != 200) {
         return tn__tool_refused(tool, &answer);
     }
-    json_object_set_new(answer.json, "endpoint", json_string(tool->nodes[tool->current].endpoint));
+    json_object_set_new(answer.json, "endpoint",
+                        json_string(tool->caller.nodes[tool->caller.current].endpoint));
     show_grant(tool, answer.json);
     return TN_CMD_DONE;
 }
 
-static int keep(struct tn__keeper *keeper)
+static int keep(struct tn__tool_lock *lock)
 {
-    struct tn__tool *tool = keeper->tool;
+    struct tn__tool *tool = lock->tool;
     tn_time wait = tn__flag_duration(&tool->options, "wait");
-    if (!tn__keeper_lock(keeper, wait == 0 ? TN_KEEPER_ONCE : tn__clock_now() + wait)) {
-        return keeper->status == TN_TOOL_LOCKED
-                   ? tn__tool_fail(tool, keeper->status, keeper->error,
+    if (!tn__keeper_lock(&lock->keeper, wait == 0 ? TN_KEEPER_ONCE : tn__clock_now() + wait)) {
+        return lock->status == TN_TOOL_LOCKED
+                   ? tn__tool_fail(tool, lock->status, lock->keeper.error,
                                    "\"%s\" is locked by another client. Use --wait to wait for it",
-                                   keeper->name)
-                   : tn__keeper_complain(keeper);
+                                   lock->keeper.name)
+                   : tn__tool_lock_complain(lock);
     }
-    show_grant(tool, tn__lock_describe(keeper));
-    bool locked = tn__lock_keep(keeper, TN_TIME_NEVER);
-    const char *error = keeper->client.state == TN_GRANT_ENDING ? "ending" : "lost";
-    tn__keeper_release(keeper);
+    show_grant(tool, tn__lock_describe(lock));
+    bool locked = tn__lock_keep(lock, TN_TIME_NEVER);
+    const char *error = lock->keeper.client.state == TN_GRANT_ENDING ? "ending" : "lost";
+    tn__keeper_release(&lock->keeper);
     if (!locked) {
         return tn__tool_fail(tool, TN_TOOL_LOST, error, "the lock \"%s\" could not be kept: %s",
-                             keeper->name, tn__keeper_fault(keeper).text);
+                             lock->keeper.name, tn__keeper_fault(&lock->keeper).text);
     }
-    return show_release(tool, json_pack("{s:s, s:b}", "name", keeper->name, "released", 1));
+    return show_release(tool, json_pack("{s:s, s:b}", "name", lock->keeper.name, "released", 1));
 }
 
 static int acquire(struct tn__tool *tool)
@@ -198,19 +199,19 @@ static int acquire(struct tn__tool *tool)
     if (!tn__flag_switch(&tool->options, "keep")) {
         return acquire_once(tool);
     }
-    struct tn__keeper keeper;
-    tn__keeper_init(&keeper, tool);
-    keeper.wake = tn__signals_note();
-    int status = keeper.wake < 0
+    struct tn__tool_lock lock;
+    tn__tool_lock_init(&lock, tool);
+    lock.keeper.wake = tn__signals_note();
+    int status = lock.keeper.wake < 0
                      ? tn__tool_fail(tool, TN_CMD_FAILED, "signals", "%s", strerror(errno))
-                     : keep(&keeper);
-    tn__keeper_close(&keeper);
+                     : keep(&lock);
+    tn__tool_lock_close(&lock);
     return status;
 }
 
 static int release(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = TN_CMD_FAILED;
     json_t *body = json_pack("{s:s}", "holding", tool->options.arguments[0]);
     if (body == NULL) {
@@ -227,26 +228,26 @@ static int release(struct tn__tool *tool)
 
 static void show_state(const json_t *lock)
 {
-    const char *name = tn__tool_text(lock, "name", "?");
+    const char *name = tn__json_text(lock, "name", "?");
     const json_t *holder = json_object_get(lock, "holder");
-    if (strcmp(tn__tool_text(lock, "state", "?"), "free") == 0) {
+    if (strcmp(tn__json_text(lock, "state", "?"), "free") == 0) {
         tn__cmd_print(stdout, "%s is free, as far as this node knows\n", name);
         return;
     }
     tn__cmd_print(stdout, "%s is owned by %s%s", name,
-                  tn__tool_text(json_object_get(lock, "owner"), "name", "?"),
-                  tn__tool_flag(lock, "certain") ? "" : " (a hint)");
+                  tn__json_text(json_object_get(lock, "owner"), "name", "?"),
+                  tn__json_flag(lock, "certain") ? "" : " (a hint)");
     if (json_object_get(lock, "token_text") != NULL) {
-        tn__cmd_print(stdout, ", token %s", tn__tool_text(lock, "token_text", "-"));
+        tn__cmd_print(stdout, ", token %s", tn__json_text(lock, "token_text", "-"));
     }
     if (json_object_get(lock, "remaining_ms") != NULL) {
         tn__cmd_print(stdout, ", for %lld ms more",
-                      (long long)tn__tool_number(lock, "remaining_ms", 0));
+                      (long long)tn__json_number(lock, "remaining_ms", 0));
     }
     if (holder != NULL) {
-        const char *label = tn__tool_text(holder, "label", "");
+        const char *label = tn__json_text(holder, "label", "");
         tn__cmd_print(stdout, "; held by %s at %s", *label == '\0' ? "a client" : label,
-                      tn__tool_text(holder, "address", "?"));
+                      tn__json_text(holder, "address", "?"));
     }
     tn__cmd_print(stdout, "\n");
 }

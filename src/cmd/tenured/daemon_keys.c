@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cmd/cmd_keys.h"
+#include "client/http/key_files.h"
 #include "flags/messages.h"
 
 struct key_credential {

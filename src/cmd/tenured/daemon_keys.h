@@ -1,6 +1,6 @@
 /* The key files that tenured.service gives to tenured as credentials.
  *
- * A change of the key renames the files in /etc/tenure (cmd_keys.h), and the drop-ins name them as
+ * A change of the key renames the files in /etc/tenure (key_files.h), and the drop-ins name them as
  * they were at the last `tenure setup`. A machine may reboot in between. So the unit passes all
  * three files, with a lone newline for a missing one, and the options follow the renaming. */
 #ifndef TN_CMD_DAEMON_KEYS_H

@@ -15,9 +15,10 @@
  * committed slot may be before the change. */
 static json_t *poll_members(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer = {0};
-    int result = tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/members?ask=1", NULL,
-                                    tn__clock_now() + tool->timeout, &answer);
+    struct tn__call_answer answer = {0};
+    int result =
+        tn__call_endpoint(&tool->caller.nodes[tool->caller.current], "GET", "/v1/members?ask=1",
+                          NULL, tn__clock_now() + tool->caller.timeout, &answer);
     if (result != TN_OK || json_object_get(answer.json, "committed") == NULL) {
         json_decref(answer.json);
         return NULL;
@@ -28,7 +29,7 @@ static json_t *poll_members(struct tn__tool *tool)
 /* A witness has no store, and serves no locks. */
 static bool is_behind(const json_t *member, json_int_t slot)
 {
-    return !tn__tool_flag(member, "witness") && tn__tool_number(member, "applied", -1) < slot;
+    return !tn__json_flag(member, "witness") && tn__json_number(member, "applied", -1) < slot;
 }
 
 static bool expects_reply(const json_t *answer, json_int_t slot)
@@ -36,7 +37,7 @@ static bool expects_reply(const json_t *answer, json_int_t slot)
     const json_t *members = json_object_get(answer, "members");
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *member = json_array_get(members, i);
-        if (is_behind(member, slot) && tn__tool_flag(member, "connected")) {
+        if (is_behind(member, slot) && tn__json_flag(member, "connected")) {
             return true;
         }
     }
@@ -45,13 +46,13 @@ static bool expects_reply(const json_t *answer, json_int_t slot)
 
 static void warn_of_member(const json_t *member, const char *subject)
 {
-    const char *state = !tn__tool_flag(member, "connected")          ? "is not connected"
+    const char *state = !tn__json_flag(member, "connected")          ? "is not connected"
                         : json_object_get(member, "applied") == NULL ? "does not answer"
                                                                      : "has not applied this yet";
     tn__cmd_print(stderr,
                   "%stenure: warning: member %s %s. Until it has caught up, it may accept %s and "
                   "renew its locks. Repair or stop that member: see tenure status\n",
-                  tn__journal_stderr(TN_LEVEL_WARNING), tn__tool_text(member, "name", "?"), state,
+                  tn__journal_stderr(TN_LEVEL_WARNING), tn__json_text(member, "name", "?"), state,
                   subject);
 }
 
@@ -61,7 +62,7 @@ json_t *tn__tool_await_applied(struct tn__tool *tool, const char *subject)
     if (answer == NULL) {
         return NULL;
     }
-    json_int_t slot = tn__tool_number(answer, "committed", 0);
+    json_int_t slot = tn__json_number(answer, "committed", 0);
     tn_time end = tn__clock_now() + WAIT_NS;
     while (expects_reply(answer, slot) && tn__clock_now() < end) {
         (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);

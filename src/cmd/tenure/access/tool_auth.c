@@ -14,17 +14,17 @@
 #include "cmd/tenure/calls/tool_waiting.h"
 
 #define NAME_BYTES_MAX 255
-#define PASSWORD_BYTES_MAX 511
 
 struct credentials {
     char name[NAME_BYTES_MAX + 1];
-    char password[PASSWORD_BYTES_MAX + 1];
+    char password[TN_LOGIN_PASSWORD_BYTES_MAX + 1];
 };
 
 /* ---- Passwords ------------------------------------------------------------------------------- */
 
 /* Read a line from the terminal, without showing it. Standard input may have a value. */
-static bool ask(const char *question, const char *name, char password[PASSWORD_BYTES_MAX + 1])
+static bool ask(const char *question, const char *name,
+                char password[TN_LOGIN_PASSWORD_BYTES_MAX + 1])
 {
     struct termios shown;
     struct termios hidden;
@@ -43,7 +43,7 @@ static bool ask(const char *question, const char *name, char password[PASSWORD_B
     fprintf(terminal, "%s%s: ", question, visible);
     fflush(terminal);
     tn__waiting_mute(true);
-    bool is_read = fgets(password, PASSWORD_BYTES_MAX + 1, terminal) != NULL;
+    bool is_read = fgets(password, TN_LOGIN_PASSWORD_BYTES_MAX + 1, terminal) != NULL;
     tn__waiting_mute(false);
     tcsetattr(fileno(terminal), TCSAFLUSH, &shown);
     fprintf(terminal, "\n");
@@ -61,24 +61,6 @@ static bool has_terminal(void)
     return terminal >= 0;
 }
 
-/* Read byte by byte, so that the rest of standard input stays for the command. NULL, or the
- * fault. */
-static const char *read_line(int file, char password[PASSWORD_BYTES_MAX + 1])
-{
-    size_t length = 0;
-    char byte;
-    ssize_t count;
-    while ((count = read(file, &byte, 1)) == 1 && byte != '\n') {
-        if (length == PASSWORD_BYTES_MAX || byte == '\0') {
-            return "the line is too long, or is no text";
-        }
-        password[length++] = byte;
-    }
-    length -= length > 0 && password[length - 1] == '\r' ? 1 : 0;
-    password[length] = '\0';
-    return count < 0 ? strerror(errno) : length == 0 ? "the line is empty or missing" : NULL;
-}
-
 /* The next line of --password-file. The file stays open, because a pipe can be read only once. */
 static bool read_from_file(const struct tn__tool *tool, const char *path,
                            struct credentials *credentials)
@@ -87,7 +69,8 @@ static bool read_from_file(const struct tn__tool *tool, const char *path,
     if (file < 0) {
         file = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     }
-    const char *fault = file < 0 ? strerror(errno) : read_line(file, credentials->password);
+    const char *fault =
+        file < 0 ? strerror(errno) : tn__login_read_password(file, credentials->password);
     if (fault != NULL) {
         tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--password-file: %s has no password for %s: %s",
                       path, credentials->name, fault);
@@ -110,12 +93,12 @@ static bool take_password(const struct tn__tool *tool, bool is_new, struct crede
     if (path != NULL) {
         return read_from_file(tool, path, credentials);
     }
-    char again[PASSWORD_BYTES_MAX + 1];
+    char again[TN_LOGIN_PASSWORD_BYTES_MAX + 1];
     bool asks = has_terminal();
     bool is_read = asks ? ask("Password of ", credentials->name, credentials->password) &&
                               (!is_new || ask("The same again", "", again))
                         : !is_input_taken(&tool->options) &&
-                              read_line(STDIN_FILENO, credentials->password) == NULL;
+                              tn__login_read_password(STDIN_FILENO, credentials->password) == NULL;
     if (!is_read) {
         tn__tool_fail(
             tool, TN_CMD_USAGE, "usage", "%s: give --password-file FILE, or write %s:PASSWORD",
@@ -141,7 +124,8 @@ static bool take_credentials(const struct tn__tool *tool, const char *text, bool
 {
     size_t name_bytes = strcspn(text, ":");
     const char *password = text + name_bytes;
-    if (name_bytes == 0 || name_bytes > NAME_BYTES_MAX || strlen(password) > PASSWORD_BYTES_MAX) {
+    if (name_bytes == 0 || name_bytes > NAME_BYTES_MAX ||
+        strlen(password) > TN_LOGIN_PASSWORD_BYTES_MAX) {
         tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                       "write NAME:PASSWORD, with at most 255 bytes before the colon");
         return false;
@@ -164,35 +148,35 @@ static bool take_credentials(const struct tn__tool *tool, const char *text, bool
 /* ---- Logins ---------------------------------------------------------------------------------- */
 
 struct login {
-    struct tn__http_login http; /* the first member; tool->tls.login points to it */
+    struct tn__http_login http; /* the first member; tool->caller.tls.login points to it */
     struct tn__tool *tool;
     const char *user; /* NAME[:PASSWORD] */
     bool has_failed;  /* there is no password, and the user has got that message */
 };
 
-/* Set tool->user. The password is read only once. False after a complaint. */
+/* Set tool->caller.user. The password is read only once. False after a complaint. */
 static bool load_credentials(struct login *login)
 {
     struct credentials credentials;
     struct tn__tool *tool = login->tool;
-    if (tool->user == NULL && !login->has_failed) {
+    if (tool->caller.user == NULL && !login->has_failed) {
         login->has_failed = !take_credentials(tool, login->user, false, &credentials);
-        tool->user = login->has_failed ? NULL : make_login(&credentials);
+        tool->caller.user = login->has_failed ? NULL : make_login(&credentials);
     }
-    return tool->user != NULL;
+    return tool->caller.user != NULL;
 }
 
 static char *make_login_request(void *context)
 {
     struct login *login = context;
-    return load_credentials(login) ? json_dumps(login->tool->user, JSON_COMPACT) : NULL;
+    return load_credentials(login) ? json_dumps(login->tool->caller.user, JSON_COMPACT) : NULL;
 }
 
 /* The tool's login, which is made at the first call. NULL after a complaint. */
 static struct login *attach_login(struct tn__tool *tool, const char *user)
 {
-    if (tool->tls.login != NULL) {
-        return tool->tls.login->context;
+    if (tool->caller.tls.login != NULL) {
+        return tool->caller.tls.login->context;
     }
     struct login *login = calloc(1, sizeof(*login));
     if (login == NULL) {
@@ -203,13 +187,7 @@ static struct login *attach_login(struct tn__tool *tool, const char *user)
     login->http.context = login;
     login->tool = tool;
     login->user = user;
-    tool->tls.login = &login->http;
-    /* A member may advertise an http:// URL, although all endpoints have TLS. */
-    login->http.needs_tls = true;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        tool->nodes[i].tls.login = &login->http;
-        login->http.needs_tls = login->http.needs_tls && tool->nodes[i].secure;
-    }
+    tn__caller_attach_login(&tool->caller, &login->http);
     return login;
 }
 
@@ -220,6 +198,8 @@ bool tn__tool_prepare_login(struct tn__tool *tool)
     if (user == NULL) {
         return true;
     }
+    tool->caller.has_password =
+        strchr(user, ':') != NULL || tn__flag_given(options, "password-file");
     struct login *login = attach_login(tool, user);
     /* A person types the password now, and not while the time of a request runs. A user from the
      * environment is for all commands, and its password is asked for only if it is needed. */
@@ -230,21 +210,13 @@ bool tn__tool_prepare_login(struct tn__tool *tool)
 
 bool tn__tool_load_password(struct tn__tool *tool)
 {
-    return tool->tls.login == NULL || load_credentials(tool->tls.login->context);
-}
-
-bool tn__tool_has_password(const struct tn__tool *tool)
-{
-    const char *user = tn__flag_text(&tool->options, "user");
-    return tool->user != NULL ||
-           (user != NULL &&
-            (strchr(user, ':') != NULL || tn__flag_given(&tool->options, "password-file")));
+    return tool->caller.tls.login == NULL || load_credentials(tool->caller.tls.login->context);
 }
 
 void tn__tool_resume_login(struct tn__tool *tool, const char *token)
 {
-    if (tool->tls.login != NULL) {
-        struct login *login = tool->tls.login->context;
+    if (tool->caller.tls.login != NULL) {
+        struct login *login = tool->caller.tls.login->context;
         login->has_failed = strchr(login->user, ':') == NULL;
         snprintf(login->http.token, sizeof(login->http.token), "%s", token);
     }
@@ -255,39 +227,10 @@ static bool says_auth_is_off(const json_t *answer)
     return tn__reason_of(answer) == TN_REFUSED_AUTH_OFF;
 }
 
-static bool says_there_are_no_users(const json_t *answer)
-{
-    return says_auth_is_off(answer) || tn__reason_of(answer) == TN_REFUSED_NOT_FOUND;
-}
-
-int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time deadline,
-                      struct tn__tool_answer *answer)
-{
-    tool->tls.login->token[0] = '\0';
-    int result = tn__tool_call_node(node, "POST", TN_HTTP_LOGIN_PATH, json_incref(tool->user),
-                                    deadline, answer);
-    if (result != TN_OK || answer->status != 200) {
-        if (says_there_are_no_users(answer->json)) {
-            json_object_clear(answer->json);
-            answer->status = 200;
-        }
-        return result;
-    }
-    const char *token = tn__tool_text(answer->json, "token", NULL);
-    if (token != NULL && tn__http_login_keep(tool->tls.login, token)) {
-        return TN_OK;
-    }
-    json_decref(answer->json);
-    answer->json = NULL;
-    snprintf(node->why, sizeof(node->why), "%s answers a login without a usable token",
-             node->endpoint);
-    return TN_ERROR_MALFORMED;
-}
-
 /* `is_harmless`: may the command go on without a token after this refusal? */
 static int log_in(struct tn__tool *tool, const char *option, bool (*is_harmless)(const json_t *))
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const char *user = tn__flag_text(&tool->options, option);
     if (user == NULL) {
         return TN_CMD_DONE;
@@ -297,17 +240,17 @@ static int log_in(struct tn__tool *tool, const char *option, bool (*is_harmless)
     if (login == NULL || !load_credentials(login)) {
         return login == NULL ? TN_CMD_FAILED : TN_CMD_USAGE;
     }
-    if (tn__tool_call(tool, "POST", TN_HTTP_LOGIN_PATH, json_incref(tool->user), NULL, &answer,
-                      &status) != TN_OK) {
+    if (tn__tool_call(tool, "POST", TN_HTTP_LOGIN_PATH, json_incref(tool->caller.user), NULL,
+                      &answer, &status) != TN_OK) {
         return status;
     }
-    const char *token = tn__tool_text(answer.json, "token", NULL);
+    const char *token = tn__json_text(answer.json, "token", NULL);
     if (token == NULL && !is_harmless(answer.json)) {
         return tn__tool_store_refused(tool, TN_HTTP_LOGIN_PATH, answer.json);
     }
     bool is_kept = tn__http_login_keep(&login->http, token != NULL ? token : "");
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        tool->nodes[i].token = token != NULL ? login->http.token : NULL;
+    for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
+        tool->caller.nodes[i].token = token != NULL ? login->http.token : NULL;
     }
     json_decref(answer.json);
     return is_kept ? TN_CMD_DONE
@@ -320,15 +263,10 @@ int tn__tool_login(struct tn__tool *tool, const char *option)
     return log_in(tool, option, says_auth_is_off);
 }
 
-bool tn__tool_must_log_in_first(const struct tn__tool *tool)
-{
-    return tn__http_has_certificate(&tool->tls) && tn__tool_has_password(tool);
-}
-
 int tn__tool_log_in_first(struct tn__tool *tool)
 {
-    return tn__tool_must_log_in_first(tool) ? log_in(tool, "user", says_there_are_no_users)
-                                            : TN_CMD_DONE;
+    return tn__caller_must_log_in_first(&tool->caller) ? log_in(tool, "user", tn__login_is_needless)
+                                                       : TN_CMD_DONE;
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */
@@ -336,7 +274,7 @@ int tn__tool_log_in_first(struct tn__tool *tool)
 /* Print the answer with --json, and nothing without it. */
 static int change(struct tn__tool *tool, const char *path, json_t *body)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_change(tool, path, body, &answer);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(answer.json);
@@ -349,7 +287,7 @@ static int change(struct tn__tool *tool, const char *path, json_t *body)
 /* Print the names of a list, one a line. */
 static int show_names(struct tn__tool *tool, const char *path, json_t *body, const char *list)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const json_t *name;
     size_t i;
     int status = tn__tool_ask(tool, path, body, &answer);
@@ -373,7 +311,7 @@ static int show_names(struct tn__tool *tool, const char *path, json_t *body, con
 
 static int show_status(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask(tool, "/v3/auth/status", json_object(), &answer);
     if (status != TN_CMD_DONE) {
         return status;
@@ -383,7 +321,7 @@ static int show_status(struct tn__tool *tool)
         return status;
     }
     tn__cmd_print(stdout, "%s\n",
-                  tn__tool_flag(answer.json, "enabled")
+                  tn__json_flag(answer.json, "enabled")
                       ? "on: clients need a user with permissions"
                       : "off: every client may read and write all keys");
     json_decref(answer.json);
@@ -466,22 +404,22 @@ static const char *const rights[][2] = {
     {"read", "READ"}, {"write", "WRITE"}, {"readwrite", "READWRITE"}};
 
 /* In a range it stands for the first key, or for no end. */
-static bool is_lone_zero(struct tn__tool_bytes bytes)
+static bool is_lone_zero(struct tn__json_bytes bytes)
 {
     return bytes.count == 1 && bytes.at[0] == '\0';
 }
 
 static void print_permission(const json_t *permission)
 {
-    const char *type = tn__tool_text(permission, "permType", "READ");
-    const char *end = tn__tool_text(permission, "range_end", "");
-    struct tn__tool_bytes key = tn__tool_decode(permission, "key");
-    struct tn__tool_bytes last = tn__tool_decode(permission, "range_end");
-    json_t *prefix = tn__tool_range(key.at, is_lone_zero(key) ? 0 : key.count, true);
+    const char *type = tn__json_text(permission, "permType", "READ");
+    const char *end = tn__json_text(permission, "range_end", "");
+    struct tn__json_bytes key = tn__json_decode(permission, "key");
+    struct tn__json_bytes last = tn__json_decode(permission, "range_end");
+    json_t *prefix = tn__json_range(key.at, is_lone_zero(key) ? 0 : key.count, true);
     for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++) {
         type = strcmp(type, rights[i][1]) == 0 ? rights[i][0] : type;
     }
-    bool is_prefix = strcmp(end, tn__tool_text(prefix, "range_end", "")) == 0;
+    bool is_prefix = strcmp(end, tn__json_text(prefix, "range_end", "")) == 0;
     tn__cmd_print(stdout, "%-10s ", type);
     if (!is_lone_zero(key)) {
         tn__tool_print_bytes(key.at, key.count);
@@ -498,7 +436,7 @@ static void print_permission(const json_t *permission)
 
 static int show_role(struct tn__tool *tool, const char *role)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const json_t *permission;
     size_t i;
     int status = tn__tool_ask(tool, "/v3/auth/role/get", json_pack("{s:s}", "role", role), &answer);
@@ -550,10 +488,10 @@ int tn__tool_role(struct tn__tool *tool)
     }
     if (count == 4 && strcmp(action, "grant") == 0) {
         return grant(tool, role, tool->options.arguments[2],
-                     tn__tool_range(key, strlen(key), prefix));
+                     tn__json_range(key, strlen(key), prefix));
     }
     if (count == 3 && strcmp(action, "revoke") == 0) {
-        json_t *request = tn__tool_range(key, strlen(key), prefix);
+        json_t *request = tn__json_range(key, strlen(key), prefix);
         json_object_set_new(request, "role", json_string(role));
         return change(tool, "/v3/auth/role/revoke", request);
     }

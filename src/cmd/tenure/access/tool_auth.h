@@ -5,7 +5,7 @@
 #include "cmd/tenure/tool.h"
 
 /*
- * If --user is given, add that user to tool->tls, which holds all credentials for new connections.
+ * If --user is given, add that user to tool->caller.tls, which holds all credentials for new connections.
  * A connection then logs in when a member demands it. This function sends no request, so a command
  * that needs no login still works without a quorum. False: an error was reported.
  */
@@ -14,22 +14,9 @@ bool tn__tool_prepare_login(struct tn__tool *tool);
 /* If --user is given, read its password now. False: an error was reported. */
 bool tn__tool_load_password(struct tn__tool *tool);
 
-/* Can the tool log in without reading a terminal or standard input? */
-bool tn__tool_has_password(const struct tn__tool *tool);
-
-/* Has the tool both a password and a certificate? A member accepts the certificate's user, and
- * demands no login. So the tool must log in before a request whose rights depend on the user. */
-bool tn__tool_must_log_in_first(const struct tn__tool *tool);
-
-/* Log in now if tn__tool_must_log_in_first(), unless the member has no store. Returns the status of
+/* Log in now if tn__caller_must_log_in_first(), unless the member has no store. Returns the status of
  * tn__tool_login(). */
 int tn__tool_log_in_first(struct tn__tool *tool);
-
-/* Log in at one endpoint with the password of tn__tool_load_password(), and keep the token for all
- * endpoints. Prints nothing. Errors: as tn__tool_call_node(). The answer has the status 200 if the
- * login has succeeded, if authentication is off, or if the member has no store. */
-int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time deadline,
-                      struct tn__tool_answer *answer);
 
 /* Go on with the token of another process. No password is read from here on. */
 void tn__tool_resume_login(struct tn__tool *tool, const char *token);

@@ -12,13 +12,14 @@
 #include <openssl/pkcs12.h>
 
 #include "base/base64.h"
-#include "cmd/cmd_keys.h"
+#include "client/calls/unit_settings.h"
+#include "client/http/key_files.h"
 #include "cmd/tenure/access/tool_files.h"
 #include "cmd/tenure/access/tool_records.h"
 #include "cmd/tenure/access/tool_replaced.h"
 #include "cmd/tenure/access/tool_rights.h"
-#include "cmd/tenure/access/tool_settings.h"
 #include "net/derived.h"
+#include "os/process.h"
 
 /* No file of a member has one of these names, so --out may be any directory. */
 #define CA_NAME "cluster-ca.pem"
@@ -154,7 +155,7 @@ static void show_usage(const struct client *client)
                                  "key", key, "password", password));
         return;
     }
-    const char *at = tn__flag_cut_scheme(tool->nodes[tool->current].endpoint);
+    const char *at = tn__flag_cut_scheme(tool->caller.nodes[tool->caller.current].endpoint);
     tn__cmd_print(stdout, "The certificate of %s is in %s. ", client->user, client->directory);
     if (client->owner == geteuid()) {
         tn__cmd_print(stdout, "Give that directory to the client's account.\n");
@@ -367,8 +368,9 @@ int tn__tool_cert(struct tn__tool *tool)
     }
     char why[TN_HTTP_WHY_BYTES];
     struct tn__derived_keys keys;
-    int status = tn__cmd_keys_read(&keys, file != NULL ? file : TN_CLUSTER_KEY_FILE,
-                                   TN_SIGNER_NEWEST, why, sizeof(why))
+    tn__process_forbid_core_dumps();
+    int status = tn__key_files_read(&keys, file != NULL ? file : TN_CLUSTER_KEY_FILE,
+                                    TN_SIGNER_NEWEST, why, sizeof(why))
                      ? issue(&client, &keys, stage == TN_STAGE_ALLOW || stage == TN_STAGE_PREFER)
                      : tn__tool_fail(tool, TN_CMD_FAILED, "key", "%s", why);
     tn__derived_keys_forget(&keys);

@@ -35,15 +35,15 @@ struct tn__record_id tn__record_id_of(uint64_t id)
 /* Has the cluster reached the feature level of the records? */
 static int find_level(struct tn__tool *tool, bool *is_reached)
 {
-    struct tn__tool_answer answer = {0};
-    const struct tn__tool_request request = {.method = "GET", .path = "/v1/status"};
+    struct tn__call_answer answer = {0};
+    const struct tn__call_request request = {.method = "GET", .path = "/v1/status"};
     int status = tn__tool_ensure_login(tool);
     *is_reached = false;
     status = status == TN_CMD_DONE ? tn__tool_request(tool, &request, &answer) : status;
     if (status != TN_CMD_DONE || answer.status != 200) {
         return status != TN_CMD_DONE ? status : tn__tool_refused(tool, &answer);
     }
-    *is_reached = tn__tool_number(json_object_get(answer.json, "feature_level"), "used", 0) >=
+    *is_reached = tn__json_number(json_object_get(answer.json, "feature_level"), "used", 0) >=
                   TN_FEATURE_CERTIFICATES;
     json_decref(answer.json);
     return TN_CMD_DONE;
@@ -85,8 +85,8 @@ int tn__records_prepare(struct tn__tool *tool, struct tn__derived_terms *terms)
 
 int tn__records_find_store(struct tn__tool *tool, bool *has_store)
 {
-    struct tn__tool_answer answer = {0};
-    const struct tn__tool_request request = {
+    struct tn__call_answer answer = {0};
+    const struct tn__call_request request = {
         .method = "POST", .path = "/v3/auth/status", .text = "{}"};
     int status = tn__tool_ensure_login(tool);
     status = status == TN_CMD_DONE ? tn__tool_request(tool, &request, &answer) : status;
@@ -113,7 +113,7 @@ int tn__records_add(struct tn__tool *tool, const char *user, struct tn__derived_
                              "the operating system gives no randomness");
     }
     id = id >> 2 | UINT64_C(1) << 62; /* positive, and with 16 digits in each program's output */
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     status = tn__tool_change(tool, "/v3/auth/certificate/issue",
                              json_pack("{s:s, s:o, s:s*, s:o, s:o}", "user", user, "id",
                                        decimal(id), "label", tn__flag_text(&tool->options, "label"),
@@ -130,7 +130,7 @@ int tn__records_add(struct tn__tool *tool, const char *user, struct tn__derived_
 /* The caller releases `*response`. */
 static int fetch_records(struct tn__tool *tool, json_t **response)
 {
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     int status =
         require_level(tool, "the list of certificates",
                       ". A member that has no key-value store has no such list: see SECURITY.md");
@@ -143,12 +143,12 @@ static int fetch_records(struct tn__tool *tool, json_t **response)
 
 static struct tn__record_id id_of(const json_t *record)
 {
-    return tn__record_id_of(strtoull(tn__tool_text(record, "id", "0"), NULL, 10));
+    return tn__record_id_of(strtoull(tn__json_text(record, "id", "0"), NULL, 10));
 }
 
 static bool is_of_user(const json_t *record, const char *user)
 {
-    return user == NULL || strcmp(tn__tool_text(record, "user", ""), user) == 0;
+    return user == NULL || strcmp(tn__json_text(record, "user", ""), user) == 0;
 }
 
 struct date {
@@ -159,7 +159,7 @@ struct date {
 static struct date date_of(const json_t *record, const char *field)
 {
     struct date date = {""};
-    time_t seconds = (time_t)tn__tool_integer(record, field);
+    time_t seconds = (time_t)tn__json_integer(record, field);
     struct tm parts;
     if (seconds != 0 && gmtime_r(&seconds, &parts) != NULL) {
         (void)strftime(date.text, sizeof(date.text), "%Y-%m-%dT%H:%M:%SZ", &parts);
@@ -174,7 +174,7 @@ static const char *or_else(const char *text, const char *otherwise)
 
 static bool has_expired(const json_t *record)
 {
-    uint64_t end = (uint64_t)tn__tool_integer(record, "expires_at");
+    uint64_t end = (uint64_t)tn__json_integer(record, "expires_at");
     return end != 0 && end <= tn__clock_calendar();
 }
 
@@ -300,7 +300,7 @@ static bool resembles_id(const char *word, const char *id)
 static bool may_be_meant(const json_t *record, const char *word)
 {
     const struct tn__record_id id = id_of(record);
-    const char *label = tn__tool_text(record, "label", NULL);
+    const char *label = tn__json_text(record, "label", NULL);
     return is_of_user(record, word) || resembles_id(word, id.text) ||
            (label != NULL && strcasecmp(label, word) == 0);
 }
@@ -320,12 +320,12 @@ static int refuse_id(struct tn__tool *tool, const json_t *records, const char *u
 
 static int revoke_record(struct tn__tool *tool, const json_t *record)
 {
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     const struct shown user = shown_field(record, "user");
     const struct tn__record_id id = id_of(record);
     int status = tn__tool_change(tool, "/v3/auth/certificate/revoke",
                                  json_pack("{s:O*, s:s}", "user", json_object_get(record, "user"),
-                                           "id", tn__tool_text(record, "id", "0")),
+                                           "id", tn__json_text(record, "id", "0")),
                                  &answer);
     json_decref(answer.json);
     if (status != TN_CMD_DONE) {

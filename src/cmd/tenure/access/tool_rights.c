@@ -17,7 +17,7 @@ struct requests {
 
 static void change(struct requests *requests, const char *path, json_t *body)
 {
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     if (requests->status == TN_CMD_DONE) {
         requests->status = tn__tool_change(requests->tool, path, json_incref(body), &answer);
     }
@@ -28,7 +28,7 @@ static void change(struct requests *requests, const char *path, json_t *body)
 /* The caller releases the answer. NULL after a failure. */
 static json_t *query(struct requests *requests, const char *path, json_t *body)
 {
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     if (requests->status == TN_CMD_DONE) {
         requests->status = tn__tool_ask(requests->tool, path, json_incref(body), &answer);
     }
@@ -78,7 +78,7 @@ static const struct tn__flag_value *values_of(const struct tn__tool *tool, const
 
 static bool has_same(const json_t *one, const json_t *other, const char *field)
 {
-    return strcmp(tn__tool_text(one, field, ""), tn__tool_text(other, field, "")) == 0;
+    return strcmp(tn__json_text(one, field, ""), tn__json_text(other, field, "")) == 0;
 }
 
 /* A grant replaces the role's permission for the same range. May the role write there? */
@@ -90,7 +90,7 @@ static bool may_write(struct requests *requests, const char *role, const json_t 
     for (size_t i = 0; i < json_array_size(permissions) && !may; i++) {
         const json_t *permission = json_array_get(permissions, i);
         may = has_same(permission, range, "key") && has_same(permission, range, "range_end") &&
-              strstr(tn__tool_text(permission, "permType", "READ"), "WRITE") != NULL;
+              strstr(tn__json_text(permission, "permType", "READ"), "WRITE") != NULL;
     }
     json_decref(answer);
     return may;
@@ -107,7 +107,7 @@ static void grant_prefixes(struct requests *requests, const char *user, const ch
         change(requests, "/v3/auth/role/add", json_pack("{s:s}", "name", role));
     }
     for (uint32_t i = 0; i < prefixes->count; i++) {
-        json_t *range = tn__tool_range(prefixes->texts[i], strlen(prefixes->texts[i]), true);
+        json_t *range = tn__json_range(prefixes->texts[i], strlen(prefixes->texts[i]), true);
         const char *type = writes || may_write(requests, role, range) ? "READWRITE" : "READ";
         json_object_set_new(range, "permType", json_string(type));
         change(requests, "/v3/auth/role/grant",
@@ -119,7 +119,7 @@ static void grant_prefixes(struct requests *requests, const char *user, const ch
 static void enable_authentication(struct requests *requests, bool is_moving)
 {
     json_t *state = query(requests, "/v3/auth/status", json_object());
-    bool is_enabled = tn__tool_flag(state, "enabled");
+    bool is_enabled = tn__json_flag(state, "enabled");
     json_decref(state);
     if (is_enabled) {
         return;

@@ -17,12 +17,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/cmd_keys.h"
+#include "client/calls/unit_settings.h"
+#include "client/http/key_files.h"
 #include "cmd/tenure/access/tool_files.h"
 #include "cmd/tenure/data/tool_restore.h"
-#include "cmd/tenure/access/tool_settings.h"
 #include "flags/etcd_flags.h"
 #include "os/file_posix.h"
+#include "os/process.h"
 #include "start/directory.h"
 
 #define DATA_DIRECTORY "/var/lib/tenure"
@@ -263,7 +264,8 @@ static const char *check_keys(const struct setup *setup, char *why, size_t why_s
                          : NULL;
     }
     struct tn__derived_keys keys = {0};
-    bool is_read = tn__cmd_keys_read(&keys, TN_CLUSTER_KEY_FILE, TN_SIGNER_CURRENT, why, why_size);
+    tn__process_forbid_core_dumps();
+    bool is_read = tn__key_files_read(&keys, TN_CLUSTER_KEY_FILE, TN_SIGNER_CURRENT, why, why_size);
     bool has_two = keys.count == 2;
     tn__derived_keys_forget(&keys);
     if (!is_read) {

@@ -352,8 +352,8 @@ static bool open_one(struct bench *bench, struct connection *connection)
     struct tn__tool_grpc *grpc = &connection->grpc;
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                                 .data.ptr = connection};
-    int error = tn__tool_grpc_open(grpc, tool->nodes[connection->endpoint].endpoint, &tool->tls,
-                                   tn__clock_now() + tool->timeout);
+    int error = tn__tool_grpc_open(grpc, tool->caller.nodes[connection->endpoint].endpoint,
+                                   &tool->caller.tls, tn__clock_now() + tool->caller.timeout);
     if (error != TN_OK) {
         snprintf(bench->why, sizeof(bench->why), "%s", grpc->http.why);
     }
@@ -423,7 +423,7 @@ static bool turn(struct bench *bench)
     int count = epoll_wait(bench->epoll, events, EVENTS_MAX, wait_ms);
     bool all_rest = bench->resting != NULL && bench->begun == bench->done;
     bench->heard_at = count > 0 || all_rest ? tn__clock_now() : bench->heard_at;
-    if (tn__clock_now() - bench->heard_at > bench->tool->timeout) {
+    if (tn__clock_now() - bench->heard_at > bench->tool->caller.timeout) {
         snprintf(bench->why, sizeof(bench->why), "no request is answered any more");
         return false;
     }
@@ -439,7 +439,7 @@ static bool turn(struct bench *bench)
 static bool open_clients(struct bench *bench)
 {
     for (uint32_t i = 0; i < bench->connections_count; i++) {
-        bench->connections[i].endpoint = i % bench->tool->nodes_count;
+        bench->connections[i].endpoint = i % bench->tool->caller.nodes_count;
         if (!open_one(bench, &bench->connections[i])) {
             return false;
         }
@@ -457,7 +457,7 @@ static bool open_watches(struct bench *bench)
 {
     static const char first[] = KEYS_PREFIX;
     char end[] = KEYS_PREFIX;
-    uint32_t nodes_count = bench->tool->nodes_count;
+    uint32_t nodes_count = bench->tool->caller.nodes_count;
     uint32_t created = 0;
     end[strlen(end) - 1] += 1;
     struct tn__etcd_watch_create_request create = {
@@ -518,12 +518,12 @@ static bool run(struct bench *bench, enum operation operation, tn_time end)
 static bool grant_leases(struct bench *bench)
 {
     for (uint32_t i = 0; i < bench->clients_count; i++) {
-        struct tn__tool_answer answer;
+        struct tn__call_answer answer;
         if (tn__tool_change(bench->tool, "/v3/lease/grant", json_pack("{s:i}", "TTL", 60),
                             &answer) != TN_CMD_DONE) {
             return false;
         }
-        bench->clients[i].lease = tn__tool_integer(answer.json, "ID");
+        bench->clients[i].lease = tn__json_integer(answer.json, "ID");
         json_decref(answer.json);
     }
     return true;
@@ -537,7 +537,7 @@ static void close_all(struct bench *bench)
     for (uint32_t i = 0; i < bench->connections_count; i++) {
         tn__tool_grpc_close(&bench->connections[i].grpc);
     }
-    for (uint32_t i = 0; i < bench->tool->nodes_count; i++) {
+    for (uint32_t i = 0; i < bench->tool->caller.nodes_count; i++) {
         tn__tool_call_clear(&bench->watches[i].call);
         tn__tool_grpc_close(&bench->watches[i].connection.grpc);
     }
@@ -614,9 +614,9 @@ static int measure(struct bench *bench, enum operation operation)
 
 int tn__tool_bench_clear(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_change(tool, "/v3/kv/deleterange",
-                                 tn__tool_range(KEYS_PREFIX, strlen(KEYS_PREFIX), true), &answer);
+                                 tn__json_range(KEYS_PREFIX, strlen(KEYS_PREFIX), true), &answer);
     if (status == TN_CMD_DONE) {
         json_decref(answer.json);
     }
@@ -627,20 +627,20 @@ int tn__tool_bench_clear(struct tn__tool *tool)
  * only the witnesses are: the fault of the others is reported when the connections are opened. */
 static int keep_serving(struct tn__tool *tool)
 {
-    bool serves[TN_TOOL_ENDPOINTS_MAX] = {0};
+    bool serves[TN_CALL_ENDPOINTS_MAX] = {0};
     bool has_server = false;
-    tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        tn_time deadline = tn__http_share(end, tool->nodes_count - i);
-        serves[i] = tn__tool_probe(&tool->nodes[i], deadline) == TN_ANSWER_FINAL;
+    tn_time end = tn__clock_now() + tool->caller.timeout;
+    for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
+        tn_time deadline = tn__http_share(end, tool->caller.nodes_count - i);
+        serves[i] = tn__call_probe(&tool->caller.nodes[i], deadline) == TN_ANSWER_FINAL;
         has_server = has_server || serves[i];
-        tn__http_disconnect(&tool->nodes[i]);
+        tn__http_disconnect(&tool->caller.nodes[i]);
     }
     uint32_t kept = 0;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        struct tn__http *node = &tool->nodes[i];
+    for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
+        struct tn__http *node = &tool->caller.nodes[i];
         if (serves[i] || (!has_server && !node->is_witness)) {
-            memmove(&tool->nodes[kept++], node, sizeof(*node));
+            memmove(&tool->caller.nodes[kept++], node, sizeof(*node));
             continue;
         }
         if (!node->is_witness) {
@@ -648,10 +648,11 @@ static int keep_serving(struct tn__tool *tool)
         }
         tn__http_close(node);
     }
-    tool->nodes_count = kept;
-    tool->current = 0;
-    return kept > 0 ? TN_CMD_DONE
-                    : tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", tool->nodes[0].why);
+    tool->caller.nodes_count = kept;
+    tool->caller.current = 0;
+    return kept > 0
+               ? TN_CMD_DONE
+               : tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", tool->caller.nodes[0].why);
 }
 
 static int run_bench(struct tn__tool *tool)
@@ -679,7 +680,7 @@ static int run_bench(struct tn__tool *tool)
         .connections_count = connections_count,
         .clients = calloc(clients_count, sizeof(struct client)),
         .clients_count = clients_count,
-        .watches = calloc(tool->nodes_count, sizeof(struct watch)),
+        .watches = calloc(tool->caller.nodes_count, sizeof(struct watch)),
         .watchers_count = operation == WATCH ? (uint32_t)tn__flag_number(options, "watchers") : 0,
         .key_bytes = (size_t)tn__flag_number(options, "key-size"),
         .value = {(const uint8_t *)value, value_bytes},

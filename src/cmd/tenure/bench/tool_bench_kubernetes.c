@@ -295,7 +295,7 @@ static bool begin_write(struct play *play, enum kind_name name, tn_time due)
     write->kind = name;
     write->number = number;
     write->due = due;
-    send_request(write, &play->connections[kind->begun++ % play->tool->nodes_count],
+    send_request(write, &play->connections[kind->begun++ % play->tool->caller.nodes_count],
                  "etcdserverpb.KV/Txn", &tn__etcd_txn_request_type, &txn);
     return true;
 }
@@ -378,7 +378,7 @@ static void begin_watcher(struct play *play, uint32_t client, enum kind_name nam
     }
     *watcher = (struct request){
         .take = take_changes, .kind = name, .number = client, .revision = play->revision};
-    send_request(watcher, &play->connections[play->tool->nodes_count + client],
+    send_request(watcher, &play->connections[play->tool->caller.nodes_count + client],
                  "etcdserverpb.Watch/Watch", &tn__etcd_watch_request_type,
                  &(struct tn__etcd_watch_request){.which = 1, .create_request = &create});
 }
@@ -508,7 +508,7 @@ static bool take_turn(struct play *play)
         }
     }
     play->heard_at = count > 0 ? tn__clock_now() : play->heard_at;
-    if (tn__clock_now() - play->heard_at > play->tool->timeout) {
+    if (tn__clock_now() - play->heard_at > play->tool->caller.timeout) {
         give_up(play, "ended", "an answer or event has not come within the time of --timeout");
     }
     return play->end == NULL;
@@ -521,8 +521,9 @@ static void connect_all(struct play *play)
         struct tn__tool_grpc *grpc = &play->connections[i];
         struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                                     .data.ptr = grpc};
-        if (tn__tool_grpc_open(grpc, tool->nodes[i % tool->nodes_count].endpoint, &tool->tls,
-                               tn__clock_now() + tool->timeout) != TN_OK) {
+        if (tn__tool_grpc_open(grpc, tool->caller.nodes[i % tool->caller.nodes_count].endpoint,
+                               &tool->caller.tls,
+                               tn__clock_now() + tool->caller.timeout) != TN_OK) {
             give_up(play, "unreachable", "%s", grpc->http.why);
         } else if (epoll_ctl(play->epoll, EPOLL_CTL_ADD, grpc->http.socket, &event) != 0) {
             give_up(play, "failed", "a connection can't be watched: %s", strerror(errno));
@@ -637,7 +638,7 @@ static struct play *make_bench_run(struct tn__tool *tool, double factor, tn_time
     tn__arena_init(&play->arena, &tn__tool_memory, SIZE_MAX);
     play->duration = duration;
     play->epoll = epoll_create1(EPOLL_CLOEXEC);
-    play->connections_count = tool->nodes_count + WATCHING_COUNT + 1;
+    play->connections_count = tool->caller.nodes_count + WATCHING_COUNT + 1;
     play->connections = calloc(play->connections_count, sizeof(*play->connections));
     tn_assert(play->connections != NULL);
     for (enum kind_name name = NODES; name < KINDS_END; name++) {

@@ -11,7 +11,7 @@
 
 #include "base/arena.h"
 #include "base/buffer.h"
-#include "cmd/cmd_http.h"
+#include "client/http/client_http.h"
 #include "etcd/types.h"
 
 extern const struct tn__memory tn__tool_memory;

@@ -6,56 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/base64.h"
 #include "base/feature_level.h"
 #include "cmd/tenure/calls/tool_waiting.h"
-#include "cmd/tenure/cluster/tool_show.h"
-#include "os/clock.h"
 #include "os/journal.h"
 
 /* More than the longest transaction that a server can accept, in base64. */
 #define INPUT_BYTES_MAX (2 * TN_STORE_REQUEST_BYTES_MAX)
-
-/* A member that demands a login serves /version to each user, and explains its refusal. */
-void tn__tool_explain_denial(struct tn__tool *tool, const char *error,
-                             char message[TN_TOOL_MESSAGE_BYTES])
-{
-    struct tn__tool_answer answer;
-    if (tool->tls.certificate_file == NULL) {
-        return;
-    }
-    tn__http_disconnect(&tool->nodes[tool->current]); /* the denial may be a line of a stream */
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/version", NULL,
-                             tn__clock_now() + tool->timeout, &answer);
-    const char *reason = tn__tool_text(answer.json, "message", NULL);
-    if (reason != NULL && (answer.status == 401 || answer.status == 403)) {
-        snprintf(message, TN_TOOL_MESSAGE_BYTES, "%.300s: %.500s", error, reason);
-    }
-    json_decref(answer.json);
-}
-
-/* The member's status names the member whose quota is reached. Releases up to 0.4.0 name none, and
- * give the same error for a full disk. */
-void tn__tool_explain_no_space(struct tn__tool *tool, const char *error,
-                               char message[TN_TOOL_MESSAGE_BYTES])
-{
-    struct tn__tool_answer answer;
-    struct tn__text text;
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/status", NULL,
-                             tn__clock_now() + tool->timeout, &answer);
-    const json_t *alarm = tn__tool_condition(answer.json, TN_CONDITION_NOSPACE);
-    const json_t *disk = tn__tool_condition(answer.json, TN_CONDITION_DISK_FULL);
-    tn__text_init(&text, message, TN_TOOL_MESSAGE_BYTES);
-    tn__text_add(&text, "%.300s: ", error);
-    if (alarm == NULL && disk != NULL) {
-        tn__text_add(&text, "%s", tn__tool_text(disk, "reason", "?"));
-    } else if (json_object_get(alarm, "remedy") != NULL) {
-        tn__text_add(&text, "%s", tn__tool_text(alarm, "reason", "?"));
-    } else {
-        (void)tn__condition_describe(TN_CONDITION_NOSPACE, NULL, &text);
-    }
-    json_decref(answer.json);
-}
 
 /* What to do about a refusal. NULL: the message says all. */
 static const char *advise(enum tn__answer_reason reason)
@@ -120,18 +76,19 @@ static bool needs_root(const char *path)
  * answer. */
 static int complain(struct tn__tool *tool, json_t *error, const char *path, bool is_once)
 {
-    char message[TN_TOOL_MESSAGE_BYTES];
-    const char *text = tn__tool_text(error, "message", "the server refused without a reason");
+    char message[TN_CALL_MESSAGE_BYTES];
+    const char *text = tn__json_text(error, "message", "the server refused without a reason");
     enum tn__answer_reason reason = tn__reason_of(error);
     bool has_cause = json_object_get(error, "cause") != NULL;
     bool is_unserved = reason == TN_REFUSED_TIMED_OUT || reason == TN_REFUSED_NO_LEADER;
     bool is_not_done = has_cause || reason == TN_REFUSED_NO_LEADER || reason == TN_REFUSED_CORRUPT;
     const char *effect = is_once && is_not_done ? "Nothing was done. " : "";
     if (reason == TN_REFUSED_NO_SPACE) {
-        tn__tool_explain_no_space(tool, text, message);
+        tn__caller_explain_no_space(&tool->caller, text, message);
     } else if (has_cause) {
         snprintf(message, sizeof(message), "%.100s: %.400s. %sTry another member",
-                 tool->nodes[tool->current].endpoint, tn__refusal_message(error), effect);
+                 tool->caller.nodes[tool->caller.current].endpoint, tn__refusal_message(error),
+                 effect);
     } else if (reason == TN_REFUSED_NO_USER && tool->side != NULL) {
         snprintf(message, sizeof(message), "%.500s. Authentication is on: give --%s-user NAME",
                  text, tool->side);
@@ -147,11 +104,11 @@ static int complain(struct tn__tool *tool, json_t *error, const char *path, bool
                  text);
     } else if (is_unserved && json_object_get(error, "reason") != NULL) {
         snprintf(message, sizeof(message), "%.100s. %s. The member reports: %.400s", text,
-                 *effect != '\0' ? "Nothing was done" : TN_TOOL_MAY_BE_DONE,
-                 tn__tool_text(error, "reason", ""));
+                 *effect != '\0' ? "Nothing was done" : TN_CALL_MAY_BE_DONE,
+                 tn__json_text(error, "reason", ""));
     } else if (advise(reason) != NULL) {
-        const struct tn__tool_cause cause =
-            is_unserved ? tn__tool_find_cause(tool, "") : (struct tn__tool_cause){""};
+        const struct tn__call_cause cause =
+            is_unserved ? tn__caller_find_cause(&tool->caller, "") : (struct tn__call_cause){""};
         /* The advice for "no leader" guesses the cause, so a known one replaces it. */
         bool is_known = reason == TN_REFUSED_NO_LEADER && cause.text[0] != '\0';
         snprintf(message, sizeof(message), "%.300s%s. %s%s", text, cause.text, effect,
@@ -159,10 +116,10 @@ static int complain(struct tn__tool *tool, json_t *error, const char *path, bool
     } else {
         bool is_in_doubt = is_once && tn__verdict_of(TN_OK, 500, error) == TN_ANSWER_ASK_ANOTHER;
         snprintf(message, sizeof(message), "%.500s%s", text,
-                 is_in_doubt ? ". " TN_TOOL_MAY_BE_DONE : "");
+                 is_in_doubt ? ". " TN_CALL_MAY_BE_DONE : "");
     }
     if (reason == TN_REFUSED_DENIED || (reason == TN_REFUSED_NO_USER && tool->side == NULL)) {
-        tn__tool_explain_denial(tool, text, message);
+        tn__caller_explain_denial(&tool->caller, text, message);
     }
     tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
     int status = reason == TN_REFUSED_TIMED_OUT         ? TN_TOOL_TIMEOUT
@@ -193,11 +150,11 @@ static int require_route(struct tn__tool *tool, const char *path)
     if (level == 0) {
         return TN_CMD_DONE;
     }
-    struct tn__tool_answer answer = {0};
-    const struct tn__tool_request request = {.method = "GET", .path = "/v1/status"};
+    struct tn__call_answer answer = {0};
+    const struct tn__call_request request = {.method = "GET", .path = "/v1/status"};
     int status = tn__tool_request(tool, &request, &answer);
     bool is_known =
-        tn__tool_number(json_object_get(answer.json, "feature_level"), "known", level) >= level;
+        tn__json_number(json_object_get(answer.json, "feature_level"), "known", level) >= level;
     json_decref(answer.json);
     return status != TN_CMD_DONE || is_known
                ? status
@@ -205,13 +162,13 @@ static int require_route(struct tn__tool *tool, const char *path)
                                "this command needs feature level %u: upgrade all members", level);
 }
 
-static int request_store(struct tn__tool *tool, const struct tn__tool_request *request,
-                         struct tn__tool_answer *answer)
+static int request_store(struct tn__tool *tool, const struct tn__call_request *request,
+                         struct tn__call_answer *answer)
 {
     int status = require_route(tool, request->path);
     if (status != TN_CMD_DONE) {
         json_decref(request->body);
-        *answer = (struct tn__tool_answer){0};
+        *answer = (struct tn__call_answer){0};
         return status;
     }
     status = tn__tool_request(tool, request, answer);
@@ -225,55 +182,26 @@ static int request_store(struct tn__tool *tool, const struct tn__tool_request *r
 }
 
 int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
-                 struct tn__tool_answer *answer)
+                 struct tn__call_answer *answer)
 {
-    const struct tn__tool_request request = {.method = "POST", .path = path, .body = body};
+    const struct tn__call_request request = {.method = "POST", .path = path, .body = body};
     return request_store(tool, &request, answer);
 }
 
-int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
-                       struct tn__cmd_pairs *pairs)
+int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__call_answer *answer,
+                       struct tn__pairs *pairs)
 {
-    const struct tn__tool_request request = {
+    const struct tn__call_request request = {
         .method = "POST", .path = "/v3/kv/range", .body = body, .pairs = pairs};
     return request_store(tool, &request, answer);
 }
 
 int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
-                    struct tn__tool_answer *answer)
+                    struct tn__call_answer *answer)
 {
-    const struct tn__tool_request request = {
+    const struct tn__call_request request = {
         .method = "POST", .path = path, .body = body, .is_once = true};
     return request_store(tool, &request, answer);
-}
-
-json_t *tn__tool_encode(const char *bytes, size_t count)
-{
-    char *text = malloc(TN__BASE64_LENGTH(count) + 1);
-    if (text == NULL) {
-        return NULL;
-    }
-    const char *end = tn__base64_encode((const uint8_t *)bytes, count, text);
-    json_t *encoded = json_stringn(text, (size_t)(end - text));
-    free(text);
-    return encoded;
-}
-
-struct tn__tool_bytes tn__tool_decode(const json_t *object, const char *name)
-{
-    const char *text = tn__tool_text(object, name, "");
-    size_t length = strlen(text);
-    struct tn__tool_bytes bytes = {.at = calloc(1, length + 1)};
-    if (bytes.at != NULL && !tn__base64_decode(text, length, (uint8_t *)bytes.at, &bytes.count)) {
-        bytes.count = 0;
-    }
-    return bytes;
-}
-
-int64_t tn__tool_integer(const json_t *object, const char *name)
-{
-    const char *text = tn__tool_text(object, name, NULL);
-    return text == NULL ? tn__tool_number(object, name, 0) : strtoll(text, NULL, 10);
 }
 
 bool tn__tool_parse_lease(const char *text, int64_t *id, char *why)
@@ -301,34 +229,9 @@ bool tn__tool_parse_lease(const char *text, int64_t *id, char *why)
     return true;
 }
 
-json_t *tn__tool_range(const char *key, size_t count, bool prefix)
+bool tn__tool_input(const struct tn__tool *tool, struct tn__json_bytes *input)
 {
-    if (!prefix) {
-        return json_pack("{s:o}", "key", tn__tool_encode(key, count));
-    }
-    /* The range ends at the next key that does not begin so: the last byte that can be raised is
-     * raised, and the key is cut behind it. Without such a byte it has no end, which is a zero. */
-    json_t *end = NULL;
-    for (size_t length = count; length > 0 && end == NULL; length--) {
-        if ((unsigned char)key[length - 1] < 0xFF) {
-            char *next = malloc(length);
-            if (next == NULL) {
-                return NULL;
-            }
-            memcpy(next, key, length);
-            next[length - 1]++;
-            end = tn__tool_encode(next, length);
-            free(next);
-        }
-    }
-    return json_pack("{s:o, s:o}", "key",
-                     count == 0 ? tn__tool_encode("", 1) : tn__tool_encode(key, count), "range_end",
-                     end == NULL ? tn__tool_encode("", 1) : end);
-}
-
-bool tn__tool_input(const struct tn__tool *tool, struct tn__tool_bytes *input)
-{
-    *input = (struct tn__tool_bytes){.at = malloc(INPUT_BYTES_MAX + 1)};
+    *input = (struct tn__json_bytes){.at = malloc(INPUT_BYTES_MAX + 1)};
     if (input->at == NULL) {
         tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
         return false;
@@ -356,7 +259,7 @@ void tn__tool_print_bytes(const char *at, size_t count)
 
 static void print_field(const json_t *pair, const char *name)
 {
-    struct tn__tool_bytes bytes = tn__tool_decode(pair, name);
+    struct tn__json_bytes bytes = tn__json_decode(pair, name);
     tn__tool_print_bytes(bytes.at, bytes.count);
     free(bytes.at);
 }

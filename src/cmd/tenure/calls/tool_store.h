@@ -3,72 +3,39 @@
  * They use the JSON form of etcd's API, so they drive etcd as well as tenured. It has keys and
  * values in base64 and 64-bit numbers as texts.
  *
- * A read is repeatable, and a change is not: see tool_caller.h. */
+ * A read is repeatable, and a change is not: see caller.h. */
 #ifndef TN_CMD_TOOL_STORE_H
 #define TN_CMD_TOOL_STORE_H
 
-#include "cmd/tenure/calls/tool_caller.h"
+#include "cmd/tenure/tool.h"
 
 /* There is no such key or lease, a condition of a transaction does not hold, or an alarm is
  * raised. */
 #define TN_TOOL_NOT_SO 3
 
-/* Bytes from the API, terminated; free `at`. */
-struct tn__tool_bytes {
-    char *at;
-    size_t count;
-};
-
 /* Read. The caller releases answer->json when the result is TN_CMD_DONE. Any other result is the
  * command's status, after a complaint. `body` is taken over. */
 int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
-                 struct tn__tool_answer *answer);
+                 struct tn__call_answer *answer);
 
-/* The same for a range that may be long: see `pairs` in tool_caller.h. */
-int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
-                       struct tn__cmd_pairs *pairs);
+/* The same for a range that may be long: see `pairs` in caller.h. */
+int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__call_answer *answer,
+                       struct tn__pairs *pairs);
 
 /* Change something, at most once. As tn__tool_ask(). */
 int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
-                    struct tn__tool_answer *answer);
-
-/* Send the requests of a watch to the current endpoint, or to the first one after it that serves.
- * Returns the endpoint, whose lines are the messages; or NULL, with the reason in `why`. */
-struct tn__http *tn__tool_begin_watch(struct tn__tool *tool, const char *body, tn_time end,
-                                      char why[TN_HTTP_WHY_BYTES]);
+                    struct tn__call_answer *answer);
 
 /* Complain about an error of etcd's API, with what to do next. `path` is that of the request.
  * Takes the JSON. */
 int tn__tool_store_refused(struct tn__tool *tool, const char *path, json_t *error);
 
-/* etcd's errors do not show that a certificate is revoked, or has no user. If the current endpoint
- * says so, `message` becomes `error` with that reason. A stream from that endpoint may end. */
-void tn__tool_explain_denial(struct tn__tool *tool, const char *error,
-                             char message[TN_TOOL_MESSAGE_BYTES]);
-
-/* `message` becomes `error`, etcd's text for a full store, with the cause and the remedy that the
- * current endpoint reports. */
-void tn__tool_explain_no_space(struct tn__tool *tool, const char *error,
-                               char message[TN_TOOL_MESSAGE_BYTES]);
-
-/* Bytes as a JSON text in base64. */
-json_t *tn__tool_encode(const char *bytes, size_t count);
-
-/* The bytes of a field of an answer; none if it is absent. */
-struct tn__tool_bytes tn__tool_decode(const json_t *object, const char *name);
-
-/* A 64-bit number of an answer; 0 if it is absent. */
-int64_t tn__tool_integer(const json_t *object, const char *name);
-
 /* The id of a lease: a decimal number, or 0x and up to 16 hexadecimal digits. etcd allows negative
  * ids; their hexadecimal form is the two's complement. `why` has TN_FLAG_WHY_BYTES. */
 bool tn__tool_parse_lease(const char *text, int64_t *id, char *why);
 
-/* A request for one key, or for all that begin with it. */
-json_t *tn__tool_range(const char *key, size_t count, bool prefix);
-
 /* Read standard input to its end. False after a complaint. */
-bool tn__tool_input(const struct tn__tool *tool, struct tn__tool_bytes *input);
+bool tn__tool_input(const struct tn__tool *tool, struct tn__json_bytes *input);
 
 /* Print bytes. Characters that would end the line or command a terminal are shown by their numbers.
  * `at` is terminated, or NULL. */

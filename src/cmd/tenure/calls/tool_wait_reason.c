@@ -27,17 +27,17 @@ struct search {
 /* Takes `body`. NULL: there is no answer, and the search goes on without it. */
 static json_t *fetch(struct search *search, const char *path, json_t *body)
 {
-    struct tn__tool_answer answer;
-    (void)tn__tool_call_node(&search->node, body != NULL ? "POST" : "GET", path, body,
-                             tn__clock_now() + ANSWER_NS, &answer);
+    struct tn__call_answer answer;
+    (void)tn__call_endpoint(&search->node, body != NULL ? "POST" : "GET", path, body,
+                            tn__clock_now() + ANSWER_NS, &answer);
     return answer.json;
 }
 
 static bool find_no_answer(struct search *search, tn_time answer_ns)
 {
-    struct tn__tool_answer answer;
-    int result = tn__tool_call_node(&search->node, "GET", "/v1/status", NULL,
-                                    tn__clock_now() + answer_ns, &answer);
+    struct tn__call_answer answer;
+    int result = tn__call_endpoint(&search->node, "GET", "/v1/status", NULL,
+                                   tn__clock_now() + answer_ns, &answer);
     search->status = answer.status == 200 ? json_incref(answer.json) : NULL;
     json_decref(answer.json);
     if (result == TN_ERROR_TIMEOUT) {
@@ -51,13 +51,13 @@ static bool find_no_answer(struct search *search, tn_time answer_ns)
 
 static void add_restart_wait(struct search *search, const json_t *member)
 {
-    tn__text_add(&search->text, "member %s %s (restart wait)", tn__tool_text(member, "name", "?"),
+    tn__text_add(&search->text, "member %s %s (restart wait)", tn__json_text(member, "name", "?"),
                  tn__condition_row(TN_CONDITION_RESTART_WAIT)->of_member);
 }
 
 static bool find_own_restart_wait(struct search *search)
 {
-    search->seconds_left = (tn__tool_number(search->status, "restart_wait_ms", 0) + 999) / 1000;
+    search->seconds_left = (tn__json_number(search->status, "restart_wait_ms", 0) + 999) / 1000;
     if (search->seconds_left > 0) {
         add_restart_wait(search, search->status);
     }
@@ -86,7 +86,7 @@ static bool find_other_restart_wait(struct search *search)
 static bool find_condition(struct search *search, uint32_t probes)
 {
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
-        const json_t *item = tn__tool_condition(search->status, condition);
+        const json_t *item = tn__json_condition(search->status, condition);
         if (item == NULL || !tn__condition_fails(condition, probes, TN_ALARM_NOSPACE)) {
             continue;
         }
@@ -95,8 +95,8 @@ static bool find_condition(struct search *search, uint32_t probes)
         }
         tn__text_add(&search->text, "%smember %s reports: %s",
                      condition == TN_CONDITION_NO_MAJORITY ? "no quorum; " : "",
-                     tn__tool_text(search->status, "name", "?"),
-                     tn__tool_text(item, "reason", "?"));
+                     tn__json_text(search->status, "name", "?"),
+                     tn__json_text(item, "reason", "?"));
         return true;
     }
     return false;
@@ -106,7 +106,7 @@ static bool find_condition(struct search *search, uint32_t probes)
 static bool find_bad_health(struct search *search)
 {
     json_t *health = search->status == NULL ? fetch(search, "/health?exclude=NOSPACE", NULL) : NULL;
-    const char *reason = tn__tool_text(health, "reason", "");
+    const char *reason = tn__json_text(health, "reason", "");
     if (*reason != '\0') {
         tn__text_add(&search->text, "%s reports: %s", search->node.endpoint, reason);
     }
@@ -117,7 +117,7 @@ static bool find_bad_health(struct search *search)
 static json_t *fetch_lock(struct search *search, const char *path)
 {
     const struct tn__awaited_lock *lock = &search->wait->lock;
-    char url[TN_TOOL_URL_BYTES];
+    char url[TN_CALL_URL_BYTES];
     (void)snprintf(url, sizeof(url), "%sname=", path);
     bool fits = tn__http_encode(url, sizeof(url), lock->name);
     if (fits && lock->table != NULL) {
@@ -136,14 +136,14 @@ static bool find_holder(struct search *search)
         lock = fetch_lock(search, "/v1/who?");
     }
     const json_t *holder = json_object_get(lock, "holder");
-    const char *label = tn__tool_text(holder, "label", "");
+    const char *label = tn__json_text(holder, "label", "");
     if (holder != NULL) {
         tn__text_add(&search->text, "it is locked by %s at %s",
                      *label != '\0' ? label : "another client",
-                     tn__tool_text(holder, "address", "?"));
-    } else if (strcmp(tn__tool_text(lock, "state", "free"), "free") != 0) {
+                     tn__json_text(holder, "address", "?"));
+    } else if (strcmp(tn__json_text(lock, "state", "free"), "free") != 0) {
         tn__text_add(&search->text, "member %s still has a lease on it",
-                     tn__tool_text(json_object_get(lock, "owner"), "name", "?"));
+                     tn__json_text(json_object_get(lock, "owner"), "name", "?"));
     }
     json_decref(lock);
     return search->text.length > 0;
@@ -155,7 +155,7 @@ static bool find_durable_holder(struct search *search)
     json_t *range = tn__queue_range(search->wait->lock.name);
     json_object_set_new(range, "count_only", json_true());
     json_t *queue = fetch(search, "/v3/kv/range", range);
-    if (tn__tool_integer(queue, "count") > 1) {
+    if (tn__json_integer(queue, "count") > 1) {
         tn__text_add(&search->text, "it is locked by another client. tenure who shows the queue");
     }
     json_decref(queue);
@@ -167,7 +167,7 @@ static void add_obstacle_of_removal(struct search *search)
     const json_t *changes = json_object_get(json_object_get(search->status, "changes"), "list");
     for (size_t i = 0; i < json_array_size(changes); i++) {
         const json_t *change = json_array_get(changes, i);
-        if (tn__tool_number(change, "node", -1) == search->wait->leaving) {
+        if (tn__json_number(change, "node", -1) == search->wait->leaving) {
             tn__text_add(&search->text, "%s", tn__tool_obstacle(change).text);
         }
     }

@@ -15,7 +15,7 @@
 /* What a command waits for, and how its latest request has reached the server. */
 struct tn__wait {
     struct tn__awaited_lock lock;
-    char explanation[TN_TOOL_MESSAGE_BYTES]; /* "": the command has given no reason */
+    char explanation[TN_CALL_MESSAGE_BYTES]; /* "": the command has given no reason */
     int64_t leaving;                         /* the id of the member to be removed; 0: none */
     char endpoint[sizeof(((struct tn__http *)NULL)->endpoint)];
     struct tn__http_tls tls; /* without the login, which belongs to the main thread */
@@ -23,7 +23,7 @@ struct tn__wait {
 };
 
 struct tn__wait_reason {
-    char text[TN_TOOL_MESSAGE_BYTES]; /* "": there is nothing to report */
+    char text[TN_CALL_MESSAGE_BYTES]; /* "": there is nothing to report */
     int64_t seconds_left;             /* until this reason ends at the latest; 0: not known */
 };
 

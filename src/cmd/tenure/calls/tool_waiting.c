@@ -233,7 +233,8 @@ void tn__waiting_open(void)
 {
     if (isatty(STDERR_FILENO) == 1) {
         reporter.process = getpid();
-        tn__http_observe((struct tn__http_observer){begin_request, tn__waiting_end});
+        tn__http_observe(
+            (struct tn__http_observer){begin_request, tn__waiting_begin, tn__waiting_end});
     }
 }
 

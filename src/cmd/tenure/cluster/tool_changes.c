@@ -14,28 +14,28 @@ struct tn__obstacle_words tn__tool_obstacle(const json_t *object)
     struct tn__obstacle_words words = {""};
     if (json_is_object(obstacle)) {
         snprintf(words.text, sizeof(words.text), ": %.500s. %.500s",
-                 tn__tool_text(obstacle, "reason", "?"), tn__tool_text(obstacle, "remedy", "?"));
+                 tn__json_text(obstacle, "reason", "?"), tn__json_text(obstacle, "remedy", "?"));
     }
     return words;
 }
 
 int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
-                        struct tn__tool_answer *answer)
+                        struct tn__call_answer *answer)
 {
     /* Let the server time out before the tool does, because the server's error names the
      * obstacle. */
-    tn_time wait = tool->timeout / tool->nodes_count / 4 * 3;
+    tn_time wait = tool->caller.timeout / tool->caller.nodes_count / 4 * 3;
     wait = wait < WAIT_NS_MAX ? wait : WAIT_NS_MAX;
     json_object_set_new(body, "wait_ms", json_integer((json_int_t)(wait / TN_MILLISECOND)));
     /* One member may not have learned yet of an announcement that another has acknowledged. */
-    const struct tn__tool_request request = {
+    const struct tn__call_request request = {
         .method = "POST", .path = path, .body = body, .is_once = true, .elsewhere = "not_found"};
     int status = tn__tool_request(tool, &request, answer);
     return status != TN_CMD_DONE || answer->status == 200 ? status : tn__tool_refused(tool, answer);
 }
 
 /* A server that has left the cluster lists no members. etcd does not know the path. */
-static enum tn__answer_verdict judge_list(const struct tn__tool_answer *answer,
+static enum tn__answer_verdict judge_list(const struct tn__call_answer *answer,
                                           enum tn__answer_verdict verdict)
 {
     bool is_empty = json_array_size(json_object_get(answer->json, "members")) == 0;
@@ -44,27 +44,27 @@ static enum tn__answer_verdict judge_list(const struct tn__tool_answer *answer,
                                                            : verdict;
 }
 
-bool tn__tool_list_members(struct tn__tool *tool, struct tn__tool_answer *answer,
-                           struct tn__tool_failure *failure)
+bool tn__tool_list_members(struct tn__tool *tool, struct tn__call_answer *answer,
+                           struct tn__call_failure *failure)
 {
-    const struct tn__tool_request request = {
+    const struct tn__call_request request = {
         .method = "GET", .path = "/v1/members", .judge = judge_list};
-    return tn__tool_send(tool, &request, answer, failure);
+    return tn__caller_send(&tool->caller, &request, answer, failure);
 }
 
 static bool is_etcd(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/version", NULL,
-                             tn__clock_now() + tool->timeout, &answer);
+    struct tn__call_answer answer;
+    (void)tn__call_endpoint(&tool->caller.nodes[tool->caller.current], "GET", "/version", NULL,
+                            tn__clock_now() + tool->caller.timeout, &answer);
     bool has_version = json_object_get(answer.json, "etcdserver") != NULL;
     json_decref(answer.json);
     return has_version;
 }
 
-int tn__tool_fetch_members(struct tn__tool *tool, struct tn__tool_answer *answer)
+int tn__tool_fetch_members(struct tn__tool *tool, struct tn__call_answer *answer)
 {
-    struct tn__tool_failure failure;
+    struct tn__call_failure failure;
     if (!tn__tool_list_members(tool, answer, &failure)) {
         return answer->status == 404 && is_etcd(tool) ? TN_CMD_DONE
                                                       : tn__tool_unanswered(tool, &failure);

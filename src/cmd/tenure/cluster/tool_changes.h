@@ -2,7 +2,7 @@
 #ifndef TN_CMD_TENURE_TOOL_CHANGES_H
 #define TN_CMD_TENURE_TOOL_CHANGES_H
 
-#include "cmd/tenure/calls/tool_caller.h"
+#include "cmd/tenure/tool.h"
 
 struct tn__obstacle_words {
     char text[1024];
@@ -17,15 +17,15 @@ struct tn__obstacle_words tn__tool_obstacle(const json_t *object);
  * ownership of `body`. With TN_CMD_DONE the caller owns answer->json. With any other status, an
  * error was printed. */
 int tn__tool_ask_change(struct tn__tool *tool, const char *path, json_t *body,
-                        struct tn__tool_answer *answer);
+                        struct tn__call_answer *answer);
 
-/* As tn__tool_send(), for GET /v1/members. A member that has left the cluster is passed over. */
-bool tn__tool_list_members(struct tn__tool *tool, struct tn__tool_answer *answer,
-                           struct tn__tool_failure *failure);
+/* As tn__caller_send(), for GET /v1/members. A member that has left the cluster is passed over. */
+bool tn__tool_list_members(struct tn__tool *tool, struct tn__call_answer *answer,
+                           struct tn__call_failure *failure);
 
 /* The same with a complaint, and the command's status. If the endpoints are servers of etcd,
  * answer->json is NULL. */
-int tn__tool_fetch_members(struct tn__tool *tool, struct tn__tool_answer *answer);
+int tn__tool_fetch_members(struct tn__tool *tool, struct tn__call_answer *answer);
 
 /* `tenure members` without arguments. */
 int tn__tool_show_members(struct tn__tool *tool);

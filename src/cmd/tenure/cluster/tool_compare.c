@@ -17,7 +17,7 @@
 /* Returns the answer, or NULL after a complaint. */
 static json_t *call(struct tn__tool *tool, const char *path, json_t *body, int *status)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const char *method = body != NULL ? "POST" : "GET";
     if (tn__tool_call(tool, method, path, body, NULL, &answer, status) != TN_OK) {
         return NULL;
@@ -39,11 +39,11 @@ static json_t *await_comparison(struct tn__tool *tool, uint32_t id, int64_t afte
         const json_t *group = json_array_get(json_object_get(page, "groups"), 0);
         json_t *comparison = json_object_get(group, "comparison");
         /* A store that has just halted takes part in no further comparison. */
-        bool is_final = tn__tool_number(comparison, "slot", 0) > after ||
-                        (strcmp(tn__tool_text(group, "halt", ""), "differs") == 0 &&
+        bool is_final = tn__json_number(comparison, "slot", 0) > after ||
+                        (strcmp(tn__json_text(group, "halt", ""), "differs") == 0 &&
                          json_array_size(json_object_get(comparison, "differing")) > 0);
         comparison =
-            is_final && tn__tool_number(group, "group", -1) == id ? json_incref(comparison) : NULL;
+            is_final && tn__json_number(group, "group", -1) == id ? json_incref(comparison) : NULL;
         json_decref(page);
         if (comparison != NULL) {
             return comparison;
@@ -60,14 +60,14 @@ static json_t *await_comparison(struct tn__tool *tool, uint32_t id, int64_t afte
 
 static void describe(const json_t *comparison, struct tn__text *text)
 {
-    const char *verdict = tn__tool_text(comparison, "verdict", "");
+    const char *verdict = tn__json_text(comparison, "verdict", "");
     const json_t *differing = json_object_get(comparison, "differing");
-    long long digests = tn__tool_number(comparison, "digests", 0);
-    long long members = tn__tool_number(comparison, "members", 0);
+    long long digests = tn__json_number(comparison, "digests", 0);
+    long long members = tn__json_number(comparison, "members", 0);
     size_t count = json_array_size(differing);
     for (size_t i = 0; i < count; i++) {
         tn__text_add(text, "%s%s", i > 0 ? " and " : "",
-                     tn__tool_text(json_array_get(differing, i), "name", "?"));
+                     tn__json_text(json_array_get(differing, i), "name", "?"));
     }
     if (count > 0) {
         tn__text_add(text, " differ%s%s. See docs/guides/data_differs.md", count == 1 ? "s" : "",
@@ -85,13 +85,13 @@ static void describe(const json_t *comparison, struct tn__text *text)
 /* Takes `comparison` over. */
 static int report(const struct tn__tool *tool, uint32_t id, json_t *comparison)
 {
-    bool is_equal = strcmp(tn__tool_text(comparison, "verdict", ""), "equal") == 0;
+    bool is_equal = strcmp(tn__json_text(comparison, "verdict", ""), "equal") == 0;
     bool differs = json_array_size(json_object_get(comparison, "differing")) > 0;
-    char message[TN_TOOL_MESSAGE_BYTES];
+    char message[TN_CALL_MESSAGE_BYTES];
     struct tn__text text;
     tn__text_init(&text, message, sizeof(message));
     tn__text_add(&text, "%s at log index %lld: ", tn__group_name(id).text,
-                 (long long)tn__tool_number(comparison, "slot", 0));
+                 (long long)tn__json_number(comparison, "slot", 0));
     describe(comparison, &text);
     const char *error = differs ? "differs" : "not_compared";
     if (tool->json && !is_equal) {
@@ -125,7 +125,7 @@ int tn__tool_compare(struct tn__tool *tool)
     if (answer == NULL) {
         return status;
     }
-    int64_t after = tn__tool_number(answer, "after", 0);
+    int64_t after = tn__json_number(answer, "after", 0);
     json_decref(answer);
     tn__waiting_begin();
     tn__waiting_explain("the members have not all hashed their data yet");

@@ -9,8 +9,8 @@
 #include <tenure/limits.h>
 
 #include "base/lasting.h"
+#include "client/calls/verdict.h"
 #include "cmd/cmd_table.h"
-#include "cmd/cmd_verdict.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "node/node_front.h"
@@ -26,11 +26,11 @@
 
 static const char *remark_on(const json_t *member)
 {
-    const char *role = tn__tool_text(member, "role", "");
-    return tn__tool_flag(member, "leaving")      ? "leaving"
-           : !tn__tool_flag(member, "connected") ? "not connected"
+    const char *role = tn__json_text(member, "role", "");
+    return tn__json_flag(member, "leaving")      ? "leaving"
+           : !tn__json_flag(member, "connected") ? "not connected"
            : strcmp(role, "voter") != 0          ? role
-           : tn__tool_flag(member, "witness")    ? "witness"
+           : tn__json_flag(member, "witness")    ? "witness"
                                                  : NULL;
 }
 
@@ -38,10 +38,10 @@ static const char *remark_on(const json_t *member)
 static bool lacks_quorum(const json_t *group)
 {
     const json_t *obstacle = json_object_get(group, "obstacle");
-    int64_t id = tn__tool_number(group, "group", 0);
+    int64_t id = tn__json_number(group, "group", 0);
     if (obstacle != NULL) {
-        return strcmp(tn__tool_text(obstacle, "name", ""), "no_quorum") == 0 &&
-               tn__tool_number(obstacle, "group", id) == id;
+        return strcmp(tn__json_text(obstacle, "name", ""), "no_quorum") == 0 &&
+               tn__json_number(obstacle, "group", id) == id;
     }
     const json_t *members = json_object_get(group, "members"); /* release 0.3.0 sends no obstacle */
     const json_t *member;
@@ -50,9 +50,9 @@ static bool lacks_quorum(const json_t *group)
     uint32_t connected = 0;
     json_array_foreach(members, i, member)
     {
-        bool is_voter = strcmp(tn__tool_text(member, "role", ""), "voter") == 0;
+        bool is_voter = strcmp(tn__json_text(member, "role", ""), "voter") == 0;
         voters += is_voter ? 1 : 0;
-        connected += is_voter && tn__tool_flag(member, "connected") ? 1 : 0;
+        connected += is_voter && tn__json_flag(member, "connected") ? 1 : 0;
     }
     return connected <= voters / 2;
 }
@@ -61,7 +61,7 @@ static const char *state_of(const json_t *group)
 {
     return json_array_size(json_object_get(group, "members")) == 0 ? "dissolved"
            : lacks_quorum(group)                                   ? "no quorum"
-           : tn__tool_flag(group, "settled")                       ? "settled"
+           : tn__json_flag(group, "settled")                       ? "settled"
                                                                    : "changing";
 }
 
@@ -70,22 +70,22 @@ static void add_group(struct tn__table *table, const json_t *group)
     const json_t *members = json_object_get(group, "members");
     const json_t *member;
     size_t i;
-    tn__table_add(table, "%lld", (long long)tn__tool_number(group, "group", 0));
+    tn__table_add(table, "%lld", (long long)tn__json_number(group, "group", 0));
     tn__table_add(table, "%s", state_of(group));
-    tn__table_add(table, "%s", tn__tool_text(json_object_get(group, "leader"), "name", "-"));
+    tn__table_add(table, "%s", tn__json_text(json_object_get(group, "leader"), "name", "-"));
     tn__table_add(table, "%s",
-                  !tn__tool_flag(group, "placed") ? "all: "
+                  !tn__json_flag(group, "placed") ? "all: "
                   : json_array_size(members) == 0 ? "-"
                                                   : "");
     json_array_foreach(members, i, member)
     {
         const char *remark = remark_on(member);
-        tn__table_append(table, "%s%s", i > 0 ? ", " : "", tn__tool_text(member, "name", "?"));
+        tn__table_append(table, "%s%s", i > 0 ? ", " : "", tn__json_text(member, "name", "?"));
         if (remark != NULL) {
             tn__table_append(table, " (%s)", remark);
         }
     }
-    if (tn__tool_number(group, "group", 0) == TN_STORE_GROUP) {
+    if (tn__json_number(group, "group", 0) == TN_STORE_GROUP) {
         tn__table_append(table, " (the key-value store)");
     }
 }
@@ -101,7 +101,7 @@ static void print_obstacles(const json_t *groups)
     {
         if (json_is_object(json_object_get(group, "obstacle")) && count++ < OBSTACLES_SHOWN_MAX) {
             tn__cmd_print(stderr, "group %lld waits%s\n",
-                          (long long)tn__tool_number(group, "group", 0),
+                          (long long)tn__json_number(group, "group", 0),
                           tn__tool_obstacle(group).text);
         }
     }
@@ -128,7 +128,7 @@ static void print_groups(const json_t *groups)
     print_obstacles(groups);
 }
 
-static bool is_busy(const struct tn__tool_answer *answer)
+static bool is_busy(const struct tn__call_answer *answer)
 {
     return tn__reason_of(answer->json) == TN_REFUSED_BUSY;
 }
@@ -142,9 +142,9 @@ static void pause_briefly(void)
 /* Append to `groups` all groups from the id `first` on, or with `is_one` only the first of them. */
 static int fetch_members(struct tn__tool *tool, uint32_t first, bool is_one, json_t *groups)
 {
-    tn_time end = tn__clock_now() + tool->timeout;
+    tn_time end = tn__clock_now() + tool->caller.timeout;
     for (int64_t next = first; next >= 0;) {
-        struct tn__tool_answer answer;
+        struct tn__call_answer answer;
         int status = TN_CMD_FAILED;
         char url[64];
         snprintf(url, sizeof(url), "/v1/groups/members?limit=%d&after=%lld", is_one ? 1 : 1000,
@@ -153,7 +153,7 @@ static int fetch_members(struct tn__tool *tool, uint32_t first, bool is_one, jso
             return status;
         }
         if (answer.status == 200) {
-            int64_t after = strtoll(tn__tool_text(answer.json, "next", "-1"), NULL, 10);
+            int64_t after = strtoll(tn__json_text(answer.json, "next", "-1"), NULL, 10);
             json_array_extend(groups, json_object_get(answer.json, "groups"));
             next = is_one || after <= next || after > TN_GROUP_ID_MAX ? -1 : after;
         } else if (is_busy(&answer) && tn__clock_now() < end) {
@@ -171,7 +171,7 @@ static int show_groups(struct tn__tool *tool, uint32_t first, bool is_one)
     json_t *groups = json_array();
     int status = fetch_members(tool, first, is_one, groups);
     if (status == TN_CMD_DONE && is_one &&
-        tn__tool_number(json_array_get(groups, 0), "group", -1) != first) {
+        tn__json_number(json_array_get(groups, 0), "group", -1) != first) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "not_found",
                                "group %u is not founded: see tenure groups", first);
     } else if (status == TN_CMD_DONE && tool->json) {
@@ -213,7 +213,7 @@ static void print_changed(const struct tn__tool *tool, json_t *group)
 
 static int cancel_change(struct tn__tool *tool, uint32_t group)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask_change(tool, "/v1/groups/cancel",
                                      json_pack("{s:i}", "group", (int)group), &answer);
     if (status == TN_CMD_DONE) {
@@ -228,9 +228,9 @@ static int cancel_change(struct tn__tool *tool, uint32_t group)
 static int request_change(struct tn__tool *tool, const char *path, json_t *body)
 {
     tn_time end = tn__clock_now() + tn__flag_duration(&tool->options, "within");
-    tn_time wait = tool->timeout / tool->nodes_count / 2;
+    tn_time wait = tool->caller.timeout / tool->caller.nodes_count / 2;
     tn_time note_at = tool->json ? TN_TIME_NEVER : tn__clock_now() + TN_LASTING_S * TN_SECOND;
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     int status = TN_CMD_FAILED;
     json_object_set_new(body, "wait_ms",
                         json_integer((json_int_t)(wait < TN_SECOND ? wait : TN_SECOND) /
@@ -270,9 +270,9 @@ static uint32_t count_staying(const json_t *group, const char *names, uint32_t *
         size_t i;
         json_array_foreach(json_object_get(group, "members"), i, member)
         {
-            const char *name = tn__tool_text(member, "name", "");
+            const char *name = tn__json_text(member, "name", "");
             staying += strlen(name) == length && strncmp(name, names, length) == 0 &&
-                       !tn__tool_flag(member, "leaving");
+                       !tn__json_flag(member, "leaving");
         }
         names += length + (names[length] == ',');
     }
@@ -291,12 +291,12 @@ static int check_replacement(struct tn__tool *tool, uint32_t id, const char *old
     uint32_t old_in = count_staying(group, old, &old_count);
     uint32_t new_in = count_staying(group, new, &new_count);
     bool fits = (old_in == old_count && new_in == 0) || (old_in == 0 && new_in == new_count);
-    if (status == TN_CMD_DONE && tn__tool_number(group, "group", -1) == id && !fits) {
+    if (status == TN_CMD_DONE && tn__json_number(group, "group", -1) == id && !fits) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
                                "group %u: nothing was changed. %.200s must be in the group, and "
                                "%.200s must not: see tenure groups %u",
                                id, old, new, id);
-    } else if (tn__tool_number(group, "group", -1) == id && old_in == 0 && !tool->json) {
+    } else if (tn__json_number(group, "group", -1) == id && old_in == 0 && !tool->json) {
         tn__cmd_print(stderr,
                       "tenure: this replacement was requested before, or its names are swapped\n");
     }

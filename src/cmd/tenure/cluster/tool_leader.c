@@ -13,7 +13,7 @@
  * complaint. */
 static json_t *fetch(struct tn__tool *tool, int *status)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     if (tn__tool_call(tool, "GET", "/v1/groups?limit=1", NULL, NULL, &answer, status) != TN_OK) {
         return NULL;
     }
@@ -23,7 +23,7 @@ static json_t *fetch(struct tn__tool *tool, int *status)
     }
     json_decref(answer.json);
     json_t *groups = json_object();
-    struct tn__http *node = &tool->nodes[tool->current];
+    struct tn__http *node = &tool->caller.nodes[tool->caller.current];
     if (!tn__tool_fetch_groups(tool, node, groups)) {
         json_decref(groups);
         *status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", node->why);
@@ -37,8 +37,8 @@ static void choose(json_t *groups, int64_t wanted)
 {
     for (size_t i = json_array_size(groups); i > 0; i--) {
         const json_t *group = json_array_get(groups, i - 1);
-        if (strcmp(tn__tool_text(group, "mode", ""), "leased") != 0 ||
-            (wanted >= 0 && tn__tool_number(group, "group", -1) != wanted)) {
+        if (strcmp(tn__json_text(group, "mode", ""), "leased") != 0 ||
+            (wanted >= 0 && tn__json_number(group, "group", -1) != wanted)) {
             json_array_remove(groups, i - 1);
         }
     }
@@ -51,7 +51,7 @@ static int show(const struct tn__tool *tool, const json_t *groups)
     size_t i;
     json_array_foreach(groups, i, group)
     {
-        int64_t version = tn__tool_number(group, "leader_version", 0);
+        int64_t version = tn__json_number(group, "leader_version", 0);
         json_t *leader = json_object_get(group, "leader");
         json_t *shown = json_pack("{s:O}", "group", json_object_get(group, "group"));
         if (leader != NULL) {
@@ -63,11 +63,11 @@ static int show(const struct tn__tool *tool, const json_t *groups)
         json_array_append_new(list, shown);
         if (!tool->json && leader == NULL) {
             tn__cmd_print(stdout, "group %lld: no leader now\n",
-                          (long long)tn__tool_number(group, "group", 0));
+                          (long long)tn__json_number(group, "group", 0));
         } else if (!tool->json) {
             tn__cmd_print(stdout, "group %lld: %s leads",
-                          (long long)tn__tool_number(group, "group", 0),
-                          tn__tool_text(leader, "name", "?"));
+                          (long long)tn__json_number(group, "group", 0),
+                          tn__json_text(leader, "name", "?"));
             if (version != 0) { /* known only after the leader's first entry was executed */
                 tn__cmd_print(stdout, ", version %lld", (long long)version);
             }
@@ -84,20 +84,20 @@ static int show(const struct tn__tool *tool, const json_t *groups)
 /* `to` NULL: any other member leads next. */
 static int hand_over(struct tn__tool *tool, int64_t group, const char *to)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = TN_CMD_FAILED;
     json_t *body = json_pack("{s:I, s:s*}", "group", (json_int_t)group, "to", to);
     if (tn__holders_call_owner(tool, "/v1/leader", body, &answer, &status) != TN_OK) {
         return status;
     }
-    const char *leader = tn__tool_text(json_object_get(answer.json, "owner"), "name", "");
+    const char *leader = tn__json_text(json_object_get(answer.json, "owner"), "name", "");
     bool leads_already =
         to != NULL && ((answer.status == 409 && strcmp(leader, to) == 0) ||
-                       (answer.status == 200 && !tn__tool_flag(answer.json, "handed_over")));
+                       (answer.status == 200 && !tn__json_flag(answer.json, "handed_over")));
     if (answer.status != 200 && !leads_already) {
         return tn__tool_refused(tool, &answer);
     }
-    bool returns = tn__tool_flag(answer.json, "returns");
+    bool returns = tn__json_flag(answer.json, "returns");
     json_decref(answer.json);
     if (returns) {
         tn__cmd_print(stderr,
@@ -178,7 +178,7 @@ int tn__tool_leader(struct tn__tool *tool)
                                "there are %zu replicated logs: write the number of one at the end",
                                found);
     } else {
-        status = hand_over(tool, tn__tool_number(json_array_get(groups, 0), "group", 0),
+        status = hand_over(tool, tn__json_number(json_array_get(groups, 0), "group", 0),
                            moves ? arguments[1] : NULL);
     }
     json_decref(fetched);

@@ -25,10 +25,10 @@
 static const char *state_of(const json_t *member)
 {
     const char *trouble = json_string_value(json_array_get(json_object_get(member, "troubles"), 0));
-    return tn__tool_flag(member, "leaving")     ? "leaving"
+    return tn__json_flag(member, "leaving")     ? "leaving"
            : trouble != NULL                    ? trouble
-           : tn__tool_flag(member, "damaged")   ? "damaged"
-           : tn__tool_flag(member, "connected") ? "connected"
+           : tn__json_flag(member, "damaged")   ? "damaged"
+           : tn__json_flag(member, "connected") ? "connected"
                                                 : "not connected";
 }
 
@@ -37,13 +37,13 @@ static const char *state_of(const json_t *member)
 /* What a member tells of itself, at its first client URL. NULL: it does not answer. */
 static json_t *ask_status(const struct tn__tool *tool, const json_t *member)
 {
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     const json_t *urls = json_object_get(member, "clientURLs");
     const char *url = json_string_value(json_array_get(urls, 0));
     struct tn__http *node = url != NULL ? malloc(sizeof(*node)) : NULL;
-    if (node != NULL && tn__http_open(node, url, &tool->tls) == TN_OK) {
-        (void)tn__tool_call_node(node, "POST", "/v3/maintenance/status", json_object(),
-                                 tn__clock_now() + tool->timeout, &answer);
+    if (node != NULL && tn__http_open(node, url, &tool->caller.tls) == TN_OK) {
+        (void)tn__call_endpoint(node, "POST", "/v3/maintenance/status", json_object(),
+                                tn__clock_now() + tool->caller.timeout, &answer);
         tn__http_close(node);
     }
     free(node);
@@ -53,25 +53,25 @@ static json_t *ask_status(const struct tn__tool *tool, const json_t *member)
 static json_t *describe(const struct tn__tool *tool, const json_t *member)
 {
     char id[24];
-    const char *number = tn__tool_text(member, "ID", "0");
+    const char *number = tn__json_text(member, "ID", "0");
     snprintf(id, sizeof(id), "%llx", strtoull(number, NULL, 10));
     json_t *status = ask_status(tool, member);
     const json_t *peers = json_object_get(member, "peerURLs");
     const char *address = json_string_value(json_array_get(peers, 0));
     json_t *described = json_pack(
-        "{s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s}", "name", tn__tool_text(member, "name", ""), "id",
-        id, "role", tn__tool_flag(member, "isLearner") ? "learner" : "voter", "connected",
+        "{s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s}", "name", tn__json_text(member, "name", ""), "id",
+        id, "role", tn__json_flag(member, "isLearner") ? "learner" : "voter", "connected",
         status != NULL, "leader",
-        status != NULL && strcmp(tn__tool_text(status, "leader", ""), number) == 0, "version",
-        tn__tool_text(status, "version", "?"), "db_size",
-        (json_int_t)tn__tool_integer(status, "dbSize"), "address", address != NULL ? address : "");
+        status != NULL && strcmp(tn__json_text(status, "leader", ""), number) == 0, "version",
+        tn__json_text(status, "version", "?"), "db_size",
+        (json_int_t)tn__json_integer(status, "dbSize"), "address", address != NULL ? address : "");
     json_decref(status);
     return described;
 }
 
 static int show_etcd(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const json_t *member;
     size_t i;
     int status = tn__tool_ask(tool, "/v3/cluster/member/list", json_object(), &answer);
@@ -102,15 +102,15 @@ static int show_etcd(struct tn__tool *tool)
     json_array_foreach(members, i, member)
     {
         char size[32];
-        tn__progress_bytes(size, sizeof(size), (uint64_t)tn__tool_number(member, "db_size", 0));
-        tn__table_add(&table, "%s", tn__tool_text(member, "name", "?"));
-        tn__table_add(&table, "%s", tn__tool_text(member, "id", "?"));
-        tn__table_add(&table, "%s", tn__tool_text(member, "role", "?"));
+        tn__progress_bytes(size, sizeof(size), (uint64_t)tn__json_number(member, "db_size", 0));
+        tn__table_add(&table, "%s", tn__json_text(member, "name", "?"));
+        tn__table_add(&table, "%s", tn__json_text(member, "id", "?"));
+        tn__table_add(&table, "%s", tn__json_text(member, "role", "?"));
         tn__table_add(&table, "%s", state_of(member));
-        tn__table_add(&table, "%s", tn__tool_flag(member, "leader") ? "yes" : "no");
-        tn__table_add(&table, "%s", tn__tool_text(member, "version", "?"));
+        tn__table_add(&table, "%s", tn__json_flag(member, "leader") ? "yes" : "no");
+        tn__table_add(&table, "%s", tn__json_text(member, "version", "?"));
         tn__table_add(&table, "%s", size);
-        tn__table_add(&table, "%s", tn__tool_text(member, "address", ""));
+        tn__table_add(&table, "%s", tn__json_text(member, "address", ""));
     }
     tn__table_print(&table);
     json_decref(members);
@@ -125,17 +125,17 @@ enum log_health { LOG_UNKNOWN, LOG_SOUND, LOG_DAMAGED };
 static enum log_health health_at(const struct tn__tool *tool, struct tn__http *node, int64_t id,
                                  tn_time deadline)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     enum log_health health = LOG_UNKNOWN;
-    if (tn__tool_call_node(node, "GET", "/v1/status", NULL, deadline, &answer) == TN_OK &&
-        tn__tool_number(answer.json, "node", 0) == id &&
+    if (tn__call_endpoint(node, "GET", "/v1/status", NULL, deadline, &answer) == TN_OK &&
+        tn__json_number(answer.json, "node", 0) == id &&
         tn__tool_fetch_groups(tool, node, answer.json)) {
         const json_t *group;
         size_t i;
         health = LOG_SOUND;
         json_array_foreach(json_object_get(answer.json, "groups"), i, group)
         {
-            const char *state = tn__tool_text(group, "state", "");
+            const char *state = tn__json_text(group, "state", "");
             if (strcmp(state, "damaged") == 0 || strcmp(state, "stopped") == 0) {
                 health = LOG_DAMAGED;
             }
@@ -154,11 +154,11 @@ static enum log_health health_of(const struct tn__tool *tool, const json_t *stat
     const char *url = NULL;
     json_array_foreach(json_object_get(status, "members"), i, peer)
     {
-        url = tn__tool_number(peer, "node", 0) == id ? tn__tool_text(peer, "url", NULL) : url;
+        url = tn__json_number(peer, "node", 0) == id ? tn__json_text(peer, "url", NULL) : url;
     }
     enum log_health health = LOG_UNKNOWN;
     struct tn__http *node = url != NULL ? malloc(sizeof(*node)) : NULL;
-    if (node != NULL && tn__http_open(node, url, &tool->tls) == TN_OK) {
+    if (node != NULL && tn__http_open(node, url, &tool->caller.tls) == TN_OK) {
         health = health_at(tool, node, id, deadline);
         tn__http_close(node);
     }
@@ -170,19 +170,19 @@ static enum log_health health_of(const struct tn__tool *tool, const json_t *stat
  * one is asked. A member that answers gets the field `damaged`. */
 static void ask_for_damage(struct tn__tool *tool, json_t *members)
 {
-    struct tn__http *current = &tool->nodes[tool->current];
-    struct tn__tool_answer status;
+    struct tn__http *current = &tool->caller.nodes[tool->caller.current];
+    struct tn__call_answer status;
     json_t *member;
     size_t i;
     /* Without an answer no URL is known, and the other members get no field. */
-    (void)tn__tool_call_node(current, "GET", "/v1/status", NULL, tn__clock_now() + tool->timeout,
-                             &status);
+    (void)tn__call_endpoint(current, "GET", "/v1/status", NULL,
+                            tn__clock_now() + tool->caller.timeout, &status);
     json_array_foreach(members, i, member)
     {
-        int64_t id = tn__tool_number(member, "node", 0);
+        int64_t id = tn__json_number(member, "node", 0);
         tn_time end = tn__clock_now() + ASK_MEMBER_NS;
-        enum log_health health = tn__tool_flag(member, "self") ? health_at(tool, current, id, end)
-                                 : tn__tool_flag(member, "connected")
+        enum log_health health = tn__json_flag(member, "self") ? health_at(tool, current, id, end)
+                                 : tn__json_flag(member, "connected")
                                      ? health_of(tool, status.json, id, end)
                                      : LOG_UNKNOWN;
         if (health != LOG_UNKNOWN) {
@@ -210,14 +210,14 @@ static void mark_reported_damage(json_t *members)
 
 static bool is_voter(const json_t *member)
 {
-    return strcmp(tn__tool_text(member, "role", ""), "voter") == 0;
+    return strcmp(tn__json_text(member, "role", ""), "voter") == 0;
 }
 
 static const char *role_of(const json_t *member)
 {
-    return is_voter(member) && tn__tool_flag(member, "witness")
+    return is_voter(member) && tn__json_flag(member, "witness")
                ? "witness"
-               : tn__tool_text(member, "role", "?");
+               : tn__json_text(member, "role", "?");
 }
 
 /* Without a witness, each voter that is connected is a copy. */
@@ -228,18 +228,18 @@ static void show_copies(const json_t *answer)
     bool has_witness = false;
     json_array_foreach(json_object_get(answer, "members"), i, member)
     {
-        has_witness = has_witness || tn__tool_flag(member, "witness");
+        has_witness = has_witness || tn__json_flag(member, "witness");
     }
     if (has_witness && json_object_get(answer, "copies") != NULL) {
         tn__cmd_print(stdout, "copies of the newest writes: %lld\n",
-                      (long long)tn__tool_number(answer, "copies", 0));
+                      (long long)tn__json_number(answer, "copies", 0));
     }
 }
 
 static bool can_vote(const json_t *member)
 {
-    return is_voter(member) && tn__tool_flag(member, "connected") &&
-           !tn__tool_flag(member, "damaged");
+    return is_voter(member) && tn__json_flag(member, "connected") &&
+           !tn__json_flag(member, "damaged");
 }
 
 /* Clear `may_stop` of each voter without which the undamaged voters are no majority. */
@@ -273,7 +273,7 @@ static void warn_of_unasked(const json_t *members)
             tn__cmd_print(stderr,
                           "tenure: the client port of %s can't be reached from here. MAY STOP "
                           "holds only if tenure status shows no damage there\n",
-                          tn__tool_text(member, "name", "?"));
+                          tn__json_text(member, "name", "?"));
         }
     }
 }
@@ -288,13 +288,13 @@ static void show_changes(const json_t *answer)
     {
         if (json_is_object(json_object_get(member, "obstacle"))) {
             tn__cmd_print(stderr, "the %s of %s waits%s\n",
-                          tn__tool_flag(member, "leaving") ? "removal" : "promotion",
-                          tn__tool_text(member, "name", "?"), tn__tool_obstacle(member).text);
-        } else if (tn__tool_flag(member, "held")) {
+                          tn__json_flag(member, "leaving") ? "removal" : "promotion",
+                          tn__json_text(member, "name", "?"), tn__tool_obstacle(member).text);
+        } else if (tn__json_flag(member, "held")) {
             tn__cmd_print(stderr,
                           "%s has caught up, and stays a learner until: etcdctl member promote ID "
                           "(etcdctl member list shows that ID)\n",
-                          tn__tool_text(member, "name", "?"));
+                          tn__json_text(member, "name", "?"));
         }
     }
     json_array_foreach(json_object_get(answer, "announced"), i, member)
@@ -302,7 +302,7 @@ static void show_changes(const json_t *answer)
         tn__cmd_print(stderr,
                       "a %s is announced at %s, and has not joined. Start it, or take that back "
                       "with etcdctl member remove\n",
-                      tn__tool_text(member, "role", "?"), tn__tool_text(member, "address", "?"));
+                      tn__json_text(member, "role", "?"), tn__json_text(member, "address", "?"));
     }
 }
 
@@ -320,7 +320,7 @@ static bool has_pending_change(const json_t *answer)
 
 static bool is_obstacle(const json_t *why, enum tn__obstacle_kind kind)
 {
-    return strcmp(tn__tool_text(why, "name", ""), tn__obstacle_name(kind)) == 0;
+    return strcmp(tn__json_text(why, "name", ""), tn__obstacle_name(kind)) == 0;
 }
 
 /* Why MAY STOP is no, on standard error: one line for all members that have the same reason. A
@@ -342,14 +342,14 @@ static void show_stop_obstacles(const json_t *answer, bool is_wide)
                 continue;
             }
             is_new = i >= first;
-            if (tn__tool_flag(member, "connected") || is_obstacle(why, TN_OBSTACLE_ONLY_COPY)) {
+            if (tn__json_flag(member, "connected") || is_obstacle(why, TN_OBSTACLE_ONLY_COPY)) {
                 tn__text_add(&names, "%s%s", names.length > 0 ? ", " : "",
-                             tn__tool_text(member, "name", "?"));
+                             tn__json_text(member, "name", "?"));
             }
         }
         if (is_new && (names.length > 0 || is_obstacle(why, TN_OBSTACLE_NO_QUORUM))) {
             tn__cmd_print(stderr, "%s%s%s. %s\n", bytes, names.length > 0 ? " may not stop: " : "",
-                          tn__tool_text(why, "reason", "?"), tn__tool_text(why, "remedy", "?"));
+                          tn__json_text(why, "reason", "?"), tn__json_text(why, "remedy", "?"));
         }
     }
 }
@@ -357,13 +357,13 @@ static void show_stop_obstacles(const json_t *answer, bool is_wide)
 /* With such a lease time, members that look healthy do no work. */
 static void warn_of_short_lease(struct tn__tool *tool)
 {
-    struct tn__tool_answer status;
+    struct tn__call_answer status;
     /* Without an answer there is no condition. */
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/status", NULL,
-                             tn__clock_now() + tool->timeout, &status);
-    const json_t *condition = tn__tool_condition(status.json, TN_CONDITION_SHORT_LEASE);
+    (void)tn__call_endpoint(&tool->caller.nodes[tool->caller.current], "GET", "/v1/status", NULL,
+                            tn__clock_now() + tool->caller.timeout, &status);
+    const json_t *condition = tn__json_condition(status.json, TN_CONDITION_SHORT_LEASE);
     if (condition != NULL) {
-        tn__cmd_print(stderr, "warning: %s\n", tn__tool_text(condition, "reason", "?"));
+        tn__cmd_print(stderr, "warning: %s\n", tn__json_text(condition, "reason", "?"));
     }
     json_decref(status.json);
 }
@@ -377,7 +377,7 @@ static void fill_in_first_level(json_t *answer)
     json_array_foreach(json_object_get(answer, "members"), i, member)
     {
         json_object_set_new(member, "version",
-                            tn__tool_flag(member, "self") ? json_string(TN_RELEASE_FIRST_LEVEL)
+                            tn__json_flag(member, "self") ? json_string(TN_RELEASE_FIRST_LEVEL)
                                                           : json_null());
     }
 }
@@ -420,17 +420,17 @@ static void print_members(const json_t *members, int64_t level, bool is_wide)
     tn__table_init(&table, columns);
     json_array_foreach(members, i, member)
     {
-        tn__table_add(&table, "%s", tn__tool_text(member, "name", "?"));
-        tn__table_add(&table, "%lld", (long long)tn__tool_number(member, "node", 0));
+        tn__table_add(&table, "%s", tn__json_text(member, "name", "?"));
+        tn__table_add(&table, "%lld", (long long)tn__json_number(member, "node", 0));
         tn__table_add(&table, "%s", role_of(member));
         tn__table_add(&table, "%s", state_of(member));
-        tn__table_add(&table, "%s", tn__tool_flag(member, "may_stop") ? "yes" : "no");
-        tn__table_add(&table, "%s", tn__tool_text(member, "address", ""));
-        tn__table_add(&table, "%s", tn__tool_text(member, "version", "?"));
+        tn__table_add(&table, "%s", tn__json_flag(member, "may_stop") ? "yes" : "no");
+        tn__table_add(&table, "%s", tn__json_text(member, "address", ""));
+        tn__table_add(&table, "%s", tn__json_text(member, "version", "?"));
         tn__table_add(&table, "%lld", (long long)level);
         if (is_wide) {
-            add_time(&table, tn__tool_number(member, "round_trip_us", 0));
-            add_time(&table, tn__tool_number(member, "write_us", 0));
+            add_time(&table, tn__json_number(member, "round_trip_us", 0));
+            add_time(&table, tn__json_number(member, "write_us", 0));
         }
     }
     tn__table_print(&table);
@@ -438,7 +438,7 @@ static void print_members(const json_t *members, int64_t level, bool is_wide)
 
 int tn__tool_show_members(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer = {0};
+    struct tn__call_answer answer = {0};
     int status = tn__tool_fetch_members(tool, &answer);
     if (status != TN_CMD_DONE) {
         return status;
@@ -450,7 +450,7 @@ int tn__tool_show_members(struct tn__tool *tool)
     if (json_object_get(answer.json, "level") == NULL) {
         fill_in_first_level(answer.json);
     }
-    if (tn__tool_number(answer.json, "level", 0) >= TN_FEATURE_HEALTH) {
+    if (tn__json_number(answer.json, "level", 0) >= TN_FEATURE_HEALTH) {
         mark_reported_damage(members);
     } else {
         ask_for_damage(tool, members);
@@ -461,7 +461,7 @@ int tn__tool_show_members(struct tn__tool *tool)
         return TN_CMD_DONE;
     }
     bool is_wide = tn__flag_switch(&tool->options, "wide") || isatty(STDOUT_FILENO) == 1;
-    print_members(members, tn__tool_number(answer.json, "level", 0), is_wide);
+    print_members(members, tn__json_number(answer.json, "level", 0), is_wide);
     show_copies(answer.json);
     show_changes(answer.json);
     show_stop_obstacles(answer.json, is_wide);

@@ -53,9 +53,9 @@ static int64_t id_of(const json_t *members, const char *name)
     int64_t id = 0;
     json_array_foreach(members, i, member)
     {
-        if (strcmp(tn__tool_text(member, "name", ""), name) == 0 &&
-            (id == 0 || !tn__tool_flag(member, "leaving"))) {
-            id = tn__tool_number(member, "node", 0);
+        if (strcmp(tn__json_text(member, "name", ""), name) == 0 &&
+            (id == 0 || !tn__json_flag(member, "leaving"))) {
+            id = tn__json_number(member, "node", 0);
         }
     }
     return id;
@@ -64,8 +64,8 @@ static int64_t id_of(const json_t *members, const char *name)
 /* Learn from the list of members how far the removal is. */
 static int look_at_removal(struct tn__tool *tool, struct removal *removal)
 {
-    struct tn__tool_answer answer;
-    struct tn__tool_failure failure;
+    struct tn__call_answer answer;
+    struct tn__call_failure failure;
     if (!tn__tool_list_members(tool, &answer, &failure)) {
         return tn__tool_unanswered(tool, &failure);
     }
@@ -76,7 +76,7 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
     json_t *member;
     size_t i;
     bool was_decided = removal->state == REMOVAL_DECIDED;
-    int64_t version = tn__tool_number(answer.json, "version", 0);
+    int64_t version = tn__json_number(answer.json, "version", 0);
     removal->can_wait = json_object_get(answer.json, "level") != NULL;
     /* A server may be behind the last one. One that has left lists no members. */
     if (version >= removal->version && json_array_size(members) > 0) {
@@ -85,12 +85,12 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
         removal->state = removal->id != 0 ? REMOVAL_OVER : REMOVAL_WISHED;
         json_array_foreach(members, i, member)
         {
-            if (tn__tool_number(member, "node", 0) == removal->id) {
-                removal->state = tn__tool_flag(member, "leaving") ? REMOVAL_DECIDED
+            if (tn__json_number(member, "node", 0) == removal->id) {
+                removal->state = tn__json_flag(member, "leaving") ? REMOVAL_DECIDED
                                  : was_decided                    ? REMOVAL_CANCELLED
                                                                   : REMOVAL_WISHED;
                 if (removal->members == NULL) {
-                    removal->was_absent = !tn__tool_flag(member, "connected");
+                    removal->was_absent = !tn__json_flag(member, "connected");
                 }
                 note_obstacle(removal, member);
                 json_decref(removal->members);
@@ -107,7 +107,7 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
  * after the decision, or else this request would undo a cancellation. */
 static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_time end)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     tn_time now = tn__clock_now();
     bool waits = removal->can_wait && now < end;
     json_t *body = removal->can_wait
@@ -118,7 +118,7 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
     if (removal->state == REMOVAL_DECIDED) {
         json_object_set_new(body, "version", json_integer(removal->version));
     }
-    const struct tn__tool_request request = {
+    const struct tn__call_request request = {
         .method = "POST",
         .path = "/v1/members/remove",
         .body = body,
@@ -126,8 +126,8 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
         .each_ns = waits ? tn__smaller(end - now, HELD_NS) : 0,
         .elsewhere = removal->id == 0 ? "not_found" : NULL, /* its list may be behind */
     };
-    struct tn__tool_failure failure;
-    if (!tn__tool_send(tool, &request, &answer, &failure)) {
+    struct tn__call_failure failure;
+    if (!tn__caller_send(&tool->caller, &request, &answer, &failure)) {
         return failure.may_be_done ? TN_CMD_DONE : tn__tool_unanswered(tool, &failure);
     }
     enum tn__answer_reason reason = tn__reason_of(answer.json);
@@ -137,9 +137,9 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
         return tn__tool_refused(tool, &answer);
     }
     note_obstacle(removal, answer.json);
-    removal->state = tn__tool_flag(answer.json, "gone") ? REMOVAL_OVER : removal->state;
+    removal->state = tn__json_flag(answer.json, "gone") ? REMOVAL_OVER : removal->state;
     if (removal->id == 0) { /* the first list lacked the name, so the next one counts as first */
-        removal->id = tn__tool_number(answer.json, "node", 0);
+        removal->id = tn__json_number(answer.json, "node", 0);
         removal->version = -1;
     }
     json_decref(answer.json);
@@ -148,7 +148,7 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
 
 static int report_wait(struct tn__tool *tool, const struct removal *removal)
 {
-    char message[TN_TOOL_MESSAGE_BYTES];
+    char message[TN_CALL_MESSAGE_BYTES];
     snprintf(message, sizeof(message),
              "%.100s %s%s. Do not stop %.100s while tenure members lists it", removal->name,
              removal->state == REMOVAL_DECIDED ? "leaves the cluster, but is still needed"
@@ -174,7 +174,7 @@ static int await_removal(struct tn__tool *tool, struct removal *removal)
                                  "member %s: its removal was cancelled, and it stays",
                                  removal->name);
         }
-        if (tn__clock_now() >= end + (is_decided ? 0 : tool->timeout)) {
+        if (tn__clock_now() >= end + (is_decided ? 0 : tool->caller.timeout)) {
             return report_wait(tool, removal);
         }
         tn__waiting_explain_removal(removal->name, removal->id);
@@ -201,7 +201,7 @@ static bool has_copy(const json_t *server)
                                          "halted", "isolated", "stuck"};
     const json_t *condition;
     size_t i;
-    bool is_sound = tn__tool_flag(server, "connected");
+    bool is_sound = tn__json_flag(server, "connected");
     json_array_foreach(json_object_get(server, "troubles"), i, condition)
     {
         for (size_t k = 0; k < sizeof(faults) / sizeof(faults[0]) && json_is_string(condition);
@@ -209,7 +209,7 @@ static bool has_copy(const json_t *server)
             is_sound = is_sound && strcmp(json_string_value(condition), faults[k]) != 0;
         }
     }
-    return is_sound || strcmp(tn__tool_text(server, "role", ""), "voter") == 0;
+    return is_sound || strcmp(tn__json_text(server, "role", ""), "voter") == 0;
 }
 
 /* Without a witness, the status has no warning about copies. So report here what is left. */
@@ -223,12 +223,12 @@ static void warn_of_what_is_left(const struct removal *removal)
     json_array_foreach(removal->members, i, member)
     {
         bool stays =
-            tn__tool_number(member, "node", 0) != removal->id && !tn__tool_flag(member, "leaving");
-        if (stays && tn__tool_flag(member, "witness")) {
+            tn__json_number(member, "node", 0) != removal->id && !tn__json_flag(member, "leaving");
+        if (stays && tn__json_flag(member, "witness")) {
             witnesses++;
         } else if (stays && has_copy(member)) {
             servers++;
-            server = tn__tool_text(member, "name", "?");
+            server = tn__json_text(member, "name", "?");
         }
     }
     fflush(stdout);
@@ -263,7 +263,7 @@ static int leave(struct tn__tool *tool, const char *name)
 
 static int cancel(struct tn__tool *tool, const char *name)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *body = json_pack("{s:s}", "name", name);
     if (body == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name of a member must be UTF-8");
@@ -274,7 +274,7 @@ static int cancel(struct tn__tool *tool, const char *name)
         tn__tool_print(answer.json);
     } else if (status == TN_CMD_DONE) {
         tn__cmd_print(stdout, "%s %s\n", name,
-                      tn__tool_flag(answer.json, "leaving")
+                      tn__json_flag(answer.json, "leaving")
                           ? "gets no vote, and leaves the cluster"
                           : "stays in the cluster, and in the groups in which it still votes");
         json_decref(answer.json);
@@ -284,7 +284,7 @@ static int cancel(struct tn__tool *tool, const char *name)
 
 static int announce(struct tn__tool *tool, const char *name, const char *address)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *body = json_pack("{s:s, s:s}", "name", name, "address", address);
     if (body == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name and the address must be UTF-8");

@@ -37,7 +37,7 @@ static const char *find_outage(const json_t *member)
             return word;
         }
     }
-    return tn__tool_flag(member, "connected") ? NULL : "not connected";
+    return tn__json_flag(member, "connected") ? NULL : "not connected";
 }
 
 static void add_faults(struct tn__text *faults, const json_t *members, const char *names)
@@ -46,7 +46,7 @@ static void add_faults(struct tn__text *faults, const json_t *members, const cha
     size_t i;
     json_array_foreach(members, i, member)
     {
-        const char *name = tn__tool_text(member, "name", "?");
+        const char *name = tn__json_text(member, "name", "?");
         const char *outage = find_outage(member);
         const char *before = faults->length > 0 ? ". " : "";
         if (names != NULL && !is_listed(names, name)) {
@@ -62,8 +62,8 @@ static void add_faults(struct tn__text *faults, const json_t *members, const cha
  * and stays empty if the check passes. */
 static size_t check_once(struct tn__tool *tool, const char *names, struct tn__text *faults)
 {
-    struct tn__tool_answer answer;
-    struct tn__tool_failure failure;
+    struct tn__call_answer answer;
+    struct tn__call_failure failure;
     bool is_answered = tn__tool_list_members(tool, &answer, &failure);
     const json_t *members = json_object_get(answer.json, "members");
     size_t count = json_array_size(members);
@@ -71,8 +71,8 @@ static size_t check_once(struct tn__tool *tool, const char *names, struct tn__te
     if (count > 0) {
         add_faults(faults, members, names);
     } else if (is_answered) {
-        tn__text_add(faults, "%s: %s", tool->nodes[tool->current].endpoint,
-                     tn__tool_text(answer.json, "message", "it has left the cluster"));
+        tn__text_add(faults, "%s: %s", tool->caller.nodes[tool->caller.current].endpoint,
+                     tn__json_text(answer.json, "message", "it has left the cluster"));
     } else {
         tn__text_add(faults, "no member answers: %s", failure.why);
     }
@@ -86,7 +86,7 @@ int tn__tool_members_check(struct tn__tool *tool, const char *names)
     const struct tn__flags *flags = &tool->options;
     tn_time end = tn__clock_now() +
                   (tn__flag_given(flags, "within") ? tn__flag_duration(flags, "within") : 0);
-    char bytes[TN_TOOL_MESSAGE_BYTES];
+    char bytes[TN_CALL_MESSAGE_BYTES];
     struct tn__text faults;
     tn__text_init(&faults, bytes, sizeof(bytes));
     tn__waiting_begin();

@@ -21,7 +21,7 @@ static const char *const measures[] = {"requests", "received_bytes", "sent_bytes
 
 static json_t *visible_text(const json_t *object, const char *name)
 {
-    struct tn__tool_bytes bytes = tn__tool_decode(object, name);
+    struct tn__json_bytes bytes = tn__json_decode(object, name);
     char *text = NULL;
     size_t length = 0;
     FILE *out = open_memstream(&text, &length);
@@ -99,7 +99,7 @@ json_t *tn__tool_report_activity(json_t *answer)
 
 static long long number_of(const json_t *object, const char *name)
 {
-    return tn__tool_number(object, name, 0);
+    return tn__json_number(object, name, 0);
 }
 
 const char *tn__tool_report_bytes(long long bytes, char text[TN_REPORT_BYTES_TEXT])
@@ -120,10 +120,10 @@ static void add_bytes(struct tn__table *table, long long bytes)
 
 static void add_client(struct tn__table *table, const json_t *client)
 {
-    const char *user = tn__tool_text(client, "user", "");
-    const char *certificate = tn__tool_text(client, "certificate", "");
+    const char *user = tn__json_text(client, "user", "");
+    const char *certificate = tn__json_text(client, "certificate", "");
     tn__table_add(table, "%s%s%s", user, *user != '\0' ? "@" : "",
-                  tn__tool_text(client, "address", "-"));
+                  tn__json_text(client, "address", "-"));
     if (*certificate != '\0' && strcmp(certificate, user) != 0) {
         tn__table_append(table, " (%s)", certificate);
     }
@@ -175,7 +175,7 @@ static void print_tree(const json_t *sizes)
     static const char *const summed[] = {"keys", "bytes", "history_bytes", "total_bytes"};
     const json_t *total = json_object_get(sizes, "total");
     const json_t *entries = json_object_get(sizes, "entries");
-    const char *prefix = tn__tool_text(total, "path", "");
+    const char *prefix = tn__json_text(total, "path", "");
     json_t *rest = json_deep_copy(total);
     struct tn__table table;
     tn__table_init(&table, columns);
@@ -185,7 +185,7 @@ static void print_tree(const json_t *sizes)
         const json_t *entry = json_array_get(entries, i);
         int depth = (int)(number_of(entry, "depth") & 15);
         add_size(&table, entry, total);
-        tn__table_add(&table, "%*s%s%s", 2 * depth + 2, "", tn__tool_text(entry, "path", ""),
+        tn__table_add(&table, "%*s%s%s", 2 * depth + 2, "", tn__json_text(entry, "path", ""),
                       number_of(entry, "keys") == 0 ? " (deleted)" : "");
         for (size_t k = 0; depth == 0 && k < sizeof(summed) / sizeof(summed[0]); k++) {
             json_object_set_new(
@@ -199,7 +199,7 @@ static void print_tree(const json_t *sizes)
     }
     tn__table_print(&table);
     json_decref(rest);
-    if (tn__tool_flag(sizes, "is_partial")) {
+    if (tn__json_flag(sizes, "is_partial")) {
         puts("Only keys that you may read are counted.");
     } else if (*prefix != '\0' && number_of(total, "total_bytes") == 0) {
         tn__cmd_print(stdout, "No key begins with %s\n", prefix);
@@ -215,7 +215,7 @@ static void add_percent(struct tn__table *table, long long used, long long limit
 
 static void add_prefix_usage(struct tn__table *table, const json_t *usage)
 {
-    tn__table_add(table, "%s", tn__tool_text(usage, "prefix", ""));
+    tn__table_add(table, "%s", tn__json_text(usage, "prefix", ""));
     add_bytes(table, number_of(usage, "bytes"));
     add_bytes(table, number_of(usage, "limit"));
     add_percent(table, number_of(usage, "bytes"), number_of(usage, "limit"));
@@ -223,14 +223,14 @@ static void add_prefix_usage(struct tn__table *table, const json_t *usage)
 
 static void add_lease_usage(struct tn__table *table, const json_t *usage)
 {
-    const char *user = tn__tool_text(usage, "user", "");
+    const char *user = tn__json_text(usage, "user", "");
     long long limit = number_of(usage, "limit");
     tn__table_add(table, "%s", *user != '\0' ? user : "(no user)");
     tn__table_add(table, "%lld", number_of(usage, "leases"));
     add_bytes(table, number_of(usage, "bytes"));
     if (limit > 0) {
         tn__table_add(table, "%lld%s", limit,
-                      tn__tool_flag(usage, "is_default") ? " (default)" : "");
+                      tn__json_flag(usage, "is_default") ? " (default)" : "");
         add_percent(table, number_of(usage, "leases"), limit);
     } else {
         tn__table_add(table, "-");
@@ -307,14 +307,14 @@ int tn__tool_du(struct tn__tool *tool)
 {
     const char *prefix = tool->options.arguments_count > 0 ? tool->options.arguments[0] : "";
     const char *delimiter = tn__flag_text(&tool->options, "delimiter");
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     if (strlen(delimiter) != 1) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "--delimiter: give a single byte, such as / or :");
     }
     json_t *request =
-        json_pack("{s:o, s:o, s:I, s:b}", "prefix", tn__tool_encode(prefix, strlen(prefix)),
-                  "delimiter", tn__tool_encode(delimiter, 1), "limit",
+        json_pack("{s:o, s:o, s:I, s:b}", "prefix", tn__json_encode(prefix, strlen(prefix)),
+                  "delimiter", tn__json_encode(delimiter, 1), "limit",
                   (json_int_t)tn__flag_number(&tool->options, "limit"), "by_size", 1);
     int status = tn__tool_ask(tool, TN_REPORT_SIZES_PATH, request, &answer);
     if (status != TN_CMD_DONE) {
@@ -364,7 +364,7 @@ static void write_largest(const json_t *sizes, uint32_t rows_max, uint32_t width
     for (size_t i = 0; i < ranked_count(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
         double bytes = (double)number_of(entry, "total_bytes");
-        bool is_inner_key = number_of(entry, "depth") > 0 && tn__tool_flag(entry, "is_key");
+        bool is_inner_key = number_of(entry, "depth") > 0 && tn__json_flag(entry, "is_key");
         ranks[i] = !is_inner_key || bytes >= large ? bytes : 0;
     }
     for (size_t i = 0; i < ranked_count(entries); i++) {
@@ -376,7 +376,7 @@ static void write_largest(const json_t *sizes, uint32_t rows_max, uint32_t width
     add_size(&table, total, total);
     for (int at; rows_max-- > 0 && (at = take_highest(ranks, ranked_count(entries))) >= 0;) {
         const json_t *entry = json_array_get(entries, (size_t)at);
-        tn__table_add(&table, "%s", tn__tool_text(entry, "path", ""));
+        tn__table_add(&table, "%s", tn__json_text(entry, "path", ""));
         add_size(&table, entry, total);
     }
     tn__table_write(&table, out, width);
@@ -448,7 +448,7 @@ static bool write_talkers(const json_t *talkers, const char *title, uint32_t row
     tn__table_init(&table, columns);
     for (int at; rows_max-- > 0 && (at = take_highest(ranks, ranked_count(talkers))) >= 0;) {
         const json_t *talker = json_array_get(talkers, (size_t)at);
-        const char *prefix = tn__tool_text(talker, "prefix", "");
+        const char *prefix = tn__json_text(talker, "prefix", "");
         prefix = *prefix != '\0' ? prefix : "(all keys)";
         if (are_clients) {
             add_client(&table, json_object_get(talker, "client"));
@@ -470,7 +470,7 @@ static bool write_talkers(const json_t *talkers, const char *title, uint32_t row
 static void add_slow_request(struct tn__table *table, const json_t *slow)
 {
     static const char *const phases[] = {"waiting", "disk", "network", "execution", "sending"};
-    const char *key = tn__tool_text(slow, "key", "");
+    const char *key = tn__json_text(slow, "key", "");
     long long total = number_of(slow, "total_us");
     long long ago = number_of(slow, "ago_ms") / 1000;
     const char *longest = phases[0];
@@ -481,8 +481,8 @@ static void add_slow_request(struct tn__table *table, const json_t *slow)
         longest = number_of(slow, name) > longest_us ? phases[i] : longest;
         longest_us = number_of(slow, name) > longest_us ? number_of(slow, name) : longest_us;
     }
-    tn__table_add(table, "%s%s%s%s", tn__tool_text(slow, "method", "?"),
-                  *tn__tool_text(slow, "range_end", "") != '\0' ? " from "
+    tn__table_add(table, "%s%s%s%s", tn__json_text(slow, "method", "?"),
+                  *tn__json_text(slow, "range_end", "") != '\0' ? " from "
                   : *key != '\0'                                ? " "
                                                                 : "",
                   key, number_of(slow, "code") != 0 ? " (failed)" : "");
@@ -496,7 +496,7 @@ static void add_slow_request(struct tn__table *table, const json_t *slow)
     } else {
         tn__table_add(table, "-");
     }
-    tn__table_add(table, "%s", tn__tool_text(slow, "member", "?"));
+    tn__table_add(table, "%s", tn__json_text(slow, "member", "?"));
 }
 
 static void write_slow(const json_t *requests, uint32_t rows_max, uint32_t width, FILE *out)
@@ -535,7 +535,7 @@ void tn__tool_report_write(const json_t *sizes, const json_t *activity, uint32_t
              seconds < 120 ? "S" : "MIN");
     write_largest(sizes, rows_max, width, out);
     (void)write_limits(sizes, true, true, width, out);
-    if (!tn__tool_flag(activity, "is_partial")) {
+    if (!tn__json_flag(activity, "is_partial")) {
         snprintf(title, sizeof(title), "BUSIEST CLIENTS, LAST %s", span);
         is_approximate = write_talkers(json_object_get(activity, "clients"), title,
                                        rows_max < 3 ? 3 : rows_max, width, out);
@@ -547,7 +547,7 @@ void tn__tool_report_write(const json_t *sizes, const json_t *activity, uint32_t
     if (is_approximate) {
         fputs("(+N): the true figure may be up to N higher.\n", out);
     }
-    if (tn__tool_flag(activity, "is_partial")) {
+    if (tn__json_flag(activity, "is_partial")) {
         fputs("Only what concerns keys that you may read. Clients are shown to root.\n", out);
     }
     for (size_t i = 0; i < json_array_size(missing); i++) {
@@ -564,7 +564,7 @@ json_t *tn__tool_report_sizes_request(void)
 
 int tn__tool_report_once(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_login(tool, "user");
     if (status == TN_CMD_DONE) {
         status = tn__tool_ask(tool, TN_REPORT_SIZES_PATH, tn__tool_report_sizes_request(), &answer);

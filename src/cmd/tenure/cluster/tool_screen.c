@@ -177,8 +177,8 @@ static void draw_title(const struct tn__top *top, FILE *out)
 /* Any member serves the page, so this names the first one that answers at a TCP port. */
 static void draw_status_page(const struct tn__top *top, FILE *out)
 {
-    for (uint32_t i = 0; i < top->tool->nodes_count; i++) {
-        const struct tn__http *http = &top->tool->nodes[i];
+    for (uint32_t i = 0; i < top->tool->caller.nodes_count; i++) {
+        const struct tn__http *http = &top->tool->caller.nodes[i];
         if (top->nodes[i].reachable && http->address.port != 0) {
             bool is_ipv6 = strchr(http->address.host, ':') != NULL;
             fprintf(out,
@@ -192,13 +192,14 @@ static void draw_status_page(const struct tn__top *top, FILE *out)
 /* The report and the events share the lines that the members leave. */
 static void draw_all(const struct tn__top *top, uint32_t width, uint32_t height, FILE *out)
 {
-    uint32_t used = 4 + top->tool->nodes_count + (top->sizes != NULL ? REPORT_FRAME_LINES : 3);
+    uint32_t used =
+        4 + top->tool->caller.nodes_count + (top->sizes != NULL ? REPORT_FRAME_LINES : 3);
     used += tn__tool_report_limit_lines(top->sizes);
     uint32_t left = height > used ? height - used : 0;
     uint32_t rows = top->sizes == NULL ? 0 : left / 5 > 2 ? left / 5 : 2;
     uint32_t events = left > 4 * rows ? left - 4 * rows : 1;
     draw_title(top, out);
-    for (uint32_t i = 0; i < top->tool->nodes_count; i++) {
+    for (uint32_t i = 0; i < top->tool->caller.nodes_count; i++) {
         draw_node(top, &top->nodes[i], out);
     }
     fputs(top->sizes != NULL ? "  what happened\n" : "\n  what happened\n", out);

@@ -19,15 +19,15 @@ static void show_level(const json_t *level)
 {
     const json_t *member;
     size_t i;
-    long long used = tn__tool_number(level, "used", 0);
-    long long known = tn__tool_number(level, "known", 0);
+    long long used = tn__json_number(level, "used", 0);
+    long long known = tn__json_number(level, "known", 0);
     if (used < known) {
         tn__cmd_print(stdout, "  feature level %lld; this version has %lld\n", used, known);
     }
     json_array_foreach(json_object_get(level, "held_by"), i, member)
     {
         tn__cmd_print(stdout, "         held back by %s, which %s\n",
-                      tn__tool_text(member, "name", "?"), tn__tool_text(member, "why", "?"));
+                      tn__json_text(member, "name", "?"), tn__json_text(member, "why", "?"));
     }
 }
 
@@ -36,14 +36,14 @@ static void show_wishes(const json_t *table)
 {
     const json_t *other;
     size_t i;
-    long long asked = tn__tool_number(table, "asked_ms", 0);
-    if (asked != 0 && asked != tn__tool_number(table, "proposer_ms", 0)) {
+    long long asked = tn__json_number(table, "asked_ms", 0);
+    if (asked != 0 && asked != tn__json_number(table, "proposer_ms", 0)) {
         tn__cmd_print(stdout, "         %lld ms once all members run with that\n", asked);
     }
     json_array_foreach(json_object_get(table, "others"), i, other)
     {
-        tn__cmd_print(stdout, "         %s runs with %lld ms\n", tn__tool_text(other, "name", "?"),
-                      (long long)tn__tool_number(other, "asked_ms", 0));
+        tn__cmd_print(stdout, "         %s runs with %lld ms\n", tn__json_text(other, "name", "?"),
+                      (long long)tn__json_number(other, "asked_ms", 0));
     }
 }
 
@@ -55,13 +55,13 @@ static void show_changes(const json_t *changes)
     size_t i;
     json_array_foreach(list, i, change)
     {
-        bool is_warning = tn__tool_flag(change, "warning");
+        bool is_warning = tn__json_flag(change, "warning");
         if (i > 0 || !is_warning) {
             tn__cmd_print(stdout, "  %s: %s\n", is_warning ? "warning" : "change",
-                          tn__tool_text(change, "text", "?"));
+                          tn__json_text(change, "text", "?"));
         }
     }
-    int64_t more = tn__tool_number(changes, "count", 0) - (int64_t)json_array_size(list);
+    int64_t more = tn__json_number(changes, "count", 0) - (int64_t)json_array_size(list);
     if (more > 0) {
         tn__cmd_print(stdout, "  %lld more groups wait: see tenure groups\n", (long long)more);
     }
@@ -74,16 +74,16 @@ bool tn__tool_is_stop_news(const json_t *obstacle, const json_t *members, bool i
     bool is_small = is_of_group || json_array_size(members) <= 2;
     return json_is_object(obstacle) &&
            (is_changing || !is_small ||
-            strcmp(tn__tool_text(obstacle, "name", ""), by_design) != 0);
+            strcmp(tn__json_text(obstacle, "name", ""), by_design) != 0);
 }
 
 static void show_stop_obstacle(const json_t *node)
 {
     const json_t *obstacle = json_object_get(node, "stop_obstacle");
-    bool is_changing = tn__tool_number(json_object_get(node, "changes"), "count", 0) > 0;
+    bool is_changing = tn__json_number(json_object_get(node, "changes"), "count", 0) > 0;
     if (tn__tool_is_stop_news(obstacle, json_object_get(node, "members"), is_changing)) {
-        tn__cmd_print(stdout, "  may not stop: %s. %s\n", tn__tool_text(obstacle, "reason", "?"),
-                      tn__tool_text(obstacle, "remedy", "?"));
+        tn__cmd_print(stdout, "  may not stop: %s. %s\n", tn__json_text(obstacle, "reason", "?"),
+                      tn__json_text(obstacle, "remedy", "?"));
     }
 }
 
@@ -94,24 +94,24 @@ static void show_node(const json_t *node)
     const json_t *clients = json_object_get(node, "clients");
     const json_t *item;
     size_t i;
-    tn__cmd_print(stdout, "%s of cluster %s, tenured %s%s\n", tn__tool_text(node, "name", "?"),
-                  tn__tool_text(node, "cluster", "?"), tn__tool_text(node, "version", "?"),
-                  tn__tool_flag(node, "witness")  ? ", a witness: it votes, and has no data"
-                  : tn__tool_flag(node, "fenced") ? ""
+    tn__cmd_print(stdout, "%s of cluster %s, tenured %s%s\n", tn__json_text(node, "name", "?"),
+                  tn__json_text(node, "cluster", "?"), tn__json_text(node, "version", "?"),
+                  tn__json_flag(node, "witness")  ? ", a witness: it votes, and has no data"
+                  : tn__json_flag(node, "fenced") ? ""
                                                   : ", without a disk: no fencing tokens");
-    int64_t silent = tn__tool_number(node, "restart_wait_ms", 0);
-    const char *fault = tn__tool_text(node, "not_ready", NULL);
+    int64_t silent = tn__json_number(node, "restart_wait_ms", 0);
+    const char *fault = tn__json_text(node, "not_ready", NULL);
     if (fault != NULL) {
         tn__cmd_print(stdout, "  not ready: %s\n", fault);
     }
     /* The other conditions are then its consequences, and would suggest that waiting helps. */
     bool is_out_of_date =
-        fault != NULL && (tn__tool_flag(node, "out_of_date") || tn__tool_flag(node, "removed"));
+        fault != NULL && (tn__json_flag(node, "out_of_date") || tn__json_flag(node, "removed"));
     json_array_foreach(json_object_get(json_object_get(node, "health"), "conditions"), i, item)
     {
-        const char *reason = tn__tool_text(item, "reason", "");
+        const char *reason = tn__json_text(item, "reason", "");
         if (!is_out_of_date && (fault == NULL || strcmp(reason, fault) != 0)) {
-            tn__cmd_print(stdout, "  %s: %s\n", tn__tool_text(item, "verdict", "?"), reason);
+            tn__cmd_print(stdout, "  %s: %s\n", tn__json_text(item, "verdict", "?"), reason);
         }
     }
     show_changes(is_out_of_date ? NULL : json_object_get(node, "changes"));
@@ -126,12 +126,12 @@ static void show_node(const json_t *node)
     }
     json_array_foreach(members, i, item)
     {
-        const char *why = tn__tool_text(item, "why", NULL);
-        tn__cmd_print(stdout, "  member %-16s %-24s %s%s%s%s\n", tn__tool_text(item, "name", "?"),
-                      tn__tool_text(item, "address", "?"),
-                      tn__tool_flag(item, "witness") ? "witness, " : "",
-                      tn__tool_flag(item, "self")        ? "this node"
-                      : tn__tool_flag(item, "connected") ? "connected"
+        const char *why = tn__json_text(item, "why", NULL);
+        tn__cmd_print(stdout, "  member %-16s %-24s %s%s%s%s\n", tn__json_text(item, "name", "?"),
+                      tn__json_text(item, "address", "?"),
+                      tn__json_flag(item, "witness") ? "witness, " : "",
+                      tn__json_flag(item, "self")        ? "this node"
+                      : tn__json_flag(item, "connected") ? "connected"
                                                          : "not connected",
                       why == NULL ? "" : ": ", why == NULL ? "" : why);
     }
@@ -139,39 +139,39 @@ static void show_node(const json_t *node)
     json_array_foreach(tables, i, item)
     {
         tn__cmd_print(stdout, "  table  %-16s lease %lld ms, renewed after %lld ms\n",
-                      tn__tool_text(item, "name", "?"),
-                      (long long)tn__tool_number(item, "proposer_ms", 0),
-                      (long long)tn__tool_number(item, "renew_ms", 0));
+                      tn__json_text(item, "name", "?"),
+                      (long long)tn__json_number(item, "proposer_ms", 0),
+                      (long long)tn__json_number(item, "renew_ms", 0));
         show_wishes(item);
     }
-    if (tn__tool_flag(node, "witness")) {
+    if (tn__json_flag(node, "witness")) {
         return; /* it has no clients */
     }
     tn__cmd_print(
         stdout, "  locks  %lld known, %lld owned here; clients: %lld have one, %lld wait\n",
-        (long long)tn__tool_number(node, "names", 0), (long long)tn__tool_number(node, "owned", 0),
-        (long long)tn__tool_number(clients, "holding", 0),
-        (long long)tn__tool_number(clients, "waiting", 0));
+        (long long)tn__json_number(node, "names", 0), (long long)tn__json_number(node, "owned", 0),
+        (long long)tn__json_number(clients, "holding", 0),
+        (long long)tn__json_number(clients, "waiting", 0));
 }
 
 /* A witness executes nothing, and while it rests it does not follow the commits. */
 static void show_group(const json_t *group, bool is_witness)
 {
-    const char *leader = tn__tool_text(json_object_get(group, "leader"), "name", "-");
+    const char *leader = tn__json_text(json_object_get(group, "leader"), "name", "-");
     tn__cmd_print(stdout, "  group  %-6lld %-6s %-18s leader ",
-                  (long long)tn__tool_number(group, "group", 0), tn__tool_text(group, "mode", "?"),
-                  tn__tool_text(group, "state", "?"));
+                  (long long)tn__json_number(group, "group", 0), tn__json_text(group, "mode", "?"),
+                  tn__json_text(group, "state", "?"));
     if (is_witness) {
         tn__cmd_print(stdout, "%s\n", leader);
         return;
     }
     tn__cmd_print(stdout, "%-12s committed %lld, executed %lld%s\n", leader,
-                  (long long)tn__tool_number(group, "committed", 0),
-                  (long long)tn__tool_number(group, "executed", 0),
+                  (long long)tn__json_number(group, "committed", 0),
+                  (long long)tn__json_number(group, "executed", 0),
                   json_object_get(group, "halt") != NULL ? ", halted: see the node's messages"
-                  : tn__tool_flag(group, "stalled")      ? ", stalled: its machine asks for a retry"
+                  : tn__json_flag(group, "stalled")      ? ", stalled: its machine asks for a retry"
                                                          : "");
-    const char *reason = tn__tool_text(group, "stall_reason", NULL);
+    const char *reason = tn__json_text(group, "stall_reason", NULL);
     if (reason != NULL) {
         tn__cmd_print(stdout, "         %s\n", reason);
     }
@@ -180,22 +180,22 @@ static void show_group(const json_t *group, bool is_witness)
 bool tn__tool_fetch_groups(const struct tn__tool *tool, struct tn__http *node, json_t *into)
 {
     json_t *groups = json_array();
-    char url[TN_TOOL_URL_BYTES] = "/v1/groups?limit=1000";
+    char url[TN_CALL_URL_BYTES] = "/v1/groups?limit=1000";
     bool whole = false;
     for (uint32_t page = 0; page < GROUP_PAGES_MAX && !whole; page++) {
-        struct tn__tool_answer answer;
-        if (tn__tool_call_node(node, "GET", url, NULL, tn__clock_now() + tool->timeout, &answer) !=
-            TN_OK) {
+        struct tn__call_answer answer;
+        if (tn__call_endpoint(node, "GET", url, NULL, tn__clock_now() + tool->caller.timeout,
+                              &answer) != TN_OK) {
             break;
         }
         if (answer.status != 200) {
             snprintf(node->why, sizeof(node->why), "%.200s: %.250s", node->endpoint,
-                     tn__tool_text(answer.json, "message", "this node does not list its groups"));
+                     tn__json_text(answer.json, "message", "this node does not list its groups"));
             json_decref(answer.json);
             break;
         }
         json_array_extend(groups, json_object_get(answer.json, "groups"));
-        const char *next = tn__tool_text(answer.json, "next", "");
+        const char *next = tn__json_text(answer.json, "next", "");
         whole = next[0] == '\0';
         if (!whole && page + 1 == GROUP_PAGES_MAX) {
             snprintf(node->why, sizeof(node->why), "%.200s: its list of groups does not end",
@@ -219,7 +219,7 @@ static void show_latencies(json_t *latencies)
         char times[3][24];
         for (size_t i = 0; i < 3; i++) {
             tn__flag_print_duration(times[i], sizeof(times[i]),
-                                    (tn_time)tn__tool_number(latency, fields[i], 0) *
+                                    (tn_time)tn__json_number(latency, fields[i], 0) *
                                         TN_MICROSECOND);
         }
         tn__cmd_print(stdout, "  time   %-10s median %s, 99%% within %s, longest %s\n", name,
@@ -234,7 +234,7 @@ static void show_groups(const json_t *node)
     size_t i;
     json_array_foreach(groups, i, group)
     {
-        show_group(group, tn__tool_flag(node, "witness"));
+        show_group(group, tn__json_flag(node, "witness"));
     }
     if (json_array_size(groups) == 0) {
         tn__cmd_print(stdout, "  groups none\n");
@@ -264,37 +264,24 @@ static void show_stalled_groups(const struct tn__tool *tool, struct tn__http *no
 /* The leader of the store, which is also the one that etcd's tools show. */
 static void show_leader(struct tn__http *node, const json_t *status, tn_time deadline)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     char url[64];
     if (json_object_get(status, "members") == NULL) {
         return; /* it waits for its admission */
     }
     (void)snprintf(url, sizeof(url), "/v1/groups?limit=1&after=%u", (unsigned)TN_STORE_GROUP);
-    int result = tn__tool_call_node(node, "GET", url, NULL, deadline, &answer);
+    int result = tn__call_endpoint(node, "GET", url, NULL, deadline, &answer);
     const json_t *group = json_array_get(json_object_get(answer.json, "groups"), 0);
     if (result != TN_OK || answer.status != 200) {
         tn__cmd_print(stdout, "  leader not known: %s\n",
-                      tn__tool_text(answer.json, "message", node->why));
-    } else if (tn__tool_number(group, "group", -1) == TN_STORE_GROUP) {
+                      tn__json_text(answer.json, "message", node->why));
+    } else if (tn__json_number(group, "group", -1) == TN_STORE_GROUP) {
         tn__cmd_print(stdout, "  leader %s\n",
-                      tn__tool_text(json_object_get(group, "leader"), "name", "not known now"));
+                      tn__json_text(json_object_get(group, "leader"), "name", "not known now"));
     } else {
         tn__cmd_print(stdout, "  leader none: no store is open here, and plain locks need none\n");
     }
     json_decref(answer.json);
-}
-
-const json_t *tn__tool_condition(const json_t *status, enum tn__condition condition)
-{
-    const json_t *item;
-    size_t i;
-    json_array_foreach(json_object_get(json_object_get(status, "health"), "conditions"), i, item)
-    {
-        if (strcmp(tn__tool_text(item, "name", ""), tn__condition_row(condition)->name) == 0) {
-            return item;
-        }
-    }
-    return NULL;
 }
 
 /* A former release without `health` has only the first reason for "not ready" in its status. Its
@@ -302,12 +289,12 @@ const json_t *tn__tool_condition(const json_t *status, enum tn__condition condit
 static bool lacks_majority(struct tn__http *node, const json_t *status, tn_time deadline)
 {
     struct tn__http_answer probe;
-    const char *fault = tn__tool_text(status, "not_ready", NULL);
+    const char *fault = tn__json_text(status, "not_ready", NULL);
     if (fault == NULL || json_object_get(status, "members") == NULL) {
         return false; /* it is ready, or no member yet */
     }
     if (json_object_get(status, "health") != NULL) {
-        return tn__tool_condition(status, TN_CONDITION_NO_MAJORITY) != NULL;
+        return tn__json_condition(status, TN_CONDITION_NO_MAJORITY) != NULL;
     }
     if (strstr(fault, "not connected to a majority") != NULL) {
         return true;
@@ -327,17 +314,17 @@ int tn__tool_status(struct tn__tool *tool)
     uint32_t failures = 0;
     bool late = false;
     bool has_alarm = false;
-    tn_time end = tn__clock_now() + tool->timeout;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        struct tn__tool_answer answer;
-        struct tn__http *node = &tool->nodes[i];
-        int result = tn__tool_call_node(node, "GET", "/v1/status", NULL,
-                                        tn__http_share(end, tool->nodes_count - i), &answer);
+    tn_time end = tn__clock_now() + tool->caller.timeout;
+    for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
+        struct tn__call_answer answer;
+        struct tn__http *node = &tool->caller.nodes[i];
+        int result = tn__call_endpoint(node, "GET", "/v1/status", NULL,
+                                       tn__http_share(end, tool->caller.nodes_count - i), &answer);
         json_t *one = answer.json;
         if (result == TN_OK && answer.status != 200) {
             char why[sizeof(node->why)];
             snprintf(why, sizeof(why), "%.100s: %.400s", node->endpoint,
-                     tn__tool_text(one, "message", "the server refused without a reason"));
+                     tn__json_text(one, "message", "the server refused without a reason"));
             memcpy(node->why, why, sizeof(why));
             json_decref(one);
             result = TN_ERROR_REFUSED;
@@ -349,21 +336,21 @@ int tn__tool_status(struct tn__tool *tool)
         }
         if (result != TN_OK) {
             tn__cmd_print(stderr, "tenure: %s%s\n", node->why,
-                          tn__tool_timeout_advice(result == TN_ERROR_TIMEOUT));
+                          tn__call_timeout_advice(result == TN_ERROR_TIMEOUT));
             one = json_pack("{s:s, s:s}", "error", "unreachable", "message", node->why);
             failures++;
             late = late || result == TN_ERROR_TIMEOUT;
         } else if (!tool->json) {
             show_node(one);
-            show_leader(node, one, tn__http_share(end, tool->nodes_count - i));
+            show_leader(node, one, tn__http_share(end, tool->caller.nodes_count - i));
             tn__tool_show_store(one);
             if (groups) {
                 show_groups(one);
-            } else if (tn__tool_condition(one, TN_CONDITION_STUCK) != NULL) {
+            } else if (tn__json_condition(one, TN_CONDITION_STUCK) != NULL) {
                 show_stalled_groups(tool, node);
             }
         }
-        if (lacks_majority(node, one, tn__http_share(end, tool->nodes_count - i))) {
+        if (lacks_majority(node, one, tn__http_share(end, tool->caller.nodes_count - i))) {
             tn__cmd_print(stderr,
                           "tenure: %s is not connected to a majority of the members (no quorum)\n",
                           node->endpoint);

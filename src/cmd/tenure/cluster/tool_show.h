@@ -6,9 +6,6 @@
 
 #include "base/conditions.h"
 
-/* The status's entry for a health condition; NULL: the member does not have that condition. */
-const json_t *tn__tool_condition(const json_t *status, enum tn__condition condition);
-
 /* Does this field `stop_obstacle` say more than that the cluster or a group is small? One or two
  * members always need each other, which is no news unless a change is pending. */
 bool tn__tool_is_stop_news(const json_t *obstacle, const json_t *members, bool is_changing);

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "cmd/cmd_signals.h"
-#include "cmd/tenure/calls/tool_caller.h"
+#include "cmd/tenure/tool.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_report.h"
 #include "cmd/tenure/cluster/tool_show.h"
@@ -63,29 +63,29 @@ static void read_status(struct tn__top *top, struct tn__top_node *node, const js
         tn__cmd_visible(node->name, sizeof(node->name), name);
     }
     node->named = true;
-    node->has_quorum = tn__tool_condition(status, TN_CONDITION_NO_MAJORITY) == NULL;
-    node->silent_ms = tn__tool_number(status, "restart_wait_ms", 0);
+    node->has_quorum = tn__json_condition(status, TN_CONDITION_NO_MAJORITY) == NULL;
+    node->silent_ms = tn__json_number(status, "restart_wait_ms", 0);
     node->members = node->connected = 0;
     json_array_foreach(json_object_get(status, "members"), i, item)
     {
         node->members++;
-        node->connected += tn__tool_flag(item, "connected") || tn__tool_flag(item, "self");
+        node->connected += tn__json_flag(item, "connected") || tn__json_flag(item, "self");
     }
     const char *table = tn__flag_text(&top->tool->options, "table");
     json_array_foreach(json_object_get(status, "tables"), i, item)
     {
-        if (table == NULL ? i == 0 : strcmp(tn__tool_text(item, "name", ""), table) == 0) {
-            top->lease_ms = tn__tool_number(item, "proposer_ms", 0);
+        if (table == NULL ? i == 0 : strcmp(tn__json_text(item, "name", ""), table) == 0) {
+            top->lease_ms = tn__json_number(item, "proposer_ms", 0);
         }
     }
 }
 
 static void read_name(struct tn__top_node *node, const json_t *lease)
 {
-    const char *owner = tn__tool_text(json_object_get(lease, "owner"), "name", "");
-    node->owns = strcmp(tn__tool_text(lease, "state", ""), "owned") == 0;
-    node->remaining_ms = tn__tool_number(lease, "remaining_ms", 0);
-    node->token = (uint64_t)tn__tool_number(lease, "token", 0);
+    const char *owner = tn__json_text(json_object_get(lease, "owner"), "name", "");
+    node->owns = strcmp(tn__json_text(lease, "state", ""), "owned") == 0;
+    node->remaining_ms = tn__json_number(lease, "remaining_ms", 0);
+    node->token = (uint64_t)tn__json_number(lease, "token", 0);
     tn__cmd_visible(node->hint, sizeof(node->hint), owner);
 }
 
@@ -101,7 +101,7 @@ static bool is_member(struct tn__top_node *node, const struct tn__http *http, in
         snprintf(node->why, sizeof(node->why), "%s", http->why);
     } else {
         snprintf(node->why, sizeof(node->why), "%.200s: %.250s", http->endpoint,
-                 tn__tool_text(answer, "message",
+                 tn__json_text(answer, "message",
                                "this node is no member of a cluster yet: see tenure status"));
     }
     return false;
@@ -110,21 +110,21 @@ static bool is_member(struct tn__top_node *node, const struct tn__http *http, in
 static void ask_node(struct tn__top *top, uint32_t index, const char *who)
 {
     struct tn__top_node *node = &top->nodes[index];
-    struct tn__http *http = &top->tool->nodes[index];
-    struct tn__tool_answer answer;
+    struct tn__http *http = &top->tool->caller.nodes[index];
+    struct tn__call_answer answer;
     bool was = node->reachable;
     bool named = node->named;
     node->asked = true;
     node->owns = false;
     int result =
-        tn__tool_call_node(http, "GET", "/v1/status", NULL, tn__clock_now() + ANSWER_NS, &answer);
+        tn__call_endpoint(http, "GET", "/v1/status", NULL, tn__clock_now() + ANSWER_NS, &answer);
     node->reachable = is_member(node, http, result, answer.json);
     if (node->reachable) {
         read_status(top, node, answer.json);
     }
     json_decref(answer.json);
     if (node->reachable && top->name != NULL &&
-        tn__tool_call_node(http, "GET", who, NULL, tn__clock_now() + ANSWER_NS, &answer) == TN_OK) {
+        tn__call_endpoint(http, "GET", who, NULL, tn__clock_now() + ANSWER_NS, &answer) == TN_OK) {
         read_name(node, answer.json);
         json_decref(answer.json);
     }
@@ -150,7 +150,7 @@ static const char *find_no_owner_reason(const struct tn__top *top)
     bool has_quorum = false;
     bool has_lease = false;
     bool has_restart_wait = false;
-    for (uint32_t i = 0; i < top->tool->nodes_count; i++) {
+    for (uint32_t i = 0; i < top->tool->caller.nodes_count; i++) {
         const struct tn__top_node *node = &top->nodes[i];
         if (node->reachable) {
             has_answer = true;
@@ -174,7 +174,7 @@ static const char *find_no_owner_reason(const struct tn__top *top)
 static void tell_owner(struct tn__top *top)
 {
     const struct tn__top_node *owner = NULL;
-    for (uint32_t i = 0; i < top->tool->nodes_count; i++) {
+    for (uint32_t i = 0; i < top->tool->caller.nodes_count; i++) {
         const struct tn__top_node *node = &top->nodes[i];
         if (!node->owns) {
             continue;
@@ -222,12 +222,12 @@ static void tell_owner(struct tn__top *top)
 static json_t *ask_for_report(struct tn__top *top, struct tn__http *http, const char *method,
                               const char *path, json_t *body)
 {
-    struct tn__tool_answer answer;
-    int result = tn__tool_call_node(http, method, path, body, tn__clock_now() + REPORT_NS, &answer);
+    struct tn__call_answer answer;
+    int result = tn__call_endpoint(http, method, path, body, tn__clock_now() + REPORT_NS, &answer);
     if (result == TN_OK && answer.status == 200) {
         return answer.json;
     }
-    const char *why = result != TN_OK ? http->why : tn__tool_text(answer.json, "message", "?");
+    const char *why = result != TN_OK ? http->why : tn__json_text(answer.json, "message", "?");
     if (tn__reason_of(answer.json) == TN_REFUSED_NO_USER) {
         why = tn__flag_given(&top->tool->options, "user")
                   ? "no login. Wrong password, or no quorum?"
@@ -245,7 +245,7 @@ static void read_report(struct tn__top *top, struct tn__http *http)
     char path[64];
     snprintf(path, sizeof(path), "/v1/groups?limit=1&after=%u", TN_STORE_GROUP);
     json_t *groups = ask_for_report(top, http, "GET", path, NULL);
-    bool has_store = tn__tool_number(json_array_get(json_object_get(groups, "groups"), 0), "group",
+    bool has_store = tn__json_number(json_array_get(json_object_get(groups, "groups"), 0), "group",
                                      0) == TN_STORE_GROUP;
     json_decref(groups);
     json_t *sizes = has_store ? ask_for_report(top, http, "POST", TN_REPORT_SIZES_PATH,
@@ -275,7 +275,7 @@ static enum tn__answer_verdict attempt_report(void *context, struct tn__http *ht
 {
     struct tn__top *top = context;
     (void)deadline; /* each request has its own */
-    if (top->nodes[top->tool->current].reachable) {
+    if (top->nodes[top->tool->caller.current].reachable) {
         read_report(top, http);
     }
     return top->sizes != NULL ? TN_ANSWER_FINAL : TN_ANSWER_NOT_DONE;
@@ -284,7 +284,8 @@ static enum tn__answer_verdict attempt_report(void *context, struct tn__http *ht
 static void renew_report(struct tn__top *top)
 {
     drop_report(top);
-    tn__tool_round(top->tool, &(struct tn__tool_round){.attempt = attempt_report, .context = top});
+    tn__caller_round(&top->tool->caller,
+                     &(struct tn__call_round){.attempt = attempt_report, .context = top});
     top->report_at = tn__clock_now() + REPORT_NS;
 }
 
@@ -313,7 +314,7 @@ static void rounds(struct tn__top *top, const char *who, tn_time end)
 {
     while (tn__signals_noted() == 0 && tn__clock_now() < end) {
         tn_time next = tn__clock_now() + ROUND_NS;
-        for (uint32_t i = 0; i < top->tool->nodes_count && tn__signals_noted() == 0; i++) {
+        for (uint32_t i = 0; i < top->tool->caller.nodes_count && tn__signals_noted() == 0; i++) {
             ask_node(top, i, who);
         }
         if (top->name != NULL && tn__signals_noted() == 0) {
@@ -344,7 +345,7 @@ static void rounds(struct tn__top *top, const char *who, tn_time end)
 static int conclude(const struct tn__top *top)
 {
     const struct tn__tool *tool = top->tool;
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+    for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
         if (top->nodes[i].named) {
             if (tool->json) {
                 tn__tool_print(json_pack("{s:I, s:s, s:I}", "events", (json_int_t)top->events_total,
@@ -359,7 +360,7 @@ static int conclude(const struct tn__top *top)
 int tn__tool_top(struct tn__tool *tool)
 {
     const struct tn__flags *options = &tool->options;
-    char who[TN_TOOL_URL_BYTES] = "/v1/who?name=";
+    char who[TN_CALL_URL_BYTES] = "/v1/who?name=";
     if (tn__flag_switch(options, "once")) {
         return tool->name == NULL
                    ? tn__tool_report_once(tool)
@@ -378,8 +379,9 @@ int tn__tool_top(struct tn__tool *tool)
         strncat(who, "&table=", sizeof(who) - strlen(who) - 1);
         tn__http_encode(who, sizeof(who), tn__flag_text(options, "table"));
     }
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        snprintf(top->nodes[i].name, sizeof(top->nodes[i].name), "%.63s", tool->nodes[i].endpoint);
+    for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
+        snprintf(top->nodes[i].name, sizeof(top->nodes[i].name), "%.63s",
+                 tool->caller.nodes[i].endpoint);
     }
     if (top->name == NULL && !tool->json && isatty(STDOUT_FILENO)) {
         (void)tn__tool_login(tool, "user"); /* after a failure, the members are still shown */

@@ -34,7 +34,7 @@ struct tn__top {
     struct tn__tool *tool;
     const char *name; /* NULL: only members are shown */
     tn_time started;
-    struct tn__top_node nodes[TN_TOOL_ENDPOINTS_MAX];
+    struct tn__top_node nodes[TN_CALL_ENDPOINTS_MAX];
     struct tn__top_event events[TN_TOP_EVENTS_MAX]; /* the newest last */
     uint32_t events_count;
     uint64_t events_total;

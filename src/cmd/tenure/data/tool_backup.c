@@ -46,7 +46,7 @@ static bool is_for_group(const struct tn__tool *tool)
 /* The member gives up before this command does, so that its reason arrives. */
 static json_t *ask_for_group(const struct tn__tool *tool)
 {
-    tn_time wait = tn__smaller(tool->timeout, 3600 * TN_SECOND) / 10 * 9;
+    tn_time wait = tn__smaller(tool->caller.timeout, 3600 * TN_SECOND) / 10 * 9;
     return json_pack("{s:I, s:I}", "group", (json_int_t)tn__flag_number(&tool->options, "group"),
                      "wait_ms", (json_int_t)(wait / TN_MILLISECOND + 1));
 }
@@ -55,7 +55,7 @@ static json_t *ask_for_group(const struct tn__tool *tool)
 static int report_refusal(struct tn__tool *tool, json_t *answer)
 {
     if (is_for_group(tool)) {
-        return tn__tool_refused(tool, &(struct tn__tool_answer){.json = answer});
+        return tn__tool_refused(tool, &(struct tn__call_answer){.json = answer});
     }
     json_t *inner = json_object_get(answer, "error");
     json_t *object = json_incref(json_is_object(inner) ? inner : answer);
@@ -64,7 +64,7 @@ static int report_refusal(struct tn__tool *tool, json_t *answer)
 }
 
 /* Members differ in the groups that they have, so no refusal is final. */
-static enum tn__answer_verdict judge_backup(const struct tn__tool_answer *answer,
+static enum tn__answer_verdict judge_backup(const struct tn__call_answer *answer,
                                             enum tn__answer_verdict verdict)
 {
     return answer->status == 200 ? verdict : TN_ANSWER_NOT_DONE;
@@ -73,17 +73,17 @@ static enum tn__answer_verdict judge_backup(const struct tn__tool_answer *answer
 /* Find an endpoint that begins to send. A member may need all of --timeout to prepare. */
 static int begin(struct tn__tool *tool, struct tn__http **from)
 {
-    const struct tn__tool_request request = {
+    const struct tn__call_request request = {
         .method = "POST",
         .path = is_for_group(tool) ? GROUP_PATH : SNAPSHOT_PATH,
         .body = is_for_group(tool) ? ask_for_group(tool) : json_object(),
         .is_stream = true,
-        .each_ns = tool->timeout,
+        .each_ns = tool->caller.timeout,
         .judge = judge_backup,
     };
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_request(tool, &request, &answer);
-    *from = &tool->nodes[tool->current];
+    *from = &tool->caller.nodes[tool->caller.current];
     return status != TN_CMD_DONE || answer.status == 200 ? status
                                                          : report_refusal(tool, answer.json);
 }
@@ -129,7 +129,7 @@ int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink)
     while (status == TN_CMD_DONE) {
         char *line = NULL;
         tn__waiting_begin();
-        int result = tn__http_long_line(from, &line, tn__clock_now() + tool->timeout);
+        int result = tn__http_long_line(from, &line, tn__clock_now() + tool->caller.timeout);
         tn__waiting_end();
         if (result == TN_ERROR_NOT_FOUND) {
             break;
@@ -157,19 +157,19 @@ static int add_to_output(void *output, struct tn__span bytes)
  * revision that the backup must reach. REVISION_UNKNOWN: no endpoint has served the read. */
 static int64_t read_revision(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
-    struct tn__tool_failure failure;
-    const struct tn__tool_request request = {
+    struct tn__call_answer answer;
+    struct tn__call_failure failure;
+    const struct tn__call_request request = {
         .method = "POST",
         .path = "/v3/kv/range",
-        .body = json_pack("{s:o, s:b}", "key", tn__tool_encode("", 1), "count_only", true),
+        .body = json_pack("{s:o, s:b}", "key", tn__json_encode("", 1), "count_only", true),
     };
-    uint32_t first = tool->current;
+    uint32_t first = tool->caller.current;
     int64_t revision = REVISION_UNKNOWN;
-    if (tn__tool_send(tool, &request, &answer, &failure) && answer.status == 200) {
-        revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+    if (tn__caller_send(&tool->caller, &request, &answer, &failure) && answer.status == 200) {
+        revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
     } else {
-        tool->current = first;
+        tool->caller.current = first;
     }
     json_decref(answer.json);
     return revision;
@@ -315,7 +315,8 @@ static int finish(struct tn__tool *tool, struct tn__output *output, const char *
         tn__cmd_print(stderr,
                       "%stenure: the backup may lack the latest writes: no majority has confirmed "
                       "that %.100s is up to date. See tenure status\n",
-                      tn__journal_stderr(TN_LEVEL_WARNING), tool->nodes[tool->current].endpoint);
+                      tn__journal_stderr(TN_LEVEL_WARNING),
+                      tool->caller.nodes[tool->caller.current].endpoint);
     }
     print_saved(tool, path, output->name, &head, output->bytes, may_be_stale);
     return TN_CMD_DONE;

@@ -48,13 +48,13 @@ struct plan {
 /* ---- Inspecting both sides ------------------------------------------------------------------- */
 
 int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
-                   struct tn__tool_answer *final)
+                   struct tn__call_answer *final)
 {
-    struct tn__tool_answer answer;
-    struct tn__http *node = &tool->nodes[tool->current];
-    int result =
-        tn__tool_call_node(node, "POST", path, body, tn__clock_now() + tool->timeout, &answer);
-    *final = (struct tn__tool_answer){0};
+    struct tn__call_answer answer;
+    struct tn__http *node = &tool->caller.nodes[tool->caller.current];
+    int result = tn__call_endpoint(node, "POST", path, body, tn__clock_now() + tool->caller.timeout,
+                                   &answer);
+    *final = (struct tn__call_answer){0};
     if (result == TN_ERROR_MALFORMED) {
         /* A response that is not JSON counts as a refusal, not as an error, because etcd responds
          * with plain text to a path that it does not support. */
@@ -76,7 +76,7 @@ int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
 /* The same for an empty request. `*json` gets the response, or NULL for a refusal. */
 static int try(struct tn__tool *tool, const char *path, json_t **json)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__import_try(tool, path, json_object(), &answer);
     *json = answer.status == 200 ? json_incref(answer.json) : NULL;
     json_decref(answer.json);
@@ -94,8 +94,8 @@ static int inspect_auth(struct tn__tool *tool, struct side *side)
     status = status == TN_CMD_DONE ? try(tool, "/v3/auth/user/list", &users) : status;
     status = status == TN_CMD_DONE ? try(tool, "/v3/auth/role/list", &roles) : status;
     side->is_root = users != NULL;
-    side->is_protected = tn__tool_flag(state, "enabled") || tool->nodes[0].token != NULL ||
-                         (!side->is_root && tn__http_has_certificate(&tool->tls));
+    side->is_protected = tn__json_flag(state, "enabled") || tool->caller.nodes[0].token != NULL ||
+                         (!side->is_root && tn__http_has_certificate(&tool->caller.tls));
     side->has_users = side->is_protected || json_array_size(json_object_get(users, "users")) > 0 ||
                       json_array_size(json_object_get(roles, "roles")) > 0;
     json_decref(state);
@@ -106,7 +106,7 @@ static int inspect_auth(struct tn__tool *tool, struct side *side)
 
 static json_t *marker_range(void)
 {
-    return tn__tool_range(TN_KV_IMPORT_MARKER, strlen(TN_KV_IMPORT_MARKER), false);
+    return tn__json_range(TN_KV_IMPORT_MARKER, strlen(TN_KV_IMPORT_MARKER), false);
 }
 
 /* Inspect the migration's target cluster. `*may_change` is set if the target is empty, or if it has
@@ -115,22 +115,22 @@ static json_t *marker_range(void)
 static int inspect_target(struct plan *plan, bool *may_change)
 {
     struct tn__tool *to = plan->import->to;
-    struct tn__tool_answer answer;
-    json_t *all = tn__tool_range("", 0, true);
+    struct tn__call_answer answer;
+    json_t *all = tn__json_range("", 0, true);
     json_object_set_new(all, "count_only", json_true());
     int status = tn__tool_ask(to, "/v3/kv/range", all, &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    bool is_empty = tn__tool_integer(answer.json, "count") == 0;
-    plan->to_revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+    bool is_empty = tn__json_integer(answer.json, "count") == 0;
+    plan->to_revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
     json_decref(answer.json);
     status = tn__tool_ask(to, "/v3/kv/range", marker_range(), &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    struct tn__tool_bytes value =
-        tn__tool_decode(json_array_get(json_object_get(answer.json, "kvs"), 0), "value");
+    struct tn__json_bytes value =
+        tn__json_decode(json_array_get(json_object_get(answer.json, "kvs"), 0), "value");
     snprintf(plan->marker, sizeof(plan->marker), "%s" WITH_USERS, plan->import->cluster);
     bool has_our_users = value.at != NULL && strcmp(value.at, plan->marker) == 0;
     *may_change = is_empty || has_our_users ||
@@ -159,8 +159,8 @@ static int announce(const struct plan *plan, const char *obstacle)
                              "enable its authentication, then give --to-user",
                              obstacle != NULL ? obstacle : "the target has its own");
     }
-    if (plan->from.is_protected && copies_users && plan->import->from->user == NULL &&
-        !tn__http_has_certificate(&to->tls)) {
+    if (plan->from.is_protected && copies_users && plan->import->from->caller.user == NULL &&
+        !tn__http_has_certificate(&to->caller.tls)) {
         return tn__tool_fail(to, TN_CMD_USAGE, "usage",
                              "the target gets the users of the source, and then needs a login. "
                              "Give --from-user or --cert, of a user with the role root");
@@ -236,13 +236,13 @@ static int query_lease_times(struct plan *plan)
     int status = TN_CMD_DONE;
     for (int64_t id = tn__kv_lease_after(plan->kv, 0); id != 0 && status == TN_CMD_DONE;
          id = tn__kv_lease_after(plan->kv, id)) {
-        struct tn__tool_answer answer;
+        struct tn__call_answer answer;
         char name[24];
         snprintf(name, sizeof(name), "%" PRId64, id);
         status = tn__tool_ask(plan->import->from, "/v3/lease/timetolive",
                               json_pack("{s:s}", "ID", name), &answer);
         if (status == TN_CMD_DONE) {
-            int64_t left = tn__tool_integer(answer.json, "TTL");
+            int64_t left = tn__json_integer(answer.json, "TTL");
             json_object_set_new(plan->times, name, json_integer(left > 0 ? left : 1));
             json_decref(answer.json);
         }
@@ -254,7 +254,7 @@ static int64_t time_left(void *context, int64_t lease)
 {
     char name[24];
     snprintf(name, sizeof(name), "%" PRId64, lease);
-    return tn__tool_number(context, name, 0);
+    return tn__json_number(context, name, 0);
 }
 
 /* ---- Sending --------------------------------------------------------------------------------- */
@@ -269,10 +269,10 @@ struct upload {
 /* Takes ownership of `request`. */
 static int send_part(const struct plan *plan, struct upload *upload, json_t *request)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_object_set_new(request, "part", json_integer(upload->part));
     json_object_set_new(request, "bytes",
-                        tn__tool_encode((const char *)upload->bytes, upload->count));
+                        tn__json_encode((const char *)upload->bytes, upload->count));
     upload->part += 1;
     upload->count = 0;
     int status = tn__tool_change(plan->import->to, IMPORT_PATH, request, &answer);
@@ -318,23 +318,23 @@ static int send_last(const struct plan *plan, struct upload *upload, bool keeps_
     return send_part(plan, upload,
                      json_pack("{s:b, s:I, s:b, s:o}", "is_last", true, "checksum",
                                (json_int_t)upload->checksum, "keeps_users", keeps_users, "marker",
-                               tn__tool_encode(marker, strlen(marker))));
+                               tn__json_encode(marker, strlen(marker))));
 }
 
 static int log_in_as_at_source(struct tn__tool *from, struct tn__tool *to)
 {
-    json_decref(to->user);
-    to->user = json_incref(from->user);
+    json_decref(to->caller.user);
+    to->caller.user = json_incref(from->caller.user);
     return tn__tool_login(to, "from-user");
 }
 
 static int count_changes(struct tn__import *import)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask(import->from, "/v3/kv/range", marker_range(), &answer);
     if (status == TN_CMD_DONE) {
         const json_t *header = json_object_get(answer.json, "header");
-        import->changes = tn__tool_integer(header, "revision") - import->revision;
+        import->changes = tn__json_integer(header, "revision") - import->revision;
         json_decref(answer.json);
     }
     return status;
@@ -415,9 +415,9 @@ int tn__import_run(struct tn__import *import)
 
 int tn__import_login(struct tn__tool *from, struct tn__tool *to)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = TN_CMD_DONE;
-    if (tn__flag_given(&to->options, "to-user") || from->user == NULL) {
+    if (tn__flag_given(&to->options, "to-user") || from->caller.user == NULL) {
         return tn__tool_login(to, "to-user");
     }
     if (tn__tool_call(to, "POST", "/v3/kv/range", marker_range(), NULL, &answer, &status) !=

@@ -39,7 +39,7 @@ struct tn__import {
  * response or that refusal. It is zeroed if the answer is no JSON, and after a transient error,
  * which fails the command. Returns the exit status. */
 int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
-                   struct tn__tool_answer *final);
+                   struct tn__call_answer *final);
 
 /* Log in at the migration's target cluster. Without --to-user, use the source's credentials if the
  * target needs any, because an earlier run may have copied that user. Returns the exit status. */

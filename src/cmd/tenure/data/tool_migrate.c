@@ -69,8 +69,8 @@ static int next(struct tn__walk *side)
 
 static bool are_equal(const json_t *a, const json_t *b)
 {
-    return strcmp(tn__tool_text(a, "value", ""), tn__tool_text(b, "value", "")) == 0 &&
-           tn__tool_integer(a, "lease") == tn__tool_integer(b, "lease");
+    return strcmp(tn__json_text(a, "value", ""), tn__json_text(b, "value", "")) == 0 &&
+           tn__json_integer(a, "lease") == tn__json_integer(b, "lease");
 }
 
 /* ---- Progress ------------------------------------------------------------------------------ */
@@ -104,7 +104,7 @@ static void wipe(const struct migration *migration)
 
 static int flush(struct migration *migration)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *operations = migration->operations;
     json_t *put = json_object_get(json_array_get(operations, 0), "request_put");
     bool alone = json_array_size(operations) == 1 && put != NULL; /* it may be as long as allowed */
@@ -141,18 +141,18 @@ static int add(struct migration *migration, json_t *operation, size_t bytes)
 
 static int put(struct migration *migration, const json_t *pair)
 {
-    const char *key = tn__tool_text(pair, "key", "");
-    const char *value = tn__tool_text(pair, "value", "");
+    const char *key = tn__json_text(pair, "key", "");
+    const char *value = tn__json_text(pair, "value", "");
     migration->copied += 1;
     return add(migration,
                json_pack("{s:{s:s, s:s, s:I}}", "request_put", "key", key, "value", value, "lease",
-                         (json_int_t)tn__tool_integer(pair, "lease")),
+                         (json_int_t)tn__json_integer(pair, "lease")),
                strlen(key) + strlen(value));
 }
 
 static int delete_key(struct migration *migration, const json_t *pair)
 {
-    const char *key = tn__tool_text(pair, "key", "");
+    const char *key = tn__json_text(pair, "key", "");
     migration->deleted += 1;
     return add(migration, json_pack("{s:{s:s}}", "request_delete_range", "key", key), strlen(key));
 }
@@ -166,7 +166,7 @@ static int repair(struct migration *migration, int order)
     if (order > 0) {
         return delete_key(migration, migration->to.pair);
     }
-    if (tn__tool_integer(from->pair, "lease") != 0) {
+    if (tn__json_integer(from->pair, "lease") != 0) {
         json_array_append(migration->leased, from->pair);
         return TN_CMD_DONE;
     }
@@ -176,12 +176,12 @@ static int repair(struct migration *migration, int order)
 /* Does a store have the lease? `*left` and `*granted` get its times in seconds. */
 static int find_lease(struct tn__walk *side, json_int_t id, json_int_t *left, json_int_t *granted)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status =
         tn__tool_ask(side->tool, "/v3/lease/timetolive", json_pack("{s:I}", "ID", id), &answer);
     if (status == TN_CMD_DONE) {
-        *left = tn__tool_integer(answer.json, "TTL");
-        *granted = tn__tool_integer(answer.json, "grantedTTL");
+        *left = tn__json_integer(answer.json, "TTL");
+        *granted = tn__json_integer(answer.json, "grantedTTL");
         json_decref(answer.json);
     }
     return status;
@@ -192,7 +192,7 @@ static int count(struct migration *migration, int order)
 {
     json_int_t left = 0;
     json_int_t granted = 0;
-    json_int_t lease = order < 0 ? tn__tool_integer(migration->from.pair, "lease") : 0;
+    json_int_t lease = order < 0 ? tn__json_integer(migration->from.pair, "lease") : 0;
     int status = lease != 0 ? find_lease(&migration->to, lease, &left, &granted) : TN_CMD_DONE;
     bool has_ended = lease != 0 && left <= 0;
     migration->ended += has_ended ? 1 : 0;
@@ -217,7 +217,7 @@ static int walk(struct migration *migration, const char *what,
             status = differ(migration, order);
         }
         if (order <= 0) {
-            size_t length = strlen(tn__tool_text(from->pair, "value", ""));
+            size_t length = strlen(tn__json_text(from->pair, "value", ""));
             migration->keys += 1;
             migration->bytes += (int64_t)(from->key.count + length / 4 * 3);
             status = status == TN_CMD_DONE ? next(from) : status;
@@ -238,7 +238,7 @@ static int walk(struct migration *migration, const char *what,
  * whole time again. */
 static int copy_lease(struct migration *migration, json_int_t id)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     char name[24];
     json_int_t left = 0;
     json_int_t granted = 0;
@@ -264,7 +264,7 @@ static int copy_lease(struct migration *migration, json_int_t id)
 
 static int copy_leases(struct migration *migration)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const json_t *one;
     size_t i;
     int status = tn__tool_ask(migration->from.tool, "/v3/lease/leases", json_object(), &answer);
@@ -274,13 +274,13 @@ static int copy_leases(struct migration *migration)
     json_array_foreach(json_object_get(answer.json, "leases"), i, one)
     {
         status =
-            status == TN_CMD_DONE ? copy_lease(migration, tn__tool_integer(one, "ID")) : status;
+            status == TN_CMD_DONE ? copy_lease(migration, tn__json_integer(one, "ID")) : status;
     }
     json_decref(answer.json);
     json_array_foreach(migration->leased, i, one)
     {
         char name[24];
-        snprintf(name, sizeof(name), "%" PRId64, tn__tool_integer(one, "lease"));
+        snprintf(name, sizeof(name), "%" PRId64, tn__json_integer(one, "lease"));
         if (status == TN_CMD_DONE && json_object_get(migration->granted, name) != NULL) {
             status = put(migration, one);
         }
@@ -293,20 +293,20 @@ static int copy_leases(struct migration *migration)
 /* A transaction on the target with one compare. `*held` says whether the compare held; `*value`
  * (may be NULL) gets the value of the pair that it read. */
 static int ask_target(struct migration *migration, json_t *compare, json_t *operation, bool *held,
-                      struct tn__tool_bytes *value)
+                      struct tn__json_bytes *value)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask(migration->to.tool, "/v3/kv/txn",
                               json_pack("{s:[o], s:[o]}", "compare", compare, "success", operation),
                               &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    *held = tn__tool_flag(answer.json, "succeeded");
+    *held = tn__json_flag(answer.json, "succeeded");
     if (value != NULL) {
         const json_t *response = json_array_get(json_object_get(answer.json, "responses"), 0);
         const json_t *range = json_object_get(response, "response_range");
-        *value = tn__tool_decode(json_array_get(json_object_get(range, "kvs"), 0), "value");
+        *value = tn__json_decode(json_array_get(json_object_get(range, "kvs"), 0), "value");
     }
     json_decref(answer.json);
     return TN_CMD_DONE;
@@ -315,13 +315,13 @@ static int ask_target(struct migration *migration, json_t *compare, json_t *oper
 /* The number of a side's cluster, and its present revision. */
 static int look_at(const struct tn__walk *side, char cluster[32], int64_t *revision)
 {
-    struct tn__tool_answer answer;
-    json_t *request = tn__tool_range(MARKER, strlen(MARKER), false);
+    struct tn__call_answer answer;
+    json_t *request = tn__json_range(MARKER, strlen(MARKER), false);
     int status = tn__tool_ask(side->tool, "/v3/kv/range", request, &answer);
     if (status == TN_CMD_DONE) {
         const json_t *header = json_object_get(answer.json, "header");
-        snprintf(cluster, 32, "%s", tn__tool_text(header, "cluster_id", "?"));
-        *revision = tn__tool_integer(header, "revision");
+        snprintf(cluster, 32, "%s", tn__json_text(header, "cluster_id", "?"));
+        *revision = tn__json_integer(header, "revision");
         json_decref(answer.json);
     }
     return status;
@@ -331,8 +331,8 @@ static int look_at(const struct tn__walk *side, char cluster[32], int64_t *revis
  * finished. */
 static int begin(struct migration *migration, const char *cluster, bool *may_change)
 {
-    struct tn__tool_bytes value = {0};
-    json_t *key = tn__tool_encode(MARKER, strlen(MARKER));
+    struct tn__json_bytes value = {0};
+    json_t *key = tn__json_encode(MARKER, strlen(MARKER));
     int status =
         ask_target(migration,
                    json_pack("{s:O, s:s, s:s, s:i}", "key", key, "target", "VERSION", "result",
@@ -346,11 +346,11 @@ static int begin(struct migration *migration, const char *cluster, bool *may_cha
                           "tenure del --prefix \"\"");
     } else if (status == TN_CMD_DONE && !*may_change) {
         status = ask_target(migration,
-                            json_pack("{s:o, s:o, s:s, s:s, s:i}", "key", tn__tool_encode("", 1),
-                                      "range_end", tn__tool_encode("", 1), "target", "VERSION",
+                            json_pack("{s:o, s:o, s:s, s:s, s:i}", "key", tn__json_encode("", 1),
+                                      "range_end", tn__json_encode("", 1), "target", "VERSION",
                                       "result", "EQUAL", "version", 0),
                             json_pack("{s:{s:O, s:o}}", "request_put", "key", key, "value",
-                                      tn__tool_encode(cluster, strlen(cluster))),
+                                      tn__json_encode(cluster, strlen(cluster))),
                             may_change, NULL);
     }
     free(value.at);
@@ -368,11 +368,11 @@ static int copy(struct migration *migration)
 /* The quotas follow the keys, because a full one would refuse them. */
 static int finish(struct migration *migration)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__migrate_extras(migration->from.tool, migration->to.tool);
     if (status == TN_CMD_DONE) {
         status = tn__tool_ask(migration->to.tool, "/v3/kv/deleterange",
-                              tn__tool_range(MARKER, strlen(MARKER), false), &answer);
+                              tn__json_range(MARKER, strlen(MARKER), false), &answer);
     }
     if (status == TN_CMD_DONE) {
         json_decref(answer.json);
@@ -426,7 +426,7 @@ static int report(struct migration *migration, bool may_change, int64_t changes)
  * for it. */
 static int tell_apart(struct migration *migration, const char *cluster)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     char other[32];
     int64_t revision = 0;
     json_int_t left = 0;
@@ -440,7 +440,7 @@ static int tell_apart(struct migration *migration, const char *cluster)
     if (status != TN_CMD_DONE) {
         return status;
     }
-    json_int_t lease = tn__tool_integer(answer.json, "ID");
+    json_int_t lease = tn__json_integer(answer.json, "ID");
     json_decref(answer.json);
     /* A read first, so that the server of the source has all that was done before. */
     status = look_at(&migration->from, other, &revision);
@@ -507,8 +507,9 @@ static bool open_side(const struct tn__tool *tool, struct tn__walk *side, const 
     side->tool->json = tool->json;
     side->tool->side = option;
     bool is_open = tn__tool_open_at(side->tool, option, ca, certificate, key);
-    for (uint32_t i = 0; i < side->tool->nodes_count; i++) {
-        side->tool->nodes[i].server = strcmp(option, "from") == 0 ? "the source" : "the target";
+    for (uint32_t i = 0; i < side->tool->caller.nodes_count; i++) {
+        side->tool->caller.nodes[i].server =
+            strcmp(option, "from") == 0 ? "the source" : "the target";
     }
     return is_open;
 }

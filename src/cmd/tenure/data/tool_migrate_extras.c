@@ -35,9 +35,9 @@ static void warn_of_quota(const struct quota_kind *kind, const json_t *quota, co
 {
     begin_warning();
     fprintf(stderr, "the quota of %lld %s for the %s \"",
-            (long long)tn__tool_integer(quota, "limit"), kind->unit, kind->name);
+            (long long)tn__json_integer(quota, "limit"), kind->unit, kind->name);
     if (kind->is_base64) {
-        struct tn__tool_bytes name = tn__tool_decode(quota, kind->name);
+        struct tn__json_bytes name = tn__json_decode(quota, kind->name);
         tn__cmd_write_visible(stderr, (const uint8_t *)name.at, name.count);
         free(name.at);
     } else {
@@ -48,7 +48,7 @@ static void warn_of_quota(const struct quota_kind *kind, const json_t *quota, co
 
 static int set_quota(struct tn__tool *to, const struct quota_kind *kind, const json_t *quota)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *request = json_pack("{s:O*, s:O*}", kind->name, json_object_get(quota, kind->name),
                                 "limit", json_object_get(quota, "limit"));
     int status = tn__import_try(to, "/v3/quota/set", request, &answer);
@@ -69,15 +69,15 @@ static int copy_kind(struct tn__tool *to, const struct quota_kind *kind, const j
     json_t *by_name = json_object();
     for (size_t i = 0; i < json_array_size(present); i++) {
         json_t *quota = json_array_get(present, i);
-        json_object_set(by_name, tn__tool_text(quota, kind->name, ""), quota);
+        json_object_set(by_name, tn__json_text(quota, kind->name, ""), quota);
     }
     int status = TN_CMD_DONE;
     for (size_t i = 0; i < json_array_size(wanted) && status == TN_CMD_DONE; i++) {
         const json_t *quota = json_array_get(wanted, i);
-        const json_t *own = json_object_get(by_name, tn__tool_text(quota, kind->name, ""));
+        const json_t *own = json_object_get(by_name, tn__json_text(quota, kind->name, ""));
         if (own == NULL) {
             status = set_quota(to, kind, quota);
-        } else if (tn__tool_integer(own, "limit") != tn__tool_integer(quota, "limit")) {
+        } else if (tn__json_integer(own, "limit") != tn__json_integer(quota, "limit")) {
             warn_of_quota(kind, quota, "the target keeps its own limit. See tenure quota list");
         }
     }
@@ -87,7 +87,7 @@ static int copy_kind(struct tn__tool *to, const struct quota_kind *kind, const j
 
 static int copy_quotas(struct tn__tool *to, const json_t *wanted)
 {
-    struct tn__tool_answer present;
+    struct tn__call_answer present;
     int status = tn__import_try(to, QUOTA_LIST_PATH, json_object(), &present);
     for (size_t i = 0; i < sizeof(quota_kinds) / sizeof(quota_kinds[0]) && status == TN_CMD_DONE;
          i++) {
@@ -102,7 +102,7 @@ static int copy_quotas(struct tn__tool *to, const json_t *wanted)
 /* The list is sorted by user. */
 static int warn_of_certificates(struct tn__tool *from)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__import_try(from, "/v3/auth/certificate/list", json_object(), &answer);
     const json_t *records = json_object_get(answer.json, "certificates");
     const json_t *last = NULL;
@@ -127,7 +127,7 @@ static int warn_of_certificates(struct tn__tool *from)
 
 int tn__migrate_extras(struct tn__tool *from, struct tn__tool *to)
 {
-    struct tn__tool_answer quotas;
+    struct tn__call_answer quotas;
     int status = tn__import_try(from, QUOTA_LIST_PATH, json_object(), &quotas);
     if (quotas.status == 200) {
         status = copy_quotas(to, quotas.json);

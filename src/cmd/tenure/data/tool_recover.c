@@ -163,7 +163,7 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
                              "this directory belongs to a witness, which has no data: recover a "
                              "full member, or restore a backup");
     }
-    char differs[TN_TOOL_MESSAGE_BYTES];
+    char differs[TN_CALL_MESSAGE_BYTES];
     if (tn__differs_file_refuse(&file->files, file->directory, tool->options.arguments[0], differs,
                                 sizeof(differs)) != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "differs", "%s", differs);

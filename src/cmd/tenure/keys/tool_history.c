@@ -61,14 +61,14 @@ static int add_event(void *context, json_t *event)
 static int list(struct tn__replay *replay)
 {
     struct tn__tool *tool = replay->tool;
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *request = json_copy(replay->range); /* all of it, to check the permission */
     json_object_set_new(request, "count_only", json_true());
     int status = tn__tool_ask(tool, "/v3/kv/range", request, &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    replay->last = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+    replay->last = tn__json_integer(json_object_get(answer.json, "header"), "revision");
     json_decref(answer.json);
     if (replay->first > replay->last) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "future",
@@ -104,7 +104,7 @@ int tn__tool_history(struct tn__tool *tool)
     struct history history = {.tool = tool};
     struct tn__replay replay = {
         .tool = tool,
-        .range = tn__tool_range(key, strlen(key), tn__flag_switch(&tool->options, "prefix")),
+        .range = tn__json_range(key, strlen(key), tn__flag_switch(&tool->options, "prefix")),
         .first = first != 0 ? first : 1,
         .context = &history,
         .on_event = add_event,

@@ -10,7 +10,7 @@
  * characters that command it, and ends its line. */
 static int print_value(const struct tn__tool *tool, const json_t *pair)
 {
-    struct tn__tool_bytes value = tn__tool_decode(pair, "value");
+    struct tn__json_bytes value = tn__json_decode(pair, "value");
     if (value.at == NULL) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
     }
@@ -29,13 +29,13 @@ static int print_value(const struct tn__tool *tool, const json_t *pair)
 }
 
 /* The lines of tn__tool_print_pair(). */
-static void print_pairs(struct tn__cmd_pairs *pairs, bool with_values)
+static void print_pairs(struct tn__pairs *pairs, bool with_values)
 {
     static char buffer[1 << 16];
     struct tn__span key;
     struct tn__span value;
     (void)setvbuf(stdout, buffer, _IOFBF, sizeof(buffer)); /* without it, only slower */
-    while (tn__cmd_pairs_next(pairs, &key, &value)) {
+    while (tn__pairs_next(pairs, &key, &value)) {
         tn__cmd_write_visible(stdout, key.at, key.count);
         if (with_values) {
             putchar('\t');
@@ -51,8 +51,8 @@ int tn__tool_get(struct tn__tool *tool)
     const char *key = options->arguments[0];
     bool prefix = tn__flag_switch(options, "prefix");
     bool keys_only = tn__flag_switch(options, "keys-only");
-    struct tn__tool_answer answer;
-    json_t *request = tn__tool_range(key, strlen(key), prefix);
+    struct tn__call_answer answer;
+    json_t *request = tn__json_range(key, strlen(key), prefix);
     json_object_set_new(request, "revision",
                         json_integer((json_int_t)tn__flag_number(options, "rev")));
     json_object_set_new(request, "limit",
@@ -60,7 +60,7 @@ int tn__tool_get(struct tn__tool *tool)
     json_object_set_new(request, "keys_only", json_boolean(keys_only));
     json_object_set_new(request, "serializable",
                         json_boolean(tn__flag_switch(options, "serializable")));
-    struct tn__cmd_pairs list = {0};
+    struct tn__pairs list = {0};
     int status = tn__tool_ask_pairs(tool, request, &answer, prefix && !tool->json ? &list : NULL);
     if (status != TN_CMD_DONE) {
         return status;
@@ -96,8 +96,8 @@ int tn__tool_put(struct tn__tool *tool)
 {
     const struct tn__flags *options = &tool->options;
     const char *key = options->arguments[0];
-    struct tn__tool_answer answer;
-    struct tn__tool_bytes value = {.at = options->arguments[1],
+    struct tn__call_answer answer;
+    struct tn__json_bytes value = {.at = options->arguments[1],
                                    .count = strlen(options->arguments[1])};
     const char *lease_text = tn__flag_text(options, "lease");
     int64_t lease = 0;
@@ -109,9 +109,7 @@ int tn__tool_put(struct tn__tool *tool)
     if (!typed && !tn__tool_input(tool, &value)) {
         return TN_CMD_FAILED;
     }
-    json_t *request =
-        json_pack("{s:o, s:o, s:I}", "key", tn__tool_encode(key, strlen(key)), "value",
-                  tn__tool_encode(value.at, value.count), "lease", (json_int_t)lease);
+    json_t *request = tn__json_put(key, value.at, value.count, lease);
     if (!typed) {
         free(value.at);
     }
@@ -126,10 +124,10 @@ int tn__tool_put(struct tn__tool *tool)
 int tn__tool_del(struct tn__tool *tool)
 {
     const char *key = tool->options.arguments[0];
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_change(
         tool, "/v3/kv/deleterange",
-        tn__tool_range(key, strlen(key), tn__flag_switch(&tool->options, "prefix")), &answer);
+        tn__json_range(key, strlen(key), tn__flag_switch(&tool->options, "prefix")), &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
@@ -137,8 +135,8 @@ int tn__tool_del(struct tn__tool *tool)
         tn__tool_print(answer.json);
         return TN_CMD_DONE;
     }
-    long long deleted = tn__tool_integer(answer.json, "deleted");
-    long long revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+    long long deleted = tn__json_integer(answer.json, "deleted");
+    long long revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
     printf("%lld\n", deleted);
     if (deleted > 0 && isatty(STDOUT_FILENO) != 0) {
         printf("This is revision %lld. To undo it, use tenure rollback with --rev %lld\n", revision,

@@ -10,7 +10,7 @@
 #include "os/journal.h"
 
 /* Print the answer with --json, else the text. Takes the answer's JSON. */
-static int finish(const struct tn__tool *tool, struct tn__tool_answer *answer, const char *text)
+static int finish(const struct tn__tool *tool, struct tn__call_answer *answer, const char *text)
 {
     if (tool->json) {
         tn__tool_print(answer->json);
@@ -26,7 +26,7 @@ static int grant(struct tn__tool *tool, const char *ttl)
     char why[TN_FLAG_WHY_BYTES];
     char id[32];
     tn_time duration;
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     if (!tn__flag_parse_duration(ttl, &duration, why)) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", why);
     }
@@ -36,13 +36,13 @@ static int grant(struct tn__tool *tool, const char *ttl)
     if (status != TN_CMD_DONE) {
         return status;
     }
-    snprintf(id, sizeof(id), "%lld\n", (long long)tn__tool_integer(answer.json, "ID"));
+    snprintf(id, sizeof(id), "%lld\n", (long long)tn__json_integer(answer.json, "ID"));
     return finish(tool, &answer, id);
 }
 
 static int revoke(struct tn__tool *tool, json_int_t id)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_change(tool, "/v3/lease/revoke", json_pack("{s:I}", "ID", id), &answer);
     return status == TN_CMD_DONE ? finish(tool, &answer, "") : status;
 }
@@ -50,7 +50,7 @@ static int revoke(struct tn__tool *tool, json_int_t id)
 static int revoke_of_user(struct tn__tool *tool, const char *user)
 {
     char text[64];
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *request = json_pack("{s:s}", "name", user);
     if (request == NULL || *user == '\0') {
         json_decref(request);
@@ -61,7 +61,7 @@ static int revoke_of_user(struct tn__tool *tool, const char *user)
     if (status != TN_CMD_DONE) {
         return status;
     }
-    long long count = tn__tool_integer(answer.json, "revoked");
+    long long count = tn__json_integer(answer.json, "revoked");
     snprintf(text, sizeof(text), "%lld %s revoked\n", count,
              count == 1 ? "lease is" : "leases are");
     return finish(tool, &answer, text);
@@ -80,13 +80,13 @@ static int keep_alive(struct tn__tool *tool, json_int_t id)
 {
     tn_time lease_end = 0; /* as far as known here; 0: never renewed */
     for (;;) {
-        struct tn__tool_answer answer;
+        struct tn__call_answer answer;
         tn_time wait = TN_SECOND;
         int status =
             tn__tool_ask(tool, "/v3/lease/keepalive", json_pack("{s:I}", "ID", id), &answer);
         if (status == TN_CMD_DONE) {
             json_t *result = json_object_get(answer.json, "result");
-            int64_t ttl = tn__tool_integer(result, "TTL");
+            int64_t ttl = tn__json_integer(result, "TTL");
             if (ttl > 0 && tool->json) {
                 tn__tool_print(json_incref(result));
             }
@@ -114,13 +114,13 @@ static int keep_alive(struct tn__tool *tool, json_int_t id)
 static int show_ttl(struct tn__tool *tool, json_int_t id)
 {
     char left[32];
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask(tool, "/v3/lease/timetolive",
                               json_pack("{s:I, s:b}", "ID", id, "keys", 1), &answer);
     if (status != TN_CMD_DONE) {
         return status;
     }
-    int64_t ttl = tn__tool_integer(answer.json, "TTL");
+    int64_t ttl = tn__json_integer(answer.json, "TTL");
     if (ttl < 0) {
         json_decref(answer.json);
         return lease_is_gone(tool, id, TN_TOOL_NOT_SO);
@@ -131,7 +131,7 @@ static int show_ttl(struct tn__tool *tool, json_int_t id)
 
 static int list(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const json_t *lease;
     size_t i;
     int status = tn__tool_ask(tool, "/v3/lease/leases", json_object(), &answer);
@@ -142,7 +142,7 @@ static int list(struct tn__tool *tool)
     json_array_foreach(leases, i, lease)
     {
         if (!tool->json) {
-            printf("%lld\n", (long long)tn__tool_integer(lease, "ID"));
+            printf("%lld\n", (long long)tn__json_integer(lease, "ID"));
         }
     }
     return finish(tool, &answer, "");

@@ -36,7 +36,7 @@ static void print_set(const char *prefix, const char *user, uint64_t limit, cons
     char most[TN_REPORT_BYTES_TEXT];
     char now[TN_REPORT_BYTES_TEXT];
     char name[sizeof("<U+0000>") * UINT8_MAX];
-    long long used = tn__tool_integer(answer, "used");
+    long long used = tn__json_integer(answer, "used");
     tn__cmd_visible(name, sizeof(name), user != NULL ? user : prefix);
     if (user != NULL) {
         tn__cmd_print(stdout, "user %s may have %llu leases, and has %lld\n", name,
@@ -71,10 +71,10 @@ static void warn_of_usage(bool is_of_leases, uint64_t used, uint64_t limit)
 /* `limit` 0: remove the quota. */
 static int change(struct tn__tool *tool, const char *prefix, const char *user, uint64_t limit)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *request = user != NULL
                           ? json_pack("{s:s}", "user", user)
-                          : json_pack("{s:o}", "prefix", tn__tool_encode(prefix, strlen(prefix)));
+                          : json_pack("{s:o}", "prefix", tn__json_encode(prefix, strlen(prefix)));
     if (request == NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "--leases-of: give a user's name, in UTF-8");
@@ -85,13 +85,13 @@ static int change(struct tn__tool *tool, const char *prefix, const char *user, u
     if (status != TN_CMD_DONE) {
         return status;
     }
-    if (tn__tool_flag(answer.json, "nothing_compacts")) {
+    if (tn__json_flag(answer.json, "nothing_compacts")) {
         warn("nothing compacts the store, and the quota counts history. So writes will fill it "
              "even if the keys do not grow. Give all members --auto-compaction-retention, or run "
              "tenure compact regularly");
     }
     if (limit > 0) {
-        warn_of_usage(user != NULL, (uint64_t)tn__tool_integer(answer.json, "used"), limit);
+        warn_of_usage(user != NULL, (uint64_t)tn__json_integer(answer.json, "used"), limit);
     }
     if (tool->json) {
         tn__tool_print(tn__tool_report_plain(&tn__etcd_quota_response_type, answer.json));
@@ -121,7 +121,7 @@ static int set(struct tn__tool *tool, const char *prefix, const char *user, cons
 
 static int list(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask(tool, "/v3/quota/list", json_object(), &answer);
     if (status != TN_CMD_DONE) {
         return status;
@@ -131,7 +131,7 @@ static int list(struct tn__tool *tool)
         tn__tool_print(quotas);
         return TN_CMD_DONE;
     }
-    long long leases = tn__tool_number(quotas, "default_leases", 0);
+    long long leases = tn__json_number(quotas, "default_leases", 0);
     if (!tn__tool_report_print_limits(quotas, false)) {
         puts("No quota is set.");
     }

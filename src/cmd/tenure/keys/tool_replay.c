@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/keys/key_watch.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "os/clock.h"
 
@@ -21,7 +22,7 @@ static int handle_events(struct tn__replay *replay, const json_t *result)
     size_t i;
     json_array_foreach(json_object_get(result, "events"), i, event)
     {
-        int64_t revision = tn__tool_integer(json_object_get(event, "kv"), "mod_revision");
+        int64_t revision = tn__json_integer(json_object_get(event, "kv"), "mod_revision");
         if (revision != replay->revision) {
             end_revision(replay);
         }
@@ -36,7 +37,7 @@ static int handle_events(struct tn__replay *replay, const json_t *result)
             return status;
         }
     }
-    if (!tn__tool_flag(result, "fragment")) {
+    if (!tn__json_flag(result, "fragment")) {
         end_revision(replay);
         replay->is_complete = replay->revision == replay->last;
     }
@@ -46,24 +47,24 @@ static int handle_events(struct tn__replay *replay, const json_t *result)
 static int handle_message(struct tn__replay *replay, const json_t *message)
 {
     const json_t *result = json_object_get(message, "result");
-    int64_t compacted = tn__tool_integer(result, "compact_revision");
+    int64_t compacted = tn__json_integer(result, "compact_revision");
     if (json_object_get(message, "error") != NULL) {
         return tn__tool_store_refused(replay->tool, "/v3/watch",
                                       json_incref(json_object_get(message, "error")));
     }
     if (compacted > replay->first && replay->revision == 0) {
         replay->compacted = compacted;
-    } else if (result == NULL || tn__tool_flag(result, "canceled")) {
+    } else if (result == NULL || tn__json_flag(result, "canceled")) {
         return tn__tool_fail(replay->tool, TN_CMD_FAILED, "canceled",
                              "the list of changes is incomplete: %.300s. Repeat the command",
                              compacted > 0 ? "the store was compacted meanwhile"
-                                           : tn__tool_text(result, "cancel_reason",
+                                           : tn__json_text(result, "cancel_reason",
                                                            "the server has ended the watch"));
     } else if (json_array_size(json_object_get(result, "events")) > 0) {
         return handle_events(replay, result);
-    } else if (!tn__tool_flag(result, "created")) { /* progress */
+    } else if (!tn__json_flag(result, "created")) { /* progress */
         replay->is_complete =
-            tn__tool_integer(json_object_get(result, "header"), "revision") >= replay->last;
+            tn__json_integer(json_object_get(result, "header"), "revision") >= replay->last;
     }
     return TN_CMD_DONE;
 }
@@ -72,11 +73,11 @@ static int handle_message(struct tn__replay *replay, const json_t *message)
  * are complete in 3.4.31 and 3.5.13. */
 static bool has_ordered_progress(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     long numbers[3] = {0};
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/version", NULL,
-                             tn__clock_now() + tool->timeout, &answer);
-    const char *text = tn__tool_text(answer.json, "etcdserver", "");
+    (void)tn__call_endpoint(&tool->caller.nodes[tool->caller.current], "GET", "/version", NULL,
+                            tn__clock_now() + tool->caller.timeout, &answer);
+    const char *text = tn__json_text(answer.json, "etcdserver", "");
     for (size_t i = 0; i < 3; i++) {
         char *end = NULL;
         numbers[i] = strtol(text, &end, 10);
@@ -114,7 +115,8 @@ int tn__replay_run(struct tn__replay *replay)
     char *body = make_body(replay, has_ordered_progress(tool));
     struct tn__http *node =
         body == NULL ? NULL
-                     : tn__tool_begin_watch(tool, body, tn__clock_now() + tool->timeout, why);
+                     : tn__caller_begin_watch(&tool->caller, body,
+                                              tn__clock_now() + tool->caller.timeout, why);
     free(body);
     if (node == NULL) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", why);
@@ -125,7 +127,7 @@ int tn__replay_run(struct tn__replay *replay)
         char *line = NULL;
         tn__waiting_begin();
         tn__waiting_explain("%s has not confirmed the end of the changes", node->endpoint);
-        int result = tn__http_long_line(node, &line, tn__clock_now() + tool->timeout);
+        int result = tn__http_long_line(node, &line, tn__clock_now() + tool->caller.timeout);
         tn__waiting_end();
         bool is_within_revision = node->line_bytes > 0 || replay->is_within_revision;
         if (result == TN_ERROR_TIMEOUT && !is_within_revision) {
@@ -137,7 +139,7 @@ int tn__replay_run(struct tn__replay *replay)
                 tool, is_late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
                 is_late ? "timeout" : "unreachable", "the list of changes is incomplete: %s%s",
                 result == TN_ERROR_NOT_FOUND ? "the server has ended the watch" : node->why,
-                tn__tool_timeout_advice(is_late));
+                tn__call_timeout_advice(is_late));
             break;
         }
         json_t *message = json_loads(line, 0, NULL);

@@ -15,7 +15,7 @@
 struct tn__replay {
     /* The caller sets these, and zeroes the others. */
     struct tn__tool *tool;
-    json_t *range; /* of tn__tool_range(), borrowed */
+    json_t *range; /* of tn__json_range(), borrowed */
     int64_t first; /* revision */
     int64_t last;  /* revision */
     void *context;
@@ -35,7 +35,7 @@ int tn__replay_run(struct tn__replay *replay);
 
 static inline bool tn__replay_is_deletion(const json_t *event)
 {
-    return strcmp(tn__tool_text(event, "type", "PUT"), "DELETE") == 0;
+    return strcmp(tn__json_text(event, "type", "PUT"), "DELETE") == 0;
 }
 
 #endif

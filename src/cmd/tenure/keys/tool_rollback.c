@@ -74,9 +74,9 @@ struct rollback {
 
 static struct tn__rollback_state state_of(const json_t *pair)
 {
-    return (struct tn__rollback_state){.mod_revision = tn__tool_integer(pair, "mod_revision"),
-                                       .lease = tn__tool_integer(pair, "lease"),
-                                       .value = tn__tool_text(pair, "value", "")};
+    return (struct tn__rollback_state){.mod_revision = tn__json_integer(pair, "mod_revision"),
+                                       .lease = tn__json_integer(pair, "lease"),
+                                       .value = tn__json_text(pair, "value", "")};
 }
 
 static const json_t *pair_of(const struct write *write)
@@ -86,8 +86,8 @@ static const json_t *pair_of(const struct write *write)
 
 static size_t bytes_of(const struct write *write)
 {
-    return 2 * strlen(tn__tool_text(pair_of(write), "key", "")) +
-           strlen(tn__tool_text(write->target, "value", ""));
+    return 2 * strlen(tn__json_text(pair_of(write), "key", "")) +
+           strlen(tn__json_text(write->target, "value", ""));
 }
 
 /* ---- Output ---------------------------------------------------------------------------------- */
@@ -104,7 +104,7 @@ static void record(struct rollback *rollback, enum tn__rollback_action action, c
     tn__progress_end(&rollback->progress);
     if (rollback->tool->json) {
         tn__tool_print(json_pack("{s:s, s:s, s:s}", "event", "skipped", "reason",
-                                 actions[action].name, "key", tn__tool_text(pair, "key", "")));
+                                 actions[action].name, "key", tn__json_text(pair, "key", "")));
         return;
     }
     printf(rollback->is_writing ? "skipped (%s)\t"
@@ -165,10 +165,10 @@ static json_t *make_probe(const struct rollback *rollback, int64_t revision)
 
 static int read_revision(const struct rollback *rollback, int64_t *revision)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask(rollback->tool, "/v3/kv/range", make_probe(rollback, 0), &answer);
     if (status == TN_CMD_DONE) {
-        *revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+        *revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
         json_decref(answer.json);
     }
     return status;
@@ -178,10 +178,10 @@ static int read_revision(const struct rollback *rollback, int64_t *revision)
 static bool is_compacted(const struct rollback *rollback, int64_t revision)
 {
     struct tn__tool *tool = rollback->tool;
-    struct tn__tool_answer answer;
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v3/kv/range",
-                             make_probe(rollback, revision), tn__clock_now() + tool->timeout,
-                             &answer);
+    struct tn__call_answer answer;
+    (void)tn__call_endpoint(&tool->caller.nodes[tool->caller.current], "POST", "/v3/kv/range",
+                            make_probe(rollback, revision), tn__clock_now() + tool->caller.timeout,
+                            &answer);
     bool is_gone = tn__reason_of(answer.json) == TN_REFUSED_COMPACTED;
     json_decref(answer.json);
     return is_gone;
@@ -211,7 +211,7 @@ static int refuse_compacted(const struct rollback *rollback)
 static int add_deletion(void *context, json_t *event)
 {
     struct rollback *rollback = context;
-    const char *key = tn__tool_text(json_object_get(event, "kv"), "key", "");
+    const char *key = tn__json_text(json_object_get(event, "kv"), "key", "");
     if (tn__replay_is_deletion(event) &&
         json_object_set(rollback->deleted, key, json_null()) != 0) {
         return tn__tool_fail(rollback->tool, TN_CMD_FAILED, "memory", "out of memory");
@@ -245,7 +245,7 @@ static int search_deletions(struct rollback *rollback, int64_t last)
 static bool was_deleted_again(const struct rollback *rollback, const struct write *write)
 {
     return write->until == NULL &&
-           json_object_get(rollback->deleted, tn__tool_text(write->target, "key", "")) != NULL;
+           json_object_get(rollback->deleted, tn__json_text(write->target, "key", "")) != NULL;
 }
 
 /* ---- Writing --------------------------------------------------------------------------------- */
@@ -297,7 +297,7 @@ static int send_writes(struct rollback *rollback, const struct write *writes, si
                        enum tn__rollback_action *obstacle, int64_t *revision)
 {
     struct tn__tool *tool = rollback->tool;
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = TN_CMD_DONE;
     json_t *request = make_transaction(writes, count);
     if (request == NULL) {
@@ -308,9 +308,9 @@ static int send_writes(struct rollback *rollback, const struct write *writes, si
     }
     enum tn__answer_reason reason = tn__reason_of(answer.json);
     if (answer.status == 200) {
-        *revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+        *revision = tn__json_integer(json_object_get(answer.json, "header"), "revision");
         *obstacle =
-            tn__tool_flag(answer.json, "succeeded") ? TN_ROLLBACK_EQUAL : TN_ROLLBACK_CHANGED;
+            tn__json_flag(answer.json, "succeeded") ? TN_ROLLBACK_EQUAL : TN_ROLLBACK_CHANGED;
     } else if (reason == TN_REFUSED_TOO_MANY_OPERATIONS && count > 1) {
         *obstacle = TN_ROLLBACK_TOO_LARGE;
         rollback->writes_max = count / 2;
@@ -343,7 +343,7 @@ static int send_writes(struct rollback *rollback, const struct write *writes, si
  * its answer was lost. */
 static int record_conflict(struct rollback *rollback, const struct write *write)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *request = json_pack("{s:O}", "key", json_object_get(pair_of(write), "key"));
     int status = tn__tool_ask(rollback->tool, "/v3/kv/range", request, &answer);
     if (status == TN_CMD_DONE) {
@@ -386,7 +386,7 @@ static int confirm_writes(struct rollback *rollback, const struct write *writes,
     if (status == TN_CMD_DONE && creates && rollback->searched < revision) {
         return tn__tool_fail(rollback->tool, TN_TOOL_TIMEOUT, "timeout",
                              "the server has not sent the changes up to revision %" PRId64 "%s",
-                             revision, tn__tool_timeout_advice(true));
+                             revision, tn__call_timeout_advice(true));
     }
     for (size_t i = 0; i < count && status == TN_CMD_DONE; i++) {
         enum tn__rollback_action action =
@@ -634,7 +634,7 @@ int tn__tool_rollback(struct tn__tool *tool)
                              "--until is below --rev. Give the revision at which the first run "
                              "began");
     }
-    rollback.range = tn__tool_range(key, strlen(key), tn__flag_switch(options, "prefix"));
+    rollback.range = tn__json_range(key, strlen(key), tn__flag_switch(options, "prefix"));
     rollback.deleted = json_object();
     int status = rollback.range != NULL && rollback.deleted != NULL
                      ? run(&rollback)

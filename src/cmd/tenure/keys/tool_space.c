@@ -16,7 +16,7 @@ struct size {
 static struct size size_of(const json_t *store, const char *field)
 {
     static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    double number = (double)tn__tool_number(store, field, 0);
+    double number = (double)tn__json_number(store, field, 0);
     size_t unit = 0;
     for (; number >= 1024 && unit + 1 < sizeof(units) / sizeof(units[0]); unit++) {
         number /= 1024;
@@ -50,23 +50,23 @@ static bool is_explained(const json_t *node, const char *alarm)
 {
     enum tn__condition condition =
         strcmp(alarm, "NOSPACE") == 0 ? TN_CONDITION_NOSPACE : TN_CONDITION_CORRUPT;
-    return json_object_get(tn__tool_condition(node, condition), "remedy") != NULL;
+    return json_object_get(tn__json_condition(node, condition), "remedy") != NULL;
 }
 
 static void show_full_quotas(const json_t *quotas)
 {
     for (size_t i = 0; i < json_array_size(quotas); i++) {
         const json_t *quota = json_array_get(quotas, i);
-        const char *prefix = tn__tool_text(quota, "prefix", NULL);
+        const char *prefix = tn__json_text(quota, "prefix", NULL);
         if (prefix != NULL) {
             tn__cmd_print(stdout,
                           "  quota  the keys below %s take %s of %s: see tenure quota list\n",
                           prefix, size_of(quota, "used").text, size_of(quota, "limit").text);
         } else {
             tn__cmd_print(stdout, "  quota  user %s has %lld of %lld leases: see tenure du\n",
-                          tn__tool_text(quota, "user", "?"),
-                          (long long)tn__tool_number(quota, "used", 0),
-                          (long long)tn__tool_number(quota, "limit", 0));
+                          tn__json_text(quota, "user", "?"),
+                          (long long)tn__json_number(quota, "used", 0),
+                          (long long)tn__json_number(quota, "limit", 0));
         }
     }
 }
@@ -82,8 +82,8 @@ void tn__tool_show_store(const json_t *node)
                       size_of(store, "bytes").text, has_quota ? "of " : "and no quota",
                       has_quota ? size_of(store, "quota_bytes").text : "",
                       size_of(store, "bytes_in_use").text,
-                      (long long)tn__tool_number(store, "keys", 0),
-                      (long long)tn__tool_number(store, "revision", 0));
+                      (long long)tn__json_number(store, "keys", 0),
+                      (long long)tn__json_number(store, "revision", 0));
         show_full_quotas(json_object_get(store, "full_quotas"));
     }
     json_array_foreach(json_object_get(node, "alarms"), i, alarm)
@@ -102,16 +102,16 @@ void tn__tool_show_store(const json_t *node)
  * acknowledged deletion. A refusal names what the compaction needs. */
 static int read_revision(struct tn__tool *tool, uint64_t *revision)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status;
-    json_t *request = json_pack("{s:o, s:b}", "key", tn__tool_encode("", 1), "count_only", true);
+    json_t *request = json_pack("{s:o, s:b}", "key", tn__json_encode("", 1), "count_only", true);
     if (tn__tool_call(tool, "POST", "/v3/kv/range", request, NULL, &answer, &status) != TN_OK) {
         return status;
     }
     if (answer.status != 200) {
         return tn__tool_store_refused(tool, COMPACTION_PATH, answer.json);
     }
-    *revision = (uint64_t)tn__tool_integer(json_object_get(answer.json, "header"), "revision");
+    *revision = (uint64_t)tn__json_integer(json_object_get(answer.json, "header"), "revision");
     json_decref(answer.json);
     return TN_CMD_DONE;
 }
@@ -137,7 +137,7 @@ int tn__tool_compact(struct tn__tool *tool)
                              (unsigned long long)present);
     }
     json_int_t revision = (json_int_t)(wanted != 0 ? wanted : present);
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *request = json_pack("{s:I, s:b}", "revision", revision, "physical", true);
     if (tn__tool_call(tool, "POST", COMPACTION_PATH, request, NULL, &answer, &status) != TN_OK) {
         return status;
@@ -167,17 +167,18 @@ static const char *end_of(const char *alarm)
 /* Print an alarm with the name of its member. Without the member list it lacks only that name. */
 static void show_alarm(struct tn__tool *tool, const json_t *alarm)
 {
-    const char *name = tn__tool_text(alarm, "alarm", "?");
+    const char *name = tn__json_text(alarm, "alarm", "?");
     const char *raiser = NULL;
-    struct tn__tool_answer list = {0};
+    struct tn__call_answer list = {0};
     const json_t *member;
     size_t i;
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v3/cluster/member/list",
-                             json_object(), tn__clock_now() + tool->timeout, &list);
+    (void)tn__call_endpoint(&tool->caller.nodes[tool->caller.current], "POST",
+                            "/v3/cluster/member/list", json_object(),
+                            tn__clock_now() + tool->caller.timeout, &list);
     json_array_foreach(json_object_get(list.json, "members"), i, member)
     {
         if (json_equal(json_object_get(member, "ID"), json_object_get(alarm, "memberID"))) {
-            raiser = tn__tool_text(member, "name", NULL);
+            raiser = tn__json_text(member, "name", NULL);
         }
     }
     tn__cmd_print(stdout, "%s%s\n", name, meaning_of(name, raiser).text);
@@ -186,7 +187,7 @@ static void show_alarm(struct tn__tool *tool, const json_t *alarm)
 
 static int disarm(struct tn__tool *tool, const json_t *alarm)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     json_t *request = json_deep_copy(alarm);
     json_object_set_new(request, "action", json_string("DEACTIVATE"));
     int status = tn__tool_change(tool, "/v3/maintenance/alarm", request, &answer);
@@ -215,7 +216,7 @@ int tn__tool_alarm(struct tn__tool *tool)
     if (!disarms && strcmp(action, "list") != 0) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "write: tenure alarm [list|disarm]");
     }
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = tn__tool_ask(tool, "/v3/maintenance/alarm", json_object(), &answer);
     if (status != TN_CMD_DONE) {
         return status;
@@ -223,7 +224,7 @@ int tn__tool_alarm(struct tn__tool *tool)
     const json_t *alarms = json_object_get(answer.json, "alarms");
     for (size_t i = 0; i < json_array_size(alarms) && status == TN_CMD_DONE; i++) {
         const json_t *alarm = json_array_get(alarms, i);
-        const char *name = tn__tool_text(alarm, "alarm", "?");
+        const char *name = tn__json_text(alarm, "alarm", "?");
         status = disarms ? disarm(tool, alarm) : status;
         bool prints = status == TN_CMD_DONE && !tool->json;
         if (prints && !disarms) {

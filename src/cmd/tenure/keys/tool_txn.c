@@ -29,7 +29,7 @@
 
 struct line {
     uint32_t words_count;
-    struct tn__tool_bytes words[WORDS_MAX]; /* `at` is NULL behind the last one */
+    struct tn__json_bytes words[WORDS_MAX]; /* `at` is NULL behind the last one */
     char why[160];                          /* what is wrong with the line */
 };
 
@@ -49,9 +49,9 @@ static bool take_word(struct line *line, const char **at)
     if (line->words_count == WORDS_MAX) {
         return refuse(line, "it has too many words. Write those with blanks in double quotes");
     }
-    struct tn__tool_bytes *word = &line->words[line->words_count++];
+    struct tn__json_bytes *word = &line->words[line->words_count++];
     if (**at != '"') {
-        *word = (struct tn__tool_bytes){.at = strndup(*at, length), .count = length};
+        *word = (struct tn__json_bytes){.at = strndup(*at, length), .count = length};
         *at += length;
         return word->at != NULL || refuse(line, "out of memory");
     }
@@ -82,7 +82,7 @@ static bool is_word(const struct line *line, uint32_t index, const char *text)
 }
 
 /* A version or revision, or the id of a lease, as etcd's JSON has it. NULL: it is refused. */
-static json_t *read_number(struct line *line, const struct tn__tool_bytes *word, bool is_lease)
+static json_t *read_number(struct line *line, const struct tn__json_bytes *word, bool is_lease)
 {
     char why[TN_FLAG_WHY_BYTES] = "a number can't have a zero byte";
     uint64_t number = 0;
@@ -106,10 +106,10 @@ static json_t *read_condition(struct line *line)
                                             {"lease", "LEASE", "lease"}};
     static const char *const relations[][2] = {
         {"=", "EQUAL"}, {"!=", "NOT_EQUAL"}, {"<", "LESS"}, {">", "GREATER"}};
-    const struct tn__tool_bytes *key = &line->words[2];
-    const struct tn__tool_bytes *value = &line->words[4];
+    const struct tn__json_bytes *key = &line->words[2];
+    const struct tn__json_bytes *value = &line->words[4];
     if (line->words_count == 3 && is_word(line, 1, "missing")) {
-        return json_pack("{s:o, s:s, s:s, s:i}", "key", tn__tool_encode(key->at, key->count),
+        return json_pack("{s:o, s:s, s:s, s:i}", "key", tn__json_encode(key->at, key->count),
                          "target", "VERSION", "result", "EQUAL", "version", 0);
     }
     size_t field = 0;
@@ -125,11 +125,11 @@ static json_t *read_condition(struct line *line)
                      "VALUE");
         return NULL;
     }
-    json_t *operand = field == 0 ? tn__tool_encode(value->at, value->count)
+    json_t *operand = field == 0 ? tn__json_encode(value->at, value->count)
                                  : read_number(line, value, is_word(line, 1, "lease"));
     return operand == NULL
                ? NULL
-               : json_pack("{s:o, s:s, s:s, s:o}", "key", tn__tool_encode(key->at, key->count),
+               : json_pack("{s:o, s:s, s:s, s:o}", "key", tn__json_encode(key->at, key->count),
                            "target", fields[field][1], "result", relations[relation][1],
                            fields[field][2], operand);
 }
@@ -137,24 +137,24 @@ static json_t *read_condition(struct line *line)
 /* get, put or del, written as the commands of the same names. */
 static json_t *read_step(struct line *line)
 {
-    const struct tn__tool_bytes *key = &line->words[1];
-    const struct tn__tool_bytes *value = &line->words[2];
+    const struct tn__json_bytes *key = &line->words[1];
+    const struct tn__json_bytes *value = &line->words[2];
     bool prefix = line->words_count == 3 && is_word(line, 2, "--prefix");
     bool ranged = line->words_count == 2 || prefix;
     bool leased = line->words_count == 5 && is_word(line, 3, "--lease");
     if (is_word(line, 0, "get") && ranged) {
-        return json_pack("{s:o}", "request_range", tn__tool_range(key->at, key->count, prefix));
+        return json_pack("{s:o}", "request_range", tn__json_range(key->at, key->count, prefix));
     }
     if (is_word(line, 0, "del") && ranged) {
         return json_pack("{s:o}", "request_delete_range",
-                         tn__tool_range(key->at, key->count, prefix));
+                         tn__json_range(key->at, key->count, prefix));
     }
     if (is_word(line, 0, "put") && (line->words_count == 3 || leased)) {
         json_t *lease = leased ? read_number(line, &line->words[4], true) : json_string("0");
         return lease == NULL ? NULL
                              : json_pack("{s:{s:o, s:o, s:o}}", "request_put", "key",
-                                         tn__tool_encode(key->at, key->count), "value",
-                                         tn__tool_encode(value->at, value->count), "lease", lease);
+                                         tn__json_encode(key->at, key->count), "value",
+                                         tn__json_encode(value->at, value->count), "lease", lease);
     }
     refuse(line,
            "write one of: get KEY [--prefix], put KEY VALUE [--lease ID], del KEY [--prefix], "
@@ -294,7 +294,7 @@ static uint32_t find_etcdctl_failure_step(const char *text)
 }
 
 /* NULL after a complaint. */
-static json_t *read_request(const struct tn__tool *tool, const struct tn__tool_bytes *input)
+static json_t *read_request(const struct tn__tool *tool, const struct tn__json_bytes *input)
 {
     char *text = input->at;
     const char *steps = "success";
@@ -352,7 +352,7 @@ static void print_responses(const json_t *responses)
             tn__tool_print_pair(pair, true);
         }
         if (deletion != NULL) {
-            printf("%lld\n", (long long)tn__tool_integer(deletion, "deleted"));
+            printf("%lld\n", (long long)tn__json_integer(deletion, "deleted"));
         }
         print_responses(json_object_get(json_object_get(response, "response_txn"), "responses"));
     }
@@ -360,8 +360,8 @@ static void print_responses(const json_t *responses)
 
 int tn__tool_txn(struct tn__tool *tool)
 {
-    struct tn__tool_bytes input;
-    struct tn__tool_answer answer;
+    struct tn__json_bytes input;
+    struct tn__call_answer answer;
     if (!tn__tool_input(tool, &input)) {
         return TN_CMD_FAILED;
     }
@@ -374,7 +374,7 @@ int tn__tool_txn(struct tn__tool *tool)
     if (status != TN_CMD_DONE) {
         return status;
     }
-    status = tn__tool_flag(answer.json, "succeeded") ? TN_CMD_DONE : TN_TOOL_NOT_SO;
+    status = tn__json_flag(answer.json, "succeeded") ? TN_CMD_DONE : TN_TOOL_NOT_SO;
     if (tool->json) {
         tn__tool_print(answer.json);
         return status;

@@ -7,14 +7,14 @@
 /* The caller sets the first three fields, and zeroes the others. */
 struct tn__walk {
     struct tn__tool *tool;
-    json_t *range;             /* of tn__tool_range(), borrowed; NULL: all keys */
+    json_t *range;             /* of tn__json_range(), borrowed; NULL: all keys */
     int64_t revision;          /* that is read; 0: the first answer sets the present one */
     int64_t count;             /* keys, by the first answer */
     json_int_t limit;          /* of pairs in the next answer */
     json_t *answer;            /* the last one */
     size_t at;                 /* the next pair of it */
     json_t *pair;              /* the current one; NULL after the last one */
-    struct tn__tool_bytes key; /* of `pair`; .at NULL: the walk has not begun */
+    struct tn__json_bytes key; /* of `pair`; .at NULL: the walk has not begun */
 };
 
 /* Go to the next pair. A status other than TN_CMD_DONE comes after a complaint. */

@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "base/feature_level.h"
-#include "cmd/tenure/calls/tool_caller.h"
+#include "cmd/tenure/tool.h"
 #include "os/clock.h"
 
 #define TIMEOUT_PARTS 5
@@ -32,8 +32,8 @@ struct collection {
  * 200. */
 static json_t *get(struct tn__http *node, const char *url, tn_time wait)
 {
-    struct tn__tool_answer answer;
-    if (tn__tool_call_node(node, "GET", url, NULL, tn__clock_now() + wait, &answer) == TN_OK &&
+    struct tn__call_answer answer;
+    if (tn__call_endpoint(node, "GET", url, NULL, tn__clock_now() + wait, &answer) == TN_OK &&
         answer.status == 200) {
         return answer.json;
     }
@@ -49,13 +49,13 @@ static json_t *locks_in(json_t *answer)
     return page != NULL ? json_incref(page) : json_pack("[O]", answer);
 }
 
-static const char *page_url(char url[TN_TOOL_URL_BYTES], const char *first,
+static const char *page_url(char url[TN_CALL_URL_BYTES], const char *first,
                             unsigned long long cursor)
 {
     if (cursor == 0) {
         return first;
     }
-    (void)snprintf(url, TN_TOOL_URL_BYTES, "%s&after=%llu", first, cursor);
+    (void)snprintf(url, TN_CALL_URL_BYTES, "%s&after=%llu", first, cursor);
     return url;
 }
 
@@ -63,26 +63,27 @@ static const char *page_url(char url[TN_TOOL_URL_BYTES], const char *first,
 static bool advance(unsigned long long *cursor, const json_t *page)
 {
     unsigned long long before = *cursor;
-    *cursor = strtoull(tn__tool_text(page, "next", "0"), NULL, 10);
+    *cursor = strtoull(tn__json_text(page, "next", "0"), NULL, 10);
     return *cursor > before;
 }
 
 json_t *tn__holders_status(struct tn__tool *tool)
 {
-    json_t *status = get(&tool->nodes[tool->current], "/v1/status", tool->timeout);
+    json_t *status =
+        get(&tool->caller.nodes[tool->caller.current], "/v1/status", tool->caller.timeout);
     return status != NULL ? status : json_object();
 }
 
 bool tn__holders_ask_all(struct tn__tool *tool, const json_t *status, const char *url,
                          json_t **answer)
 {
-    if (tn__tool_number(json_object_get(status, "feature_level"), "used", 0) <
+    if (tn__json_number(json_object_get(status, "feature_level"), "used", 0) <
         TN_FEATURE_FORWARDING) {
         return false;
     }
-    char asking[TN_TOOL_URL_BYTES];
+    char asking[TN_CALL_URL_BYTES];
     (void)snprintf(asking, sizeof(asking), "%s&ask=1", url);
-    json_t *whole = get(&tool->nodes[tool->current], asking, tool->timeout);
+    json_t *whole = get(&tool->caller.nodes[tool->caller.current], asking, tool->caller.timeout);
     if (whole != NULL) {
         json_decref(*answer);
         *answer = whole;
@@ -91,9 +92,9 @@ bool tn__holders_ask_all(struct tn__tool *tool, const json_t *status, const char
 }
 
 int tn__holders_call_owner(struct tn__tool *tool, const char *path, json_t *body,
-                           struct tn__tool_answer *answer, int *status)
+                           struct tn__call_answer *answer, int *status)
 {
-    struct tn__tool_request request = {.method = "POST",
+    struct tn__call_request request = {.method = "POST",
                                        .path = path,
                                        .body = json_copy(body),
                                        .is_once = true,
@@ -108,12 +109,12 @@ int tn__holders_call_owner(struct tn__tool *tool, const char *path, json_t *body
     int result = *status == TN_CMD_DONE ? TN_OK : TN_ERROR_REFUSED;
     json_decref(body);
     const json_t *owner = result == TN_OK ? json_object_get(answer->json, "owner") : NULL;
-    if (owner != NULL && strcmp(tn__tool_text(answer->json, "error", ""), "not_owner") == 0) {
+    if (owner != NULL && strcmp(tn__json_text(answer->json, "error", ""), "not_owner") == 0) {
         json_object_set_new(
             answer->json, "message",
             json_sprintf("member %s decides that, and members pass requests on only from feature "
                          "level %u on: add its client port to --endpoints",
-                         tn__tool_text(owner, "name", "?"), TN_FEATURE_FORWARDING));
+                         tn__json_text(owner, "name", "?"), TN_FEATURE_FORWARDING));
     }
     return result;
 }
@@ -123,8 +124,8 @@ static void collect_answer(struct collection *collection, json_t *answer)
     json_t *locks = locks_in(answer);
     for (size_t i = 0; i < json_array_size(locks); i++) {
         json_t *lock = json_array_get(locks, i);
-        const char *name = tn__tool_text(lock, "name", "");
-        if (json_object_get(lock, "holder") == NULL && tn__tool_number(lock, "waiting", 0) == 0) {
+        const char *name = tn__json_text(lock, "name", "");
+        if (json_object_get(lock, "holder") == NULL && tn__json_number(lock, "waiting", 0) == 0) {
             continue;
         }
         if (json_object_get(collection->locks, name) == NULL) {
@@ -139,17 +140,17 @@ static void collect_answer(struct collection *collection, json_t *answer)
  * may advertise a loopback URL, which on this machine can lead to a different server. */
 static void collect_member(struct collection *collection, struct tn__http *node)
 {
-    tn_time timeout = collection->tool->timeout;
+    tn_time timeout = collection->tool->caller.timeout;
     json_t *status = get(node, "/v1/status", timeout / TIMEOUT_PARTS);
-    const char *name = tn__tool_text(status, "name", NULL);
+    const char *name = tn__json_text(status, "name", NULL);
     bool has_more = name != NULL && json_object_get(collection->asked, name) == NULL &&
-                    strcmp(tn__tool_text(status, "cluster", ""), collection->cluster) == 0;
+                    strcmp(tn__json_text(status, "cluster", ""), collection->cluster) == 0;
     if (has_more) {
         json_object_set_new(collection->asked, name, json_true());
     }
     json_decref(status);
     for (unsigned long long cursor = 0; has_more;) {
-        char url[TN_TOOL_URL_BYTES];
+        char url[TN_CALL_URL_BYTES];
         json_t *answer = get(node, page_url(url, collection->url, cursor), timeout);
         collect_answer(collection, answer);
         has_more = advance(&cursor, answer);
@@ -160,9 +161,9 @@ static void collect_member(struct collection *collection, struct tn__http *node)
 static void collect_at_url(struct collection *collection, const char *url)
 {
     const struct tn__tool *tool = collection->tool;
-    const struct tn__http *current = &tool->nodes[tool->current];
+    const struct tn__http *current = &tool->caller.nodes[tool->caller.current];
     struct tn__http *node = malloc(sizeof(*node));
-    if (node != NULL && tn__http_open(node, url, &tool->tls) == TN_OK) {
+    if (node != NULL && tn__http_open(node, url, &tool->caller.tls) == TN_OK) {
         node->token = node->secure || !current->secure ? current->token : NULL;
         collect_member(collection, node);
         tn__http_close(node);
@@ -176,7 +177,7 @@ static json_t *members_in(const json_t *answer, const char *from, const json_t *
     const json_t *missing = json_object_get(answer, "missing");
     json_t *names = json_pack("{s:b}", from, 1);
     for (size_t i = 0; missing != NULL && i < json_array_size(members); i++) {
-        json_object_set_new(names, tn__tool_text(json_array_get(members, i), "name", ""),
+        json_object_set_new(names, tn__json_text(json_array_get(members, i), "name", ""),
                             json_true());
     }
     for (size_t i = 0; i < json_array_size(missing); i++) {
@@ -190,20 +191,21 @@ json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const j
 {
     const json_t *members = json_object_get(status, "members");
     struct collection collection = {.tool = tool,
-                                    .cluster = tn__tool_text(status, "cluster", ""),
+                                    .cluster = tn__json_text(status, "cluster", ""),
                                     .url = url,
                                     .asked = members_in(answer, from, members),
                                     .locks = json_object()};
-    for (uint32_t i = 0;
-         i < tool->nodes_count && json_object_size(collection.asked) < json_array_size(members);
+    for (uint32_t i = 0; i < tool->caller.nodes_count &&
+                         json_object_size(collection.asked) < json_array_size(members);
          i++) {
-        collect_member(&collection, &tool->nodes[(tool->current + i) % tool->nodes_count]);
+        collect_member(&collection,
+                       &tool->caller.nodes[(tool->caller.current + i) % tool->caller.nodes_count]);
     }
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *member = json_array_get(members, i);
-        const char *member_url = tn__tool_text(member, "url", NULL);
-        if (member_url != NULL && tn__tool_flag(member, "connected") &&
-            json_object_get(collection.asked, tn__tool_text(member, "name", "")) == NULL) {
+        const char *member_url = tn__json_text(member, "url", NULL);
+        if (member_url != NULL && tn__json_flag(member, "connected") &&
+            json_object_get(collection.asked, tn__json_text(member, "name", "")) == NULL) {
             collect_at_url(&collection, member_url);
         }
     }
@@ -213,13 +215,13 @@ json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const j
 
 static bool has_state(const json_t *lock, const char *state)
 {
-    return strcmp(tn__tool_text(lock, "state", ""), state) == 0;
+    return strcmp(tn__json_text(lock, "state", ""), state) == 0;
 }
 
 void tn__holders_merge(json_t *lock, json_t *collected)
 {
     static const char *const of_owner[] = {"owner", "holder", "token", "token_text"};
-    const char *name = tn__tool_text(lock, "name", "");
+    const char *name = tn__json_text(lock, "name", "");
     const json_t *others = json_object_get(collected, name);
     int64_t count = (int64_t)json_array_size(json_object_get(lock, "waiters"));
     for (size_t i = 0; i < json_array_size(others); i++) {
@@ -234,9 +236,9 @@ void tn__holders_merge(json_t *lock, json_t *collected)
             json_object_set_new(lock, "waiters", json_array());
         }
         json_array_extend(json_object_get(lock, "waiters"), json_object_get(other, "waiters"));
-        count += tn__tool_number(other, "waiting", 0);
+        count += tn__json_number(other, "waiting", 0);
     }
-    if (count > tn__tool_number(lock, "waiting", 0)) {
+    if (count > tn__json_number(lock, "waiting", 0)) {
         json_object_set_new(lock, "waiting", json_integer(count));
     }
     json_object_del(collected, name);
@@ -262,7 +264,7 @@ static bool lacks_holder(json_t *answer, const json_t *collected)
     for (size_t i = 0; i < json_array_size(locks) && !lacks; i++) {
         const json_t *lock = json_array_get(locks, i);
         lacks = has_state(lock, "held") && json_object_get(lock, "holder") == NULL &&
-                !is_at_owner(json_object_get(collected, tn__tool_text(lock, "name", "")));
+                !is_at_owner(json_object_get(collected, tn__json_text(lock, "name", "")));
     }
     json_decref(locks);
     return lacks;
@@ -271,15 +273,16 @@ static bool lacks_holder(json_t *answer, const json_t *collected)
 void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t *collected,
                             json_t **answer)
 {
-    char asking[TN_TOOL_URL_BYTES];
-    tn_time end = tn__clock_now() + tool->timeout / TIMEOUT_PARTS;
+    char asking[TN_CALL_URL_BYTES];
+    tn_time end = tn__clock_now() + tool->caller.timeout / TIMEOUT_PARTS;
     (void)snprintf(asking, sizeof(asking), "%s&ask=1", url);
     for (tn_time pause = 0;
          pause <= PAUSE_NS_MAX && tn__clock_now() + pause < end && lacks_holder(*answer, collected);
          pause = pause == 0 ? PAUSE_NS_MIN : 2 * pause) {
         const struct timespec duration = {.tv_nsec = (long)pause};
         (void)nanosleep(&duration, NULL);
-        json_t *again = get(&tool->nodes[tool->current], asking, tool->timeout / TIMEOUT_PARTS);
+        json_t *again = get(&tool->caller.nodes[tool->caller.current], asking,
+                            tool->caller.timeout / TIMEOUT_PARTS);
         if (again == NULL) {
             return; /* keep the previous response */
         }
@@ -292,7 +295,7 @@ static json_t *find_lock(const json_t *page, const char *name)
 {
     const json_t *locks = json_object_get(page, "leases");
     for (size_t i = 0; i < json_array_size(locks); i++) {
-        if (strcmp(tn__tool_text(json_array_get(locks, i), "name", ""), name) == 0) {
+        if (strcmp(tn__json_text(json_array_get(locks, i), "name", ""), name) == 0) {
             return json_array_get(locks, i);
         }
     }
@@ -302,12 +305,13 @@ static json_t *find_lock(const json_t *page, const char *name)
 void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
                            json_t *lock)
 {
-    const char *name = tn__tool_text(lock, "name", "");
+    const char *name = tn__json_text(lock, "name", "");
     unsigned long long cursor = 0;
     for (bool has_more = lacks_holder(lock, collected); has_more;) {
-        char buffer[TN_TOOL_URL_BYTES];
+        char buffer[TN_CALL_URL_BYTES];
         const char *at = page_url(buffer, url, cursor);
-        json_t *page = get(&tool->nodes[tool->current], at, tool->timeout / TIMEOUT_PARTS);
+        json_t *page = get(&tool->caller.nodes[tool->caller.current], at,
+                           tool->caller.timeout / TIMEOUT_PARTS);
         has_more = advance(&cursor, page);
         if (find_lock(page, name) != NULL) {
             tn__holders_ask_owners(tool, at, collected, &page);
@@ -325,12 +329,12 @@ void tn__holders_print_waiters(struct tn__table *table, const json_t *lock, cons
     size_t named = json_array_size(waiters);
     for (size_t i = 0; i < named; i++) {
         const json_t *waiter = json_array_get(waiters, i);
-        const char *label = tn__tool_text(waiter, "label", "");
+        const char *label = tn__json_text(waiter, "label", "");
         tn__table_append(table, "%s%s at %s through member %s", i == 0 ? first : between,
-                         *label == '\0' ? "a client" : label, tn__tool_text(waiter, "address", "?"),
-                         tn__tool_text(waiter, "member", "?"));
+                         *label == '\0' ? "a client" : label, tn__json_text(waiter, "address", "?"),
+                         tn__json_text(waiter, "member", "?"));
     }
-    long long unnamed = tn__tool_number(lock, "waiting", 0) - (long long)named;
+    long long unnamed = tn__json_number(lock, "waiting", 0) - (long long)named;
     if (unnamed > 0) {
         tn__table_append(table, "%s%lld %sclient%s", named == 0 ? first : between, unnamed,
                          named == 0 ? "" : "more ", unnamed == 1 ? "" : "s");

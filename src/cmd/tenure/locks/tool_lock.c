@@ -5,141 +5,142 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/cmd_outer.h"
+#include "client/locks/outer.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/access/tool_auth.h"
 #include "cmd/tenure/locks/tool_will.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
-json_t *tn__lock_describe(const struct tn__keeper *keeper)
+json_t *tn__lock_describe(const struct tn__tool_lock *lock)
 {
     tn_time now = tn__clock_now();
-    tn_time left =
-        keeper->client.deadline > now ? (keeper->client.deadline - now) / TN_MILLISECOND : 0;
+    tn_time left = lock->keeper.client.deadline > now
+                       ? (lock->keeper.client.deadline - now) / TN_MILLISECOND
+                       : 0;
     char token[24];
-    snprintf(token, sizeof(token), "%llu", (unsigned long long)keeper->client.token);
-    return json_pack("{s:s, s:s, s:s, s:I, s:s, s:I, s:s}", "name", keeper->name, "table",
-                     keeper->table, "holding", keeper->client.id, "token",
-                     (json_int_t)keeper->client.token, "token_text", token, "valid_ms",
-                     (json_int_t)left, "endpoint", keeper->calls->endpoint);
+    snprintf(token, sizeof(token), "%llu", (unsigned long long)lock->keeper.client.token);
+    return json_pack("{s:s, s:s, s:s, s:I, s:s, s:I, s:s}", "name", lock->keeper.name, "table",
+                     lock->keeper.table, "holding", lock->keeper.client.id, "token",
+                     (json_int_t)lock->keeper.client.token, "token_text", token, "valid_ms",
+                     (json_int_t)left, "endpoint", lock->keeper.calls->endpoint);
 }
 
 /* Print the lock: all of it as JSON, the id alone of a detached one, which a script wants. False:
  * it could not be written. */
-static bool show_lock(const struct tn__keeper *keeper)
+static bool show_lock(const struct tn__tool_lock *lock)
 {
-    if (keeper->tool->json) {
-        tn__tool_print(tn__lock_describe(keeper));
-    } else if (keeper->detached) {
-        tn__cmd_print(stdout, "%s\n", keeper->client.id);
+    if (lock->tool->json) {
+        tn__tool_print(tn__lock_describe(lock));
+    } else if (lock->keeper.detached) {
+        tn__cmd_print(stdout, "%s\n", lock->keeper.client.id);
     } else {
-        tn__cmd_print(stdout, "locked \"%s\", token %llu; Ctrl-C unlocks it\n", keeper->name,
-                      (unsigned long long)keeper->client.token);
+        tn__cmd_print(stdout, "locked \"%s\", token %llu; Ctrl-C unlocks it\n", lock->keeper.name,
+                      (unsigned long long)lock->keeper.client.token);
     }
     return fflush(stdout) == 0 && ferror(stdout) == 0;
 }
 
-int tn__lock_complain(struct tn__keeper *keeper)
+int tn__lock_complain(struct tn__tool_lock *lock)
 {
-    const struct tn__flags *options = &keeper->tool->options;
+    const struct tn__flags *options = &lock->tool->options;
     bool is_conflict =
-        keeper->taken && (keeper->status == TN_TOOL_LOCKED || keeper->status == TN_TOOL_TIMEOUT);
+        lock->keeper.taken && (lock->status == TN_TOOL_LOCKED || lock->status == TN_TOOL_TIMEOUT);
     if (is_conflict && tn__flag_given(options, "conflict-exit-code")) {
-        keeper->status = (int)tn__flag_number(options, "conflict-exit-code");
+        lock->status = (int)tn__flag_number(options, "conflict-exit-code");
     }
-    return tn__keeper_complain(keeper);
+    return tn__tool_lock_complain(lock);
 }
 
-void tn__lock_report_end(const struct tn__keeper *keeper)
+void tn__lock_report_end(const struct tn__tool_lock *lock)
 {
     char left[24];
     tn_time now = tn__clock_now();
-    tn_time end = tn__keeper_term_at(keeper);
-    bool command = keeper->tool->options.rest_count > 0;
-    if (keeper->client.state == TN_GRANT_LOST) {
+    tn_time end = tn__keeper_term_at(&lock->keeper);
+    bool command = lock->tool->options.rest_count > 0;
+    if (lock->keeper.client.state == TN_GRANT_LOST) {
         tn__cmd_print(stderr, "%stenure: the lock \"%s\" is lost: %s%s\n",
-                      tn__journal_stderr(TN_LEVEL_ERROR), keeper->name, keeper->why,
+                      tn__journal_stderr(TN_LEVEL_ERROR), lock->keeper.name, lock->keeper.why,
                       command ? ". The command is ended now" : "");
         return;
     }
     tn_time tenths = end > now ? (end - now) / (100 * TN_MILLISECOND) : 0;
     tn__flag_print_duration(left, sizeof(left), tenths * (100 * TN_MILLISECOND));
     tn__cmd_print(stderr, "%stenure: the lock \"%s\" can't be renewed: %s. %s %s more\n",
-                  tn__journal_stderr(TN_LEVEL_WARNING), keeper->name, keeper->why,
+                  tn__journal_stderr(TN_LEVEL_WARNING), lock->keeper.name, lock->keeper.why,
                   command ? "The command may run for" : "It may be used for", left);
 }
 
-bool tn__lock_keep(struct tn__keeper *keeper, tn_time until)
+bool tn__lock_keep(struct tn__tool_lock *lock, tn_time until)
 {
-    bool told = keeper->client.state != TN_GRANT_LOCKED;
+    bool told = lock->keeper.client.state != TN_GRANT_LOCKED;
     for (;;) {
-        tn_time next = tn__keeper_tend(keeper, keeper->wake);
+        tn_time next = tn__keeper_tend(&lock->keeper, lock->keeper.wake);
         tn_time now = tn__clock_now();
         if (tn__signals_noted() != 0 || now >= until) {
             return true;
         }
-        if (keeper->client.state == TN_GRANT_LOST || now >= tn__keeper_term_at(keeper) ||
-            (keeper->client.state == TN_GRANT_ENDING && until != TN_TIME_NEVER)) {
+        if (lock->keeper.client.state == TN_GRANT_LOST ||
+            now >= tn__keeper_term_at(&lock->keeper) ||
+            (lock->keeper.client.state == TN_GRANT_ENDING && until != TN_TIME_NEVER)) {
             return false;
         }
-        if (keeper->client.state == TN_GRANT_ENDING && !told) {
+        if (lock->keeper.client.state == TN_GRANT_ENDING && !told) {
             told = true;
-            tn__lock_report_end(keeper);
+            tn__lock_report_end(lock);
         }
-        tn__keeper_sleep(keeper, keeper->wake, next < until ? next : until);
+        tn__keeper_sleep(&lock->keeper, lock->keeper.wake, next < until ? next : until);
     }
 }
 
 /* Without a command: the lock lasts as long as this program. */
-static int keep_until_signal(struct tn__keeper *keeper, tn_time until)
+static int keep_until_signal(struct tn__tool_lock *lock, tn_time until)
 {
-    struct tn__tool *tool = keeper->tool;
-    if (!tn__keeper_lock(keeper, until)) {
-        return tn__lock_complain(keeper);
+    struct tn__tool *tool = lock->tool;
+    if (!tn__keeper_lock(&lock->keeper, until)) {
+        return tn__lock_complain(lock);
     }
-    show_lock(keeper);
-    bool locked = tn__lock_keep(keeper, TN_TIME_NEVER);
-    tn__keeper_release(keeper);
+    show_lock(lock);
+    bool locked = tn__lock_keep(lock, TN_TIME_NEVER);
+    tn__keeper_release(&lock->keeper);
     if (!locked) {
         return tn__tool_fail(tool, TN_TOOL_LOST, "lost", "the lock \"%s\" could not be kept: %s",
-                             keeper->name, tn__keeper_fault(keeper).text);
+                             lock->keeper.name, tn__keeper_fault(&lock->keeper).text);
     }
     if (tool->json) {
-        tn__tool_print(json_pack("{s:s, s:b}", "name", keeper->name, "released", 1));
+        tn__tool_print(json_pack("{s:s, s:b}", "name", lock->keeper.name, "released", 1));
     } else {
-        tn__cmd_print(stdout, "unlocked \"%s\"\n", keeper->name);
+        tn__cmd_print(stdout, "unlocked \"%s\"\n", lock->keeper.name);
     }
     return TN_CMD_DONE;
 }
 
-static int lock_detached(struct tn__keeper *keeper, tn_time until)
+static int lock_detached(struct tn__tool_lock *lock, tn_time until)
 {
-    keeper->detached = true;
-    if (!tn__keeper_lock(keeper, until)) {
-        return tn__lock_complain(keeper);
+    lock->keeper.detached = true;
+    if (!tn__keeper_lock(&lock->keeper, until)) {
+        return tn__lock_complain(lock);
     }
-    tn__will_cancel(keeper); /* the script may use the lock as soon as it has read the id */
-    if (show_lock(keeper)) {
+    tn__will_cancel(lock); /* the script may use the lock as soon as it has read the id */
+    if (show_lock(lock)) {
         return TN_CMD_DONE;
     }
     /* Without its id it can't be unlocked. */
-    tn__keeper_release(keeper);
+    tn__keeper_release(&lock->keeper);
     return tn__tool_fail(
-        keeper->tool, TN_CMD_FAILED, "output",
+        lock->tool, TN_CMD_FAILED, "output",
         "the id of the lock can't be written to standard output, so \"%s\" is unlocked again",
-        keeper->name);
+        lock->keeper.name);
 }
 
 /* These forms need the guardian only for the release after a kill, so they work without one. */
-static int lock_without_command(struct tn__keeper *keeper, tn_time until)
+static int lock_without_command(struct tn__tool_lock *lock, tn_time until)
 {
     struct tn__guard guard;
-    bool is_guarded = tn__guard_has_proc() && tn__will_open(keeper, &guard, NULL, false);
-    int status = tn__flag_switch(&keeper->tool->options, "detach")
-                     ? lock_detached(keeper, until)
-                     : keep_until_signal(keeper, until);
-    tn__keeper_close(keeper);
+    bool is_guarded = tn__guard_has_proc() && tn__will_open(lock, &guard, NULL, false);
+    int status = tn__flag_switch(&lock->tool->options, "detach") ? lock_detached(lock, until)
+                                                                 : keep_until_signal(lock, until);
+    tn__tool_lock_close(lock);
     if (is_guarded) {
         tn__guard_close(&guard);
     }
@@ -179,7 +180,7 @@ static const char *find_conflict(const struct tn__flags *options)
 int tn__tool_lock(struct tn__tool *tool)
 {
     const struct tn__flags *options = &tool->options;
-    struct tn__keeper keeper;
+    struct tn__tool_lock lock;
     int status = TN_CMD_FAILED;
     const char *conflict = find_conflict(options);
     if (conflict != NULL) {
@@ -188,33 +189,33 @@ int tn__tool_lock(struct tn__tool *tool)
     if (tn__durable_is_wanted(options) && !tn__tool_load_password(tool)) {
         return TN_CMD_USAGE;
     }
-    for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        if (!tn__http_check(&tool->nodes[i])) { /* no waiting for a file that is not there */
-            return tn__tool_fail(tool, TN_CMD_FAILED, "tls", "%s", tool->nodes[i].why);
+    for (uint32_t i = 0; i < tool->caller.nodes_count; i++) {
+        if (!tn__http_check(&tool->caller.nodes[i])) { /* no waiting for a file that is not there */
+            return tn__tool_fail(tool, TN_CMD_FAILED, "tls", "%s", tool->caller.nodes[i].why);
         }
     }
     json_t *outer = tn__outer_read();
-    tn__keeper_init(&keeper, tool);
-    keeper.wake = tn__signals_note();
-    keeper.outer = outer;
+    tn__tool_lock_init(&lock, tool);
+    lock.keeper.wake = tn__signals_note();
+    lock.keeper.outer = outer;
     tn_time wait = tn__flag_duration(options, "wait");
     tn_time until = !tn__flag_given(options, "wait") ? TN_TIME_NEVER
                     : wait == 0                      ? TN_KEEPER_ONCE
                                                      : tn__clock_now() + wait;
     if (until == TN_TIME_NEVER && tn__flag_given(options, "timeout")) {
-        keeper.advise_at = tn__clock_now() + tool->timeout;
+        lock.keeper.advise_at = tn__clock_now() + tool->caller.timeout;
     }
     if (outer == NULL) {
         status = tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                                "TENURE_LOCK_OUTER was changed: it is for tenure alone; unset it");
-    } else if (keeper.wake < 0) {
+    } else if (lock.keeper.wake < 0) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "signals", "%s", strerror(errno));
     } else if (options->rest_count > 0) {
-        status = tn__lock_run(&keeper, until);
+        status = tn__lock_run(&lock, until);
     } else {
-        status = lock_without_command(&keeper, until);
+        status = lock_without_command(&lock, until);
     }
-    tn__keeper_close(&keeper);
+    tn__tool_lock_close(&lock);
     json_decref(outer);
     return status;
 }

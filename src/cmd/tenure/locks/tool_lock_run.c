@@ -22,9 +22,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/locks/outer.h"
 #include "cmd/cmd_guard.h"
 #include "cmd/cmd_notify.h"
-#include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/locks/tool_lock.h"
@@ -39,7 +39,7 @@
 #define STANDBY_NS (2 * TN_SECOND)
 
 struct run {
-    struct tn__keeper *keeper;
+    struct tn__tool_lock *lock;
     struct tn__guard guard;
     tn_time told_deadline; /* the one that the guardian's times were made from */
     int terminal;          /* the controlling terminal; -1: there is none */
@@ -53,7 +53,7 @@ struct run {
 
 static tn_time kill_at(const struct run *run)
 {
-    return run->keeper->client.deadline - run->keeper->client.margin / 2;
+    return run->lock->keeper.client.deadline - run->lock->keeper.client.margin / 2;
 }
 
 static void read_reports(struct run *run)
@@ -80,25 +80,26 @@ static void read_reports(struct run *run)
  * unless the lock is lost. */
 static void tell_guardian(struct run *run)
 {
-    const struct tn__keeper *keeper = run->keeper;
-    if (keeper->client.state != TN_GRANT_LOCKED && !run->told_end) {
+    const struct tn__tool_lock *lock = run->lock;
+    if (lock->keeper.client.state != TN_GRANT_LOCKED && !run->told_end) {
         run->told_end = true;
-        tn__lock_report_end(keeper);
-        if (keeper->client.state == TN_GRANT_LOST) {
-            tn__guard_end(&run->guard, tn__clock_now() + keeper->client.margin / 2);
+        tn__lock_report_end(lock);
+        if (lock->keeper.client.state == TN_GRANT_LOST) {
+            tn__guard_end(&run->guard, tn__clock_now() + lock->keeper.client.margin / 2);
         }
     }
-    if (keeper->client.state != TN_GRANT_LOST && keeper->client.deadline > run->told_deadline &&
-        tn__guard_extend(&run->guard, tn__keeper_term_at(keeper), kill_at(run))) {
-        run->told_deadline = keeper->client.deadline;
+    if (lock->keeper.client.state != TN_GRANT_LOST &&
+        lock->keeper.client.deadline > run->told_deadline &&
+        tn__guard_extend(&run->guard, tn__keeper_term_at(&lock->keeper), kill_at(run))) {
+        run->told_deadline = lock->keeper.client.deadline;
     }
 }
 
 static void loop(struct run *run)
 {
-    struct tn__keeper *keeper = run->keeper;
+    struct tn__tool_lock *lock = run->lock;
     while (!run->gone) {
-        tn_time next = tn__keeper_tend(keeper, run->guard.reports);
+        tn_time next = tn__keeper_tend(&lock->keeper, run->guard.reports);
         tell_guardian(run);
         tn_time now = tn__clock_now();
         tn_time end = kill_at(run) + SECOND_GUARD_NS;
@@ -107,7 +108,8 @@ static void loop(struct run *run)
             run->has_killed = true;
             end = now + SECOND_GUARD_NS;
         }
-        tn__keeper_sleep(keeper, run->guard.reports, now < tn__keeper_term_at(keeper) ? next : end);
+        tn__keeper_sleep(&lock->keeper, run->guard.reports,
+                         now < tn__keeper_term_at(&lock->keeper) ? next : end);
         read_reports(run);
     }
 }
@@ -116,18 +118,19 @@ static void loop(struct run *run)
  * the command. */
 static bool start_command(struct run *run)
 {
-    const struct tn__keeper *keeper = run->keeper;
+    const struct tn__tool_lock *lock = run->lock;
     struct tn__guard_lease lease = {
-        .token = keeper->client.token,
-        .key_lease = keeper->client.options.is_durable ? 0 : keeper->client.lease,
-        .has_former_names = keeper->tool->sets_former_variables};
-    snprintf(lease.endpoint, sizeof(lease.endpoint), "%s", keeper->calls->endpoint);
-    snprintf(lease.table, sizeof(lease.table), "%s", keeper->table);
+        .token = lock->keeper.client.token,
+        .key_lease = lock->keeper.client.options.is_durable ? 0 : lock->keeper.client.lease,
+        .has_former_names = lock->tool->sets_former_variables};
+    snprintf(lease.endpoint, sizeof(lease.endpoint), "%s", lock->keeper.calls->endpoint);
+    snprintf(lease.table, sizeof(lease.table), "%s", lock->keeper.table);
     run->had_terminal = run->terminal >= 0 && tcgetpgrp(run->terminal) == getpgrp();
-    run->told_deadline = keeper->client.deadline;
+    run->told_deadline = lock->keeper.client.deadline;
     tn__signals_hold();
-    bool started = tn__signals_noted() == 0 &&
-                   tn__guard_start(&run->guard, &lease, tn__keeper_term_at(keeper), kill_at(run));
+    bool started =
+        tn__signals_noted() == 0 &&
+        tn__guard_start(&run->guard, &lease, tn__keeper_term_at(&lock->keeper), kill_at(run));
     tn__signals_go_on(started ? &run->guard : NULL);
     return started;
 }
@@ -135,8 +138,8 @@ static bool start_command(struct run *run)
 /* The command's status as shells have it, or why there is none. */
 static int conclude(struct run *run)
 {
-    const struct tn__keeper *keeper = run->keeper;
-    struct tn__tool *tool = keeper->tool;
+    const struct tn__tool_lock *lock = run->lock;
+    struct tn__tool *tool = lock->tool;
     int number = run->last.status;
     if (run->guard_died) {
         return tn__tool_fail(
@@ -147,13 +150,14 @@ static int conclude(struct run *run)
     if (run->last.cause != TN_GUARD_ITSELF || was_killed_here) {
         return tn__tool_fail(tool, TN_TOOL_LOST, "lost",
                              "the command was ended because the lock \"%s\" could not be kept: %s",
-                             keeper->name, tn__keeper_fault(keeper).text);
+                             lock->keeper.name, tn__keeper_fault(&lock->keeper).text);
     }
     int status = WIFSIGNALED(number) ? 128 + WTERMSIG(number) : WEXITSTATUS(number);
     if (tool->json) {
-        tn__tool_print(json_pack("{s:s, s:s, s:I, s:i, s:i}", "name", keeper->name, "table",
-                                 keeper->table, "token", (json_int_t)keeper->client.token, "status",
-                                 status, "signal", WIFSIGNALED(number) ? WTERMSIG(number) : 0));
+        tn__tool_print(json_pack("{s:s, s:s, s:I, s:i, s:i}", "name", lock->keeper.name, "table",
+                                 lock->keeper.table, "token", (json_int_t)lock->keeper.client.token,
+                                 "status", status, "signal",
+                                 WIFSIGNALED(number) ? WTERMSIG(number) : 0));
     }
     return status;
 }
@@ -170,21 +174,23 @@ static void give_terminal_back(const struct run *run)
 }
 
 /* --at-least: stay until the time is over. A lock that ends by a fault is taken again. */
-static void keep_for(struct tn__keeper *keeper, tn_time until)
+static void keep_for(struct tn__tool_lock *lock, tn_time until)
 {
     while (tn__clock_now() < until && tn__signals_noted() == 0) {
-        if (tn__lock_keep(keeper, until) || keeper->client.dismissed) {
+        if (tn__lock_keep(lock, until) || lock->keeper.client.dismissed) {
             return;
         }
-        bool ends_early = keeper->client.state == TN_GRANT_LOST || keeper->client.deadline < until;
+        bool ends_early =
+            lock->keeper.client.state == TN_GRANT_LOST || lock->keeper.client.deadline < until;
         /* Ask another member before the old time is over: it is granted when that ends. */
-        tn__tool_pass_over(keeper->tool);
-        if (!tn__keeper_lock(keeper, until)) {
+        tn__caller_pass_over(&lock->tool->caller);
+        if (!tn__keeper_lock(&lock->keeper, until)) {
             if (ends_early && tn__signals_noted() == 0) {
                 tn__cmd_print(stderr,
                               "%stenure: the lock \"%s\" has ended before --at-least was over, so "
                               "another machine may run the command again: %s\n",
-                              tn__journal_stderr(TN_LEVEL_WARNING), keeper->name, keeper->why);
+                              tn__journal_stderr(TN_LEVEL_WARNING), lock->keeper.name,
+                              lock->keeper.why);
             }
             return;
         }
@@ -193,16 +199,17 @@ static void keep_for(struct tn__keeper *keeper, tn_time until)
 
 static int run_command(struct run *run)
 {
-    struct tn__keeper *keeper = run->keeper;
-    tn_time until = keeper->client.locked + tn__flag_duration(&keeper->tool->options, "at-least");
-    keeper->keep_until = until;
-    tn__will_update(keeper);
+    struct tn__tool_lock *lock = run->lock;
+    tn_time until =
+        lock->keeper.client.locked + tn__flag_duration(&lock->tool->options, "at-least");
+    lock->keep_until = until;
+    tn__will_update(lock);
     if (!start_command(run)) {
         int number = tn__signals_noted();
-        tn__keeper_release(keeper);
-        return number == 0 ? tn__tool_fail(keeper->tool, TN_CMD_FAILED, "guardian",
+        tn__keeper_release(&lock->keeper);
+        return number == 0 ? tn__tool_fail(lock->tool, TN_CMD_FAILED, "guardian",
                                            "the guardian of the command has died")
-                           : tn__tool_fail(keeper->tool, 128 + number, "interrupted",
+                           : tn__tool_fail(lock->tool, 128 + number, "interrupted",
                                            "ended by a signal before the command was started");
     }
     tn__waiting_mute(true);
@@ -216,32 +223,32 @@ static int run_command(struct run *run)
     give_terminal_back(run);
     int status = conclude(run);
     if (run->guard_died || run->last.cause != TN_GUARD_ITSELF || tn__clock_now() >= until) {
-        tn__keeper_release(keeper);
+        tn__keeper_release(&lock->keeper);
         return status;
     }
     tn__waiting_begin();
     tn__waiting_explain("the command has ended, and --at-least keeps the lock");
-    keep_for(keeper, until);
+    keep_for(lock, until);
     tn__waiting_end();
     /* After a signal the lock runs out by itself, so that no other machine runs the job again. */
     if (tn__clock_now() >= until) {
-        tn__keeper_release(keeper);
+        tn__keeper_release(&lock->keeper);
     }
     return status;
 }
 
 /* With Type=notify, the command reports when it is ready. A standby has no command yet, so its
  * start would time out, or would block the machine's boot. */
-static bool await_lock(struct tn__keeper *keeper, tn_time until)
+static bool await_lock(struct tn__tool_lock *lock, tn_time until)
 {
     tn_time standby_at = tn__clock_now() + STANDBY_NS;
-    if (!tn__flag_switch(&keeper->tool->options, "notify-standby") || until <= standby_at) {
-        return tn__keeper_lock(keeper, until);
+    if (!tn__flag_switch(&lock->tool->options, "notify-standby") || until <= standby_at) {
+        return tn__keeper_lock(&lock->keeper, until);
     }
-    bool is_locked = tn__keeper_lock(keeper, standby_at);
-    if (!is_locked && keeper->status == TN_TOOL_TIMEOUT) {
+    bool is_locked = tn__keeper_lock(&lock->keeper, standby_at);
+    if (!is_locked && lock->status == TN_TOOL_TIMEOUT) {
         tn__notify_send("READY=1\nSTATUS=standby: waiting for the lock");
-        is_locked = tn__keeper_lock(keeper, until);
+        is_locked = tn__keeper_lock(&lock->keeper, until);
         tn__notify_send("STATUS=");
     }
     return is_locked;
@@ -267,10 +274,10 @@ static bool read_guard_options(const struct tn__tool *tool, struct tn__guard_opt
     return true;
 }
 
-int tn__lock_run(struct tn__keeper *keeper, tn_time until)
+int tn__lock_run(struct tn__tool_lock *lock, tn_time until)
 {
-    struct tn__tool *tool = keeper->tool;
-    struct run run = {.keeper = keeper};
+    struct tn__tool *tool = lock->tool;
+    struct run run = {.lock = lock};
     struct tn__guard_options options;
     if (!read_guard_options(tool, &options)) {
         return TN_CMD_USAGE;
@@ -282,11 +289,11 @@ int tn__lock_run(struct tn__keeper *keeper, tn_time until)
     }
     int status;
     run.terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (tn__outer_write(keeper->outer, keeper->name) &&
-        tn__will_open(keeper, &run.guard, tool->options.rest, run.terminal >= 0)) {
+    if (tn__outer_write(lock->keeper.outer, lock->keeper.name) &&
+        tn__will_open(lock, &run.guard, tool->options.rest, run.terminal >= 0)) {
         run.guard.options = options;
-        status = await_lock(keeper, until) ? run_command(&run) : tn__lock_complain(keeper);
-        tn__keeper_close(keeper);
+        status = await_lock(lock, until) ? run_command(&run) : tn__lock_complain(lock);
+        tn__tool_lock_close(lock);
         tn__guard_close(&run.guard);
     } else {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "guardian", "%s", strerror(errno));

@@ -43,21 +43,21 @@ static int read_store(const struct search *search, const char *path, json_t *req
                       json_t **answer)
 {
     struct tn__tool *tool = search->tool;
-    struct tn__tool_answer got;
+    struct tn__call_answer got;
     if (!search->is_optional) {
         int status = tn__tool_ask(tool, path, request, &got);
         *answer = got.json;
         return status;
     }
-    struct tn__http *node = &tool->nodes[tool->current];
-    int result =
-        tn__tool_call_node(node, "POST", path, request, tn__clock_now() + tool->timeout, &got);
+    struct tn__http *node = &tool->caller.nodes[tool->caller.current];
+    int result = tn__call_endpoint(node, "POST", path, request,
+                                   tn__clock_now() + tool->caller.timeout, &got);
     if (result == TN_OK && got.status == 200) {
         *answer = got.json;
         return TN_CMD_DONE;
     }
     const char *why =
-        result == TN_OK ? tn__tool_text(got.json, "message", "the store refuses") : node->why;
+        result == TN_OK ? tn__json_text(got.json, "message", "the store refuses") : node->why;
     tn__cmd_print(stderr, "tenure: durable locks may be missing here: %.300s. %s\n", why,
                   advise(tn__reason_of(got.json)));
     json_decref(got.json);
@@ -75,7 +75,7 @@ static int read_range(const struct search *search, json_t *request, json_t **ans
 static json_t *text_of(const json_t *pair, const char *field, size_t bytes_max)
 {
     char visible[12 * KEY_BYTES_MAX];
-    struct tn__tool_bytes bytes = tn__tool_decode(pair, field);
+    struct tn__json_bytes bytes = tn__json_decode(pair, field);
     if (bytes.count > bytes_max) {
         bytes.at[bytes_max] = '\0';
     }
@@ -91,7 +91,7 @@ static json_t *text_of(const json_t *pair, const char *field, size_t bytes_max)
 /* Describe one holder's or waiter's key of a lock as JSON. The key's value is the client's label (a
  * text that describes the client). A foreign key, which no lock client has written, has an
  * unrelated value, so it is shown without a label. */
-static json_t *describe_client(const struct tn__tool_queue *queue, size_t position)
+static json_t *describe_client(const struct tn__key_queue *queue, size_t position)
 {
     const json_t *pair = json_array_get(queue->pairs, position);
     struct tn__durable_mode mode = queue->modes[position];
@@ -103,14 +103,14 @@ static json_t *describe_client(const struct tn__tool_queue *queue, size_t positi
     if (mode.kind != TN_DURABLE_FOREIGN) {
         json_object_set_new(client, "label", text_of(pair, "value", LABEL_BYTES_MAX));
         json_object_set_new(client, "lease",
-                            json_sprintf("%lld", (long long)tn__tool_integer(pair, "lease")));
+                            json_sprintf("%lld", (long long)tn__json_integer(pair, "lease")));
     }
     return client;
 }
 
 /* List a lock's holders and waiters. Other (foreign) keys below the lock's name are shown only if a
  * client is queued after them, and so is blocked by them. */
-static json_t *describe_lock(const char *name, const struct tn__tool_queue *queue)
+static json_t *describe_lock(const char *name, const struct tn__key_queue *queue)
 {
     size_t count = queue->count;
     while (count > 0 && queue->modes[count - 1].kind == TN_DURABLE_FOREIGN) {
@@ -128,7 +128,7 @@ static json_t *describe_lock(const char *name, const struct tn__tool_queue *queu
 static int add_lock(const struct search *search, const char *name, json_t *locks)
 {
     json_t *answer = NULL;
-    struct tn__tool_queue queue;
+    struct tn__key_queue queue;
     int status = read_range(search, tn__queue_request(name), &answer);
     if (status != TN_CMD_DONE) {
         return status;
@@ -149,10 +149,10 @@ static int add_lock(const struct search *search, const char *name, json_t *locks
  * `unsure` if the pair shows no lease. Names that `tenure lock` would not accept are skipped. */
 static void note_name(json_t *names, json_t *unsure, const json_t *pair, const char *prefix)
 {
-    struct tn__tool_bytes key = tn__tool_decode(pair, "key");
+    struct tn__json_bytes key = tn__json_decode(pair, "key");
     size_t bytes = tn__durable_name_bytes(key.at, key.count);
     int64_t named = tn__durable_lease_in(key.at, key.count);
-    int64_t shown = tn__tool_integer(pair, "lease");
+    int64_t shown = tn__json_integer(pair, "lease");
     if (bytes > 0 && bytes >= strlen(prefix) && bytes <= TN_LOCK_NAME_BYTES_MAX &&
         memchr(key.at, '\0', bytes) == NULL && named != 0 && (shown == named || shown == 0)) {
         key.at[bytes] = '\0'; /* jansson refuses a name that is not UTF-8 */
@@ -166,14 +166,14 @@ static int has_leases(const struct search *search, const json_t *pairs, bool *ha
 {
     json_t *answer = NULL;
     json_t *first = json_object_get(json_array_get(pairs, 0), "key");
-    struct tn__tool_bytes last =
-        tn__tool_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
-    json_t *end = last.at == NULL ? NULL : tn__tool_encode(last.at, last.count + 1);
+    struct tn__json_bytes last =
+        tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
+    json_t *end = last.at == NULL ? NULL : tn__json_encode(last.at, last.count + 1);
     json_t *request = json_pack("{s:[{s:O, s:o, s:s, s:s, s:i}]}", "compare", "key", first,
                                 "range_end", end, "target", "LEASE", "result", "EQUAL", "lease", 0);
     free(last.at);
     int status = read_store(search, "/v3/kv/txn", request, &answer);
-    *has = !tn__tool_flag(answer, "succeeded");
+    *has = !tn__json_flag(answer, "succeeded");
     json_decref(answer);
     return status;
 }
@@ -189,7 +189,7 @@ static int note_names(const struct search *search, const json_t *pairs, const ch
     bool omits_leases = false;
     for (size_t i = 0; i < json_array_size(pairs); i++) {
         const json_t *pair = json_array_get(pairs, i);
-        shows_leases = shows_leases || tn__tool_integer(pair, "lease") != 0;
+        shows_leases = shows_leases || tn__json_integer(pair, "lease") != 0;
         note_name(names, unsure, pair, prefix);
     }
     int status = shows_leases || json_object_size(unsure) == 0
@@ -208,7 +208,7 @@ static int search_names(const struct search *search, const char *prefix, json_t 
                         json_t *names)
 {
     json_t *request =
-        json_pack("{s:o, s:O, s:b}", "prefix", tn__tool_encode(prefix, strlen(prefix)), "from",
+        json_pack("{s:o, s:O, s:b}", "prefix", tn__json_encode(prefix, strlen(prefix)), "from",
                   from, "only_locks", 1);
     int status = TN_CMD_DONE;
     for (bool has_more = true; has_more;) {
@@ -234,7 +234,7 @@ static int search_names(const struct search *search, const char *prefix, json_t 
 /* The first page is always read as a range, which fails if the user may not read all keys. */
 static int find_names(const struct search *search, const char *prefix, json_t *names)
 {
-    json_t *request = tn__tool_range(prefix, strlen(prefix), true);
+    json_t *request = tn__json_range(prefix, strlen(prefix), true);
     json_object_update_new(request, json_pack("{s:b, s:i}", "keys_only", 1, "limit", PAGE_KEYS));
     int status = TN_CMD_DONE;
     bool has_more = true;
@@ -252,12 +252,12 @@ static int find_names(const struct search *search, const char *prefix, json_t *n
         const json_t *pairs = json_object_get(answer, "kvs");
         size_t count = json_array_size(pairs);
         status = note_names(search, pairs, prefix, names);
-        has_more = status == TN_CMD_DONE && count > 0 && tn__tool_flag(answer, "more");
+        has_more = status == TN_CMD_DONE && count > 0 && tn__json_flag(answer, "more");
         if (has_more) { /* the next page begins at the last key with a zero byte appended */
-            struct tn__tool_bytes last = tn__tool_decode(json_array_get(pairs, count - 1), "key");
+            struct tn__json_bytes last = tn__json_decode(json_array_get(pairs, count - 1), "key");
             has_more =
                 last.at != NULL &&
-                json_object_set_new(request, "key", tn__tool_encode(last.at, last.count + 1)) == 0;
+                json_object_set_new(request, "key", tn__json_encode(last.at, last.count + 1)) == 0;
             status = has_more
                          ? status
                          : tn__tool_fail(search->tool, TN_CMD_FAILED, "memory", "out of memory");
@@ -273,14 +273,14 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
                    json_t *locks)
 {
     const struct search search = {.tool = tool, .is_optional = member != NULL};
-    if (tn__tool_flag(member, "witness")) {
+    if (tn__json_flag(member, "witness")) {
         tn__cmd_print(stderr, "tenure: durable locks are missing here, because this member is a "
                               "witness. Ask a full member\n");
         return TN_CMD_DONE;
     }
     /* Skip the search if the store has no keys. The store is opened on first use, and a read would
      * open it in a cluster that has never used it. */
-    if (search.is_optional && tn__tool_number(json_object_get(member, "store"), "keys", 0) == 0) {
+    if (search.is_optional && tn__json_number(json_object_get(member, "store"), "keys", 0) == 0) {
         return TN_CMD_DONE;
     }
     json_t *names = json_object();
@@ -300,12 +300,12 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
 
 static void print_client(struct tn__table *table, const json_t *client)
 {
-    const char *label = tn__tool_text(client, "label", NULL);
+    const char *label = tn__json_text(client, "label", NULL);
     if (label == NULL) {
-        tn__table_append(table, "the key %s (no lock)", tn__tool_text(client, "key", "?"));
+        tn__table_append(table, "the key %s (no lock)", tn__json_text(client, "key", "?"));
     } else {
         tn__table_append(table, "%s (durable, %s, lease %s)", *label == '\0' ? "a client" : label,
-                         tn__tool_text(client, "mode", "?"), tn__tool_text(client, "lease", "?"));
+                         tn__json_text(client, "mode", "?"), tn__json_text(client, "lease", "?"));
     }
 }
 
@@ -316,11 +316,11 @@ void tn__queue_print(const json_t *lock)
     for (size_t i = 0; i < json_array_size(holders); i++) {
         const json_t *holder = json_array_get(holders, i);
         bool is_client = json_object_get(holder, "lease") != NULL;
-        tn__cmd_print(stdout, "%s is %s by ", tn__tool_text(lock, "name", "?"),
+        tn__cmd_print(stdout, "%s is %s by ", tn__json_text(lock, "name", "?"),
                       is_client ? "locked" : "blocked");
         print_client(NULL, holder);
         tn__cmd_print(stdout, "%s%s\n", is_client ? "; fencing token " : "",
-                      is_client ? tn__tool_text(holder, "token_text", "?") : "");
+                      is_client ? tn__json_text(holder, "token_text", "?") : "");
     }
     for (size_t i = 0; i < json_array_size(waiters); i++) {
         tn__cmd_print(stdout, "  waiting: ");
@@ -336,8 +336,8 @@ void tn__queue_add_rows(struct tn__table *table, const json_t *lock)
     size_t count = json_array_size(holders);
     for (size_t i = 0; i < count; i++) {
         const json_t *holder = json_array_get(holders, i);
-        const char *const cells[] = {tn__tool_text(lock, "name", "?"),         "held", "-",
-                                     tn__tool_text(holder, "token_text", "-"), "-",    ""};
+        const char *const cells[] = {tn__json_text(lock, "name", "?"),         "held", "-",
+                                     tn__json_text(holder, "token_text", "-"), "-",    ""};
         for (size_t j = 0; j < sizeof(cells) / sizeof(cells[0]); j++) {
             tn__table_add(table, "%s", cells[j]);
         }

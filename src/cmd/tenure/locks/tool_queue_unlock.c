@@ -27,9 +27,9 @@ static json_t *compare_equal(json_t *key, const char *target, const char *field,
  * its next renewal. Before its lease expires, the holder stops the command that runs under the
  * lock, and then deletes the key. A full store needs the comparisons of version and lease: see
  * tn__kv_is_forced_unlock(). */
-static int dismiss(struct tn__tool *tool, const struct tn__tool_queue *queue, size_t position)
+static int dismiss(struct tn__tool *tool, const struct tn__key_queue *queue, size_t position)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const json_t *pair = json_array_get(queue->pairs, position);
     json_t *key = json_object_get(pair, "key");
     json_t *request =
@@ -37,14 +37,14 @@ static int dismiss(struct tn__tool *tool, const struct tn__tool_queue *queue, si
                   compare_equal(key, "CREATE", "create_revision",
                                 (json_int_t)tn__queue_token(queue, position)),
                   compare_equal(key, "VERSION", "version", 1),
-                  compare_equal(key, "LEASE", "lease", tn__tool_integer(pair, "lease")), "success",
+                  compare_equal(key, "LEASE", "lease", tn__json_integer(pair, "lease")), "success",
                   "request_put", "key", key, "ignore_value", 1, "ignore_lease", 1);
     int status = tn__tool_change(tool, "/v3/kv/txn", request, &answer);
     json_decref(answer.json);
     return status;
 }
 
-static int dismiss_holders(struct tn__tool *tool, const struct tn__tool_queue *queue)
+static int dismiss_holders(struct tn__tool *tool, const struct tn__key_queue *queue)
 {
     if (queue->count == 0) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "not_found",
@@ -53,7 +53,7 @@ static int dismiss_holders(struct tn__tool *tool, const struct tn__tool_queue *q
     }
     const json_t *first = json_array_get(queue->pairs, 0);
     if (queue->modes[0].kind == TN_DURABLE_FOREIGN) {
-        struct tn__tool_bytes key = tn__tool_decode(first, "key");
+        struct tn__json_bytes key = tn__json_decode(first, "key");
         int status = tn__tool_fail(
             tool, TN_CMD_FAILED, "not_a_lock",
             "\"%s\" is not locked, and nothing was changed. Its clients wait for the key "
@@ -79,14 +79,14 @@ static int dismiss_holders(struct tn__tool *tool, const struct tn__tool_queue *q
                    "the lock is free when its command has ended: the holder can't renew it any "
                    "more. A client of etcd does not notice this; end it with tenure lease revoke "
                    "%lld",
-                   (long long)tn__tool_integer(first, "lease"));
+                   (long long)tn__json_integer(first, "lease"));
     return report(tool, message);
 }
 
 int tn__queue_unlock_name(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
-    struct tn__tool_queue queue;
+    struct tn__call_answer answer;
+    struct tn__key_queue queue;
     int status = tn__tool_ensure_login(tool);
     if (status == TN_CMD_DONE) {
         status = tn__tool_ask(tool, "/v3/kv/range", tn__queue_request(tool->name), &answer);
@@ -109,7 +109,7 @@ static bool has_lock_key(json_t *keys, int64_t lease)
     bool has = false;
     for (size_t i = 0; i < json_array_size(keys) && !has; i++) {
         json_t *pair = json_pack("{s:O}", "key", json_array_get(keys, i));
-        struct tn__tool_bytes key = tn__tool_decode(pair, "key");
+        struct tn__json_bytes key = tn__json_decode(pair, "key");
         size_t name_bytes = tn__durable_name_bytes(key.at, key.count);
         has = tn__durable_parse(key.at, key.count, name_bytes, lease).kind != TN_DURABLE_FOREIGN;
         free(key.at);
@@ -122,7 +122,7 @@ int tn__queue_unlock_id(struct tn__tool *tool, const char *id)
 {
     int64_t lease = 0;
     char why[TN_FLAG_WHY_BYTES];
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     if (!tn__tool_parse_lease(id, &lease, why) || lease == 0) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                              "\"%.64s\" is no id that tenure lock --durable --detach has printed",
@@ -136,7 +136,7 @@ int tn__queue_unlock_id(struct tn__tool *tool, const char *id)
     if (status != TN_CMD_DONE) {
         return status;
     }
-    bool exists = tn__tool_integer(answer.json, "grantedTTL") > 0;
+    bool exists = tn__json_integer(answer.json, "grantedTTL") > 0;
     bool is_lock = has_lock_key(json_object_get(answer.json, "keys"), lease);
     json_decref(answer.json);
     if (!exists) {

@@ -22,7 +22,7 @@ static bool is_durable_id(const char *text)
 }
 
 /* Print the answer as JSON, or the sentence. Takes the answer's JSON. */
-static int finish(const struct tn__tool *tool, struct tn__tool_answer *answer, const char *said)
+static int finish(const struct tn__tool *tool, struct tn__call_answer *answer, const char *said)
 {
     if (tool->json) {
         tn__tool_print(answer->json);
@@ -36,7 +36,7 @@ static int finish(const struct tn__tool *tool, struct tn__tool_answer *answer, c
 /* What an operator asks of the server that owns the name. TN_CMD_DONE: there is an answer, which
  * may be a refusal. */
 static int call_owner(struct tn__tool *tool, const char *path, json_t *body,
-                      struct tn__tool_answer *answer)
+                      struct tn__call_answer *answer)
 {
     int status = TN_CMD_FAILED;
     const char *table = tn__flag_text(&tool->options, "table");
@@ -48,9 +48,9 @@ static int call_owner(struct tn__tool *tool, const char *path, json_t *body,
 }
 
 /* Does the refusal mean that no member owns the name, while it has a durable lock? */
-static bool is_only_durable(struct tn__tool *tool, const struct tn__tool_answer *refusal)
+static bool is_only_durable(struct tn__tool *tool, const struct tn__call_answer *refusal)
 {
-    if (strcmp(tn__tool_text(refusal->json, "error", ""), "not_owner") != 0 ||
+    if (strcmp(tn__json_text(refusal->json, "error", ""), "not_owner") != 0 ||
         json_object_get(refusal->json, "owner") != NULL ||
         tn__flag_given(&tool->options, "table")) {
         return false;
@@ -65,18 +65,18 @@ static bool is_only_durable(struct tn__tool *tool, const struct tn__tool_answer 
 }
 
 /* How long the holder may go on, in tenths of a second. */
-static const char *print_remaining(const struct tn__tool_answer *answer, char *text, size_t size)
+static const char *print_remaining(const struct tn__call_answer *answer, char *text, size_t size)
 {
-    tn_time tenths = ((tn_time)tn__tool_number(answer->json, "remaining_ms", 0) + 99) / 100;
+    tn_time tenths = ((tn_time)tn__json_number(answer->json, "remaining_ms", 0) + 99) / 100;
     tn__flag_print_duration(text, size, tenths * 100 * TN_MILLISECOND);
     return text;
 }
 
 static int unlock_by_force(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const char *name = tool->name;
-    char said[TN_TOOL_MESSAGE_BYTES];
+    char said[TN_CALL_MESSAGE_BYTES];
     char left[24];
     int status = call_owner(tool, "/v1/force-release", json_pack("{s:s}", "name", name), &answer);
     if (status != TN_CMD_DONE) {
@@ -101,7 +101,7 @@ static int unlock_by_force(struct tn__tool *tool)
 
 int tn__tool_unlock(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = TN_CMD_FAILED;
     const char *id = tool->options.arguments[0];
     bool is_durable = tn__flag_switch(&tool->options, "durable");
@@ -128,9 +128,9 @@ int tn__tool_unlock(struct tn__tool *tool)
 
 int tn__tool_hand_over(struct tn__tool *tool)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     const char *name = tool->name;
-    char said[TN_TOOL_MESSAGE_BYTES];
+    char said[TN_CALL_MESSAGE_BYTES];
     char left[24];
     const char *to = tn__flag_text(&tool->options, "to");
     if (to == NULL) {

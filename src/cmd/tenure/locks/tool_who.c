@@ -20,9 +20,9 @@ static void add_query(char *url, const char *key, const char *value)
 {
     if (value != NULL) {
         size_t length = strlen(url);
-        snprintf(url + length, TN_TOOL_URL_BYTES - length,
+        snprintf(url + length, TN_CALL_URL_BYTES - length,
                  "%c%s=", strchr(url, '?') == NULL ? '?' : '&', key);
-        tn__http_encode(url, TN_TOOL_URL_BYTES, value);
+        tn__http_encode(url, TN_CALL_URL_BYTES, value);
     }
 }
 
@@ -32,22 +32,22 @@ static const char *other_table(const struct tn__tool *tool, const json_t *status
     if (tool->json || tn__flag_given(&tool->options, "table")) {
         return NULL;
     }
-    return tn__tool_text(json_array_get(json_object_get(status, "tables"), index + 1), "name",
+    return tn__json_text(json_array_get(json_object_get(status, "tables"), index + 1), "name",
                          NULL);
 }
 
 static bool is_unused(const json_t *lock)
 {
-    return strcmp(tn__tool_text(lock, "state", ""), "free") == 0 &&
-           tn__tool_number(lock, "waiting", 0) == 0;
+    return strcmp(tn__json_text(lock, "state", ""), "free") == 0 &&
+           tn__json_number(lock, "waiting", 0) == 0;
 }
 
 /* The client that has the lock: its label if it has one, and its address. */
 static void print_holder(char *text, size_t size, const json_t *lock, const char *no_label)
 {
     const json_t *holder = json_object_get(lock, "holder");
-    const char *label = tn__tool_text(holder, "label", "");
-    const char *address = tn__tool_text(holder, "address", "");
+    const char *label = tn__json_text(holder, "label", "");
+    const char *address = tn__json_text(holder, "address", "");
     label = *label == '\0' && holder != NULL ? no_label : label;
     snprintf(text, size, "%s%s%s", label, *label == '\0' || *address == '\0' ? "" : " at ",
              address);
@@ -57,7 +57,7 @@ static void print_holder(char *text, size_t size, const json_t *lock, const char
 static void print_time_left(char *text, size_t size, const json_t *lock)
 {
     const json_t *holder = json_object_get(lock, "holder");
-    int64_t milliseconds = tn__tool_number(holder != NULL ? holder : lock, "remaining_ms", -1);
+    int64_t milliseconds = tn__json_number(holder != NULL ? holder : lock, "remaining_ms", -1);
     if (milliseconds < 0) {
         (void)snprintf(text, size, "-");
         return;
@@ -75,10 +75,10 @@ static void show_lock(struct tn__table *table, const json_t *lock, const struct 
     char remaining[32];
     print_time_left(remaining, sizeof(remaining), lock);
     print_holder(holder, sizeof(holder), lock, list->no_label);
-    tn__table_add(table, "%s", tn__tool_text(lock, "name", "?"));
-    tn__table_add(table, "%s", tn__tool_text(lock, "state", "?"));
-    tn__table_add(table, "%s", tn__tool_text(json_object_get(lock, "owner"), "name", "-"));
-    tn__table_add(table, "%s", tn__tool_text(lock, "token_text", "-"));
+    tn__table_add(table, "%s", tn__json_text(lock, "name", "?"));
+    tn__table_add(table, "%s", tn__json_text(lock, "state", "?"));
+    tn__table_add(table, "%s", tn__json_text(json_object_get(lock, "owner"), "name", "-"));
+    tn__table_add(table, "%s", tn__json_text(lock, "token_text", "-"));
     tn__table_add(table, "%s", remaining);
     tn__table_add(table, "%s", holder);
     if (in_table != NULL) {
@@ -92,10 +92,10 @@ static void show_lock(struct tn__table *table, const json_t *lock, const struct 
 
 static void show_who(const json_t *lock)
 {
-    const char *name = tn__tool_text(lock, "name", "?");
-    const char *owner = tn__tool_text(json_object_get(lock, "owner"), "name", "?");
+    const char *name = tn__json_text(lock, "name", "?");
+    const char *owner = tn__json_text(json_object_get(lock, "owner"), "name", "?");
     char holder[256];
-    if (strcmp(tn__tool_text(lock, "state", "?"), "free") == 0) {
+    if (strcmp(tn__json_text(lock, "state", "?"), "free") == 0) {
         tn__cmd_print(stdout, "%s is free, as far as this member knows\n", name);
         return;
     }
@@ -104,17 +104,17 @@ static void show_who(const json_t *lock)
         tn__cmd_print(stdout, "%s is locked by %s, through member %s", name, holder, owner);
     } else {
         tn__cmd_print(stdout, "%s is owned by member %s%s", name, owner,
-                      tn__tool_flag(lock, "certain") ? "" : ", as far as this member knows");
+                      tn__json_flag(lock, "certain") ? "" : ", as far as this member knows");
     }
-    const char *token = tn__tool_text(lock, "token_text", NULL);
+    const char *token = tn__json_text(lock, "token_text", NULL);
     tn__cmd_print(stdout, "%s%s\n", token == NULL ? "" : "; fencing token ",
                   token == NULL ? "" : token);
 }
 
-static enum tn__answer_verdict judge_owner(const struct tn__tool_answer *answer,
+static enum tn__answer_verdict judge_owner(const struct tn__call_answer *answer,
                                            enum tn__answer_verdict verdict)
 {
-    bool is_owner = strcmp(tn__tool_text(answer->json, "state", ""), "owned") == 0;
+    bool is_owner = strcmp(tn__json_text(answer->json, "state", ""), "owned") == 0;
     return is_owner ? verdict : TN_ANSWER_NOT_DONE;
 }
 
@@ -122,20 +122,20 @@ static enum tn__answer_verdict judge_owner(const struct tn__tool_answer *answer,
  * found, the first answer counts. */
 static void ask_for_owner(struct tn__tool *tool, const char *url, json_t **answer)
 {
-    const struct tn__tool_request request = {.method = "GET", .path = url, .judge = judge_owner};
-    struct tn__tool_answer found;
-    struct tn__tool_failure failure;
-    uint32_t first = tool->current;
-    if (tool->nodes_count == 1 || strcmp(tn__tool_text(*answer, "state", ""), "held") != 0) {
+    const struct tn__call_request request = {.method = "GET", .path = url, .judge = judge_owner};
+    struct tn__call_answer found;
+    struct tn__call_failure failure;
+    uint32_t first = tool->caller.current;
+    if (tool->caller.nodes_count == 1 || strcmp(tn__json_text(*answer, "state", ""), "held") != 0) {
         return;
     }
-    if (tn__tool_send(tool, &request, &found, &failure) &&
+    if (tn__caller_send(&tool->caller, &request, &found, &failure) &&
         judge_owner(&found, TN_ANSWER_FINAL) == TN_ANSWER_FINAL) {
         json_decref(*answer);
         *answer = json_incref(found.json);
     }
     json_decref(found.json);
-    tool->current = first; /* the command goes on with that member's status */
+    tool->caller.current = first; /* the command goes on with that member's status */
 }
 
 /* With --table the command is about tenure's own locks, so the variable of --durable gives way. */
@@ -181,12 +181,12 @@ static void complete_who(struct tn__tool *tool, const json_t *status, const char
         ask_for_owner(tool, url, answer);
     }
     json_t *lock = *answer;
-    const char *member = tn__tool_text(status, "name", "");
-    if (strcmp(tn__tool_text(lock, "state", ""), "owned") == 0) {
-        member = tn__tool_text(json_object_get(lock, "owner"), "name", member);
+    const char *member = tn__json_text(status, "name", "");
+    if (strcmp(tn__json_text(lock, "state", ""), "owned") == 0) {
+        member = tn__json_text(json_object_get(lock, "owner"), "name", member);
     }
     json_t *collected = tn__holders_collect(tool, status, lock, member, url);
-    char list_url[TN_TOOL_URL_BYTES] = "/v1/leases";
+    char list_url[TN_CALL_URL_BYTES] = "/v1/leases";
     add_query(list_url, "prefix", tool->name);
     add_query(list_url, "table", table);
     tn__holders_ask_owner(tool, list_url, collected, lock);
@@ -198,9 +198,9 @@ static void complete_who(struct tn__tool *tool, const json_t *status, const char
  * the status of the member that has answered. */
 static int find_lock(struct tn__tool *tool, const char *table, json_t **member, json_t *locks)
 {
-    struct tn__tool_answer answer;
+    struct tn__call_answer answer;
     int status = TN_CMD_DONE;
-    char url[TN_TOOL_URL_BYTES] = "/v1/who";
+    char url[TN_CALL_URL_BYTES] = "/v1/who";
     add_query(url, "name", tool->name);
     add_query(url, "table", table);
     if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
@@ -227,11 +227,11 @@ static void show_all_of_name(const json_t *locks, const json_t *durable)
         }
         is_free = false;
         if (lock != first) {
-            tn__cmd_print(stdout, "table %s: ", tn__tool_text(lock, "table", "?"));
+            tn__cmd_print(stdout, "table %s: ", tn__json_text(lock, "table", "?"));
         }
         show_who(lock);
         tn__holders_print_waiters(NULL, lock, "  waiting: ", "\n  waiting: ");
-        tn__cmd_print(stdout, "%s", tn__tool_number(lock, "waiting", 0) > 0 ? "\n" : "");
+        tn__cmd_print(stdout, "%s", tn__json_number(lock, "waiting", 0) > 0 ? "\n" : "");
     }
     if (is_free) {
         show_who(first);
@@ -284,17 +284,17 @@ static void show_change(const struct tn__tool *tool, const char *line,
                         void (*show_state)(const json_t *lock))
 {
     json_t *change = json_loads(line, 0, NULL);
-    const char *event = tn__tool_text(change, "event", "");
+    const char *event = tn__json_text(change, "event", "");
     if (tool->json) {
         tn__tool_print(json_incref(change));
     } else if (strcmp(event, "state") == 0) {
         show_state(change);
     } else if (strcmp(event, "alive") != 0 && strcmp(event, "synced") != 0) {
-        const char *owner = tn__tool_text(json_object_get(change, "owner"), "name", NULL);
-        tn__cmd_print(stdout, "%-8s %s%s%s", event, tn__tool_text(change, "name", ""),
+        const char *owner = tn__json_text(json_object_get(change, "owner"), "name", NULL);
+        tn__cmd_print(stdout, "%-8s %s%s%s", event, tn__json_text(change, "name", ""),
                       owner == NULL ? "" : " by ", owner == NULL ? "" : owner);
         if (json_object_get(change, "token_text") != NULL) {
-            tn__cmd_print(stdout, ", token %s", tn__tool_text(change, "token_text", ""));
+            tn__cmd_print(stdout, ", token %s", tn__json_text(change, "token_text", ""));
         }
         tn__cmd_print(stdout, "\n");
     }
@@ -305,20 +305,20 @@ static void show_change(const struct tn__tool *tool, const char *line,
 /* Begin a watch at the first endpoint that serves. NULL: `*status`, after a complaint. */
 static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int *status)
 {
-    const struct tn__tool_request request = {.method = "GET", .path = url, .is_stream = true};
-    struct tn__tool_answer answer;
-    struct tn__tool_failure failure;
-    if (!tn__tool_send(tool, &request, &answer, &failure)) {
+    const struct tn__call_request request = {.method = "GET", .path = url, .is_stream = true};
+    struct tn__call_answer answer;
+    struct tn__call_failure failure;
+    if (!tn__caller_send(&tool->caller, &request, &answer, &failure)) {
         /* Scripts rely on status 1 for a watch that does not begin, also after a timeout. */
         *status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s%s", failure.why,
-                                tn__tool_timeout_advice(failure.is_late));
+                                tn__call_timeout_advice(failure.is_late));
         return NULL;
     }
     if (answer.status != 200) {
         *status = tn__tool_refused(tool, &answer);
         return NULL;
     }
-    return &tool->nodes[tool->current];
+    return &tool->caller.nodes[tool->caller.current];
 }
 
 /* One run of `locks`. */
@@ -335,7 +335,7 @@ struct listing {
 /* The members elect the leader of each log by such a lease. `tenure leader` shows these. */
 static bool is_lease_of_log(const json_t *lock)
 {
-    return strncmp(tn__tool_text(lock, "name", ""), "log/", strlen("log/")) == 0 &&
+    return strncmp(tn__json_text(lock, "name", ""), "log/", strlen("log/")) == 0 &&
            json_object_get(lock, "holder") == NULL;
 }
 
@@ -357,7 +357,7 @@ static void list_lock(struct listing *listing, json_t *lock)
 static int list_own_locks(struct listing *listing, const char *table, const char *prefix)
 {
     struct tn__tool *tool = listing->tool;
-    char first_url[TN_TOOL_URL_BYTES] = "/v1/leases?limit=1000";
+    char first_url[TN_CALL_URL_BYTES] = "/v1/leases?limit=1000";
     add_query(first_url, "table", table);
     add_query(first_url, "prefix", prefix);
     json_decref(listing->collected);
@@ -365,8 +365,8 @@ static int list_own_locks(struct listing *listing, const char *table, const char
     char after[256] = "";
     bool asks = false; /* known after the first page */
     for (bool more = true; more;) {
-        struct tn__tool_answer answer;
-        char url[TN_TOOL_URL_BYTES];
+        struct tn__call_answer answer;
+        char url[TN_CALL_URL_BYTES];
         int status = TN_CMD_DONE;
         snprintf(url, sizeof(url), "%s", first_url);
         add_query(url, "after", after[0] == '\0' ? NULL : after);
@@ -382,7 +382,7 @@ static int list_own_locks(struct listing *listing, const char *table, const char
             asks = tn__holders_ask_all(tool, listing->status, url, &answer.json);
             listing->collected =
                 tn__holders_collect(tool, listing->status, answer.json,
-                                    tn__tool_text(listing->status, "name", ""), first_url);
+                                    tn__json_text(listing->status, "name", ""), first_url);
         }
         if (listing->list->is_complete) {
             tn__holders_ask_owners(tool, url, listing->collected, &answer.json);
@@ -391,7 +391,7 @@ static int list_own_locks(struct listing *listing, const char *table, const char
         for (size_t i = 0; i < json_array_size(page); i++) {
             list_lock(listing, json_array_get(page, i));
         }
-        const char *next = tn__tool_text(answer.json, "next", "");
+        const char *next = tn__json_text(answer.json, "next", "");
         more = *next != '\0' && strcmp(next, after) != 0;
         snprintf(after, sizeof(after), "%s", next);
         json_decref(answer.json);
@@ -400,7 +400,7 @@ static int list_own_locks(struct listing *listing, const char *table, const char
     for (void *at; (at = json_object_iter(listing->collected)) != NULL;) {
         json_t *lock =
             json_pack("{s:s, s:s, s:s, s:b, s:i}", "name", json_object_iter_key(at), "table",
-                      tn__tool_text(json_array_get(json_object_iter_value(at), 0), "table", ""),
+                      tn__json_text(json_array_get(json_object_iter_value(at), 0), "table", ""),
                       "state", "free", "certain", 0, "waiting", 0);
         if (lock == NULL) {
             return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
@@ -457,7 +457,7 @@ int tn__tool_watch_locks(struct tn__tool *tool, const char *prefix,
 {
     const struct tn__flags *options = &tool->options;
     int status = TN_CMD_DONE;
-    char url[TN_TOOL_URL_BYTES] = "/v1/watch";
+    char url[TN_CALL_URL_BYTES] = "/v1/watch";
     add_query(url, "name", prefix == NULL ? tool->name : NULL);
     add_query(url, "prefix", prefix);
     add_query(url, "table", tn__flag_text(options, "table"));

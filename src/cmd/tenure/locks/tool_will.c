@@ -26,27 +26,27 @@ struct tn__will {
     struct version versions[2];
 };
 
-void tn__will_update(const struct tn__keeper *keeper)
+void tn__will_update(const struct tn__tool_lock *lock)
 {
-    struct tn__will *will = keeper->will;
-    const struct tn__tool *tool = keeper->tool;
+    struct tn__will *will = lock->will;
+    const struct tn__tool *tool = lock->tool;
     if (will == NULL) {
         return;
     }
     struct version *next = &will->versions[atomic_load(&will->valid) == &will->versions[0]];
-    next->claim = tn__lock_client_claim(&keeper->client);
-    next->keep_until = keeper->keep_until;
+    next->claim = tn__lock_client_claim(&lock->keeper.client);
+    next->keep_until = lock->keep_until;
     (void)snprintf(next->login_token, sizeof(next->login_token), "%s",
-                   tool->tls.login != NULL ? tool->tls.login->token : "");
+                   tool->caller.tls.login != NULL ? tool->caller.tls.login->token : "");
     atomic_store(&will->valid, next);
 }
 
-void tn__will_cancel(struct tn__keeper *keeper)
+void tn__will_cancel(struct tn__tool_lock *lock)
 {
-    if (keeper->will != NULL) {
-        atomic_store(&keeper->will->valid, NULL);
-        (void)munmap(keeper->will, sizeof(*keeper->will));
-        keeper->will = NULL;
+    if (lock->will != NULL) {
+        atomic_store(&lock->will->valid, NULL);
+        (void)munmap(lock->will, sizeof(*lock->will));
+        lock->will = NULL;
     }
 }
 
@@ -71,22 +71,22 @@ static bool await_at_least(const struct version *last)
 /* Runs in the guardian, with its copy of the keeper from before the wait. */
 static void execute(void *context)
 {
-    struct tn__keeper *keeper = context;
-    struct tn__tool *tool = keeper->tool;
-    const struct version *last = atomic_load(&keeper->will->valid);
+    struct tn__tool_lock *lock = context;
+    struct tn__tool *tool = lock->tool;
+    const struct version *last = atomic_load(&lock->will->valid);
     if (last == NULL || (last->claim.lease == 0 && last->claim.id[0] == '\0') ||
         !await_at_least(last)) {
         return;
     }
-    keeper->will = NULL;
-    keeper->wake = -1;
-    tn__lock_client_inherit(&keeper->client, &last->claim);
-    keeper->has_logged_in = last->login_token[0] != '\0';
+    lock->will = NULL;
+    lock->keeper.wake = -1;
+    tn__lock_client_inherit(&lock->keeper.client, &last->claim);
+    tool->caller.has_logged_in = last->login_token[0] != '\0';
     tn__tool_resume_login(tool, last->login_token);
-    tn__keeper_release(keeper);
+    tn__keeper_release(&lock->keeper);
 }
 
-bool tn__will_open(struct tn__keeper *keeper, struct tn__guard *guard, char *const *argv,
+bool tn__will_open(struct tn__tool_lock *lock, struct tn__guard *guard, char *const *argv,
                    bool shares_group)
 {
     struct tn__will *will =
@@ -95,13 +95,13 @@ bool tn__will_open(struct tn__keeper *keeper, struct tn__guard *guard, char *con
         return false;
     }
     atomic_init(&will->valid, NULL);
-    keeper->will = will;
-    const struct tn__guard_release release = {execute, keeper};
+    lock->will = will;
+    const struct tn__guard_release release = {execute, lock};
     if (tn__guard_open(guard, argv, shares_group, &release)) {
         return true;
     }
     int reason = errno;
-    tn__will_cancel(keeper);
+    tn__will_cancel(lock);
     errno = reason;
     return false;
 }

@@ -1,0 +1,195 @@
+/* A client of a running cluster: distributed locks, keys and watches. The program is no member.
+ * Link with tenure::client (-ltenure-client). Keys, watches and durable locks also work with etcd.
+ *
+ * Errors. A function that can fail returns 0 or an error of error.h, and writes the reason to `why`
+ * (may be NULL). In addition to its own errors, each call that needs the cluster may return:
+ *   TN_ERROR_INVALID     an argument or an option is wrong
+ *   TN_ERROR_TIMEOUT     no member has served the call within its time limit
+ *   TN_ERROR_CANCELLED   see tn_client_cancel()
+ *   TN_ERROR_DENIED      the cluster refuses it: a wrong password, a missing right, a full store
+ *   TN_ERROR_NO_MEMORY   the process lacks memory, threads or descriptors
+ *
+ * Time limits. A call tries all endpoints, again and again, for `timeout_ns`. TN_TIME_NEVER means
+ * no limit. With 0 it tries each endpoint once, within the time of the option `timeout`.
+ *
+ * Threads. Any number of threads may use a client and its locks at once. Only one thread at a time
+ * may use a watch. No other call may use an object during or after its close. Each lock and each
+ * watch has a thread, which blocks signals. Do not use pthread_cancel() on a thread in a call.
+ *
+ * Child processes. A child of fork() may open its own client. With its parent's objects, calls
+ * return TN_ERROR_CLOSED, no lock is held, and a close or a cancel does nothing. All descriptors
+ * are closed by exec().
+ *
+ * The library prints nothing, reads no terminal, installs no signal handler, and raises no
+ * SIGPIPE. */
+#ifndef TENURE_CLIENT_H
+#define TENURE_CLIENT_H
+
+#include <tenure/error.h>
+#include <tenure/types.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+struct tn_client;
+struct tn_lock;
+struct tn_watch;
+
+/* ---- The client ---------------------------------------------------------------------------- */
+
+/* Make a client. This reads files and the environment, but does not connect.
+ *
+ * `options` (may be NULL) is a list of texts "NAME=VALUE" that ends with NULL. They are copied, and
+ * mean the same as the flags of tenure(1). Messages write them as --NAME, which is accepted, too. An
+ * option that is left out is read from its variable, such as TENURE_ENDPOINTS or TENURE_PASSWORD_FILE.
+ *   endpoints          client ports of the members, with commas; at most 16 [127.0.0.1:2379]
+ *   timeout            for one try of all endpoints, which share this time [5s]
+ *   ca, cert, key      PEM files, which turn TLS on. Each new connection reads them again
+ *   cluster-key-file   be root, by a certificate from this key
+ *                      [on a member, without ca and cert: /etc/tenure/cluster.key]
+ *   user               NAME:PASSWORD, or NAME with password-file
+ *   password-file      its first line is the password
+ *
+ * `on_warning` (may be NULL) gets one line of text about a fault that ends no call, such as a
+ * retry. It runs on the thread of a call, a lock or a watch, and on several at once. It must return
+ * quickly. Of this header it may call only tn_client_cancel(), tn_client_now() and tn_lock_held().
+ *
+ * Errors: TN_ERROR_INVALID, TN_ERROR_TLS (a file can't be used), TN_ERROR_NO_MEMORY. */
+TN_EXPORT int tn_client_open(const char *const *options,
+                             void (*on_warning)(const char *text, void *data), void *data,
+                             struct tn_client **client, char *why, size_t why_size);
+
+/* End the present and all later calls of the client and of its watches with TN_ERROR_CANCELLED. A
+ * write that was already sent ends with TN_ERROR_UNKNOWN. Held locks are still renewed, and
+ * tn_lock_close() still releases them. To cancel only some calls, give them a client of their own.
+ * A signal handler may call this function. NULL does nothing. */
+TN_EXPORT void tn_client_cancel(struct tn_client *client);
+
+/* Close the client. Its open locks and watches keep working, and the last of their closes frees it.
+ * NULL does nothing. */
+TN_EXPORT void tn_client_close(struct tn_client *client);
+
+/* The present time on the clock of a lock's deadline (CLOCK_BOOTTIME). */
+TN_EXPORT tn_time tn_client_now(void);
+
+/* ---- Locks --------------------------------------------------------------------------------- */
+
+/* Lock `name`, and wait at most `timeout_ns` for it. With 0, take it only if it is free. A wait
+ * that ends without the lock is withdrawn, which takes a few seconds more if members do not answer.
+ * The lock is renewed until tn_lock_close(). Two locks of one name exclude each other, also within
+ * one client.
+ *
+ * `options` (may be NULL) is a list as above, with flags of `tenure lock`. No variable sets them.
+ *   durable            keep the lock in the store, so that it outlives a restart of all members
+ *   shared             a durable lock for any number of holders with this option
+ *   limit=N            a durable lock for at most N holders
+ *   ttl=DURATION       others get the lock this long after its last renewal
+ *   margin=DURATION    the time that your work needs to stop [a quarter of the lease time]
+ *   label=TEXT         shown by `tenure who`
+ *   table=NAME, priority=N   only for locks that are not durable
+ *
+ * A lock needs one thread and three descriptors, and a fourth during a failover. So a process can
+ * hold 200 locks under the usual limit of 1024 open files (ulimit -n).
+ *
+ * Errors: TN_ERROR_HELD (another client had the lock all the time), TN_ERROR_CONFLICT (its holders
+ * use another limit). */
+TN_EXPORT int tn_client_lock(struct tn_client *client, const char *name, const char *const *options,
+                             tn_time timeout_ns, struct tn_lock **lock, char *why, size_t why_size);
+
+/* May the work under the lock go on? This sends no request. The result becomes false, and stays so,
+ * when the lock is lost, or when only its margin is left. In both cases the function sets:
+ *   `token`      (may be NULL) the fencing token, which never changes
+ *   `deadline`   (may be NULL) when the work must have stopped; 0 if the lock is lost */
+TN_EXPORT bool tn_lock_held(struct tn_lock *lock, uint64_t *token, tn_time *deadline);
+
+/* A descriptor for poll(), which is readable from the moment when tn_lock_held() is false. Do not
+ * read or close it. Remove it from your event loop before tn_lock_close(). */
+TN_EXPORT int tn_lock_fd(const struct tn_lock *lock);
+
+/* Release the lock, and free it, whatever the result is. Stop the work first. This takes at most
+ * five seconds, and is not cancelled. NULL does nothing.
+ *
+ * Errors: TN_ERROR_NOT_OWNER (the lock was no longer held, and `why` has the cause),
+ * TN_ERROR_UNKNOWN (no member has confirmed the release, so the lock may stay until it expires). */
+TN_EXPORT int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size);
+
+/* ---- Keys ---------------------------------------------------------------------------------- */
+
+/* A key and its value. Both are followed by a zero byte, which their lengths do not count. Only the
+ * library allocates this struct, and a later release may append fields. */
+struct tn_pair {
+    const char *key;
+    size_t key_bytes;
+    const char *value;
+    size_t value_bytes;
+    int64_t revision; /* of the key's last change */
+};
+
+/* Values of `if_revision`, in addition to the revision of a pair. */
+#define TN_IF_ANY (-1)  /* no condition */
+#define TN_IF_MISSING 0 /* the key does not exist */
+
+/* Read a key, linearizably. Free `*pair` with free(). Errors: TN_ERROR_NOT_FOUND. */
+TN_EXPORT int tn_client_get(struct tn_client *client, const char *key, tn_time timeout_ns,
+                            struct tn_pair **pair, char *why, size_t why_size);
+
+/* Set a key, if its revision is `if_revision`. `revision` (may be NULL) gets its new revision. The
+ * write is executed at most once.
+ *
+ * Errors: TN_ERROR_CONFLICT (the condition does not hold), TN_ERROR_TOO_LARGE, TN_ERROR_UNKNOWN
+ * (the write may have been done, or may be done yet). After any other error it was not done. */
+TN_EXPORT int tn_client_put(struct tn_client *client, const char *key, const void *value,
+                            size_t value_bytes, int64_t if_revision, tn_time timeout_ns,
+                            int64_t *revision, char *why, size_t why_size);
+
+/* Delete a key, if its revision is `if_revision`. Errors: as tn_client_put(), and
+ * TN_ERROR_NOT_FOUND (the condition holds, but there is no such key). */
+TN_EXPORT int tn_client_delete(struct tn_client *client, const char *key, int64_t if_revision,
+                               tn_time timeout_ns, char *why, size_t why_size);
+
+/* ---- Watches ------------------------------------------------------------------------------- */
+
+enum tn_watch_kind {
+    TN_WATCH_PUT = 1,
+    TN_WATCH_DELETE,     /* the value is empty */
+    TN_WATCH_LIST_BEGIN, /* discard your copy of the keys: a PUT follows for each present key */
+    TN_WATCH_LIST_END,   /* your copy is complete, and changes follow */
+};
+
+struct tn_watch_event {
+    enum tn_watch_kind kind;
+    struct tn_pair pair; /* LIST_BEGIN, LIST_END: an empty key, and the revision of the list */
+};
+
+/* Watch a key, or with `is_prefix` all keys that begin with it. With `revision` 0, the watch lists
+ * the present keys, and then reports each later change. Otherwise it reports the changes from that
+ * revision on. This function does not wait: tn_watch_next() returns the cluster's errors.
+ *
+ * Each change comes once and in order, also when members fail. The watch leaves a frozen or
+ * isolated member within twice the option `timeout`. While no member serves, it warns and
+ * retries. */
+TN_EXPORT int tn_client_watch(struct tn_client *client, const char *key, bool is_prefix,
+                              int64_t revision, struct tn_watch **watch, char *why,
+                              size_t why_size);
+
+/* Wait at most `timeout_ns` for the next event. 0 does not wait. `*event` is valid until the next
+ * tn_watch_next() or tn_watch_close(). The watch goes on after two errors, and repeats any other:
+ *   TN_ERROR_TIMEOUT     there is no event yet
+ *   TN_ERROR_COMPACTED   the next changes are no longer stored. If you go on, the watch lists the
+ *                        keys anew, from TN_WATCH_LIST_BEGIN on */
+TN_EXPORT int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns,
+                            const struct tn_watch_event **event, char *why, size_t why_size);
+
+/* A descriptor for poll(), which is readable while tn_watch_next() would not wait. Do not read or
+ * close it. */
+TN_EXPORT int tn_watch_fd(const struct tn_watch *watch);
+
+/* End the watch, and free it. NULL does nothing. */
+TN_EXPORT void tn_watch_close(struct tn_watch *watch);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,259 @@
+/* See caller.h. */
+#include "client/calls/caller.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "os/clock.h"
+
+/* ---- Rounds ---------------------------------------------------------------------------------- */
+
+static void make_current(struct tn__caller *caller, const struct tn__http *node)
+{
+    caller->current = (uint32_t)(node - caller->nodes);
+}
+
+struct tn__http *tn__caller_pass_over(struct tn__caller *caller)
+{
+    caller->current = (caller->current + 1) % caller->nodes_count;
+    return &caller->nodes[caller->current];
+}
+
+enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
+                                         const struct tn__call_round *round)
+{
+    tn_time end = round->end != 0 ? round->end : tn__clock_now() + caller->timeout;
+    enum tn__answer_verdict verdict = TN_ANSWER_NOT_DONE;
+    tn__http_wait_begin();
+    for (uint32_t left = caller->nodes_count; left > 0; left--) {
+        struct tn__http *node = &caller->nodes[caller->current];
+        verdict = round->attempt(round->context, node, tn__http_share(end, left));
+        if (!tn__verdict_goes_on(verdict, round->is_repeatable)) {
+            break;
+        }
+        tn__http_disconnect(node); /* next time, a load balancer may choose another member */
+        (void)tn__caller_pass_over(caller);
+    }
+    tn__http_wait_end();
+    return verdict;
+}
+
+/* ---- One request to one endpoint ------------------------------------------------------------- */
+
+/* Takes `body`. */
+static int read_answer(struct tn__http *node, struct tn__http_answer *body, struct tn__pairs *pairs,
+                       struct tn__call_answer *answer)
+{
+    if (pairs != NULL && body->status == 200 &&
+        tn__pairs_begin(pairs, body->body, body->body_bytes)) {
+        answer->json = json_object();
+        return TN_OK;
+    }
+    answer->json = json_loadb(body->body, body->body_bytes, JSON_ALLOW_NUL, NULL);
+    free(body->body);
+    if (json_is_object(answer->json)) {
+        return TN_OK;
+    }
+    json_decref(answer->json);
+    answer->json = NULL;
+    (void)snprintf(node->why, sizeof(node->why),
+                   "%s does not answer like tenured: is it the client port%s?", node->endpoint,
+                   body->status == 404 ? ", and of this version" : "");
+    return TN_ERROR_MALFORMED;
+}
+
+static int exchange(struct tn__http *node, const struct tn__call_request *request, tn_time deadline,
+                    struct tn__call_answer *answer)
+{
+    struct tn__http_answer got;
+    char *dumped = request->body != NULL ? json_dumps(request->body, JSON_COMPACT) : NULL;
+    if (request->body != NULL && dumped == NULL) {
+        *answer = (struct tn__call_answer){0};
+        (void)snprintf(node->why, sizeof(node->why), "out of memory");
+        return TN_ERROR_NO_MEMORY;
+    }
+    int result = tn__http_begin(node, request->method, request->path,
+                                dumped != NULL ? dumped : request->text, deadline, &got);
+    free(dumped);
+    bool streams = request->is_stream && got.status == 200;
+    if (result == TN_OK && !streams) {
+        result = tn__http_rest(node, deadline, &got);
+    }
+    *answer = (struct tn__call_answer){0};
+    if (result != TN_OK) {
+        return result;
+    }
+    answer->status = got.status;
+    answer->sent = got.sent;
+    return streams ? TN_OK : read_answer(node, &got, request->pairs, answer);
+}
+
+int tn__call_endpoint(struct tn__http *node, const char *method, const char *path, json_t *body,
+                      tn_time deadline, struct tn__call_answer *answer)
+{
+    const struct tn__call_request request = {.method = method, .path = path, .body = body};
+    int result = exchange(node, &request, deadline, answer);
+    json_decref(body);
+    return result;
+}
+
+/* ---- One request in a round ------------------------------------------------------------------ */
+
+/* How much an answer tells the user. Of equal ones, the last counts. */
+enum rank {
+    RANK_NONE,
+    RANK_ABOUT_MEMBER, /* a refusal that is only about the state of one member */
+    RANK_ABOUT_REQUEST,
+    RANK_BUSY, /* a command that waits repeats the request after this one */
+};
+
+static enum rank rank_of(enum tn__answer_verdict verdict, const json_t *answer)
+{
+    return verdict == TN_ANSWER_NOT_DONE              ? RANK_ABOUT_MEMBER
+           : tn__reason_of(answer) == TN_REFUSED_BUSY ? RANK_BUSY
+                                                      : RANK_ABOUT_REQUEST;
+}
+
+struct sending {
+    const struct tn__call_request *request;
+    tn_time end;
+    struct tn__call_answer *answer; /* the best one so far */
+    enum rank rank;
+    const struct tn__http *from;
+    struct tn__call_failure *failure;
+};
+
+static void note_failure(struct tn__call_failure *failure, const struct tn__http *node, int result)
+{
+    size_t length = strlen(failure->why);
+    if (snprintf(failure->why + length, sizeof(failure->why) - length, "%s%s",
+                 length == 0 ? "" : "; ", node->why) < 0) { /* a long list is cut off */
+        failure->why[length] = '\0';
+    }
+    failure->is_late = failure->is_late || result == TN_ERROR_TIMEOUT;
+}
+
+/* Takes the JSON of `answer`. */
+static void keep_best(struct sending *sending, const struct tn__http *node,
+                      const struct tn__call_answer *answer, enum rank rank)
+{
+    if (rank < sending->rank) {
+        json_decref(answer->json);
+        return;
+    }
+    json_decref(sending->answer->json);
+    *sending->answer = *answer;
+    sending->rank = rank;
+    sending->from = node;
+}
+
+/* False: the endpoint does not answer, so the request is not sent to it. */
+static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time deadline)
+{
+    struct tn__call_answer version;
+    int result = tn__call_endpoint(node, "GET", "/version", NULL, deadline, &version);
+    json_decref(version.json);
+    if (result != TN_OK) {
+        note_failure(sending->failure, node, result);
+    }
+    node->used = false; /* tn__http_begin() must not send the request a second time */
+    return result == TN_OK;
+}
+
+static enum tn__answer_verdict attempt_request(void *context, struct tn__http *node,
+                                               tn_time deadline)
+{
+    struct sending *sending = context;
+    const struct tn__call_request *request = sending->request;
+    struct tn__call_answer answer;
+    if (request->is_once && !prepare_once(sending, node, deadline)) {
+        return TN_ANSWER_NOT_DONE;
+    }
+    deadline = request->each_ns != 0 ? tn__clock_now() + request->each_ns
+               : request->is_once    ? sending->end
+                                     : deadline;
+    int result = exchange(node, request, deadline, &answer);
+    enum tn__answer_verdict verdict = tn__verdict_of(result, answer.status, answer.json);
+    enum rank rank = rank_of(verdict, answer.json);
+    if (request->elsewhere != NULL &&
+        strcmp(tn__json_text(answer.json, "error", ""), request->elsewhere) == 0) {
+        verdict = TN_ANSWER_NOT_DONE;
+    }
+    if (request->judge != NULL && answer.status != 0) {
+        verdict = request->judge(&answer, verdict);
+    }
+    if (!tn__verdict_goes_on(verdict, !request->is_once)) {
+        /* Earlier refusals do not count, least of all one that says "not done". */
+        sending->rank = RANK_NONE;
+        keep_best(sending, node, &answer, result == TN_OK ? RANK_ABOUT_REQUEST : RANK_NONE);
+    } else if (result == TN_OK) {
+        keep_best(sending, node, &answer, rank);
+    }
+    if (result != TN_OK) {
+        note_failure(sending->failure, node, result);
+    }
+    sending->failure->may_be_done |=
+        verdict == TN_ANSWER_ASK_ANOTHER || result == TN_ERROR_CANCELLED;
+    return verdict;
+}
+
+bool tn__caller_send(struct tn__caller *caller, const struct tn__call_request *request,
+                     struct tn__call_answer *answer, struct tn__call_failure *failure)
+{
+    *answer = (struct tn__call_answer){0};
+    *failure = (struct tn__call_failure){.is_once = request->is_once};
+    struct sending sending = {
+        .request = request,
+        .end = request->end != 0 ? request->end : tn__clock_now() + caller->timeout,
+        .answer = answer,
+        .failure = failure,
+    };
+    (void)tn__caller_round(caller, &(struct tn__call_round){.attempt = attempt_request,
+                                                            .context = &sending,
+                                                            .is_repeatable = !request->is_once,
+                                                            .end = sending.end});
+    json_decref(request->body);
+    if (sending.rank != RANK_NONE) {
+        make_current(caller, sending.from);
+    }
+    return sending.rank != RANK_NONE;
+}
+
+/* ---- Choosing a member ----------------------------------------------------------------------- */
+
+enum tn__answer_verdict tn__call_probe(struct tn__http *node, tn_time deadline)
+{
+    struct tn__call_answer answer;
+    (void)tn__call_endpoint(node, "GET", "/serving?exclude=NOSPACE", NULL, deadline, &answer);
+    if (answer.status == 503) {
+        (void)snprintf(node->why, sizeof(node->why), "%.100s does not serve: %.350s",
+                       node->endpoint, tn__json_text(answer.json, "reason", "it gives no reason"));
+    }
+    json_decref(answer.json);
+    return answer.status == 0     ? TN_ANSWER_ASK_ANOTHER
+           : answer.status == 503 ? TN_ANSWER_NOT_DONE
+                                  : TN_ANSWER_FINAL;
+}
+
+/* `context` gets the first full member that answers. */
+static enum tn__answer_verdict attempt_probe(void *context, struct tn__http *node, tn_time deadline)
+{
+    struct tn__http **fallback = (struct tn__http **)context;
+    enum tn__answer_verdict verdict = tn__call_probe(node, deadline);
+    if (verdict == TN_ANSWER_NOT_DONE && *fallback == NULL) {
+        *fallback = node;
+    }
+    return verdict;
+}
+
+void tn__caller_prefer_serving(struct tn__caller *caller)
+{
+    struct tn__http *fallback = NULL;
+    const struct tn__call_round round = {
+        .attempt = attempt_probe, .context = (void *)&fallback, .is_repeatable = true};
+    if (caller->nodes_count > 1 && tn__caller_round(caller, &round) != TN_ANSWER_FINAL &&
+        fallback != NULL) {
+        make_current(caller, fallback);
+    }
+}

@@ -1,0 +1,148 @@
+/* The one place where a client goes on from an endpoint to the next.
+ *
+ * A *round* asks each endpoint at most once, and begins with caller->current. The endpoints share the
+ * round's time, so that one that hangs leaves time for the others. Each attempt gets a verdict
+ * (verdict.h):
+ *
+ *                   repeatable request    other request
+ *   FINAL           ends the round        ends the round
+ *   NOT_DONE        next endpoint         next endpoint
+ *   ASK_ANOTHER     next endpoint         ends the round: it may have been done
+ *
+ * tn__caller_round() is that loop, for an attempt of any kind. tn__caller_send() is a round whose
+ * attempt is one HTTP request. A command that waits, such as `lock` or `watch`, makes several
+ * rounds. */
+#ifndef TN_CLIENT_CALLER_H
+#define TN_CLIENT_CALLER_H
+
+#include "client/calls/fields.h"
+#include "client/calls/pairs.h"
+#include "client/calls/verdict.h"
+#include "client/http/client_http.h"
+
+#define TN_CALL_ENDPOINTS_MAX 16
+
+/* The longest URL that a server accepts. Each byte of a lock's name may take three. */
+#define TN_CALL_URL_BYTES 4096
+
+/* A sentence for the user. It may have a lock's name twice, as it quotes the server. */
+#define TN_CALL_MESSAGE_BYTES (2 * TN_LOCK_NAME_BYTES_MAX + 1024)
+
+#define TN_CALL_MAY_BE_DONE                                                                        \
+    "The change may have been done, or may be done yet: check before you repeat it"
+
+struct tn__endpoint_list {
+    uint32_t count;
+    char items[TN_CALL_ENDPOINTS_MAX][512];
+};
+
+/* The connections of one thread to a cluster. Its *host*, which is `tenure` or the public library,
+ * sets the first group of fields, and zeroes the others. */
+struct tn__caller {
+    tn_time timeout; /* of a round */
+    struct tn__http_tls tls;
+    json_t *user;      /* the body of a login, owned; NULL: there is none, or it is not read yet */
+    bool has_password; /* the host can get `user` without a prompt */
+    void (*on_warning)(const char *text, void *data); /* may be NULL */
+    void *data;
+
+    struct tn__http *nodes;
+    uint32_t nodes_count;
+    uint32_t current;      /* the endpoint that answered last */
+    bool has_logged_in;    /* or has found that authentication is off */
+    struct tn__http spare; /* of the last lock's session, for the next one; `lines` NULL: none */
+};
+
+/* An answer of a node. */
+struct tn__call_answer {
+    int status;   /* of HTTP */
+    tn_time sent; /* when the request was sent */
+    json_t *json; /* an object; release with json_decref() */
+};
+
+/* If `tls` has no files, use those of etcdctl's variables, or else this machine's cluster key. */
+void tn__caller_find_credentials(struct tn__caller *caller,
+                                 const struct tn__endpoint_list *endpoints);
+
+/* This does not connect. Errors: as tn__http_open(). Call tn__caller_close() in each case. */
+int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *endpoints,
+                    char why[TN_HTTP_WHY_BYTES]);
+void tn__caller_close(struct tn__caller *caller);
+
+/* Set the descriptors that cancel the waits at all endpoints; -1 is none. */
+void tn__caller_set_wakes(struct tn__caller *caller, int first, int second);
+
+/* Sleep until a time. False: one of those descriptors is readable. */
+bool tn__caller_pause(const struct tn__caller *caller, tn_time until);
+
+__attribute__((format(printf, 2, 3))) void tn__caller_warn(const struct tn__caller *caller,
+                                                           const char *format, ...);
+
+/* Call one endpoint. `body` is taken over and may be NULL. Errors: as tn__http_call(), and
+ * TN_ERROR_MALFORMED when the answer is no JSON object. */
+int tn__call_endpoint(struct tn__http *node, const char *method, const char *path, json_t *body,
+                      tn_time deadline, struct tn__call_answer *answer);
+
+struct tn__call_round {
+    /* Ask `node`, which is the current endpoint. Its share of the time ends at `deadline`. */
+    enum tn__answer_verdict (*attempt)(void *context, struct tn__http *node, tn_time deadline);
+    void *context;
+    bool is_repeatable;
+    tn_time end; /* 0: after --timeout */
+};
+
+/* Returns the last verdict. The endpoint that ends the round stays the current one. If none does,
+ * the first one is current again. */
+enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
+                                         const struct tn__call_round *round);
+
+/* Leave the current endpoint, whose stream or lock has failed between two rounds. Returns the new
+ * current one. */
+struct tn__http *tn__caller_pass_over(struct tn__caller *caller);
+
+struct tn__call_request {
+    const char *method;
+    const char *path;
+    json_t *body;     /* taken over; may be NULL */
+    const char *text; /* the body, if it is not one JSON value */
+    /* A second execution could do harm. Then each endpoint is first asked for its version, within
+     * its share of the time. So one that hangs is passed over before the request is sent, and the
+     * request itself may take all the time that is left. */
+    bool is_once;
+    /* After the status 200 the answer has no JSON, and the caller reads its lines from the current
+     * endpoint. */
+    bool is_stream;
+    tn_time end;           /* 0: after --timeout */
+    tn_time each_ns;       /* not 0: each endpoint gets this long instead of a share */
+    const char *elsewhere; /* an error that counts as NOT_DONE; may be NULL */
+    /* May change the verdict of an answer that has an HTTP status. NULL: it stays. */
+    enum tn__answer_verdict (*judge)(const struct tn__call_answer *answer,
+                                     enum tn__answer_verdict verdict);
+    /* If `pairs` accepts the answer, the caller frees pairs->body, and the answer's JSON is an
+     * empty object. May be NULL. */
+    struct tn__pairs *pairs;
+};
+
+/* Why a request has no answer. */
+struct tn__call_failure {
+    char why[TN_HTTP_WHY_BYTES]; /* the reasons of all endpoints that were asked */
+    bool is_late;                /* one of them did not answer in time */
+    bool may_be_done;            /* one of them may have executed the request */
+    bool is_once;                /* as in the request */
+};
+
+/* Send a request in one round, and print nothing. True: there is an answer, from the current
+ * endpoint. If no endpoint has served, that is the most telling refusal. False: see `failure`. */
+bool tn__caller_send(struct tn__caller *caller, const struct tn__call_request *request,
+                     struct tn__call_answer *answer, struct tn__call_failure *failure);
+
+/* Is this endpoint a full member that is up to date and has a quorum? FINAL: it is, or it is etcd
+ * or a former release, which can't tell. NOT_DONE: it is not. ASK_ANOTHER: it gives no answer, or
+ * is a witness. node->why has the reason. */
+enum tn__answer_verdict tn__call_probe(struct tn__http *node, tn_time deadline);
+
+/* Go on to the first endpoint that passes tn__call_probe(), or else to the first full member that
+ * answers. */
+void tn__caller_prefer_serving(struct tn__caller *caller);
+
+#endif

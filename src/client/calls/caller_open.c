@@ -1,0 +1,128 @@
+/* The endpoints and credentials of a caller: see caller.h. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/numbers.h"
+#include "client/calls/caller.h"
+#include "client/calls/unit_settings.h"
+
+void tn__caller_warn(const struct tn__caller *caller, const char *format, ...)
+{
+    if (caller->on_warning == NULL) {
+        return;
+    }
+    char text[TN_CALL_MESSAGE_BYTES + 128];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    caller->on_warning(text, caller->data);
+}
+
+static const char *file_of_etcdctl(const struct tn__caller *caller, const char *variable)
+{
+    const char *file = getenv(variable);
+    if (file != NULL && *file != '\0' && access(file, R_OK) != 0) {
+        tn__caller_warn(caller, "%s is not used: %s can't be read", variable, file);
+        return NULL;
+    }
+    return file != NULL && *file != '\0' ? file : NULL;
+}
+
+/* etcdctl's variables may be meant for another cluster. So they never turn TLS on, never replace an
+ * option, and their authority is trusted in addition to those of the system. */
+static void take_files_of_etcdctl(struct tn__caller *caller,
+                                  const struct tn__endpoint_list *endpoints)
+{
+    struct tn__http_tls *tls = &caller->tls;
+    bool is_for_tls = endpoints->count > 0;
+    for (uint32_t i = 0; i < endpoints->count; i++) {
+        is_for_tls =
+            is_for_tls && strncmp(endpoints->items[i], "https://", strlen("https://")) == 0;
+    }
+    if (is_for_tls) {
+        const char *certificate = file_of_etcdctl(caller, "ETCDCTL_CERT");
+        tls->ca_file = file_of_etcdctl(caller, "ETCDCTL_CACERT");
+        tls->trusts_system = true;
+        tls->key_file = certificate != NULL ? file_of_etcdctl(caller, "ETCDCTL_KEY") : NULL;
+        tls->certificate_file = tls->key_file != NULL ? certificate : NULL;
+    }
+}
+
+/* The key of this machine's member, if an endpoint is of its cluster; else NULL. While the cluster
+ * still accepts the former way, only root changes over. */
+static const char *find_key_of_machine(const struct tn__endpoint_list *endpoints)
+{
+    struct tn__unit_settings settings;
+    if (!tn__unit_settings_read(&settings) ||
+        tn__unit_settings_stage(&settings) <
+            (geteuid() == 0 ? TN_STAGE_PREFER : TN_STAGE_REQUIRE)) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < endpoints->count; i++) {
+        if (tn__unit_settings_name_endpoint(&settings, endpoints->items[i])) {
+            return TN_CLUSTER_KEY_FILE;
+        }
+    }
+    return NULL;
+}
+
+void tn__caller_find_credentials(struct tn__caller *caller,
+                                 const struct tn__endpoint_list *endpoints)
+{
+    struct tn__http_tls *tls = &caller->tls;
+    if (tls->ca_file == NULL && !tn__http_has_certificate(tls)) {
+        take_files_of_etcdctl(caller, endpoints);
+    }
+    if (tls->ca_file == NULL && !tn__http_has_certificate(tls)) {
+        tls->cluster_key_file = find_key_of_machine(endpoints);
+    }
+}
+
+int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *endpoints,
+                    char why[TN_HTTP_WHY_BYTES])
+{
+    caller->spare.socket = -1;
+    caller->nodes = calloc(tn__larger(endpoints->count, 1), sizeof(*caller->nodes));
+    if (caller->nodes == NULL) {
+        (void)snprintf(why, TN_HTTP_WHY_BYTES, "out of memory");
+        return TN_ERROR_NO_MEMORY;
+    }
+    for (uint32_t i = 0; i < endpoints->count; i++) {
+        int error = tn__http_open(&caller->nodes[i], endpoints->items[i], &caller->tls);
+        if (error != TN_OK) {
+            memcpy(why, caller->nodes[i].why, TN_HTTP_WHY_BYTES);
+            return error;
+        }
+        caller->nodes_count++;
+    }
+    return TN_OK;
+}
+
+void tn__caller_close(struct tn__caller *caller)
+{
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        tn__http_close(&caller->nodes[i]);
+    }
+    if (caller->spare.lines != NULL) {
+        tn__http_close(&caller->spare);
+    }
+    free(caller->nodes);
+    json_decref(caller->user);
+}
+
+void tn__caller_set_wakes(struct tn__caller *caller, int first, int second)
+{
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        caller->nodes[i].wake = first;
+        caller->nodes[i].second_wake = second;
+    }
+}
+
+bool tn__caller_pause(const struct tn__caller *caller, tn_time until)
+{
+    return !tn__http_await(caller->nodes[0].wake, caller->nodes[0].second_wake, until);
+}

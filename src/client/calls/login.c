@@ -1,0 +1,64 @@
+/* See login.h. */
+#include "client/calls/login.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+const char *tn__login_read_password(int file, char password[TN_LOGIN_PASSWORD_BYTES_MAX + 1])
+{
+    size_t length = 0;
+    char byte;
+    ssize_t count;
+    while ((count = read(file, &byte, 1)) == 1 && byte != '\n') {
+        if (length == TN_LOGIN_PASSWORD_BYTES_MAX || byte == '\0') {
+            return "the line is too long, or is no text";
+        }
+        password[length++] = byte;
+    }
+    length -= length > 0 && password[length - 1] == '\r' ? 1 : 0;
+    password[length] = '\0';
+    return count < 0 ? strerror(errno) : length == 0 ? "the line is empty or missing" : NULL;
+}
+
+bool tn__login_is_needless(const json_t *answer)
+{
+    return tn__reason_of(answer) == TN_REFUSED_AUTH_OFF ||
+           tn__reason_of(answer) == TN_REFUSED_NOT_FOUND;
+}
+
+void tn__caller_attach_login(struct tn__caller *caller, struct tn__http_login *login)
+{
+    caller->tls.login = login;
+    /* A member may advertise an http:// URL, although all endpoints have TLS. */
+    login->needs_tls = true;
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        caller->nodes[i].tls.login = login;
+        login->needs_tls = login->needs_tls && caller->nodes[i].secure;
+    }
+}
+
+int tn__caller_login_at(struct tn__caller *caller, struct tn__http *node, tn_time deadline,
+                        struct tn__call_answer *answer)
+{
+    caller->tls.login->token[0] = '\0';
+    int result = tn__call_endpoint(node, "POST", TN_HTTP_LOGIN_PATH, json_incref(caller->user),
+                                   deadline, answer);
+    if (result != TN_OK || answer->status != 200) {
+        if (tn__login_is_needless(answer->json)) {
+            json_object_clear(answer->json);
+            answer->status = 200;
+        }
+        return result;
+    }
+    const char *token = tn__json_text(answer->json, "token", NULL);
+    if (token != NULL && tn__http_login_keep(caller->tls.login, token)) {
+        return TN_OK;
+    }
+    json_decref(answer->json);
+    answer->json = NULL;
+    snprintf(node->why, sizeof(node->why), "%s answers a login without a usable token",
+             node->endpoint);
+    return TN_ERROR_MALFORMED;
+}

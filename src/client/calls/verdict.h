@@ -1,0 +1,68 @@
+/* What the answer of one endpoint means for a client that has several. These functions are pure.
+ *
+ * tenure's own reasons are codes: the fields `error`, `cause` and `outdated` (api.md). Only the
+ * errors of etcd's API and of former releases are recognized by their text, in one table. */
+#ifndef TN_CLIENT_VERDICT_H
+#define TN_CLIENT_VERDICT_H
+
+#include <stdbool.h>
+
+#include <jansson.h>
+
+enum tn__answer_verdict {
+    TN_ANSWER_FINAL,       /* a success, or a refusal that each member would give */
+    TN_ANSWER_NOT_DONE,    /* the request had no effect, and another member may serve it */
+    TN_ANSWER_ASK_ANOTHER, /* another member may serve it, but it may have had an effect */
+};
+
+/* The reasons of a refusal that some command acts on. */
+enum tn__answer_reason {
+    TN_REFUSED_OTHER = 0, /* also: the answer is no refusal */
+    TN_REFUSED_TIMED_OUT,
+    TN_REFUSED_NO_LEADER,
+    TN_REFUSED_NOT_LEADER,
+    TN_REFUSED_LEARNER,
+    TN_REFUSED_COMPACTED,
+    TN_REFUSED_FUTURE_REVISION,
+    TN_REFUSED_LEASE_NOT_FOUND,
+    TN_REFUSED_LEASE_EXISTS,
+    TN_REFUSED_NO_SPACE,
+    TN_REFUSED_OVER_QUOTA,
+    TN_REFUSED_CORRUPT, /* the alarm CORRUPT is raised */
+    TN_REFUSED_TOO_LARGE,
+    TN_REFUSED_TOO_MANY_OPERATIONS,
+    TN_REFUSED_NO_USER,   /* authentication is on, and the request names no user */
+    TN_REFUSED_OLD_TOKEN, /* the users have changed since the login */
+    TN_REFUSED_DENIED,
+    TN_REFUSED_AUTH_OFF,
+    TN_REFUSED_NO_ROOT_USER,
+    TN_REFUSED_NO_ROOT_ROLE,
+    TN_REFUSED_NOT_FOUND,     /* tenure's own error; for a path of etcd's API: there is no store */
+    TN_REFUSED_OUTDATED,      /* the members have changed since the version that was given */
+    TN_REFUSED_BUSY,          /* the same member may serve the request in a moment */
+    TN_REFUSED_NO_FORWARDING, /* the server does not know the field `forward` */
+    TN_ANSWER_REASONS_END,
+};
+
+/* The error in an answer or in a line of a stream. etcd's streams wrap it in the field `error`. */
+const json_t *tn__error_in(const json_t *answer);
+
+/* Is the answer an error? A stream can have one after the HTTP status 200. */
+bool tn__is_refusal(int status, const json_t *answer);
+
+/* The sentence of a refusal, for people. */
+const char *tn__refusal_message(const json_t *answer);
+
+enum tn__answer_reason tn__reason_of(const json_t *answer);
+
+/* Judge one attempt. `result` is that of tn__http_call(). If it is TN_OK, `status` is the HTTP
+ * status, and `answer` the body, or NULL if that is no JSON. */
+enum tn__answer_verdict tn__verdict_of(int result, int status, const json_t *answer);
+
+/* May the request go to the next endpoint? `is_repeatable`: a second execution does no harm. */
+static inline bool tn__verdict_goes_on(enum tn__answer_verdict verdict, bool is_repeatable)
+{
+    return verdict == TN_ANSWER_NOT_DONE || (verdict == TN_ANSWER_ASK_ANOTHER && is_repeatable);
+}
+
+#endif

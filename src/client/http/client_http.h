@@ -1,0 +1,177 @@
+/* A small blocking HTTP/1.1 client for the client port of a node (docs/reference/api.md).
+ *
+ * One struct is one endpoint and at most one connection to it, kept alive between calls. Every wait
+ * is bounded by a deadline on CLOCK_BOOTTIME and can be cut short by a descriptor that becomes
+ * readable (`wake`). No threads, no signals. */
+#ifndef TN_CLIENT_CLIENT_HTTP_H
+#define TN_CLIENT_CLIENT_HTTP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include <tenure/error.h>
+#include <tenure/types.h>
+
+#include "flags/flag_values.h"
+#include "http/answer.h"
+
+#define TN_HTTP_WHY_BYTES 512
+#define TN_HTTP_BODY_BYTES_MAX (1U << 30) /* many keys of the store */
+#define TN_HTTP_LINE_BYTES_MAX (64U << 10)
+#define TN_HTTP_TOKEN_BYTES_MAX 8192 /* a JWT of etcd has about 1000 */
+
+#define TN_HTTP_LOGIN_PATH "/v3/auth/authenticate"
+
+/* What a connection needs next. */
+enum tn__http_tls_want {
+    TN_TLS_DONE,
+    TN_TLS_READ,  /* wait until the socket can be read, then call again */
+    TN_TLS_WRITE, /* likewise, written */
+    TN_TLS_ENDED, /* the other side has ended the connection */
+    TN_TLS_FAILED,
+};
+
+/* A login by password, which all connections of a client share. A request that is answered with
+ * status 401 had no effect. The connection then logs in, and sends that request once more.
+ * A fresh token in the head of an answer replaces the present one. */
+struct tn__http_login {
+    /* The body of POST /v3/auth/authenticate, to be freed. NULL: there is no password. */
+    char *(*make_request)(void *context);
+    void *context;
+    bool needs_tls; /* a connection without TLS gets neither the password nor the token */
+    char token[TN_HTTP_TOKEN_BYTES_MAX + 1]; /* "": none yet */
+};
+
+/* How a client proves who it is, and whom it trusts. */
+struct tn__http_tls {
+    const char *ca_file; /* NULL: the system's. All files are read anew for each connection. */
+    bool trusts_system;  /* also the system's authorities, in addition to `ca_file` */
+    const char *certificate_file;
+    const char *key_file;
+    struct tn__http_login *login; /* NULL: the client has no user */
+    /* If set, the client derives its CAs and a certificate of root from this key (key_files.h). */
+    const char *cluster_key_file;
+    /* The process is another program's: no prompt for a passphrase, and its core dumps stay on. */
+    bool is_in_library;
+};
+
+static inline bool tn__http_has_certificate(const struct tn__http_tls *tls)
+{
+    return tls->certificate_file != NULL || tls->cluster_key_file != NULL;
+}
+
+struct tn__http {
+    char endpoint[TN_FLAG_HOST_BYTES + 16]; /* as it was given */
+    struct tn__flag_address address;
+    bool secure;
+    struct tn__http_tls tls;
+    const char *token;     /* sent with each request, as Authorization; NULL: that of the login */
+    const char *server;    /* what messages call it; NULL: tenured */
+    bool speaks_http2;     /* the caller has its own frames for this connection */
+    int wake;              /* a descriptor that cuts waits short; -1: none */
+    int second_wake;       /* the same */
+    int socket;            /* -1: not connected */
+    bool used;             /* a request has gone over this connection */
+    bool is_witness;       /* a witness has refused the last request */
+    void *session;         /* TLS of this connection */
+    size_t body_bytes_max; /* of an answer: a power of two; at first TN_HTTP_BODY_BYTES_MAX */
+    bool allows_late;      /* a request stays outstanding if the head of its answer is late */
+    tn_time late_sent;     /* when the outstanding request was sent; 0: there is none */
+    struct tn__response response;
+    size_t input_start; /* received, not yet decoded: input[start..end) */
+    size_t input_end;
+    char input[16384];
+    size_t line_bytes; /* in `lines`: decoded, not yet taken as a line */
+    size_t lines_size; /* at least TN_HTTP_LINE_BYTES_MAX */
+    char *lines;
+    char why[TN_HTTP_WHY_BYTES]; /* a sentence about the last failure */
+};
+
+struct tn__http_answer {
+    int status;
+    tn_time sent; /* just before the request was sent: from here a lease's time counts */
+    char *body;   /* terminated; free() it */
+    size_t body_bytes;
+};
+
+/* Called before and after each wait for the head of an answer, or for more of its body. A wait for
+ * a line of a stream is not included. */
+struct tn__http_observer {
+    void (*on_wait)(const struct tn__http *http);
+    void (*on_begin)(void); /* of a wait that spans several requests */
+    void (*on_end)(void);
+};
+
+/* Observe all later requests of the calling thread. */
+void tn__http_observe(struct tn__http_observer observer);
+
+/* The observer counts all requests between these two calls as one wait. */
+void tn__http_wait_begin(void);
+void tn__http_wait_end(void);
+
+/* Wait until one of two descriptors is readable; -1 is none. False: `until` has come. */
+bool tn__http_await(int first, int second, tn_time until);
+
+/* Prepare an endpoint: "[http[s]://]HOST:PORT" or "unix[s]://PATH"; `tls` makes the first secure
+ * without the scheme too (may be NULL). Errors: TN_ERROR_INVALID, TN_ERROR_NO_MEMORY. */
+int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__http_tls *tls);
+
+void tn__http_close(struct tn__http *http);
+
+/* Drop the connection; the next call makes a new one. */
+void tn__http_disconnect(struct tn__http *http);
+
+/* The token that requests carry; "": none. */
+const char *tn__http_token(const struct tn__http *http);
+
+/* Keep the token of a login. False: it is too long, or can't stand in a header. */
+bool tn__http_login_keep(struct tn__http_login *login, const char *token);
+
+/* Connect, if there is no connection. Errors: as below. */
+int tn__http_connect(struct tn__http *http, tn_time deadline);
+
+/* Send a request and wait for the whole answer. `body` may be NULL. A connection that was kept and
+ * has ended meanwhile is made anew, once. Errors, with `why` filled: TN_ERROR_TIMEOUT,
+ * TN_ERROR_CANCELLED (by `wake`), TN_ERROR_REFUSED (cannot connect, or a witness refuses),
+ * TN_ERROR_CLOSED (ended early), TN_ERROR_TLS, TN_ERROR_MALFORMED, TN_ERROR_TOO_LARGE,
+ * TN_ERROR_NO_MEMORY. */
+int tn__http_call(struct tn__http *http, const char *method, const char *path, const char *body,
+                  tn_time deadline, struct tn__http_answer *answer);
+
+/* Send a request and wait for the head of the answer, whose body is then read by lines. If a login
+ * was needed and is refused, that refusal is the answer. */
+int tn__http_begin(struct tn__http *http, const char *method, const char *path, const char *body,
+                   tn_time deadline, struct tn__http_answer *answer);
+
+/* Wait again for the whole outstanding answer. Any other request ends that connection.
+ * Errors: as above; TN_ERROR_CLOSED if no request is outstanding. */
+int tn__http_resume(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer);
+
+/* The whole body of an answer that tn__http_begin() has begun. Errors: as above. */
+int tn__http_rest(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer);
+
+/* The next line of the body, without its end. Errors: as above; TN_ERROR_NOT_FOUND at the end. */
+int tn__http_line(struct tn__http *http, char *line, size_t size, tn_time deadline);
+
+/* As tn__http_line(), for lines of up to TN_HTTP_BODY_BYTES_MAX. The caller frees the line. */
+int tn__http_long_line(struct tn__http *http, char **line, tn_time deadline);
+
+/* Discard the rest of a stream. True: it has ended, and the connection can take a request. */
+bool tn__http_drain(struct tn__http *http, tn_time deadline);
+
+/* For a caller that waits by itself: one attempt to receive into http->input, or to send. */
+enum tn__http_tls_want tn__http_receive(struct tn__http *http, size_t *count);
+enum tn__http_tls_want tn__http_transmit(struct tn__http *http, const char *bytes, size_t length,
+                                         size_t *count);
+
+/* The end of the first of `parts` equal parts of the time until `deadline`. A caller with
+ * several targets gives each its share, so that one that hangs leaves time for the others. */
+tn_time tn__http_share(tn_time deadline, uint32_t parts);
+
+/* Can the certificate files be used? False with `why` filled. */
+bool tn__http_check(struct tn__http *http);
+
+/* Append a text to a URL's query, percent-encoded. False if it does not fit. */
+bool tn__http_encode(char *url, size_t size, const char *text);
+
+#endif

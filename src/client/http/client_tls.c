@@ -1,0 +1,323 @@
+/* TLS under client_http: see client_tls.h. TLS 1.2 or later, the server's certificate always verified.
+ *
+ * Each connection reads the certificate files anew, so a renewed certificate is used from the next
+ * connection on. */
+#include "client/http/client_tls.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "base/assert.h"
+#include "client/http/key_files.h"
+#include "net/derived.h"
+#include "net/tls_dates.h"
+#include "net/tls_trust.h"
+#include "os/process.h"
+
+/* Report the error of OpenSSL, with the file or the peer. */
+static bool fail(struct tn__http *http, const char *what, const char *which)
+{
+    unsigned long code = ERR_get_error();
+    const char *reason = ERR_SYSTEM_ERROR(code) ? strerror(ERR_GET_REASON(code))
+                         : code != 0            ? ERR_reason_error_string(code)
+                         : errno != 0           ? strerror(errno)
+                                                : "the connection has ended";
+    snprintf(http->why, sizeof(http->why), "%s %.200s: %.160s", what, which,
+             reason == NULL ? "OpenSSL gives no reason" : reason);
+    ERR_clear_error();
+    return false;
+}
+
+static bool use_cluster_key(struct tn__http *http, SSL_CTX *context)
+{
+    const char *file = http->tls.cluster_key_file;
+    struct tn__derived_keys keys;
+    if (!http->tls.is_in_library) {
+        tn__process_forbid_core_dumps();
+    }
+    bool is_used =
+        tn__key_files_read(&keys, file, TN_SIGNER_CURRENT, http->why, sizeof(http->why)) &&
+        (tn__derived_use_as_client(context, &keys, "root") ||
+         fail(http, "no certificate can be derived from", file));
+    tn__derived_keys_forget(&keys);
+    return is_used;
+}
+
+static bool configure(struct tn__http *http, SSL_CTX *context)
+{
+    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+    tn__tls_trust(context);
+    SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    const struct tn__http_tls *tls = &http->tls;
+    if (tls->cluster_key_file != NULL) {
+        return use_cluster_key(http, context);
+    }
+    if (tls->is_in_library) { /* OpenSSL takes this text as the passphrase */
+        SSL_CTX_set_default_passwd_cb_userdata(context, (void *)"");
+    }
+    if (tls->ca_file == NULL || tls->trusts_system) {
+        SSL_CTX_set_default_verify_paths(context);
+    }
+    if (tls->ca_file != NULL && SSL_CTX_load_verify_locations(context, tls->ca_file, NULL) != 1) {
+        return fail(http, "--ca cannot be used:", tls->ca_file);
+    }
+    if (tls->certificate_file != NULL &&
+        SSL_CTX_use_certificate_chain_file(context, tls->certificate_file) != 1) {
+        return fail(http, "--cert cannot be used:", tls->certificate_file);
+    }
+    if (tls->key_file != NULL &&
+        (SSL_CTX_use_PrivateKey_file(context, tls->key_file, SSL_FILETYPE_PEM) != 1 ||
+         SSL_CTX_check_private_key(context) != 1)) {
+        return fail(http, "--key cannot be used:", tls->key_file);
+    }
+    return true;
+}
+
+/* NULL after a failure, which http->why explains. */
+static SSL_CTX *make_context(struct tn__http *http)
+{
+    ERR_clear_error();
+    errno = 0;
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    if (context == NULL) {
+        fail(http, "TLS cannot be used at", http->endpoint);
+    } else if (!configure(http, context)) {
+        SSL_CTX_free(context);
+        context = NULL;
+    }
+    return context;
+}
+
+bool tn__http_check(struct tn__http *http)
+{
+    SSL_CTX *context = http->secure ? make_context(http) : NULL;
+    bool fine = context != NULL || !http->secure;
+    SSL_CTX_free(context);
+    return fine;
+}
+
+/* OpenSSL's own socket BIO uses write(). Then a server that has ended would end this program by
+ * SIGPIPE. So it only reads, and is the data of a second BIO that writes. */
+static int send_without_signal(BIO *writer, const char *bytes, int length)
+{
+    int socket = (int)BIO_get_fd(BIO_get_data(writer), NULL);
+    ssize_t sent = send(socket, bytes, (size_t)length, MSG_NOSIGNAL);
+    BIO_clear_retry_flags(writer);
+    if (sent < 0 && (errno == EAGAIN || errno == EINTR)) {
+        BIO_set_retry_write(writer);
+    }
+    return (int)sent;
+}
+
+/* Nothing is buffered, so a flush succeeds. */
+static long control_writer(BIO *writer, int command, long number, void *pointer)
+{
+    (void)writer;
+    (void)number;
+    (void)pointer;
+    return command == BIO_CTRL_FLUSH;
+}
+
+static BIO_METHOD *writer_method; /* NULL: there was no memory */
+
+static void make_writer_method(void)
+{
+    writer_method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "socket writer");
+    if (writer_method != NULL) {
+        BIO_meth_set_ctrl(writer_method, control_writer);
+        BIO_meth_set_write(writer_method, send_without_signal);
+    }
+}
+
+static bool attach_socket(SSL *session, int socket)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, make_writer_method);
+    BIO *reader = BIO_new_socket(socket, BIO_NOCLOSE);
+    BIO *writer = writer_method != NULL ? BIO_new(writer_method) : NULL;
+    SSL_set_bio(session, reader, writer); /* the session frees both */
+    if (writer != NULL) {
+        BIO_set_data(writer, reader);
+        BIO_set_init(writer, 1);
+    }
+    return reader != NULL && writer != NULL;
+}
+
+bool tn__http_tls_begin(struct tn__http *http)
+{
+    tn_assert(http->session == NULL && http->socket >= 0);
+    SSL_CTX *context = make_context(http);
+    if (context == NULL) {
+        return false;
+    }
+    SSL *session = SSL_new(context);
+    SSL_CTX_free(context); /* the session keeps it */
+    if (session == NULL || !attach_socket(session, http->socket)) {
+        SSL_free(session);
+        return fail(http, "TLS cannot be used at", http->endpoint);
+    }
+    http->session = session;
+    const char *host = http->address.host;
+    if (!tn__tls_expect_host(session, host)) {
+        return fail(http, "the host cannot be checked:", host);
+    }
+    const char *http2 = http->tls.cluster_key_file != NULL ? TN_DERIVED_ALPN "\x02h2" : "\x02h2";
+    if (http->speaks_http2 &&
+        SSL_set_alpn_protos(session, (const uint8_t *)http2, (unsigned)strlen(http2)) != 0) {
+        return fail(http, "HTTP/2 cannot be used at", http->endpoint);
+    }
+    return true;
+}
+
+/* The advice for a server with a derived certificate; NULL if there is none. */
+static const char *find_derived_advice(const struct tn__http *http)
+{
+    switch (SSL_get_verify_result(http->session)) {
+    case X509_V_OK:
+        break;
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return "has a certificate for other names: use the host of its peer address, or add this "
+               "name to its --cert-names";
+    default:
+        return http->tls.cluster_key_file != NULL
+                   ? "has a certificate of another cluster key: copy the key from that member, or "
+                     "restart the member if its key file has changed"
+                   : "has a certificate of a cluster key that this client does not trust: give "
+                     "--ca, --cert and --key with new files of tenure cert NAME, or give "
+                     "--cluster-key-file";
+    }
+    switch (ERR_GET_REASON(ERR_peek_error())) {
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+        return "asks for a certificate of this client: give --cert and --key. Root on a member "
+               "makes them by: tenure cert NAME. A password alone is enough only if the member has "
+               "--client-cert-optional";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+        return "refuses the certificate of this client: either this is the peer port, or the "
+               "certificate is not of its cluster key. Root on a member makes a new one by: tenure "
+               "cert NAME. While the key changes, first run tenure setup and restart the member "
+               "with next.key";
+    default:
+        return NULL;
+    }
+}
+
+/* What the user has to change, where the reason shows it; else NULL. */
+static const char *find_advice(const struct tn__http *http)
+{
+    const X509 *shown = sk_X509_value(SSL_get_peer_cert_chain(http->session), 0);
+    if (shown != NULL && tn__derived_claims_role(shown, TN_DERIVED_MEMBERS)) {
+        return find_derived_advice(http);
+    }
+    switch (SSL_get_verify_result(http->session)) {
+    case X509_V_OK:
+        break;
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return "has a certificate for another host: write the host in --endpoints as it stands in "
+               "the certificate";
+    default:
+        return NULL;
+    }
+    switch (ERR_GET_REASON(ERR_peek_error())) {
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE: /* the same in TLS 1.2 */
+        return tn__http_has_certificate(&http->tls)
+                   ? NULL
+                   : "asks for a certificate of this client: give --cert and --key";
+    case SSL_R_WRONG_VERSION_NUMBER:
+        return http->tls.cluster_key_file != NULL
+                   ? "does not use TLS: restart that member with --derived-tls, or write http:// "
+                     "before the endpoint"
+                   : "does not use TLS: leave out https:// and --ca";
+    default:
+        return NULL;
+    }
+}
+
+/* Report a certificate that is out of date, if there is one. */
+static bool explain_dates(struct tn__http *http, bool has_broken)
+{
+    static const struct tn__tls_owners owners = {"this client", "the server"};
+    struct tn__text why;
+    tn__text_init(&why, http->why, sizeof(http->why));
+    tn__text_add(&why, "no secure connection to %.200s: ", http->endpoint);
+    /* In TLS 1.3 the server refuses a client after the handshake. The request may then meet a
+     * closed connection before the alert is read. */
+    int reason = has_broken && !http->used ? SSL_R_SSLV3_ALERT_BAD_CERTIFICATE
+                                           : ERR_GET_REASON(ERR_peek_error());
+    return tn__tls_add_dates(&why, http->session, reason, &owners);
+}
+
+static enum tn__http_tls_want want(struct tn__http *http, int result, const char *what)
+{
+    int error = SSL_get_error(http->session, result);
+    switch (error) {
+    case SSL_ERROR_WANT_READ:
+        return TN_TLS_READ;
+    case SSL_ERROR_WANT_WRITE:
+        return TN_TLS_WRITE;
+    case SSL_ERROR_ZERO_RETURN:
+        return TN_TLS_ENDED;
+    default: {
+        long verdict = SSL_get_verify_result(http->session);
+        const char *advice = find_advice(http);
+        if (explain_dates(http, error == SSL_ERROR_SYSCALL)) {
+            ERR_clear_error();
+        } else if (advice != NULL) {
+            ERR_clear_error();
+            snprintf(http->why, sizeof(http->why), "%.200s %s", http->endpoint, advice);
+        } else if (verdict != X509_V_OK) {
+            ERR_clear_error();
+            snprintf(http->why, sizeof(http->why),
+                     "the certificate of %s is not accepted: %s. Give the CA certificate with --ca",
+                     http->endpoint, X509_verify_cert_error_string(verdict));
+        } else {
+            fail(http, what, http->endpoint);
+        }
+        return TN_TLS_FAILED;
+    }
+    }
+}
+
+enum tn__http_tls_want tn__http_tls_greet(struct tn__http *http)
+{
+    ERR_clear_error();
+    errno = 0;
+    int result = SSL_connect(http->session);
+    return result == 1 ? TN_TLS_DONE : want(http, result, "no secure connection to");
+}
+
+enum tn__http_tls_want tn__http_tls_read(struct tn__http *http, char *bytes, size_t size,
+                                         size_t *count)
+{
+    ERR_clear_error();
+    errno = 0;
+    int result = SSL_read_ex(http->session, bytes, size, count);
+    return result == 1 ? TN_TLS_DONE : want(http, result, "reading fails from");
+}
+
+enum tn__http_tls_want tn__http_tls_write(struct tn__http *http, const char *bytes, size_t length,
+                                          size_t *count)
+{
+    ERR_clear_error();
+    errno = 0;
+    int result = SSL_write_ex(http->session, bytes, length, count);
+    return result == 1 ? TN_TLS_DONE : want(http, result, "writing fails to");
+}
+
+void tn__http_tls_end(struct tn__http *http)
+{
+    if (http->session != NULL) {
+        SSL_shutdown(http->session); /* sends the end of TLS if the socket takes it at once */
+        SSL_free(http->session);
+        http->session = NULL;
+    }
+}

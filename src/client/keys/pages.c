@@ -1,0 +1,63 @@
+/* See pages.h. */
+#include "client/keys/pages.h"
+
+#include <string.h>
+
+#include "os/clock.h"
+
+/* Pairs of one answer. For each answer the server counts all keys that follow, so few long answers
+ * are much faster than many short ones. Their length grows until they have PAGE_BYTES. */
+#define PAGE_PAIRS_MAX 10000
+#define PAGE_BYTES (4U << 20)
+
+/* etcd's API limits the pairs of an answer, but not its bytes. So an answer that grows beyond this
+ * is dropped, and fewer pairs are requested. The largest pair fits. */
+#define PAGE_BYTES_MAX (16U << 20)
+#define PAGE_DIVISOR 16
+
+json_int_t tn__page_next_limit(const struct tn__page *page, const json_t *answer)
+{
+    const json_t *pair;
+    size_t i;
+    size_t bytes = 1;
+    json_array_foreach(json_object_get(answer, "kvs"), i, pair)
+    {
+        bytes += strlen(tn__json_text(pair, "key", "")) + strlen(tn__json_text(pair, "value", ""));
+    }
+    json_int_t fitting = page->limit * PAGE_BYTES / (json_int_t)bytes;
+    json_int_t limit = fitting < 4 * page->limit ? fitting : 4 * page->limit;
+    return limit < 1 ? 1 : limit > PAGE_PAIRS_MAX ? PAGE_PAIRS_MAX : limit;
+}
+
+json_t *tn__page_request(const struct tn__page *page)
+{
+    json_t *request = page->range != NULL ? tn__json_merge(json_object(), json_incref(page->range))
+                                          : tn__json_range("", 0, true);
+    if (page->after.at != NULL) { /* the key and a zero */
+        json_t *first = tn__json_encode(page->after.at, page->after.count + 1);
+        request = tn__json_merge(request, json_pack("{s:o}", "key", first));
+    }
+    return tn__json_merge(request, json_pack("{s:I, s:I}", "limit", page->limit, "revision",
+                                             (json_int_t)page->revision));
+}
+
+/* Each failure lowers the limit, because a long page can also cause a time-out, or a refusal by
+ * etcd's gateway. */
+bool tn__page_try(struct tn__caller *caller, struct tn__page *page, struct tn__call_answer *answer)
+{
+    struct tn__http *node = &caller->nodes[caller->current];
+    int result = TN_ERROR_TOO_LARGE;
+    while (result == TN_ERROR_TOO_LARGE && page->limit > 1) {
+        tn_time end = tn__http_share(tn__clock_now() + caller->timeout, caller->nodes_count);
+        node->body_bytes_max = PAGE_BYTES_MAX;
+        result =
+            tn__call_endpoint(node, "POST", "/v3/kv/range", tn__page_request(page), end, answer);
+        node->body_bytes_max = TN_HTTP_BODY_BYTES_MAX;
+        if (result == TN_OK && answer->status == 200) {
+            return true;
+        }
+        json_decref(answer->json);
+        page->limit = (page->limit + PAGE_DIVISOR - 1) / PAGE_DIVISOR;
+    }
+    return false;
+}

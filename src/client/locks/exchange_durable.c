@@ -1,0 +1,330 @@
+/* The requests and the watch of a durable lock, in the JSON form of etcd's API: see
+ * exchange.h. */
+#define _GNU_SOURCE
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/numbers.h"
+#include "client/locks/exchange.h"
+#include "client/locks/outer.h"
+
+#define TTL_NS_DEFAULT (10 * TN_SECOND)
+
+/* More watchers would not fit into a request. */
+#define WATCHERS_MAX 1000U
+
+/* An idle watch sends nothing, so TCP keep-alives have to detect a dead connection. */
+#define KEEPALIVE_SECONDS 5
+#define KEEPALIVE_PROBES 3
+
+/* ---- Requests -------------------------------------------------------------------------------- */
+
+static json_t *own_key(const struct tn__keeper *keeper)
+{
+    char key[TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES];
+    size_t length = (size_t)snprintf(key, sizeof(key), "%s", keeper->name);
+    length += tn__durable_suffix(key + length, keeper->client.options.mode, keeper->client.lease);
+    return tn__json_encode(key, length);
+}
+
+/* The key of one of the blockers, in base64. */
+static const char *blocker_key(const struct tn__keeper *keeper, size_t index)
+{
+    size_t position = keeper->client.durable.turn.blocker + index;
+    return tn__json_text(json_array_get(keeper->queue.pairs, position), "key", "");
+}
+
+/* Takes `body`, and logs in again if the server demands it. NULL: the request has failed. */
+static const json_t *call(struct tn__exchange *exchange, const char *path, json_t *body)
+{
+    const struct tn__call_answer *answer = &exchange->answer;
+    if (body == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "memory", "out of memory");
+        return NULL;
+    }
+    for (int attempt = 0; attempt < 2 && tn__exchange_log_in(exchange); attempt++) {
+        bool is_answered = tn__exchange_call(exchange, path, json_incref(body));
+        enum tn__answer_reason reason = tn__reason_of(answer->json);
+        bool needs_login = reason == TN_REFUSED_NO_USER || reason == TN_REFUSED_OLD_TOKEN;
+        if (!is_answered || !needs_login || exchange->keeper->caller->user == NULL) {
+            break;
+        }
+        exchange->keeper->caller->has_logged_in = false;
+    }
+    json_decref(body);
+    if (exchange->event.kind == TN_LOCK_GOT_OK && tn__is_refusal(answer->status, answer->json)) {
+        tn__exchange_refusal(exchange);
+    }
+    return exchange->event.kind == TN_LOCK_GOT_OK ? answer->json : NULL;
+}
+
+/* The answer of /v1/status has the name of the default table. */
+static void find_plain_outer(struct tn__exchange *exchange)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
+    const json_t *table = json_array_get(json_object_get(exchange->answer.json, "tables"), 0);
+    const json_t *outer =
+        tn__outer_find(keeper->outer, keeper->name, tn__json_text(table, "name", ""));
+    exchange->event.is_outer = outer != NULL;
+    exchange->event.outer_lease = tn__json_integer(outer, "lease");
+}
+
+/* etcd does not know the path, and a proxy may forbid it. */
+static void read_status(struct tn__exchange *exchange)
+{
+    const struct tn__call_answer *answer = &exchange->answer;
+    bool is_object = tn__exchange_call(exchange, "/v1/status", NULL);
+    if (!is_object && (answer->status == 0 || answer->status >= 500)) {
+        return;
+    }
+    int64_t drift = tn__json_number(answer->json, "drift_ppm", -1);
+    const char *not_ready = tn__json_text(answer->json, "not_ready", NULL);
+    bool is_closed = answer->status == 403 || answer->status == 404;
+    if (drift < 0 && not_ready != NULL) { /* it is no member yet */
+        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "store",
+                          "\"%s\" can't be locked through %.100s: %.300s", exchange->keeper->name,
+                          exchange->node->endpoint, not_ready);
+    } else if (is_object && answer->status != 200 && !is_closed) {
+        tn__exchange_refusal(exchange);
+    } else {
+        exchange->event.kind = TN_LOCK_GOT_OK;
+        exchange->event.is_tenured = drift >= 0;
+        exchange->event.drift_ppm = (uint32_t)tn__smaller((uint64_t)drift, TN_DRIFT_PPM_MAX);
+        find_plain_outer(exchange);
+    }
+}
+
+static void request_lease(struct tn__exchange *exchange)
+{
+    const struct tn__keeper_options *options = &exchange->keeper->options;
+    json_t *body = json_pack("{s:I}", "ID", (json_int_t)exchange->action->lease);
+    const json_t *lease = NULL;
+    if (exchange->action->operation == TN_LOCK_OP_GRANT_LEASE) {
+        bool has_ttl = options->ttl_ns != 0 && options->is_durable;
+        tn_time ttl = has_ttl ? options->ttl_ns : TTL_NS_DEFAULT;
+        body = tn__json_merge(
+            body, json_pack("{s:I}", "TTL", (json_int_t)((ttl + TN_SECOND - 1) / TN_SECOND)));
+        lease = call(exchange, "/v3/lease/grant", body);
+    } else if (exchange->action->operation == TN_LOCK_OP_KEEP_ALIVE) {
+        lease = json_object_get(call(exchange, "/v3/lease/keepalive", body), "result");
+    } else if (call(exchange, "/v3/lease/revoke", body) == NULL && exchange->answer.status == 404) {
+        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
+    }
+    int64_t seconds = tn__json_integer(lease, "TTL");
+    exchange->event.ttl_ns = seconds > 0 ? (tn_time)seconds * TN_SECOND : 0;
+}
+
+static const json_t *range_in(const json_t *transaction)
+{
+    const json_t *first = json_array_get(json_object_get(transaction, "responses"), 0);
+    return json_object_get(first, "response_range");
+}
+
+static json_t *compare_creation(const struct tn__keeper *keeper, uint64_t revision)
+{
+    return json_pack("[{s:o, s:s, s:s, s:I}]", "key", own_key(keeper), "target", "CREATE", "result",
+                     "EQUAL", "create_revision", (json_int_t)revision);
+}
+
+static void put_key(struct tn__exchange *exchange)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
+    const char *label = keeper->options.label;
+    label = label != NULL ? label : "";
+    json_t *body = json_pack("{s:o, s:[{s:{s:o, s:o, s:I}}], s:[{s:{s:o}}]}", "compare",
+                             compare_creation(keeper, 0), "success", "request_put", "key",
+                             own_key(keeper), "value", tn__json_encode(label, strlen(label)),
+                             "lease", (json_int_t)keeper->client.lease, "failure", "request_range",
+                             "key", own_key(keeper));
+    const json_t *answer = call(exchange, "/v3/kv/txn", body);
+    const json_t *pair = json_array_get(json_object_get(range_in(answer), "kvs"), 0);
+    exchange->event.token = (uint64_t)(pair != NULL ? tn__json_integer(pair, "create_revision")
+                                                    : tn__json_revision(answer));
+}
+
+static void read_key(struct tn__exchange *exchange, json_t *key)
+{
+    const json_t *answer = call(exchange, "/v3/kv/range", json_pack("{s:o}", "key", key));
+    exchange->event.version =
+        tn__json_integer(json_array_get(json_object_get(answer, "kvs"), 0), "version");
+}
+
+/* Was this program started under the durable lock of this name and token? */
+static bool is_outer(const struct tn__keeper *keeper, int64_t token)
+{
+    for (size_t i = 0; i < json_array_size(keeper->outer); i++) {
+        const json_t *lock = json_array_get(keeper->outer, i);
+        if (strcmp(tn__json_text(lock, "name", ""), keeper->name) == 0 &&
+            *tn__json_text(lock, "table", "") == '\0' && tn__json_integer(lock, "token") == token) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tn__exchange_queue(struct tn__exchange *exchange, const json_t *range)
+{
+    struct tn__keeper *keeper = exchange->keeper;
+    struct tn__key_queue *queue = &keeper->queue;
+    tn__queue_close(queue);
+    free(keeper->keys);
+    bool is_whole = tn__queue_open(queue, keeper->name, range);
+    keeper->keys = calloc(queue->count + 1, sizeof(*keeper->keys));
+    if (!is_whole || keeper->keys == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
+        return false;
+    }
+    for (size_t i = 0; i < queue->count; i++) {
+        struct tn__lock_key *key = &keeper->keys[i];
+        key->token = tn__queue_token(queue, i);
+        key->has_lease = tn__json_integer(json_array_get(queue->pairs, i), "lease") != 0;
+        key->is_outer = is_outer(keeper, key->token);
+    }
+    exchange->event.queue = (struct tn__lock_queue){queue->count, keeper->keys, queue->modes};
+    return true;
+}
+
+static void read_queue(struct tn__exchange *exchange)
+{
+    struct tn__keeper *keeper = exchange->keeper;
+    json_t *range = tn__json_merge(
+        tn__queue_request(keeper->name),
+        json_pack("{s:I, s:I}", "limit", (json_int_t)exchange->action->keys_max,
+                  "max_create_revision", (json_int_t)exchange->action->revision_max));
+    json_t *body =
+        json_pack("{s:o, s:[{s:o}]}", "compare", compare_creation(keeper, keeper->client.token),
+                  "success", "request_range", range);
+    const json_t *answer = call(exchange, "/v3/kv/txn", body);
+    if (answer == NULL || !tn__exchange_queue(exchange, range_in(answer))) {
+        return;
+    }
+    keeper->revision = tn__json_revision(answer);
+    if (!tn__json_flag(answer, "succeeded")) {
+        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
+    }
+}
+
+/* ---- The watch ------------------------------------------------------------------------------- */
+
+/* Takes ownership of `range`. */
+static bool add_watcher(FILE *body, const struct tn__keeper *keeper, json_t *range)
+{
+    int result = json_object_update_new(range, json_pack("{s:I, s:[s]}", "start_revision",
+                                                         (json_int_t)keeper->revision + 1,
+                                                         "filters", "NOPUT"));
+    json_t *request = json_pack("{s:o}", "create_request", range);
+    bool is_added = result == 0 && json_dumpf(request, body, JSON_COMPACT) == 0;
+    json_decref(request);
+    return is_added;
+}
+
+/* Build the watch request, with one watcher for each key. etcd's JSON gateway may drop all but the
+ * first request of a body. So at etcd, one watcher covers the whole queue, and the other keys are
+ * ignored. NULL: out of memory. */
+static char *watch_body(const struct tn__keeper *keeper)
+{
+    const struct tn__lock_durable *durable = &keeper->client.durable;
+    char *text = NULL;
+    size_t bytes = 0;
+    FILE *body = open_memstream(&text, &bytes);
+    bool is_whole = body != NULL;
+    if (durable->turn.watched > (durable->is_tenured ? WATCHERS_MAX : 1)) {
+        is_whole = is_whole && add_watcher(body, keeper, tn__queue_range(keeper->name));
+    } else {
+        for (size_t i = 0; is_whole && i < durable->turn.watched; i++) {
+            is_whole = add_watcher(body, keeper, json_pack("{s:s}", "key", blocker_key(keeper, i)));
+        }
+    }
+    if ((body != NULL && fclose(body) != 0) || !is_whole) {
+        free(text);
+        return NULL;
+    }
+    return text;
+}
+
+/* A Unix socket refuses these options, and needs none. */
+static void keep_alive(int socket)
+{
+    const int on = 1;
+    const int seconds = KEEPALIVE_SECONDS;
+    const int probes = KEEPALIVE_PROBES;
+    (void)setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof(seconds));
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof(seconds));
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
+}
+
+static void open_watch(struct tn__exchange *exchange)
+{
+    if (!tn__exchange_open(exchange, "/v3/watch", watch_body(exchange->keeper))) {
+        return;
+    }
+    if (exchange->answer.status == 200) {
+        keep_alive(exchange->node->socket);
+    } else {
+        tn__exchange_refusal(exchange);
+    }
+}
+
+static bool has_blocker(const struct tn__keeper *keeper, const json_t *events)
+{
+    for (size_t i = 0; i < json_array_size(events); i++) {
+        const char *key =
+            tn__json_text(json_object_get(json_array_get(events, i), "kv"), "key", "");
+        for (size_t j = 0; j < keeper->client.durable.turn.watched; j++) {
+            if (strcmp(blocker_key(keeper, j), key) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A cancelled watcher is no final refusal: if the cause lasts, the next read of the queue fails. */
+void tn__exchange_watch_line(struct tn__exchange *exchange)
+{
+    const json_t *line = exchange->answer.json;
+    const json_t *result = json_object_get(line, "result");
+    if (has_blocker(exchange->keeper, json_object_get(result, "events")) ||
+        tn__json_integer(result, "compact_revision") != 0) {
+        exchange->event.kind = TN_LOCK_GOT_DELETED;
+    } else if (result == NULL || tn__json_flag(result, "canceled")) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_UNAVAILABLE, "store",
+                          "%.100s has ended the watch of \"%s\": %.300s", exchange->node->endpoint,
+                          exchange->keeper->name,
+                          result == NULL
+                              ? tn__refusal_message(line)
+                              : tn__json_text(result, "cancel_reason", "it gives no reason"));
+    }
+}
+
+void tn__exchange_durable(struct tn__exchange *exchange)
+{
+    switch (exchange->action->operation) {
+    case TN_LOCK_OP_STATUS:
+        read_status(exchange);
+        break;
+    case TN_LOCK_OP_PUT_KEY:
+        put_key(exchange);
+        break;
+    case TN_LOCK_OP_READ_KEY:
+        read_key(exchange, own_key(exchange->keeper));
+        break;
+    case TN_LOCK_OP_READ_BLOCKER:
+        read_key(exchange, json_string(blocker_key(exchange->keeper, 0)));
+        break;
+    case TN_LOCK_OP_READ_QUEUE:
+        read_queue(exchange);
+        break;
+    case TN_LOCK_OP_OPEN_WATCH:
+        open_watch(exchange);
+        break;
+    default:
+        request_lease(exchange);
+        break;
+    }
+}

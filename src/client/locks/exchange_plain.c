@@ -1,0 +1,237 @@
+/* The requests and the session of a plain lock (api.md): see exchange.h. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/locks/exchange.h"
+#include "client/locks/outer.h"
+#include "locks/lock_words.h"
+
+static bool has_text(const struct tn__exchange *exchange, const char *field, const char *text)
+{
+    return strcmp(tn__json_text(exchange->answer.json, field, ""), text) == 0;
+}
+
+static void decode_grant(struct tn__exchange *exchange)
+{
+    struct tn__keeper *keeper = exchange->keeper;
+    const json_t *grant = exchange->answer.json;
+    const char *table = keeper->options.table;
+    exchange->event.kind = TN_LOCK_GOT_GRANTED;
+    exchange->event.id = tn__json_text(grant, "holding", "");
+    exchange->event.token = (uint64_t)tn__json_number(grant, "token", 0);
+    exchange->event.valid_ns = tn__exchange_time(exchange, "valid_ms");
+    exchange->event.ttl_ns = tn__exchange_time(exchange, "ttl_ms");
+    exchange->event.is_adoptable = tn__json_flag(grant, "adoptable");
+    (void)snprintf(keeper->table, sizeof(keeper->table), "%s",
+                   tn__json_text(grant, "table", table == NULL ? "" : table));
+}
+
+/* False: the table of words has no row for this answer. */
+static bool decode_words(struct tn__exchange *exchange, enum tn__lock_operation operation)
+{
+    const json_t *json = exchange->answer.json;
+    const struct tn__lock_words words = {
+        tn__json_text(json, "event", ""),
+        tn__json_text(json, "error", tn__json_text(json, "reason", ""))};
+    return tn__lock_words_decode(words, operation, &exchange->event);
+}
+
+/* The error of an acquire, as an answer or as the last line of a session. */
+static void decode_failure(struct tn__exchange *exchange)
+{
+    bool is_known = decode_words(exchange, TN_LOCK_OP_ACQUIRE);
+    enum tn__lock_event_kind kind = exchange->event.kind;
+    bool has_ended = kind == TN_LOCK_GOT_NOT_FOUND || kind == TN_LOCK_GOT_ENDING;
+    if (!is_known || kind == TN_LOCK_GOT_UNAVAILABLE ||
+        (has_ended && !exchange->keeper->client.session.may_be_adopted)) {
+        tn__exchange_refusal(exchange);
+    } else if (kind == TN_LOCK_GOT_REFUSED) {
+        tn__exchange_fail(exchange, kind, "undecided", "%s",
+                          tn__refusal_message(exchange->answer.json));
+    }
+}
+
+void tn__exchange_session_line(struct tn__exchange *exchange)
+{
+    const struct tn__caller *caller = exchange->keeper->caller;
+    struct tn__lock_event *event = &exchange->event;
+    (void)decode_words(exchange, TN_LOCK_OP_OPEN_SESSION); /* an unknown line stays OK */
+    if (has_text(exchange, "event", "failed")) {
+        decode_failure(exchange);
+    } else if (event->kind == TN_LOCK_GOT_MOVED) {
+        while (event->successor < caller->nodes_count &&
+               !has_text(exchange, "url", caller->nodes[event->successor].endpoint)) {
+            event->successor++;
+        }
+    } else if (event->kind == TN_LOCK_GOT_QUEUED) {
+        event->id = tn__json_text(exchange->answer.json, "holding", "");
+        event->valid_ns = tn__exchange_time(exchange, "remaining_ms");
+    } else if (event->kind == TN_LOCK_GOT_GRANTED) {
+        decode_grant(exchange);
+    } else if (event->kind == TN_LOCK_GOT_ENDING || event->kind == TN_LOCK_GOT_LOST) {
+        tn__exchange_fail(exchange, event->kind, "", "its server has lost it: %.150s",
+                          tn__json_text(exchange->answer.json, "reason", ""));
+    }
+}
+
+/* NULL: a text is not UTF-8, or out of memory. */
+static json_t *acquire_body(const struct tn__exchange *exchange, bool is_session)
+{
+    const struct tn__keeper_options *options = &exchange->keeper->options;
+    const struct tn__lock_action *action = exchange->action;
+    json_t *body = json_pack("{s:s, s:b, s:I, s:o}", "name", exchange->keeper->name, "session",
+                             is_session, "wait_ms", (json_int_t)(action->wait_ns / TN_MILLISECOND),
+                             "request_id", tn__exchange_request_id(exchange));
+    const char *const texts[][2] = {{"table", options->table},
+                                    {"label", options->label},
+                                    {"adopt", action->id[0] != '\0' ? action->id : NULL}};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (texts[i][1] != NULL) {
+            body = tn__json_merge(body, json_pack("{s:s}", texts[i][0], texts[i][1]));
+        }
+    }
+    if (options->ttl_ns != 0) {
+        json_int_t ttl_ms = (json_int_t)(options->ttl_ns / TN_MILLISECOND);
+        body = tn__json_merge(body, json_pack("{s:I}", "ttl_ms", ttl_ms));
+    }
+    if (options->has_priority) {
+        body = tn__json_merge(body, json_pack("{s:I}", "priority", (json_int_t)options->priority));
+    }
+    return body;
+}
+
+/* False: the event has the failure. */
+static bool log_in_first(struct tn__exchange *exchange)
+{
+    if (!tn__caller_must_log_in_first(exchange->keeper->caller)) {
+        return true;
+    }
+    if (!tn__exchange_log_in(exchange)) {
+        if (exchange->event.kind == TN_LOCK_GOT_OK) {
+            tn__exchange_refusal(exchange);
+        }
+        return false;
+    }
+    json_decref(exchange->answer.json);
+    exchange->answer.json = NULL;
+    return true;
+}
+
+static void acquire(struct tn__exchange *exchange, bool is_session)
+{
+    if (!log_in_first(exchange)) {
+        return;
+    }
+    json_t *body = acquire_body(exchange, is_session);
+    if (body == NULL) {
+        tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "usage",
+                          "--label and --table must be UTF-8");
+        return;
+    }
+    bool is_answered =
+        is_session ? tn__exchange_open(exchange, "/v1/acquire", json_dumps(body, JSON_COMPACT))
+                   : tn__exchange_call(exchange, "/v1/acquire", json_incref(body));
+    json_decref(body);
+    if (is_answered && exchange->answer.status != 200) {
+        decode_failure(exchange);
+    } else if (is_answered && !is_session) {
+        decode_grant(exchange);
+    }
+}
+
+static bool send_renewal(struct tn__exchange *exchange)
+{
+    exchange->node->allows_late = exchange->action->may_be_late;
+    bool is_answered = tn__exchange_call(exchange, "/v1/renew",
+                                         json_pack("{s:s}", "holding", exchange->action->id));
+    exchange->node->allows_late = false;
+    return is_answered;
+}
+
+static bool resume_renewal(struct tn__exchange *exchange)
+{
+    struct tn__http_answer late;
+    int result = tn__http_resume(exchange->node, exchange->action->deadline, &late);
+    exchange->answer = (struct tn__call_answer){.status = late.status, .sent = late.sent};
+    if (result == TN_OK) {
+        exchange->answer.json = json_loadb(late.body, late.body_bytes, 0, NULL);
+        result = json_is_object(exchange->answer.json) ? TN_OK : TN_ERROR_MALFORMED;
+        free(late.body);
+    }
+    return tn__exchange_result(exchange, result);
+}
+
+static void renew(struct tn__exchange *exchange)
+{
+    const struct tn__call_answer *answer = &exchange->answer;
+    if (!(exchange->action->resumes ? resume_renewal : send_renewal)(exchange)) {
+        return;
+    }
+    if (answer->status == 200) {
+        exchange->event.valid_ns = tn__exchange_time(exchange, "valid_ms");
+        exchange->event.is_adoptable = tn__json_flag(answer->json, "adoptable");
+    } else if (answer->status == 404) {
+        exchange->event.kind = TN_LOCK_GOT_NOT_FOUND;
+    } else if (!decode_words(exchange, TN_LOCK_OP_RENEW) ||
+               exchange->event.kind != TN_LOCK_GOT_ENDING) {
+        tn__exchange_fail(exchange,
+                          answer->status >= 500 ? TN_LOCK_GOT_UNAVAILABLE : TN_LOCK_GOT_REFUSED, "",
+                          "%.100s: %.300s", exchange->node->endpoint,
+                          tn__json_text(answer->json, "message", "refuses to renew"));
+    }
+}
+
+static void release(struct tn__exchange *exchange)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
+    const char *id = exchange->action->id;
+    json_t *body = exchange->action->names_lock
+                       ? json_pack("{s:s, s:s, s:s*}", "holding", id, "name", keeper->name, "table",
+                                   keeper->options.table)
+                       : json_pack("{s:s}", "holding", id);
+    if (tn__exchange_call(exchange, "/v1/release", body) && exchange->answer.status != 200) {
+        tn__exchange_refusal(exchange);
+    }
+}
+
+/* An outer lock is compared with the table's name and the token that the server has, because the
+ * first table may go unnamed, and another cluster may know the same name. A move or an adoption
+ * changes the token and the member, so each endpoint of this program identifies the cluster,
+ * too. */
+static void ask_who(struct tn__exchange *exchange)
+{
+    const struct tn__keeper *keeper = exchange->keeper;
+    if (!tn__exchange_get(exchange, "/v1/who?", keeper->options.table)) {
+        return;
+    }
+    const json_t *who = exchange->answer.json;
+    const char *token = tn__json_text(who, "token_text", "");
+    const json_t *lock =
+        tn__outer_find(keeper->outer, keeper->name, tn__json_text(who, "table", NULL));
+    exchange->event.is_in_use = strcmp(tn__json_text(who, "state", "free"), "free") != 0;
+    exchange->event.is_outer =
+        *token != '\0' && strcmp(tn__json_text(lock, "token", ""), token) == 0;
+    for (uint32_t i = 0; i < keeper->caller->nodes_count; i++) {
+        exchange->event.is_outer |=
+            strcmp(tn__json_text(lock, "endpoint", ""), keeper->caller->nodes[i].endpoint) == 0;
+    }
+}
+
+void tn__exchange_plain(struct tn__exchange *exchange)
+{
+    switch (exchange->action->operation) {
+    case TN_LOCK_OP_RENEW:
+        renew(exchange);
+        break;
+    case TN_LOCK_OP_RELEASE:
+        release(exchange);
+        break;
+    case TN_LOCK_OP_WHO:
+        ask_who(exchange);
+        break;
+    default:
+        acquire(exchange, exchange->action->operation == TN_LOCK_OP_OPEN_SESSION);
+        break;
+    }
+}

@@ -1,0 +1,39 @@
+/* A durable lock is a queue of keys in the store, as in etcd (locks/durable_queue.h). This file
+ * reads such a queue through etcd's JSON API. */
+#ifndef TN_CLIENT_QUEUE_H
+#define TN_CLIENT_QUEUE_H
+
+#include "client/calls/fields.h"
+#include "locks/durable_queue.h"
+
+#define TN_QUEUE_MODE_BYTES 24U
+
+struct tn__key_queue {
+    size_t count;
+    json_t *pairs;                  /* an array of etcd's key-value pairs, the oldest first */
+    struct tn__durable_mode *modes; /* the lock mode of each pair, and room for one more */
+};
+
+/* The range of all keys below NAME/. */
+json_t *tn__queue_range(const char *name);
+
+/* Build the range request that reads a lock's queue: all keys below NAME/, the newest first. */
+json_t *tn__queue_request(const char *name);
+
+/* Fill a queue from the response to tn__queue_request(). False: out of memory. Call
+ * tn__queue_close() in both cases. */
+bool tn__queue_open(struct tn__key_queue *queue, const char *name, const json_t *answer);
+void tn__queue_close(struct tn__key_queue *queue);
+
+/* The fencing token of the key at this position in the queue: the revision that created the key. */
+int64_t tn__queue_token(const struct tn__key_queue *queue, size_t position);
+
+/* Each client of a lock has a key below NAME/, whose suffix shows its lock mode: writer, reader or
+ * limited (semaphore). Return that mode for the etcd key-value pair `pair`. A key with any other
+ * suffix has the mode "foreign". `name_bytes` is the length of NAME. */
+struct tn__durable_mode tn__queue_mode(const json_t *pair, size_t name_bytes);
+
+/* Write a lock mode to `text`: "exclusive", "shared", "limit N" or "no lock". Returns `text`. */
+const char *tn__queue_mode_text(char text[TN_QUEUE_MODE_BYTES], struct tn__durable_mode mode);
+
+#endif

@@ -1,0 +1,275 @@
+/* The client and its pool of channels: see client_internal.h. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/numbers.h"
+#include "client/calls/login.h"
+#include "client/locks/outer.h"
+#include "client/public/client_internal.h"
+#include "os/clock.h"
+
+#define IDLE_CHANNELS_MAX 16
+
+struct tn__why tn__why_begin(char *text, size_t size)
+{
+    if (text == NULL || size == 0) {
+        return (struct tn__why){0};
+    }
+    text[0] = '\0';
+    return (struct tn__why){text, size};
+}
+
+int tn__why_fail(struct tn__why why, int error, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(why.text, why.size, format, arguments);
+    va_end(arguments);
+    return error;
+}
+
+int tn__why_shortage(struct tn__why why, int number)
+{
+    return tn__why_fail(why, TN_ERROR_NO_MEMORY, "%s",
+                        number == EMFILE || number == ENFILE
+                            ? "too many open files: raise ulimit -n"
+                        : number == EAGAIN ? "no further thread can be started"
+                                           : "out of memory");
+}
+
+bool tn__client_is_inherited(const struct tn_client *client)
+{
+    return client->process != getpid();
+}
+
+int tn__client_check(const struct tn_client *client, struct tn__why why)
+{
+    if (client == NULL) {
+        return tn__why_fail(why, TN_ERROR_INVALID, "the client is NULL");
+    }
+    if (tn__client_is_inherited(client)) {
+        return tn__why_fail(
+            why, TN_ERROR_CLOSED,
+            "the client belongs to the parent process: open a new one after fork()");
+    }
+    return atomic_load(&client->is_cancelled)
+               ? tn__why_fail(why, TN_ERROR_CANCELLED, "the client was cancelled")
+               : TN_OK;
+}
+
+tn_time tn_client_now(void)
+{
+    return tn__clock_now();
+}
+
+tn_time tn__client_deadline(tn_time timeout_ns)
+{
+    tn_time now = tn__clock_now();
+    return now + tn__smaller(timeout_ns, TN_TIME_NEVER - now);
+}
+
+/* ---- Channels -------------------------------------------------------------------------------- */
+
+static char *copy_login(void *body)
+{
+    return strdup(body);
+}
+
+static void close_channel(struct tn__channel *channel)
+{
+    tn__caller_close(&channel->caller);
+    free(channel);
+}
+
+/* The options are valid, so only memory can be lacking. */
+static struct tn__channel *open_channel(struct tn_client *client)
+{
+    const struct tn__client_options *options = &client->options;
+    char why[TN_HTTP_WHY_BYTES];
+    struct tn__channel *channel = calloc(1, sizeof(*channel));
+    if (channel == NULL) {
+        return NULL;
+    }
+    struct tn__caller *caller = &channel->caller;
+    channel->client = client;
+    caller->timeout = options->timeout;
+    caller->tls = options->tls;
+    caller->on_warning = options->on_warning;
+    caller->data = options->data;
+    caller->user = options->login != NULL ? json_loads(options->login, 0, NULL) : NULL;
+    if ((options->login != NULL && caller->user == NULL) ||
+        tn__caller_open(caller, &options->endpoints, why) != TN_OK) {
+        close_channel(channel);
+        return NULL;
+    }
+    if (caller->user != NULL) {
+        channel->login.make_request = copy_login;
+        channel->login.context = options->login;
+        tn__caller_attach_login(caller, &channel->login);
+    }
+    return channel;
+}
+
+struct tn__channel *tn__channel_take(struct tn_client *client)
+{
+    pthread_mutex_lock(&client->mutex);
+    struct tn__channel *channel = client->idle;
+    if (channel != NULL) {
+        client->idle = channel->next;
+        client->idle_count--;
+    } else {
+        channel = open_channel(client);
+    }
+    if (channel != NULL) {
+        client->references++;
+        channel->shared_endpoint = channel->caller.current = client->current;
+        if (client->token[0] != '\0') {
+            channel->caller.has_logged_in = tn__http_login_keep(&channel->login, client->token);
+        }
+    }
+    pthread_mutex_unlock(&client->mutex);
+    for (uint32_t i = 0; channel != NULL && i < channel->caller.nodes_count; i++) {
+        if (i != channel->caller.current) {
+            tn__http_disconnect(&channel->caller.nodes[i]);
+        }
+    }
+    return channel;
+}
+
+void tn__channel_share(struct tn__channel *channel)
+{
+    struct tn_client *client = channel->client;
+    pthread_mutex_lock(&client->mutex);
+    if (channel->caller.current != channel->shared_endpoint) {
+        client->current = channel->shared_endpoint = channel->caller.current;
+    }
+    if (channel->login.token[0] != '\0') {
+        memcpy(client->token, channel->login.token, strlen(channel->login.token) + 1);
+    }
+    pthread_mutex_unlock(&client->mutex);
+}
+
+static void drop_reference(struct tn_client *client)
+{
+    pthread_mutex_lock(&client->mutex);
+    bool is_last = --client->references == 0;
+    pthread_mutex_unlock(&client->mutex);
+    if (!is_last) {
+        return;
+    }
+    while (client->idle != NULL) {
+        struct tn__channel *channel = client->idle;
+        client->idle = channel->next;
+        close_channel(channel);
+    }
+    if (client->cancel >= 0) {
+        (void)close(client->cancel);
+    }
+    json_decref(client->outer);
+    tn__client_options_free(&client->options);
+    pthread_mutex_destroy(&client->mutex);
+    free(client);
+}
+
+void tn__channel_return(struct tn__channel *channel)
+{
+    struct tn_client *client = channel->client;
+    tn__caller_set_wakes(&channel->caller, -1, -1);
+    tn__channel_share(channel);
+    pthread_mutex_lock(&client->mutex);
+    bool is_kept = client->idle_count < IDLE_CHANNELS_MAX;
+    if (is_kept) {
+        channel->next = client->idle;
+        client->idle = channel;
+        client->idle_count++;
+    }
+    pthread_mutex_unlock(&client->mutex);
+    if (!is_kept) {
+        close_channel(channel);
+    }
+    drop_reference(client);
+}
+
+/* ---- The client ------------------------------------------------------------------------------ */
+
+static int configure(struct tn_client *client, const char *const *options, struct tn__why why)
+{
+    char reason[TN_CALL_MESSAGE_BYTES];
+    struct tn__text text;
+    tn__text_init(&text, reason, sizeof(reason));
+    client->cancel = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (client->cancel < 0) {
+        return tn__why_shortage(why, errno);
+    }
+    int error = tn__client_options_read(&client->options, options, &text);
+    if (error != TN_OK) {
+        return tn__why_fail(why, error, "%s", reason);
+    }
+    errno = 0;
+    client->outer = tn__outer_read();
+    if (client->outer == NULL && errno != ENOMEM) {
+        return tn__why_fail(why, TN_ERROR_INVALID,
+                            "TENURE_LOCK_OUTER was changed: it is for tenure alone; unset it");
+    }
+    client->idle = client->outer != NULL ? open_channel(client) : NULL;
+    if (client->idle == NULL) {
+        return tn__why_shortage(why, ENOMEM);
+    }
+    client->idle_count = 1;
+    for (uint32_t i = 0; i < client->idle->caller.nodes_count; i++) {
+        struct tn__http *node = &client->idle->caller.nodes[i];
+        if (node->secure) { /* all endpoints use the same files */
+            return tn__http_check(node) ? TN_OK : tn__why_fail(why, TN_ERROR_TLS, "%s", node->why);
+        }
+    }
+    return TN_OK;
+}
+
+int tn_client_open(const char *const *options, void (*on_warning)(const char *text, void *data),
+                   void *data, struct tn_client **client, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (client == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the client is NULL");
+    }
+    *client = NULL;
+    struct tn_client *opened = calloc(1, sizeof(*opened));
+    if (opened == NULL) {
+        return tn__why_shortage(reason, ENOMEM);
+    }
+    json_object_seed(0); /* before several threads make their first objects */
+    pthread_mutex_init(&opened->mutex, NULL);
+    opened->references = 1;
+    opened->process = getpid();
+    opened->options.on_warning = on_warning;
+    opened->options.data = data;
+    int error = configure(opened, options, reason);
+    if (error != TN_OK) {
+        drop_reference(opened);
+        return error;
+    }
+    *client = opened;
+    return TN_OK;
+}
+
+/* The write can't fail, so errno stays as it is. */
+void tn_client_cancel(struct tn_client *client)
+{
+    if (client != NULL && !tn__client_is_inherited(client)) {
+        int cancel = client->cancel;
+        atomic_store(&client->is_cancelled, true);
+        (void)eventfd_write(cancel, 1);
+    }
+}
+
+void tn_client_close(struct tn_client *client)
+{
+    if (client != NULL && !tn__client_is_inherited(client)) {
+        drop_reference(client);
+    }
+}

@@ -1,0 +1,84 @@
+/* What the files behind tenure/client.h share.
+ *
+ * Each call, lock and watch takes a *channel* from the client's pool, and uses it alone. So the code
+ * that `tenure` shares with the library needs no mutex. A channel that returns keeps its
+ * connections. Channels pass on the serving endpoint and the login's token through the client. */
+#ifndef TN_CLIENT_CLIENT_INTERNAL_H
+#define TN_CLIENT_CLIENT_INTERNAL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/types.h>
+
+#include <tenure/client.h>
+
+#include "client/public/options.h"
+
+struct tn__channel {
+    struct tn__caller caller;
+    struct tn__http_login login;
+    struct tn_client *client;
+    uint32_t shared_endpoint; /* caller.current when the channel was last taken or shared */
+    struct tn__channel *next; /* in the pool */
+};
+
+struct tn_client {
+    struct tn__client_options options;
+    json_t *outer; /* see outer.h; only read */
+    pid_t process;
+    int cancel; /* an eventfd: readable after `is_cancelled` is set */
+    atomic_bool is_cancelled;
+    _Atomic(tn_time) checked_ttl; /* the longest TTL that was compared with a lease time */
+
+    pthread_mutex_t mutex; /* guards the rest */
+    size_t references;     /* the program's, and one for each channel in use */
+    struct tn__channel *idle;
+    uint32_t idle_count;
+    uint32_t current;
+    char token[TN_HTTP_TOKEN_BYTES_MAX + 1];
+};
+
+/* The caller's buffer for the reason of a failure; `text` may be NULL. */
+struct tn__why {
+    char *text;
+    size_t size;
+};
+
+/* Empties the buffer. */
+struct tn__why tn__why_begin(char *text, size_t size);
+
+/* Write the reason, and return `error`. */
+__attribute__((format(printf, 3, 4))) int tn__why_fail(struct tn__why why, int error,
+                                                       const char *format, ...);
+
+/* The same for TN_ERROR_NO_MEMORY. `number`: the errno of the call that has failed. */
+int tn__why_shortage(struct tn__why why, int number);
+
+/* Is this process a child of the one that has opened the client? */
+bool tn__client_is_inherited(const struct tn_client *client);
+
+/* May a call begin? Errors: TN_ERROR_INVALID, TN_ERROR_CLOSED, TN_ERROR_CANCELLED. */
+int tn__client_check(const struct tn_client *client, struct tn__why why);
+
+/* The end of a time limit that begins now. */
+tn_time tn__client_deadline(tn_time timeout_ns);
+
+/* NULL: out of memory. No descriptor cancels the channel's waits yet. */
+struct tn__channel *tn__channel_take(struct tn_client *client);
+
+/* Let later channels begin with this one's endpoint and token. */
+void tn__channel_share(struct tn__channel *channel);
+
+/* This may free the client. */
+void tn__channel_return(struct tn__channel *channel);
+
+/* Send a request to the store, in as many rounds as `timeout_ns` allows, and log in as needed. Takes
+ * the request's body, for which NULL means out of memory. The caller releases `*answer`, which is
+ * set only on success. Errors: those of tenure/client.h. */
+int tn__channel_request(struct tn__channel *channel, struct tn__call_request request,
+                        tn_time timeout_ns, json_t **answer, struct tn__why why);
+
+/* Decode a pair of etcd's API into one block for free(). NULL: out of memory. */
+struct tn_pair *tn__pair_decode(const json_t *json);
+
+#endif

@@ -1,0 +1,296 @@
+/* Locks: see tenure/client.h.
+ *
+ * The program's thread runs the keeper for the wait and for the release. In between, the lock's own
+ * thread runs it, and publishes each new deadline.
+ *
+ * One timer expires when the work must begin to end. It is the program's descriptor, and also ends
+ * the lock's thread. So the program is woken in time even if that thread hangs.
+ *
+ * Invariant: once `held_until` has passed, it never moves into the future. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "client/public/client_internal.h"
+#include "os/clock.h"
+#include "os/thread.h"
+
+/* A short wait shortens the timeout of its rounds, but not below this. */
+#define ROUND_NS_MIN TN_SECOND
+
+struct tn_lock {
+    struct tn__channel *channel;
+    struct tn__keeper keeper;
+    pthread_t thread;
+    int timer;
+    uint64_t token;
+
+    pthread_mutex_t mutex; /* guards the next two, and the setting of the timer */
+    tn_time held_until;
+    tn_time deadline;
+
+    char texts[]; /* the name, the table and the label */
+};
+
+/* ---- Holding --------------------------------------------------------------------------------- */
+
+static void set_held_until(struct tn_lock *lock, tn_time until)
+{
+    lock->held_until = until;
+    until = tn__larger(until, 1); /* 0 would stop the timer */
+    const struct itimerspec time = {
+        .it_value = {.tv_sec = (time_t)(until / TN_SECOND), .tv_nsec = (long)(until % TN_SECOND)}};
+    int result = timerfd_settime(lock->timer, TFD_TIMER_ABSTIME, &time, NULL);
+    tn_assert(result == 0);
+}
+
+/* False: the lock is no longer held. */
+static bool publish(struct tn_lock *lock)
+{
+    const struct tn__lock_client *client = &lock->keeper.client;
+    pthread_mutex_lock(&lock->mutex);
+    tn_time former = lock->held_until;
+    if (client->state == TN_GRANT_LOST) {
+        lock->deadline = 0;
+        set_held_until(lock, 0);
+    } else if (client->deadline != lock->deadline && tn__clock_now() < former) {
+        lock->deadline = client->deadline;
+        set_held_until(lock, tn__keeper_term_at(&lock->keeper));
+        if (tn__clock_now() >= former) { /* the program may have seen the timer expire */
+            set_held_until(lock, former);
+        }
+    }
+    bool is_held = tn__clock_now() < lock->held_until;
+    pthread_mutex_unlock(&lock->mutex);
+    return is_held;
+}
+
+static void *renew(void *context)
+{
+    struct tn_lock *lock = context;
+    struct tn__keeper *keeper = &lock->keeper;
+    bool has_warned = false;
+    tn__thread_name("tn-lock");
+    while (tn_lock_held(lock, NULL, NULL)) {
+        tn_time next = tn__keeper_tend(keeper, lock->timer);
+        if (!publish(lock)) {
+            break;
+        }
+        tn__channel_share(lock->channel);
+        if (keeper->client.state == TN_GRANT_ENDING && !has_warned) {
+            has_warned = true;
+            tn__caller_warn(keeper->caller, "the lock \"%s\" can't be renewed: %s", keeper->name,
+                            keeper->why);
+        }
+        tn__keeper_sleep(keeper, lock->timer, next);
+    }
+    return NULL;
+}
+
+bool tn_lock_held(struct tn_lock *lock, uint64_t *token, tn_time *deadline)
+{
+    bool is_held = false;
+    tn_time end = 0;
+    if (lock != NULL && !tn__client_is_inherited(lock->channel->client)) {
+        pthread_mutex_lock(&lock->mutex);
+        is_held = tn__clock_now() < lock->held_until;
+        end = lock->deadline;
+        pthread_mutex_unlock(&lock->mutex);
+    }
+    if (token != NULL) {
+        *token = lock != NULL ? lock->token : 0;
+    }
+    if (deadline != NULL) {
+        *deadline = end;
+    }
+    return is_held;
+}
+
+int tn_lock_fd(const struct tn_lock *lock)
+{
+    return lock != NULL ? lock->timer : -1;
+}
+
+/* ---- The wait -------------------------------------------------------------------------------- */
+
+static bool is_cancelled(void *context)
+{
+    const struct tn_client *client = context;
+    return atomic_load(&client->is_cancelled);
+}
+
+/* NULL: out of memory. */
+static struct tn_lock *make_lock(struct tn_client *client, const char *name,
+                                 struct tn__keeper_options options)
+{
+    const char **texts[] = {&name, &options.table, &options.label};
+    size_t bytes = 0;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        bytes += *texts[i] != NULL ? strlen(*texts[i]) + 1 : 0;
+    }
+    struct tn_lock *lock = calloc(1, sizeof(*lock) + bytes);
+    struct tn__channel *channel = lock != NULL ? tn__channel_take(client) : NULL;
+    if (channel == NULL) {
+        free(lock);
+        return NULL;
+    }
+    for (size_t i = 0, at = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (*texts[i] != NULL) {
+            *texts[i] = memcpy(lock->texts + at, *texts[i], strlen(*texts[i]) + 1);
+            at += strlen(*texts[i]) + 1;
+        }
+    }
+    lock->channel = channel;
+    lock->held_until = TN_TIME_NEVER;
+    pthread_mutex_init(&lock->mutex, NULL);
+    tn__keeper_init(&lock->keeper, &channel->caller, name, &options);
+    lock->keeper.hooks = (struct tn__keeper_hooks){.is_cancelled = is_cancelled, .context = client};
+    lock->keeper.wake = client->cancel;
+    lock->keeper.outer = client->outer;
+    return lock;
+}
+
+static void free_lock(struct tn_lock *lock)
+{
+    tn__keeper_close(&lock->keeper);
+    tn__channel_return(lock->channel);
+    if (lock->timer >= 0) {
+        (void)close(lock->timer);
+    }
+    pthread_mutex_destroy(&lock->mutex);
+    free(lock);
+}
+
+static int error_of_wait(const struct tn__keeper *keeper)
+{
+    static const struct {
+        const char *word;
+        int error;
+    } errors[] = {
+        {"held", TN_ERROR_HELD},
+        {"reserved", TN_ERROR_HELD},
+        {"interrupted", TN_ERROR_CANCELLED},
+        {"limit_differs", TN_ERROR_CONFLICT},
+        {"bad_request", TN_ERROR_INVALID},
+        {"usage", TN_ERROR_INVALID},
+        {"margin", TN_ERROR_INVALID},
+        {"memory", TN_ERROR_NO_MEMORY},
+        {"random", TN_ERROR_IO},
+        {"undecided", TN_ERROR_TIMEOUT},
+        {"timeout", TN_ERROR_TIMEOUT},
+    };
+    if (keeper->taken) {
+        return TN_ERROR_HELD;
+    }
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        if (strcmp(errors[i].word, keeper->error) == 0) {
+            return errors[i].error;
+        }
+    }
+    return keeper->is_refused ? TN_ERROR_DENIED : TN_ERROR_TIMEOUT;
+}
+
+static int acquire(struct tn_lock *lock, tn_time timeout_ns, struct tn__why why)
+{
+    struct tn_client *client = lock->channel->client;
+    struct tn__keeper *keeper = &lock->keeper;
+    lock->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+    if (lock->timer < 0) {
+        return tn__why_shortage(why, errno);
+    }
+    /* The warning of a long TTL costs a request, so it is not repeated for each lock. */
+    bool checks_ttl = client->options.on_warning != NULL && !keeper->options.is_durable &&
+                      keeper->options.ttl_ns > atomic_load(&client->checked_ttl);
+    keeper->has_checked_ttl = !checks_ttl;
+    if (!tn__keeper_lock(keeper,
+                         timeout_ns == 0 ? TN_KEEPER_ONCE : tn__client_deadline(timeout_ns))) {
+        return tn__why_fail(why, error_of_wait(keeper), "%s", keeper->why);
+    }
+    if (checks_ttl) {
+        atomic_store(&client->checked_ttl, keeper->options.ttl_ns);
+    }
+    lock->token = keeper->client.token;
+    (void)publish(lock);
+    tn__channel_share(lock->channel);
+    if (tn__thread_start(&lock->thread, renew, lock) != TN_OK) {
+        tn__keeper_release(keeper);
+        return tn__why_shortage(why, EAGAIN);
+    }
+    return TN_OK;
+}
+
+int tn_client_lock(struct tn_client *client, const char *name, const char *const *options,
+                   tn_time timeout_ns, struct tn_lock **lock, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (lock == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the lock is NULL");
+    }
+    *lock = NULL;
+    int error = tn__client_check(client, reason);
+    if (error != TN_OK) {
+        return error;
+    }
+    char complaint[TN_HTTP_WHY_BYTES];
+    struct tn__text text;
+    tn_time round_ns = timeout_ns == 0 ? TN_TIME_NEVER : tn__larger(timeout_ns, ROUND_NS_MIN);
+    struct tn__keeper_options parsed = {.timeout_ns =
+                                            tn__smaller(client->options.timeout, round_ns),
+                                        .wait_ns = timeout_ns == TN_TIME_NEVER ? 0 : timeout_ns,
+                                        .limits_tries = true};
+    tn__text_init(&text, complaint, sizeof(complaint));
+    if (!tn__lock_options_read(&parsed, name, options, &text)) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "%s", complaint);
+    }
+    struct tn_lock *made = make_lock(client, name, parsed);
+    if (made == NULL) {
+        return tn__why_shortage(reason, ENOMEM);
+    }
+    error = acquire(made, timeout_ns, reason);
+    if (error != TN_OK) {
+        free_lock(made);
+        return error;
+    }
+    *lock = made;
+    return TN_OK;
+}
+
+/* ---- The release ----------------------------------------------------------------------------- */
+
+int tn_lock_close(struct tn_lock *lock, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (lock == NULL) {
+        return TN_OK;
+    }
+    if (tn__client_is_inherited(lock->channel->client)) {
+        return tn__client_check(lock->channel->client, reason);
+    }
+    pthread_mutex_lock(&lock->mutex);
+    bool was_held = tn__clock_now() < lock->held_until;
+    set_held_until(lock, 0);
+    pthread_mutex_unlock(&lock->mutex);
+    pthread_join(lock->thread, NULL);
+
+    struct tn__keeper *keeper = &lock->keeper;
+    int error = TN_OK;
+    was_held = was_held && keeper->client.state != TN_GRANT_LOST;
+    tn__caller_set_wakes(keeper->caller, -1, -1);
+    tn__keeper_release(keeper);
+    if (!was_held) {
+        error = tn__why_fail(reason, TN_ERROR_NOT_OWNER, "the lock \"%s\" could not be kept: %s",
+                             keeper->name, tn__keeper_fault(keeper).text);
+    } else if (!keeper->is_released) {
+        error = tn__why_fail(
+            reason, TN_ERROR_UNKNOWN,
+            "no member has confirmed the release of \"%s\": it may stay locked until it expires",
+            keeper->name);
+    }
+    free_lock(lock);
+    return error;
+}

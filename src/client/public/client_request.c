@@ -1,0 +1,174 @@
+/* A request to the store, repeated in rounds (caller.h) until its time limit: see
+ * client_internal.h. A write is repeated only while it is known to have had no effect. */
+#include <errno.h>
+#include <string.h>
+
+#include "base/numbers.h"
+#include "client/calls/causes.h"
+#include "client/calls/login.h"
+#include "client/public/client_internal.h"
+#include "os/clock.h"
+
+#define PAUSE_NS_MIN (50 * TN_MILLISECOND)
+#define PAUSE_NS_MAX TN_SECOND
+
+/* The result of one round. TN_ERROR_TIMEOUT means that another round may succeed. */
+struct outcome {
+    int error;
+    struct tn__call_answer answer;
+    char text[TN_CALL_MESSAGE_BYTES];
+};
+
+static int error_of_refusal(const struct tn__call_answer *answer)
+{
+    switch (tn__reason_of(answer->json)) {
+    case TN_REFUSED_COMPACTED:
+        return TN_ERROR_COMPACTED;
+    case TN_REFUSED_TOO_LARGE:
+        return TN_ERROR_TOO_LARGE;
+    case TN_REFUSED_NO_SPACE:
+    case TN_REFUSED_CORRUPT:
+        return TN_ERROR_DENIED; /* until an operator acts */
+    default:
+        break;
+    }
+    if (answer->status == 413) {
+        return TN_ERROR_TOO_LARGE;
+    }
+    return tn__verdict_of(TN_OK, answer->status, answer->json) == TN_ANSWER_FINAL
+               ? TN_ERROR_DENIED
+               : TN_ERROR_TIMEOUT;
+}
+
+/* The request's body is borrowed. */
+static void send_round(struct tn__caller *caller, const struct tn__call_request *request,
+                       struct outcome *outcome)
+{
+    struct tn__call_failure failure;
+    struct tn__call_answer *answer = &outcome->answer;
+    struct tn__text text;
+    tn__text_init(&text, outcome->text, sizeof(outcome->text));
+    json_decref(answer->json);
+    json_incref(request->body);
+    if (!tn__caller_send(caller, request, answer, &failure)) {
+        outcome->error = TN_ERROR_TIMEOUT;
+        tn__text_add(&text, "%s", failure.why);
+    } else if (tn__is_refusal(answer->status, answer->json)) {
+        outcome->error = error_of_refusal(answer);
+        tn__text_add(&text, "%s: %s", caller->nodes[caller->current].endpoint,
+                     tn__refusal_message(answer->json));
+    } else {
+        outcome->error = TN_OK;
+    }
+    if (request->is_once && failure.may_be_done) {
+        outcome->error = TN_ERROR_UNKNOWN;
+        tn__text_add(&text, ". " TN_CALL_MAY_BE_DONE);
+        tn__http_disconnect(&caller->nodes[caller->current]);
+        (void)tn__caller_pass_over(caller); /* an isolated member would take the next write, too */
+    }
+}
+
+/* False: `outcome` has the failure. */
+static bool log_in(struct tn__caller *caller, tn_time end, struct outcome *outcome)
+{
+    if (caller->user == NULL || caller->has_logged_in) {
+        return true;
+    }
+    const struct tn__call_request request = {
+        .method = "POST", .path = TN_HTTP_LOGIN_PATH, .body = caller->user, .end = end};
+    caller->tls.login->token[0] = '\0';
+    send_round(caller, &request, outcome);
+    const char *token = tn__json_text(outcome->answer.json, "token", NULL);
+    caller->has_logged_in = token != NULL ? tn__http_login_keep(caller->tls.login, token)
+                                          : tn__login_is_needless(outcome->answer.json);
+    if (!caller->has_logged_in && outcome->error == TN_OK) {
+        outcome->error =
+            tn__why_fail((struct tn__why){outcome->text, sizeof(outcome->text)}, TN_ERROR_DENIED,
+                         "the server answers the login without a usable token");
+    }
+    return caller->has_logged_in;
+}
+
+/* The second attempt is for authentication that was turned on, or changed, since the login. */
+static void send_logged_in(struct tn__caller *caller, const struct tn__call_request *request,
+                           struct outcome *outcome)
+{
+    for (int attempt = 0; attempt < 2 && log_in(caller, request->end, outcome); attempt++) {
+        send_round(caller, request, outcome);
+        enum tn__answer_reason reason = tn__reason_of(outcome->answer.json);
+        if (caller->user == NULL ||
+            (reason != TN_REFUSED_NO_USER && reason != TN_REFUSED_OLD_TOKEN)) {
+            return;
+        }
+        caller->has_logged_in = false;
+    }
+}
+
+/* The search for the cause must end with the round. */
+static void explain_denial(struct tn__caller *caller, tn_time end, struct outcome *outcome)
+{
+    const char *message = tn__refusal_message(outcome->answer.json);
+    enum tn__answer_reason reason = tn__reason_of(outcome->answer.json);
+    tn_time timeout = caller->timeout;
+    caller->timeout = end - tn__smaller(end, tn__clock_now());
+    if (reason == TN_REFUSED_NO_USER) {
+        (void)snprintf(outcome->text, sizeof(outcome->text),
+                       "%.300s. Authentication is on: give the option user", message);
+    }
+    if (reason == TN_REFUSED_NO_SPACE) {
+        tn__caller_explain_no_space(caller, message, outcome->text);
+    } else if (reason == TN_REFUSED_DENIED || reason == TN_REFUSED_NO_USER) {
+        tn__caller_explain_denial(caller, message, outcome->text);
+    }
+    caller->timeout = timeout;
+}
+
+static void repeat_rounds(struct tn__caller *caller, struct tn__call_request *request,
+                          tn_time timeout_ns, struct outcome *outcome)
+{
+    char warned[sizeof(outcome->text)] = "";
+    tn_time end = tn__client_deadline(timeout_ns != 0 ? timeout_ns : caller->timeout);
+    for (tn_time pause = PAUSE_NS_MIN;; pause = tn__smaller(2 * pause, PAUSE_NS_MAX)) {
+        request->end = tn__smaller(end, tn__clock_now() + caller->timeout);
+        send_logged_in(caller, request, outcome);
+        if (outcome->error != TN_ERROR_TIMEOUT) {
+            return;
+        }
+        /* A write with almost no time would end with an unknown outcome. */
+        tn_time next = tn__clock_now() + pause;
+        bool is_last = timeout_ns == 0 || next + PAUSE_NS_MIN > end;
+        if (!tn__caller_pause(caller, timeout_ns == 0 ? 0 : is_last ? end : next)) {
+            outcome->error = TN_ERROR_CANCELLED;
+            (void)snprintf(outcome->text, sizeof(outcome->text), "the client was cancelled");
+            return;
+        }
+        if (is_last) {
+            return;
+        }
+        if (strcmp(warned, outcome->text) != 0) {
+            memcpy(warned, outcome->text, sizeof(warned));
+            tn__caller_warn(caller, "%s; trying again", warned);
+        }
+    }
+}
+
+int tn__channel_request(struct tn__channel *channel, struct tn__call_request request,
+                        tn_time timeout_ns, json_t **answer, struct tn__why why)
+{
+    struct outcome outcome = {0};
+    if (request.body == NULL) {
+        return tn__why_shortage(why, ENOMEM);
+    }
+    request.method = "POST";
+    repeat_rounds(&channel->caller, &request, timeout_ns, &outcome);
+    json_decref(request.body);
+    if (outcome.error == TN_OK) {
+        *answer = outcome.answer.json;
+        return TN_OK;
+    }
+    if (outcome.error == TN_ERROR_DENIED) {
+        explain_denial(&channel->caller, request.end, &outcome);
+    }
+    json_decref(outcome.answer.json);
+    return tn__why_fail(why, outcome.error, "%s", outcome.text);
+}

@@ -1,0 +1,328 @@
+/* Watches: see tenure/client.h.
+ *
+ * The watch's thread lists the keys and follows their changes (key_watch.h). So a failover goes on
+ * between two calls of the program, however short their time limits are.
+ *
+ * The thread hands over one *batch* at a time: a page of the list, a message with changes, or an
+ * error. It waits until the program has read all of it, which bounds the memory. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "client/keys/key_watch.h"
+#include "client/keys/pages.h"
+#include "client/public/client_internal.h"
+#include "os/clock.h"
+#include "os/thread.h"
+
+#define RESTART_NS (500 * TN_MILLISECOND)
+
+struct batch {
+    int error;
+    enum tn_watch_kind kind;
+    json_t *items; /* PUT: pairs, or events of etcd's API; borrowed from the thread */
+    size_t read_count;
+    int64_t revision; /* LIST_BEGIN, LIST_END */
+};
+
+struct tn_watch {
+    struct tn__channel *channel;
+    struct tn__key_watch stream;
+    pthread_t thread;
+    int stop;                        /* an eventfd: readable after `is_closing` is set */
+    int ready;                       /* an eventfd: readable while `has_batch` */
+    char why[TN_CALL_MESSAGE_BYTES]; /* of the batch's error */
+
+    pthread_mutex_t mutex; /* guards the next three */
+    bool is_closing;
+    bool has_batch;
+    struct batch batch;
+    pthread_cond_t changed;
+
+    struct tn_pair *pair; /* has the bytes of `event` */
+    struct tn_watch_event event;
+};
+
+/* ---- The thread ------------------------------------------------------------------------------ */
+
+static struct tn__why why_of(struct tn_watch *watch)
+{
+    return (struct tn__why){watch->why, sizeof(watch->why)};
+}
+
+/* Returns when the batch is read. Errors: TN_ERROR_CANCELLED, if the watch is being closed. */
+static int deliver(struct tn_watch *watch, struct batch batch)
+{
+    pthread_mutex_lock(&watch->mutex);
+    watch->batch = batch;
+    watch->has_batch = true;
+    (void)eventfd_write(watch->ready, 1);
+    while (watch->has_batch && !watch->is_closing) {
+        pthread_cond_wait(&watch->changed, &watch->mutex);
+    }
+    int error = watch->is_closing ? TN_ERROR_CANCELLED : TN_OK;
+    pthread_mutex_unlock(&watch->mutex);
+    return error;
+}
+
+static int deliver_items(struct tn_watch *watch, json_t *items)
+{
+    const struct batch batch = {.kind = TN_WATCH_PUT, .items = items};
+    return json_array_size(items) > 0 ? deliver(watch, batch) : TN_OK;
+}
+
+static int read_range(struct tn_watch *watch, json_t *body, json_t **answer)
+{
+    const struct tn__call_request request = {.path = "/v3/kv/range", .body = body};
+    return tn__channel_request(watch->channel, request, TN_TIME_NEVER, answer, why_of(watch));
+}
+
+/* Deliver a page, and make `page` the next one. After the last, its limit is 0. */
+static int list_page(struct tn_watch *watch, struct tn__page *page)
+{
+    struct tn__call_answer answer = {0};
+    if (!tn__page_try(&watch->channel->caller, page, &answer)) {
+        int error = read_range(watch, tn__page_request(page), &answer.json);
+        if (error != TN_OK) {
+            return error;
+        }
+    }
+    json_t *pairs = json_object_get(answer.json, "kvs");
+    free(page->after.at);
+    page->after = tn__json_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
+    page->limit = tn__json_flag(answer.json, "more") ? tn__page_next_limit(page, answer.json) : 0;
+    int error = page->after.at != NULL ? deliver_items(watch, pairs)
+                                       : tn__why_shortage(why_of(watch), ENOMEM);
+    json_decref(answer.json);
+    return error;
+}
+
+static int list_keys(struct tn_watch *watch, int64_t revision)
+{
+    struct tn__page page = {
+        .range = watch->stream.range, .revision = revision, .limit = TN_PAGE_PAIRS_FIRST};
+    int error = deliver(watch, (struct batch){.kind = TN_WATCH_LIST_BEGIN, .revision = revision});
+    while (error == TN_OK && page.limit > 0) {
+        error = list_page(watch, &page);
+    }
+    free(page.after.at);
+    watch->stream.next = revision + 1;
+    return error != TN_OK
+               ? error
+               : deliver(watch, (struct batch){.kind = TN_WATCH_LIST_END, .revision = revision});
+}
+
+/* Errors: also TN_ERROR_CLOSED, if the stream has ended and may be opened again. */
+static int take_message(struct tn_watch *watch, const json_t *message)
+{
+    const json_t *result = json_object_get(message, "result");
+    long long compacted = tn__json_integer(result, "compact_revision");
+    if (compacted > 0) {
+        return tn__why_fail(
+            why_of(watch), TN_ERROR_COMPACTED,
+            "the watch is at revision %lld, but changes before revision %lld are no longer stored",
+            (long long)watch->stream.next, compacted);
+    }
+    if (result != NULL && !tn__json_flag(result, "canceled")) {
+        return deliver_items(watch, json_object_get(result, "events"));
+    }
+    return tn__why_fail(why_of(watch), TN_ERROR_CLOSED, "%s",
+                        message == NULL
+                            ? watch->stream.why
+                            : tn__json_text(result, "cancel_reason", tn__refusal_message(message)));
+}
+
+/* The first read waits for a member that serves, logs in, and shows whether a refusal is final. */
+static int follow(struct tn_watch *watch)
+{
+    json_t *answer = NULL;
+    json_t *count =
+        tn__json_merge(json_pack("{s:b}", "count_only", 1), json_incref(watch->stream.range));
+    int error = read_range(watch, count, &answer);
+    tn__channel_share(watch->channel);
+    if (error == TN_OK && watch->stream.next == 0) {
+        error = list_keys(watch, tn__json_revision(answer));
+    }
+    json_decref(answer);
+    while (error == TN_OK) {
+        json_t *message = tn__key_watch_read(&watch->stream);
+        error = take_message(watch, message);
+        json_decref(message);
+    }
+    tn__key_watch_disconnect(&watch->stream);
+    return error;
+}
+
+/* A final error is never taken from the batch, so its delivery lasts until the close. */
+static void *run(void *context)
+{
+    struct tn_watch *watch = context;
+    const struct tn__caller *caller = &watch->channel->caller;
+    tn__thread_name("tn-watch");
+    for (;;) {
+        int error = follow(watch);
+        if (error == TN_ERROR_CLOSED && tn__caller_pause(caller, tn__clock_now() + RESTART_NS)) {
+            tn__caller_warn(caller, "the watch was interrupted: %s; trying again", watch->why);
+            continue;
+        }
+        error = error == TN_ERROR_CLOSED ? TN_ERROR_CANCELLED : error;
+        if (deliver(watch, (struct batch){.error = error}) != TN_OK) {
+            return NULL;
+        }
+        watch->stream.next = 0; /* after a compaction */
+    }
+}
+
+/* ---- The program ----------------------------------------------------------------------------- */
+
+static void free_watch(struct tn_watch *watch)
+{
+    if (watch->channel != NULL) {
+        tn__channel_return(watch->channel);
+    }
+    if (watch->stop >= 0) {
+        (void)close(watch->stop);
+    }
+    if (watch->ready >= 0) {
+        (void)close(watch->ready);
+    }
+    json_decref(watch->stream.range);
+    pthread_cond_destroy(&watch->changed);
+    pthread_mutex_destroy(&watch->mutex);
+    free(watch->pair);
+    free(watch);
+}
+
+/* Returns 0, or the errno of what is lacking. */
+static int start(struct tn_watch *watch, struct tn_client *client)
+{
+    pthread_mutex_init(&watch->mutex, NULL);
+    pthread_cond_init(&watch->changed, NULL);
+    watch->stop = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    watch->ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (watch->stop < 0 || watch->ready < 0) {
+        return EMFILE;
+    }
+    watch->channel = tn__channel_take(client);
+    if (watch->channel == NULL || watch->stream.range == NULL) {
+        return ENOMEM;
+    }
+    watch->stream.caller = &watch->channel->caller;
+    watch->stream.silence_ns = client->options.timeout;
+    watch->stream.end = TN_TIME_NEVER;
+    tn__caller_set_wakes(watch->stream.caller, watch->stop, client->cancel);
+    return tn__thread_start(&watch->thread, run, watch) == TN_OK ? 0 : EAGAIN;
+}
+
+int tn_client_watch(struct tn_client *client, const char *key, bool is_prefix, int64_t revision,
+                    struct tn_watch **watch, char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (watch == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the pointer for the watch is NULL");
+    }
+    *watch = NULL;
+    if (key == NULL || (*key == '\0' && !is_prefix)) {
+        return tn__why_fail(reason, TN_ERROR_INVALID, "the key is empty or NULL");
+    }
+    if (revision < 0) {
+        return tn__why_fail(reason, TN_ERROR_INVALID,
+                            "the revision is negative: give 0 to begin with the present keys");
+    }
+    int error = tn__client_check(client, reason);
+    if (error != TN_OK) {
+        return error;
+    }
+    struct tn_watch *made = calloc(1, sizeof(*made));
+    if (made == NULL) {
+        return tn__why_shortage(reason, ENOMEM);
+    }
+    made->stream.range = tn__json_range(key, strlen(key), is_prefix);
+    made->stream.next = revision;
+    int shortage = start(made, client);
+    if (shortage != 0) {
+        free_watch(made);
+        return tn__why_shortage(reason, shortage);
+    }
+    *watch = made;
+    return TN_OK;
+}
+
+/* Make `event` from the next item of the batch. */
+static int read_item(struct tn_watch *watch, struct tn__why why)
+{
+    struct batch *batch = &watch->batch;
+    if (batch->error != TN_OK) {
+        return tn__why_fail(why, batch->error, "%s", watch->why);
+    }
+    const json_t *item = json_array_get(batch->items, batch->read_count);
+    const json_t *changed = json_object_get(item, "kv");
+    free(watch->pair);
+    watch->pair = tn__pair_decode(changed != NULL ? changed : item);
+    if (watch->pair == NULL) {
+        return tn__why_shortage(why, ENOMEM);
+    }
+    bool is_deleted = strcmp(tn__json_text(item, "type", ""), "DELETE") == 0;
+    watch->event =
+        (struct tn_watch_event){is_deleted ? TN_WATCH_DELETE : batch->kind, *watch->pair};
+    if (item == NULL) {
+        watch->event.pair.revision = batch->revision;
+    }
+    batch->read_count++;
+    return TN_OK;
+}
+
+int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns, const struct tn_watch_event **event,
+                  char *why, size_t why_size)
+{
+    struct tn__why reason = tn__why_begin(why, why_size);
+    if (watch == NULL || event == NULL) {
+        return tn__why_fail(reason, TN_ERROR_INVALID,
+                            "the watch or the pointer for its event is NULL");
+    }
+    *event = NULL;
+    const struct tn_client *client = watch->channel->client;
+    if (!tn__client_is_inherited(client)) {
+        (void)tn__http_await(watch->ready, client->cancel, tn__client_deadline(timeout_ns));
+    }
+    int error = tn__client_check(client, reason);
+    if (error != TN_OK) {
+        return error;
+    }
+    pthread_mutex_lock(&watch->mutex);
+    error = watch->has_batch
+                ? read_item(watch, reason)
+                : tn__why_fail(reason, TN_ERROR_TIMEOUT, "no event has come within the time limit");
+    if (error == TN_ERROR_COMPACTED ||
+        (error == TN_OK && watch->batch.read_count >= json_array_size(watch->batch.items))) {
+        eventfd_t count;
+        (void)eventfd_read(watch->ready, &count);
+        watch->has_batch = false;
+        pthread_cond_signal(&watch->changed);
+    }
+    pthread_mutex_unlock(&watch->mutex);
+    *event = error == TN_OK ? &watch->event : NULL;
+    return error;
+}
+
+int tn_watch_fd(const struct tn_watch *watch)
+{
+    return watch != NULL ? watch->ready : -1;
+}
+
+void tn_watch_close(struct tn_watch *watch)
+{
+    if (watch == NULL || tn__client_is_inherited(watch->channel->client)) {
+        return;
+    }
+    pthread_mutex_lock(&watch->mutex);
+    watch->is_closing = true;
+    pthread_cond_signal(&watch->changed);
+    pthread_mutex_unlock(&watch->mutex);
+    (void)eventfd_write(watch->stop, 1);
+    pthread_join(watch->thread, NULL);
+    free_watch(watch);
+}
