@@ -141,7 +141,7 @@ static uint32_t requested(const struct judged_requests *requests)
 }
 
 /* In etcd's API, a new member has the id of its reservation. If it is admitted again before it has
- * joined, its successor gets that id. So a MemberRemove that is on its way removes the successor. */
+ * joined, its successor gets that id. So a MemberRemove in flight removes the successor. */
 static void note_aliases(struct tn__members_judge *judge, const struct tn__roster *roster)
 {
     const struct tn__roster *former = &judge->roster;

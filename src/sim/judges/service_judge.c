@@ -237,7 +237,9 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
     note_lost_leader(judge);
     struct tn__judged_call *call = &judge->calls[sight->word];
     const struct tn__world_service *host = tn__world_service(judge->world, sight->process);
-    call->is_lost |= host != NULL && host->has_flipped_bit && parcel->kind == TN_PARCEL_MESSAGE;
+    /* The result of a command may be an error, which comes without a message. */
+    bool has_result = parcel->kind == TN_PARCEL_MESSAGE || call->digest != 0;
+    call->is_lost |= host != NULL && host->has_flipped_bit && has_result;
     if (parcel->kind == TN_PARCEL_GONE || call->is_lost) {
         return;
     }
