@@ -234,12 +234,34 @@ static bool note_outage(struct tn__service *service, const struct tn__standing *
     return has_lapsed && status->tenure != 0;
 }
 
+/*
+ * A leader whose lease is stretched (Q6) stays in office through a pause that would otherwise
+ * cause an election. No client could renew meanwhile, so that is an outage, too (Y13). The age
+ * query overwrites none of this leader's renewals, because its own ages take part.
+ */
+static void note_leader_pause(struct tn__service *service, const struct tn__standing *former)
+{
+    struct tn__etcd_age_query *query = &service->renewals.survey;
+    const struct tn__standing *status = &service->renewals.status;
+    tn_time gap_ns = tn__larger(service->options.election_ns, POLL_GAP_NS);
+    bool has_stayed = status->version != 0 && status->version == former->version;
+    if (!has_stayed || service->now <= query->polled_at + gap_ns || !is_sure(service)) {
+        return;
+    }
+    query->outage_at = tn__smaller(query->outage_at, query->polled_at);
+    if (query->state == TN_AGE_QUERY_IDLE) {
+        tn__kv_begin_survey(service->kv, status->committed);
+        enter_age_query_state(service, TN_AGE_QUERY_ASKS_VOTERS);
+    }
+}
+
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former)
 {
     struct tn__etcd_age_query *query = &service->renewals.survey;
     const struct tn__standing *status = &service->renewals.status;
     bool has_loaded = status->loads != former->loads;
     bool has_other_voters = !are_same_voters(&status->voters, &former->voters);
+    note_leader_pause(service, former);
     bool is_led_again = note_outage(service, former);
     if (has_loaded) { /* Y9 */
         query->has_finished = false;

@@ -310,6 +310,20 @@ static void Y13_a_member_that_was_paused_has_seen_no_leader(void **state)
     expect_end_in_time();
 }
 
+/* The leader's lease is stretched, so it outlasts the pause. */
+static void Y13_a_long_pause_of_the_leader_does_not_count(void **state)
+{
+    (void)state;
+    pass(TTL - 2);
+    world.now += 3 * TN_SECOND;
+    world.promised_until += 3 * TN_SECOND;
+    for (uint32_t i = A; i < MEMBERS; i++) {
+        world.members[i].stage.now += 3 * TN_SECOND;
+    }
+    settle();
+    expect_end_in_time();
+}
+
 /* B has the leader's lease, but its record is not committed, so it takes no renewal. Its store has
  * no lease at first, so its age query needs no reply. */
 static void Y13_an_outage_lasts_until_the_owner_is_ready(void **state)
@@ -372,6 +386,7 @@ int main(void)
         STORY(Y13_time_without_a_leader_does_not_count),
         STORY(Y13_the_leader_after_next_knows_that_too),
         STORY(Y13_a_member_that_was_paused_has_seen_no_leader),
+        STORY(Y13_a_long_pause_of_the_leader_does_not_count),
         STORY(Y13_an_outage_lasts_until_the_owner_is_ready),
         STORY(Y13_the_outage_of_a_restarted_member_dates_from_its_age_query),
     };
