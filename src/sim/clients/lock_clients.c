@@ -50,7 +50,6 @@ void tn__lock_take_time(struct tn__lock_clients *clients, struct tn__hostile_cli
     tn_time now = clients->world->now;
     if (client->until <= now) {
         client->use = ++clients->uses_count;
-        client->used_since = now;
         client->forced_until = 0;
     }
     client->until = until > client->until ? until : client->until;

@@ -43,7 +43,6 @@ struct tn__hostile_client {
     bool adopts;                  /* its last acquire is an adoption */
     uint64_t use; /* a number for its present unbroken use of a lock, unique among all clients */
     struct tn__lock_id forced; /* its last lock that an operator's request has reached */
-    tn_time used_since;        /* real: the beginning of `use` */
     tn_time forced_until;      /* real: the end of `use` that an operator was promised; 0: none */
 };
 

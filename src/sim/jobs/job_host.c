@@ -315,7 +315,6 @@ static void guard_command(struct tn__job *job)
     if (!job->is_running) {
         return;
     }
-    job->expires_at = real_time(job, client->deadline);
     tn__job_judge_alone(job);
     tn_time kill_at = real_time(job, client->deadline - client->margin / 2);
     if (job->plan.is_detached) { /* its user stops before the lock expires */

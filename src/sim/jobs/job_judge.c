@@ -13,21 +13,10 @@ static bool may_run_together(const struct tn__job *one, const struct tn__job *ot
     return one->plan.mode.kind != TN_DURABLE_WRITER && one->plan.mode.kind == other->plan.mode.kind;
 }
 
-/* The time of a plain lock is exact only to one step of each clock that has measured it: the
- * owner's, and that of a member which has forwarded the request. A detached job has no margin to
- * cover that. The hostile clients subtract the same steps. */
-static tn_time claim_end(const struct tn__job *job)
-{
-    return job->plan.is_detached && !job->plan.is_durable
-               ? job->expires_at - 2 * job->jobs->locks->options.granularity
-               : TN_TIME_NEVER;
-}
-
 /* A durable holder learns of the loss of its key only with its next renewal. */
 static bool has_claim(const struct tn__job *job)
 {
-    return job->is_running && !(job->plan.is_durable && job->has_lost_key) &&
-           job->jobs->world->now < claim_end(job);
+    return job->is_running && !(job->plan.is_durable && job->has_lost_key);
 }
 
 void tn__job_judge_alone(const struct tn__job *job)
@@ -43,8 +32,7 @@ void tn__job_judge_alone(const struct tn__job *job)
     /* The hostile clients make no check for a durable lock. */
     for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX && !job->plan.is_durable; i++) {
         const struct tn__hostile_client *other = &jobs->locks->clients[i];
-        is_alone &= (char)('x' + other->name) != *TN_JOBS_LOCK ||
-                    other->until <= jobs->world->now || other->used_since >= claim_end(job);
+        is_alone &= (char)('x' + other->name) != *TN_JOBS_LOCK || other->until <= jobs->world->now;
     }
     if (!is_alone || (job->plan.mode.limit != 0 && limited_count > job->plan.mode.limit)) {
         tn__world_object(jobs->world, TN_WORLD_NONE, "job.alone",

@@ -286,9 +286,7 @@ static bool try_stale_server(const struct kinds_trial *trial)
         tn__faults_leave_to_witnesses(trial->faults, plans[1].first, 2 * FAULT_NS)) {
         tn__job_start(trial->second, &plans[1]);
         trial->world->bad_links |= 1U << plans[1].first;
-        tn__world_show_fault(trial->world, plans[1].first, "reaches only witnesses");
         pass_time(trial, 2 * FAULT_NS);
-        tn__world_show_fault(trial->world, plans[1].first, "ends");
         trial->world->bad_links &= ~(1U << plans[1].first);
         (void)demand(trial, !trial->second->is_unchecked, "job.check",
                      "a witness calls a working store stalled");

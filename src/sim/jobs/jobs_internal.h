@@ -78,13 +78,12 @@ struct tn__job {
     struct tn__lock_endpoints endpoints;
     struct tn__lock_client client;
 
-    bool is_active;     /* the program has not ended */
-    bool is_running;    /* its command runs */
-    bool has_run;       /* under this lock */
-    bool has_lost_key;  /* an operator has sent its deletion, or the revocation of its lease */
-    bool is_unchecked;  /* it has warned of that */
-    tn_time ends_at;    /* real: its command ends by itself, or has ended */
-    tn_time expires_at; /* real: the deadline of its lock, while its command runs */
+    bool is_active;    /* the program has not ended */
+    bool is_running;   /* its command runs */
+    bool has_run;      /* under this lock */
+    bool has_lost_key; /* an operator has sent its deletion, or the revocation of its lease */
+    bool is_unchecked; /* it has warned of that */
+    tn_time ends_at;   /* real: its command ends by itself, or has ended */
     struct tn__world_plan timer;
     struct tn__world_plan end;
 

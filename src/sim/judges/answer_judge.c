@@ -43,12 +43,11 @@ static bool allows_ignorance(const struct tn__answer_judge *judge, const struct 
 
 /* ---- Pending changes ------------------------------------------------------------------------- */
 
-/* The end of a partition starts a short wait, for the first reports. */
 static bool is_overdue(const struct tn__answer_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__members_truth *truth = judge->truth;
     return tn__truth_is_quiet(truth, WAIT_NS_MAX + 2 * truth->notice_ns) &&
-           sight->real >= truth->faulted_at + truth->notice_ns && !allows_ignorance(judge, sight);
+           !allows_ignorance(judge, sight);
 }
 
 /* Does the obstacle ask an operator to start a member, or to have it open a group, although that

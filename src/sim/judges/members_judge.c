@@ -19,9 +19,6 @@ struct tn__members_judge {
     struct tn__roster roster; /* the newest member list that any process has learned */
     struct judged_requests removals;
     struct judged_requests promotions;
-    uint32_t dismissed; /* the members that may leave without an order */
-    /* By id: the earlier members that may have had the same id in etcd's API. */
-    uint32_t aliases[TN_TRUTH_IDS_MAX + 1];
     uint32_t learners; /* the members that were added as learners */
     /* The id of the cluster's only member. The id is kept while the cluster has two members, and
      * reset to 0 when it has more. If the cluster shrinks to one member with a different id, the
@@ -140,34 +137,11 @@ static uint32_t requested(const struct judged_requests *requests)
     return members;
 }
 
-/* In etcd's API, a new member has the id of its reservation. If it is admitted again before it has
- * joined, its successor gets that id. So a MemberRemove in flight removes the successor. */
-static void note_aliases(struct tn__members_judge *judge, const struct tn__roster *roster)
-{
-    const struct tn__roster *former = &judge->roster;
-    uint32_t joining = tn__truth_ids(former, ~(former->voters | former->ready | former->leaving));
-    for (uint32_t i = 0; i < roster->count; i++) {
-        if (roster->ids[i] > former->last_id && judge->world->options.service.has_operator != 0) {
-            judge->aliases[roster->ids[i]] =
-                joining & tn__truth_ids(roster, tn__roster_namesakes(roster, i));
-        }
-    }
-}
-
-static uint32_t find_removable(const struct tn__members_judge *judge)
-{
-    uint32_t named = requested(&judge->removals);
-    for (tn_node_id id = 1; id <= TN_TRUTH_IDS_MAX; id++) {
-        named |= (judge->aliases[id] & named) != 0 ? tn__truth_bit(id) : 0;
-    }
-    return named | judge->dismissed;
-}
-
 static void judge_unrequested_changes(struct tn__members_judge *judge,
                                       const struct tn__sight *sight)
 {
     const struct tn__roster *roster = sight->roster;
-    uint32_t leave = tn__truth_ids(roster, roster->leaving) & ~find_removable(judge);
+    uint32_t leave = tn__truth_ids(roster, roster->leaving) & ~requested(&judge->removals);
     uint32_t vote = tn__truth_ids(roster, roster->voters | roster->wanted) & judge->learners &
                     ~requested(&judge->promotions);
     if (leave != 0) {
@@ -206,7 +180,6 @@ static void see_members(struct tn__members_judge *judge, const struct tn__sight 
     if (roster->version <= former->version) {
         return;
     }
-    note_aliases(judge, roster);
     judge_unrequested_changes(judge, sight);
     judge_list(judge, sight);
     count_if(judge, TN_CHANGE_HELD, (roster->held & ~former->held) != 0);
@@ -240,7 +213,7 @@ static void see(void *context, const struct tn__sight *sight)
     } else if (sight->kind == TN_SIGHT_ORDERED) {
         see_ordered(judge, sight);
     } else if (sight->kind == TN_SIGHT_DISMISSED) {
-        judge->dismissed |= tn__truth_bit((tn_node_id)sight->word);
+        judge->removals.counts[sight->word]++;
     } else if (sight->kind == TN_SIGHT_STARTED && process->calling == TN_CALLING_LEARNER) {
         judge->learners |= tn__truth_bit(process->id);
     }

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "kv/kv_snapshot.h"
-#include "lease/quorum.h"
 #include "sim/judges/service_judge_internal.h"
 
 /* The service's timeout for a membership change or a leader transfer. */
@@ -87,29 +86,9 @@ void tn__judge_move(struct tn__service_judge *judge, struct tn__judged_call *cal
 
 /* ---- Status and health ----------------------------------------------------------------------- */
 
-/* A restarted member learns the leader from the next renewal of its lease. That needs a majority
- * whose restart wait is over, which takes several lease times after a stretched lease (Q6). */
-static bool could_renew_lead(const struct tn__service_judge *judge)
-{
-    const struct tn__world *world = judge->world;
-    tn_member_set voters = 0;
-    tn_member_set waiting = 0;
-    for (uint32_t i = 0; i < world->nodes_count; i++) {
-        if (tn__world_runs(world, i)) {
-            struct tn_lease_status status;
-            tn_time now = tn__world_local(world, i);
-            tn_lease_status(world->processes[i].lease, now, &status);
-            voters = i == judge->leader ? status.voters : voters;
-            waiting |= now < status.restart_wait_end ? tn__member_bit(status.self) : 0;
-        }
-    }
-    return voters != 0 && tn__quorum_reached(voters & ~waiting, voters);
-}
-
 static bool was_steady(const struct tn__service_judge *judge, const struct tn__judged_call *call)
 {
-    return call->sent_at >= judge->steady_at && !tn__judged_is_at_faulty_member(call) &&
-           could_renew_lead(judge);
+    return call->sent_at >= judge->steady_at && !tn__judged_is_at_faulty_member(call);
 }
 
 void tn__judge_status(struct tn__service_judge *judge, struct tn__judged_call *call,
@@ -124,7 +103,8 @@ void tn__judge_status(struct tn__service_judge *judge, struct tn__judged_call *c
         CALL_BREAKS("cluster", "slots %" PRIu64 " and %" PRIu64 " are not those of the member",
                     status->raft_applied_index, status->raft_index);
     } else if (was_steady(judge, call) && leader != 0 && status->leader != leader) {
-        CALL_BREAKS("cluster", "it does not name process %u as the leader", judge->leader);
+        CALL_BREAKS(status->leader == 0 ? "no_leader" : "cluster",
+                    "it does not name process %u as the leader", judge->leader);
     }
     COUNT_SERVED(STATUS);
 }

@@ -174,7 +174,6 @@ struct tn__judged_lease {
 struct tn__judged_outage {
     tn_time from;
     tn_time to;
-    uint64_t version; /* of the leader before it */
 };
 
 /* The key that a Lock or Campaign call has created. `revision` is the key's create_revision. */

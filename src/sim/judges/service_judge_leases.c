@@ -270,16 +270,10 @@ void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time
 {
     tn_time now = judge->world->now;
     if (version == 0 && (judge->leader_version != 0 || judge->outages_count == 0)) {
-        APPEND(judge->outages, judge->outages_count,
-               (struct tn__judged_outage){.from = now, .version = judge->leader_version});
+        APPEND(judge->outages, judge->outages_count, (struct tn__judged_outage){.from = now});
     }
     if (version == 0) {
         judge->outages[judge->outages_count - 1].to = now;
-    } else if (judge->outages_count > 0 &&
-               judge->outages[judge->outages_count - 1].version == version) {
-        /* The leader has only paused within its lease, which is no outage (Y13). With a stretched
-         * lease (Q6), such a pause can be longer than an election timeout. */
-        judge->outages_count--;
     }
     /* A member may measure a longer outage (time without a leader) than this checker does. `edges`
      * bounds the difference. A member dates the outage from the last sign of the old leader that it
