@@ -5,7 +5,11 @@ foreach(source IN LISTS example_sources)
     get_filename_component(stem ${source} NAME_WE)
     add_executable(example_${stem} ${source})
     set_target_properties(example_${stem} PROPERTIES OUTPUT_NAME ${stem})
-    target_link_libraries(example_${stem} PRIVATE tenure_static)
+    if(stem STREQUAL standby)
+        target_link_libraries(example_${stem} PRIVATE tenure_client_static)
+    else()
+        target_link_libraries(example_${stem} PRIVATE tenure_static)
+    endif()
 endforeach()
 
 # examples/upgrade: two versions of one program.

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""The same situations for `tenure lock` and for Python, each with a plain and a durable lock.
+"""The same situations for `tenure lock`, Python and the C client, with plain and durable locks.
 
-A trial is a generator. It runs once for each of the four clients, in step, on one cluster. Where
-it yields a function, such as a fault, that is called once for all four. A bare `yield` only lets
+A trial is a generator. It runs once for each of the six clients, in step, on one cluster. Where
+it yields a function, such as a fault, that is called once for all six. A bare `yield` only lets
 the others catch up. Arguments select the trials or clients whose names contain them.
 """
+# needs: program_tenured program_tenure client_job
 # timeout: 400
 import contextlib
 import copy
@@ -81,6 +82,18 @@ class Tool(Job):
 
     def status(self):
         return self.process.poll()
+
+
+class Library(Tool):
+    """tenure/client.h, by client_job.c."""
+
+    def start(self, name, is_durable, wait, environment, log):
+        table = environment.get("TENURE_TABLE")
+        return cluster.start(
+            [cluster.BUILD / "tests/client_job", name, str(-1 if wait is None else wait),
+             f"label={self.label}", *([f"table={table}"] if table else []),
+             *(["durable", f"ttl={LEASE}s"] if is_durable else [])],
+            env=environment, stdout=log, stderr=log)
 
 
 class Python(Job):
@@ -244,7 +257,10 @@ def a_dead_endpoint_is_tried_once(lock, members):
         yield outlast_lease
         holder.stop()
         assert count_connections() == 0
-        if lock.client is Python:  # only its programs take several locks
+        if lock.client is Library:  # unlike the tool, a program takes several locks
+            lock.hold(at=endpoints, TN_LOCKS_BEFORE="3", TENURE_TIMEOUT="2s").stop()
+            assert count_connections() == 1
+        if lock.client is Python:
             client = tenure.Client(endpoints, timeout=2)
             for take in [client.lock, client.durable_lock][::-1 if lock.is_durable else 1] * 2:
                 with take(lock.name):
@@ -424,7 +440,7 @@ TRIALS = [
     a_loss_names_the_lack_of_a_quorum,
     a_renewed_certificate_keeps_the_lock,
 ]
-CLIENTS = [Tool, Python]
+CLIENTS = [Tool, Python, Library]
 
 
 def run_in_step(trial, locks, members):

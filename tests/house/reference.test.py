@@ -31,6 +31,7 @@ missing = [name for name in exported if f"{name} (" not in text and name not in 
 suite.check("each_function_is_there", len(exported) > 50 and not missing, missing)
 for kind, words in (("file", "Your state machine in tenure's simulator"),
                     ("function", "Add the regular file at path"),
+                    ("client_function", "May the work under the lock go on?"),
                     ("field", "members that have joined"),
                     ("class", "A value or an error")):
     suite.check(f"the_comment_of_a_{kind}_is_there", words in text)

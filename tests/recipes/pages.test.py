@@ -20,6 +20,7 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "usage",  # tests/cluster/report.test.py and screen.test.py
     "data_differs",  # tests/cluster/data_differs.test.py
     "export",  # tests/install/tutorial.test.py
+    "c_client",  # tests/cluster/client_guide.test.py
     "patroni",  # make patroni
     "kubernetes",  # make kubernetes
     "embedding", "cpp", "event_loop",  # tests/install
