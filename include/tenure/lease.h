@@ -46,7 +46,9 @@ struct tn_lease_table_options {
         tn_time restart_wait_ns;
         tn_time quarantine_ns; /* its former name */
     };
-    tn_time renew_ns;       /* time from one renewal to the next, below D_P. [D_P / 3] */
+    /* The time from one renewal to the next, below D_P. For a lock of a client of the client port,
+     * it is at most D_P / 3. [D_P / 3] */
+    tn_time renew_ns;
     tn_time resend_ns;      /* send a message again without an answer after this. [D_P / 16] */
     tn_time back_off_ns;    /* the largest random wait before a retry. [D_P / 20] */
     tn_time hand_over_ns;   /* H3: least time between hand-overs by priority. [10 * D_P] */

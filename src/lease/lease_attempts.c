@@ -26,7 +26,7 @@ static void wait_for_renewal(struct tn__lease_turn *turn, uint32_t table,
     tn_time deadline = contender->proposer.lease_deadline;
     tn_time before = contender->is_stretched != 0
                          ? tn__lease_chosen_time(place, contender) - place->options.renew_ns
-                         : tn__lease_renew_before_ns(turn->lease, table);
+                         : tn__lease_renew_before_ns(turn->lease, table, contender->serves_locks);
     tn__lease_table_place(place, contender, TN__CONTENDER_RENEWING,
                           deadline - tn__smaller(before, deadline));
 }

@@ -98,10 +98,11 @@ tn_time tn__lease_rival_attempt_ns(const struct tn_lease *lease, uint32_t table)
 }
 
 /* A renewal takes two round trips, and is to be complete after `renew_ns`. */
-tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table)
+tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table, bool is_lock)
 {
     const struct tn_lease_table_options *options = used_options(lease, table);
-    return options->proposer_ns - options->renew_ns + 2 * tn__lease_majority_trip(lease);
+    tn_time renew_ns = tn__smaller(options->renew_ns, options->proposer_ns / (is_lock ? 3 : 1));
+    return options->proposer_ns - renew_ns + 2 * tn__lease_majority_trip(lease);
 }
 
 /* ---- Lease times that are too short ---------------------------------------------------------- */

@@ -46,8 +46,9 @@ tn_time tn__lease_head_start_ns(const struct tn_lease *lease, uint32_t table);
 /* H8: from another member's Prepare until its Accept is overdue at all members. */
 tn_time tn__lease_rival_attempt_ns(const struct tn_lease *lease, uint32_t table);
 
-/* P1: how long before the end of a lease its renewal begins. */
-tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table);
+/* P1: how long before the end of a lease its renewal begins. H11: a client leaves a member that
+ * grants little time, so the lease of a lock is renewed after a third of its time at the latest. */
+tn_time tn__lease_renew_before_ns(const struct tn_lease *lease, uint32_t table, bool is_lock);
 
 /* Is a lease of this time too short to be kept over this round trip? */
 bool tn__lease_is_too_short(tn_time lease_ns, tn_time trip_ns);

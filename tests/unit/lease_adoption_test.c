@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/numbers.h"
 #include "lease/lease_adoption.h"
 #include "lease/lease_locks.h"
 #include "lease/lease_machine.h"
@@ -84,6 +85,32 @@ static void assert_gone(struct lease_world *world, uint64_t tag)
     world_run(world, world->now);
     assert_false(world_owns(world, ADOPTER, NAME));
     assert_int_equal(world_last(world, ADOPTER, TN_NOTICE_FAILED)->reason, TN__REASON_GONE);
+}
+
+static tn_time least_time_left(uint64_t tag)
+{
+    static const struct tn_lease_table_options table = {
+        .proposer_ns = D_P, .renew_ns = D_P / 2, .names_max = 64};
+    struct lease_world *world = world_new(3, &table, true);
+    use_tags(world);
+    submit(world, OWNER, TN_REQUEST_ACQUIRE, tag);
+    tn_time least = D_P;
+    for (int second = 0; second < 20; second++) {
+        world_run(world, world->now + TN_SECOND);
+        const struct tn_notice *renewed = world_last(world, OWNER, TN_NOTICE_RENEWED);
+        const struct tn_notice *last =
+            renewed != NULL ? renewed : world_last(world, OWNER, TN_NOTICE_OPENED);
+        least = tn__smaller(least, last->deadline - world->now);
+    }
+    world_free(world);
+    return least;
+}
+
+static void H11_a_lock_is_renewed_after_a_third_even_if_its_table_says_later(void **state)
+{
+    (void)state;
+    assert_in_range(least_time_left(TAG), D_P / 3 * 2, D_P);
+    assert_in_range(least_time_left(0), D_P / 2, D_P / 3 * 2 - 1); /* a program's lease */
 }
 
 static void H12_a_member_adopts_the_lock_of_a_crashed_one(void **state)
@@ -366,6 +393,7 @@ static void H12_an_answer_after_the_deadline_starts_no_second_round(void **state
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(H11_a_lock_is_renewed_after_a_third_even_if_its_table_says_later),
         cmocka_unit_test(H12_a_member_adopts_the_lock_of_a_crashed_one),
         cmocka_unit_test(H11_an_adoption_repeats_lost_messages_without_backing_off),
         cmocka_unit_test(H12_neither_another_lock_nor_a_free_name_is_adopted),
