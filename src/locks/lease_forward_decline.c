@@ -30,8 +30,8 @@ struct tn__span tn__forward_decline(uint8_t bytes[TN_FORWARD_NOTE_BYTES_MAX], st
         return (struct tn__span){0};
     }
     if (request.operation == TN_FORWARD_STALL && has_store) {
-        return (struct tn__span){
-            0}; /* it is a witness, and can't ask the members that it reaches */
+        /* This is a witness, and it can't ask the members that it reaches. */
+        return (struct tn__span){0};
     }
     if (request.operation == TN_FORWARD_QUERY && leases != NULL) {
         const struct tn__forward_reply report =

@@ -149,8 +149,8 @@ void tn__replica_keep_deadline(const struct tn__replica *replica, uint32_t group
     }
     replica->world.tenure(replica->world.context, group, 0, 0); /* first: see latest.h */
     const struct tn_lease_view view = tn__replica_view_lease(led, now, &unused);
-    bool is_relied_on = tn__latest_has_deadlines(led->latest) ||
-                        (led->stop.phase == TN_STOP_KEEPS_LEAD && group != replica->members.group);
+    bool is_relied_on =
+        tn__latest_has_deadlines(led->latest) || led->stop.phase == TN_STOP_KEEPS_LEAD;
     if (view.owned != 0 && is_relied_on) {
         request->not_before = view.deadline;
     }

@@ -9,8 +9,8 @@
  * world keeps giving it all events, and keeps the executors running.
  *
  * Each group that it leads is drained and handed over (replica_release.h). In KEEPS_LEAD, the
- * lead of a program's group is kept until its deadline (P6), or until the program asks for a
- * hand-over. Meanwhile the member commits the values of the others.
+ * lead is kept until its deadline (P6), or until the program asks for a hand-over or closes the
+ * node. Meanwhile the member commits the values of the others.
  *
  * Then it sends CLOSING to all members. Each recalls its forwards (N9) and answers, in this order
  * and on one connection. So when all have answered, each has been sent the fate of its forwards.
