@@ -418,7 +418,8 @@ TN_SIZED int tn_node_open(struct tn_node **node, const struct tn_node_options *o
  * voting, and callbacks and state machines still run.
  *
  * NULL stops no node. So that a signal also ends tn_node_open(), let the handler first set the
- * variable that the option `stop_flag` names. The handler must not use a node that is closed:
+ * variable that the option `stop_flag` names. The handler must not use a node that is closed. So
+ * block the signal in all of your threads but the one that closes the node, and write:
  *
  *     if (!stopping) {
  *         stopping = 1;

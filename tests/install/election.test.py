@@ -35,7 +35,8 @@ class Election:
         commands = re.search(r"(?s)```\n(cc elect\.c .*?)```", page)[1]
         commands = re.sub(r":710\d", lambda _: f":{cluster.free_ports(1)[0]}", commands)
         with open(self.folder / "output", "a") as output:
-            self.shell = cluster.start(["bash", "-c", f"{commands}jobs -p >pids; wait"],
+            commands += "jobs -p >pids; wait -n; echo $? >status; wait"
+            self.shell = cluster.start(["bash", "-c", commands],
                                        cwd=self.folder, stdout=output, stderr=output,
                                        start_new_session=True)
         self.first = None
@@ -63,6 +64,11 @@ class Election:
         has_next = self.first and cluster.wait_for(lambda: self.leader() not in (None, self.first))
         suite.check(f"{self.path}: another process takes over", has_next, self.output())
 
+    def check_clean_stop(self):
+        path = self.folder / "status"
+        status = cluster.wait_for(lambda: path.exists() and path.read_text())
+        suite.check(f"{self.path}: SIGTERM ends the leader with status 0", status == "0\n", status)
+
     def check_errors(self):
         for words, cause in ((["--peers", "a"], "--peers"), (["--data-dir", "elect.c"], "elect.c"),
                              (["--peer", "a"], "--peer is not an option")):
@@ -79,6 +85,7 @@ def main():
         for election in elections:
             election.check_next_leader()
             election.check_errors()
+        guide.check_clean_stop()
         tokens = [int(token) for token in re.findall(r"token (\d+)", guide.output())]
         suite.check("the next leader has a higher token", tokens and 0 < tokens[0] < tokens[-1],
                     tokens)
