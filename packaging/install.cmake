@@ -21,9 +21,10 @@ list(JOIN tn_link_path " " TN_LINK_PATH)
 # What a user of a static library links, for the files of CMake and of pkg-config.
 list(JOIN tn_modules " " TN_MODULES)
 list(JOIN tn_node_modules " " TN_NODE_MODULES)
-list(TRANSFORM tn_library_folders PREPEND -L OUTPUT_VARIABLE TN_OTHER_LIBS)
-list(APPEND TN_OTHER_LIBS -lhttp_parser -lcrypt -lpthread -lm)
-list(JOIN TN_OTHER_LIBS " " TN_OTHER_LIBS)
+list(TRANSFORM tn_library_folders PREPEND -L OUTPUT_VARIABLE TN_CLIENT_LIBS)
+list(APPEND TN_CLIENT_LIBS -lhttp_parser -lpthread)
+list(JOIN TN_CLIENT_LIBS " " TN_CLIENT_LIBS)
+set(TN_OTHER_LIBS "${TN_CLIENT_LIBS} -lcrypt -lm")
 
 # tn_install(NAME part): NAME_shared as tenure::<part>, and NAME_static as tenure::<part>_static.
 # Each static library has an export set of its own, because it needs the libraries below it.
@@ -44,6 +45,7 @@ function(tn_install name part)
 endfunction()
 tn_install(tenure tenure)
 tn_install(tenure_node node)
+tn_install(tenure_client client)
 set_target_properties(tenure_sim_shared PROPERTIES EXPORT_NAME sim)
 install(TARGETS tenure_sim_shared EXPORT tenureTargets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(DIRECTORY include/tenure DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
@@ -61,7 +63,7 @@ install(EXPORT tenureTargets NAMESPACE tenure:: DESTINATION ${package_dir})
 
 # pkg-config: the prefix is where the file lies, less the path from the prefix to it.
 file(RELATIVE_PATH TN_PREFIX_FROM_PKGCONFIG /p/${CMAKE_INSTALL_LIBDIR}/pkgconfig /p)
-foreach(name tenure tenure-static tenure-node tenure-node-static tenure-sim)
+foreach(name tenure tenure-static tenure-node tenure-node-static tenure-client tenure-sim)
     configure_file(${packaging}/${name}.pc.in ${configured}/${name}.pc @ONLY)
     install(FILES ${configured}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 endforeach()

@@ -2,7 +2,7 @@
 # The shared library shows what packaging/libtenure.map lists, what include/tenure declares, and
 # nothing else.
 # build: plain
-# needs: tenure_shared tenure_node_shared tenure_sim_shared
+# needs: tenure_shared tenure_node_shared tenure_client_shared tenure_sim_shared
 cd "$TN_SOURCE_DIR" || exit 1
 scratch=$TMPDIR
 failed=0
@@ -28,17 +28,28 @@ has_the_list() {
 report 1 $? are_those_of_the_list
 
 # Each declaration is TN_EXPORT <type> <name>(...; the name is the word before the first bracket.
-cc -E -P -DTN_FIRST_SYMBOLS -DTENURE_EXPORT_H -Iinclude include/tenure/tenure.h | tr '\n' ' ' |
-    grep -oE 'TN_EXPORT [^(;]*\(' | sed 's/ *($//; s/.*[ *]//' |
-    LC_ALL=C sort -u >"$scratch/declared"
+declared_in() {
+    cc -E -P -DTN_FIRST_SYMBOLS -DTENURE_EXPORT_H -Iinclude "include/tenure/$1" | tr '\n' ' ' |
+        grep -oE 'TN_EXPORT [^(;]*\(' | sed 's/ *($//; s/.*[ *]//' | LC_ALL=C sort -u
+}
+declared_in tenure.h >"$scratch/declared"
 sed 's/@@.*//' "$scratch/listed" | LC_ALL=C sort | diff "$scratch/declared" - >"$scratch/said"
 report 2 $? are_declared_and_what_is_declared_exists
 
 # libtenure-sim has a copy of the core, which must not take the place of libtenure's.
-sed -n 's/^ *\(tn_.*\);/\1/p' packaging/libtenure-sim.map | LC_ALL=C sort >"$scratch/listed"
-nm -D --defined-only --format=posix "$TN_BUILD_DIR/lib/libtenure-sim.so" |
-    sed -n 's/^\([^T][^ @]*\).*/\1/p' | LC_ALL=C sort | diff "$scratch/listed" - >"$scratch/said"
+has_its_list() {
+    sed -n 's/^ *\(tn_.*\);/\1/p' "packaging/$1.map" | LC_ALL=C sort >"$scratch/listed"
+    nm -D --defined-only --format=posix "$TN_BUILD_DIR/lib/$1.so" |
+        sed -n 's/^\([^T][^ @]*\).*/\1/p' | LC_ALL=C sort | diff "$scratch/listed" -
+}
+has_its_list libtenure-sim >"$scratch/said"
 report 3 $? of_the_simulator_are_those_of_its_list
 
-echo 1..3
+has_its_list libtenure-client >"$scratch/said"
+report 4 $? of_the_client_are_those_of_its_list
+
+declared_in client.h | diff - "$scratch/listed" >"$scratch/said"
+report 5 $? of_the_client_are_those_of_its_header
+
+echo 1..5
 exit $failed

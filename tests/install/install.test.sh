@@ -223,5 +223,6 @@ check gives_a_test_in_the_simulator simulator_by_pkg_config
 check gives_a_program_in_cxx_without_the_simulator cxx_by_pkg_config
 check gives_both_programs_by_cmake cmake_package
 check gives_the_node_alone "$TN_SOURCE_DIR/tests/install/part.py" node "$prefix"
+check gives_the_client_alone "$TN_SOURCE_DIR/tests/install/part.py" client "$prefix"
 echo "1..$count"
 exit $((failed > 0))

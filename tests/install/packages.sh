@@ -87,8 +87,8 @@ upgrades() {
             rm -r "$folder/next/tree" || return 1
     done
     write_settings && apart -i "$folder"/next/*.deb && dpkg-query --admindir="$root/var/lib/dpkg" \
-        -W -f '${Version} ${db:Status-Status}\n' tenure libtenure{0,-node0,-sim0,-dev} |
-        grep -c '+next installed$' | grep -x 5
+        -W -f '${Version} ${db:Status-Status}\n' tenure libtenure{0,-node0,-client0,-sim0,-dev} |
+        grep -c '+next installed$' | grep -x 6
 }
 
 # README.md, "Try it", without the ports of this machine.
@@ -118,7 +118,7 @@ depends_only_on() { # depends_only_on PACKAGE PATTERN, beside the C library and 
 }
 
 removes() {
-    apart --purge tenure libtenure{0,-node0,-sim0,-dev} &&
+    apart --purge tenure libtenure{0,-node0,-client0,-sim0,-dev} &&
         ! find "$root" -not -type d -path '*tenure*' | grep .
 }
 
@@ -167,6 +167,7 @@ check have_commented_settings has_commented_settings
 check run_the_first_example example_runs
 check give_a_library_that_links library_links
 check have_a_node_without_the_server depends_only_on libtenure-node0 'uv|uring'
+check have_a_client_without_a_node depends_only_on libtenure-client0 'jansson|http-parser'
 check upgrade upgrades
 check keep_edited_settings settings_are_kept
 check run_the_example_after_the_upgrade example_runs

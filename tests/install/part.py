@@ -23,7 +23,7 @@ from repository import SOURCE, run  # noqa: E402
 HEADERS = {"uv": "uv.h", "uring": "liburing.h", "jansson": "jansson.h", "nghttp2": "nghttp2",
            "http_parser": "http_parser.h", "xxhash": "xxhash.h", "yaml": "yaml.h", "z": "zlib.h",
            "crypt": "crypt.h", "cares": "ares.h", "mimalloc": "mimalloc.h"}
-NEEDS = {"node": {"uv", "uring"}}
+NEEDS = {"node": {"uv", "uring"}, "client": {"jansson", "http_parser"}}
 NAMESPACE = ["unshare", "--map-root-user", "--mount"]
 suite = tap.Suite()
 
@@ -77,6 +77,20 @@ def elect(programs):
     suite.check("a_config_file_needs_the_whole_library", status == 1 and "-ltenure " in said, said)
 
 
+def stand_by(programs):
+    members = cluster.Cluster(1, flags=["--bootstrap"], scratch=SCRATCH)
+    members.start(0)
+    environment = cluster.environment(TENURE_ENDPOINTS=members.endpoint(0))
+    for one in programs:
+        log = SCRATCH / f"{one.name}.log"
+        with open(log, "w") as output:
+            process = cluster.start([one], env=environment, stdout=output, stderr=output)
+        is_active = cluster.wait_for(lambda: "the settings are complete" in log.read_text())
+        process.terminate()
+        suite.check(f"{one.name}_gets_the_lock_and_stops",
+                    is_active and process.wait(cluster.PATIENCE) == 0, log.read_text())
+
+
 def by_pkg_config():
     folder = next(pathlib.Path(ORIGIN).rglob("pkgconfig"))
     flags = must("pkg-config", "--cflags", "--libs", f"tenure-{PART}",
@@ -93,7 +107,9 @@ def main():
     else:
         suite.skip("the_other_packages_are_hidden", "it needs namespaces")
     shutil.copy(SOURCE / "tests/install/part/CMakeLists.txt", SCRATCH)
-    text = re.search(r"(?s)```c\n(.*?)```", (SOURCE / "README.md").read_text())[1]
+    page, try_programs = {"node": ("README.md", elect),
+                          "client": ("docs/guides/c_client.md", stand_by)}[PART]
+    text = re.search(r"(?s)```c\n(.*?)```", (SOURCE / page).read_text())[1]
     (SCRATCH / "main.c").write_text(text)
     must("cmake", "-B", "build", "-G", "Ninja", f"-DPART={PART}",
          f"-DURL={ORIGIN}" if IS_URL else f"-DCMAKE_PREFIX_PATH={ORIGIN}")
@@ -109,7 +125,7 @@ def main():
     for program in programs:
         foreign = foreign_libraries(program)
         suite.check(f"{program.name}_needs_no_other_library", not foreign, foreign)
-    elect(programs)
+    try_programs(programs)
 
 
 PART, ORIGIN = sys.argv[1:]

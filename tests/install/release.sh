@@ -69,7 +69,7 @@ each_library_of_the_packages_works_alone() {
     for package in "$release"/*.deb; do
         dpkg-deb -x "$package" all || return 1
     done
-    "$here/part.py" node "$folder/all/usr"
+    "$here/part.py" node "$folder/all/usr" && "$here/part.py" client "$folder/all/usr"
 }
 
 programs_of_the_image_run_the_readme() {

@@ -99,6 +99,7 @@ def main(scratch):
     if sys.argv[1:] == ["--build"]:
         try_programs(scratch / "fetched")
         try_part("node", url)
+        try_part("client", url)
 
 
 with tempfile.TemporaryDirectory(prefix="subproject-") as folder:
