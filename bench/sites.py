@@ -162,7 +162,7 @@ ROWS = (
     Row("linearizable read at another member", 80, read_elsewhere, 0),
     Row("linearizable read at another member", 200, read_elsewhere, 1),
     Row("lock and unlock at another member", 80, lock_elsewhere, 2),
-    Row("the same with a durable lock", 80, durable_lock_elsewhere, 5),
+    Row("the same with a durable lock", 80, durable_lock_elsewhere, 4),
     Row("put at the leader, just after a member with a reader has frozen", 80,
         put_beside_frozen_reader, 1 + 4),
     Row("from the freeze of the leader until a put succeeds", 160, pause_after_freeze,
