@@ -177,6 +177,8 @@ static int error_of_wait(const struct tn__keeper *keeper)
         {"interrupted", TN_ERROR_CANCELLED},
         {"limit_differs", TN_ERROR_CONFLICT},
         {"bad_request", TN_ERROR_INVALID},
+        {"not_found", TN_ERROR_INVALID}, /* the table */
+        {"too_large", TN_ERROR_INVALID}, /* the label */
         {"usage", TN_ERROR_INVALID},
         {"margin", TN_ERROR_INVALID},
         {"memory", TN_ERROR_NO_MEMORY},
