@@ -114,6 +114,19 @@ def test_full_btrfs_with_a_snapshot():
                     wait_for(lambda: "no space left to overwrite" in server.log(0)), server.log(0))
 
 
+def test_room_for_a_checkpoint():
+    """With 20 MiB left, a checkpoint is due early. It needs its 40 MiB and a segment of 32."""
+    with server_on("-t", "tmpfs", "-o", "size=400m", "none") as (server, disk):
+        if server is None:
+            return suite.skip("room_for_a_checkpoint", "no tmpfs can be mounted")
+        assert all(put(server, 1 << 20) for _ in range(40)), server.log(0)
+        size = shutil.disk_usage(disk).used + (20 << 20)
+        hosts.must(["mount", "-o", f"remount,size={size}", str(disk)])
+        suite.check("a_member_says_how_much_room_its_checkpoint_needs", wait_for(
+            lambda: put(server, 1) and "It needs about 73 MiB of free space" in server.log(0)),
+            server.log(0))
+
+
 def test_inodes():
     with server_on("-t", "tmpfs", "-o", "size=200m,nr_inodes=200", "none") as (server, disk):
         if server is None:
@@ -169,6 +182,7 @@ def main():
     test_backups()
     test_full_btrfs()
     test_full_btrfs_with_a_snapshot()
+    test_room_for_a_checkpoint()
     test_inodes()
 
 
