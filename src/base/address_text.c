@@ -61,6 +61,9 @@ int tn__address_parse(struct tn__address *address, const char *text, char *why, 
     if (tn__address_is_unix(text)) {
         return refuse(text, "only clients can use a unix socket", why, why_size);
     }
+    if (strstr(text, "://") != NULL) {
+        return refuse(text, "its scheme is unknown or not allowed here", why, why_size);
+    }
     const char *colon = strrchr(text, ':');
     if (colon == NULL) {
         return refuse(text, "the port is missing", why, why_size);

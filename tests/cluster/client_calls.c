@@ -162,9 +162,11 @@ static int count_descriptors(void)
 static void bad_options(void)
 {
     static const char *const of_client[][2] = {
-        {"colour=red", "colour"},   {"endpoints=", "endpoints"}, {"endpoints=a:b", "endpoints"},
-        {"timeout", "NAME=VALUE"},  {"timeout=0", "timeout"},    {"--timeout=soon", "timeout"},
-        {"cert=a.pem", "together"}, {"user=ann", "password"},    {"user=\xff:a", "UTF-8"},
+        {"colour=red", "colour"},       {"endpoints=", "endpoints"},
+        {"endpoints=a:b", "endpoints"}, {"timeout", "NAME=VALUE"},
+        {"timeout=0", "timeout"},       {"--timeout=soon", "timeout"},
+        {"cert=a.pem", "together"},     {"user=ann", "password"},
+        {"user=\xff:a", "UTF-8"},       {"endpoints=htps://a:1", "scheme"},
     };
     static const char *const of_lock[][4] = {
         {"colour", "colour=red"},       {"limit", "limit=0"},
@@ -262,6 +264,7 @@ static void logins(void)
 
     reopen(LIST("user=ann:secret")); /* ann has no role */
     all_fail(TN_ERROR_DENIED, "", LONG);
+    FAILS(tn_client_delete(client, "a", TN_IF_ANY, LONG, WHY), DENIED, "no role");
     unsetenv("TENURE_USER");
     reopen(NULL);
     all_fail(TN_ERROR_DENIED, "user", LONG);

@@ -111,9 +111,11 @@ static void explain_denial(struct tn__caller *caller, tn_time end, struct outcom
     enum tn__answer_reason reason = tn__reason_of(outcome->answer.json);
     tn_time timeout = caller->timeout;
     caller->timeout = end - tn__smaller(end, tn__clock_now());
-    if (reason == TN_REFUSED_NO_USER) {
-        (void)snprintf(outcome->text, sizeof(outcome->text),
-                       "%.300s. Authentication is on: give the option user", message);
+    if (reason == TN_REFUSED_NO_USER || reason == TN_REFUSED_DENIED) {
+        (void)snprintf(outcome->text, sizeof(outcome->text), "%.300s. %s", message,
+                       reason == TN_REFUSED_NO_USER
+                           ? "Authentication is on: give the option user"
+                           : "The client's user or certificate has no role that permits this key");
     }
     if (reason == TN_REFUSED_NO_SPACE) {
         tn__caller_explain_no_space(caller, message, outcome->text);
