@@ -41,8 +41,9 @@ struct tn_watch;
 /* Make a client. This reads files and the environment, but does not connect.
  *
  * `options` (may be NULL) is a list of texts "NAME=VALUE" that ends with NULL. They are copied, and
- * mean the same as the flags of tenure(1). Messages write them as --NAME, which is accepted, too. An
- * option that is left out is read from its variable, such as TENURE_ENDPOINTS or TENURE_PASSWORD_FILE.
+ * mean the same as the flags of tenure(1). Messages write them as --NAME, which is accepted, too.
+ * An option that is left out is read from its variable, such as TENURE_ENDPOINTS or
+ * TENURE_PASSWORD_FILE.
  *   endpoints          client ports of the members, with commas; at most 16 [127.0.0.1:2379]
  *   timeout            for one try of all endpoints, which share this time [5s]
  *   ca, cert, key      PEM files, which turn TLS on. Each new connection reads them again

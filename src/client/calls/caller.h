@@ -1,7 +1,7 @@
 /* The one place where a client goes on from an endpoint to the next.
  *
- * A *round* asks each endpoint at most once, and begins with caller->current. The endpoints share the
- * round's time, so that one that hangs leaves time for the others. Each attempt gets a verdict
+ * A *round* asks each endpoint at most once, and begins with caller->current. The endpoints share
+ * the round's time, so that one that hangs leaves time for the others. Each attempt gets a verdict
  * (verdict.h):
  *
  *                   repeatable request    other request

@@ -1,5 +1,5 @@
-/* The fields of requests and answers. The JSON form of etcd's API has keys and values in base64, and
- * 64-bit numbers as texts. */
+/* The fields of requests and answers. The JSON form of etcd's API has keys and values in base64,
+ * and 64-bit numbers as texts. */
 #ifndef TN_CLIENT_FIELDS_H
 #define TN_CLIENT_FIELDS_H
 

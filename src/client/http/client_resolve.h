@@ -17,7 +17,8 @@ struct tn__resolve *tn__resolve_open(const char *host, uint16_t port);
 
 int tn__resolve_descriptor(const struct tn__resolve *resolve);
 
-/* Once, after the end: the addresses, for freeaddrinfo(3); or NULL, and `*error` is as of getaddrinfo(3). */
+/* Once, after the end: the addresses, for freeaddrinfo(3); or NULL, and `*error` is as of
+ * getaddrinfo(3). */
 struct addrinfo *tn__resolve_result(struct tn__resolve *resolve, int *error);
 
 void tn__resolve_close(struct tn__resolve *resolve);

@@ -1,4 +1,5 @@
-/* TLS under client_http: see client_tls.h. TLS 1.2 or later, the server's certificate always verified.
+/* TLS under client_http: see client_tls.h. TLS 1.2 or later, the server's certificate always
+ * verified.
  *
  * Each connection reads the certificate files anew, so a renewed certificate is used from the next
  * connection on. */

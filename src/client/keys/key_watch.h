@@ -5,9 +5,9 @@
  * and no change is lost or returned twice. Progress notices move `next` while the keys are quiet.
  * Otherwise a compaction would pass it, and the next endpoint would refuse the watch.
  *
- * A server may be silent for as long as nothing changes. After `silence_ns` the watch therefore reads
- * the key at the same server, through a second connection. A server that hangs, or that has lost
- * the majority, does not answer, and the next one is tried.
+ * A server may be silent for as long as nothing changes. After `silence_ns` the watch therefore
+ * reads the key at the same server, through a second connection. A server that hangs, or that has
+ * lost the majority, does not answer, and the next one is tried.
  *
  * A stream gets no fresh auth token. So a watch with a login also sends a request four times within
  * a token's time, whose answer may have one. */

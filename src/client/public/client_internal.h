@@ -1,7 +1,7 @@
 /* What the files behind tenure/client.h share.
  *
- * Each call, lock and watch takes a *channel* from the client's pool, and uses it alone. So the code
- * that `tenure` shares with the library needs no mutex. A channel that returns keeps its
+ * Each call, lock and watch takes a *channel* from the client's pool, and uses it alone. So the
+ * code that `tenure` shares with the library needs no mutex. A channel that returns keeps its
  * connections. Channels pass on the serving endpoint and the login's token through the client. */
 #ifndef TN_CLIENT_CLIENT_INTERNAL_H
 #define TN_CLIENT_CLIENT_INTERNAL_H
@@ -72,9 +72,9 @@ void tn__channel_share(struct tn__channel *channel);
 /* This may free the client. */
 void tn__channel_return(struct tn__channel *channel);
 
-/* Send a request to the store, in as many rounds as `timeout_ns` allows, and log in as needed. Takes
- * the request's body, for which NULL means out of memory. The caller releases `*answer`, which is
- * set only on success. Errors: those of tenure/client.h. */
+/* Send a request to the store, in as many rounds as `timeout_ns` allows, and log in as needed.
+ * Takes the request's body, for which NULL means out of memory. The caller releases `*answer`,
+ * which is set only on success. Errors: those of tenure/client.h. */
 int tn__channel_request(struct tn__channel *channel, struct tn__call_request request,
                         tn_time timeout_ns, json_t **answer, struct tn__why why);
 

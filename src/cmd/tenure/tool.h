@@ -115,7 +115,8 @@ void tn__tool_print(json_t *object);
 /* Complain of a request without an answer, and return the command's status. */
 int tn__tool_unanswered(struct tn__tool *tool, const struct tn__call_failure *failure);
 
-/* tn__caller_send(), with that complaint. TN_CMD_DONE: there is an answer, which may be a refusal. */
+/* tn__caller_send(), with that complaint. TN_CMD_DONE: there is an answer, which may be a
+ * refusal. */
 int tn__tool_request(struct tn__tool *tool, const struct tn__call_request *request,
                      struct tn__call_answer *answer);
 

@@ -5,17 +5,17 @@
 #include "cmd/tenure/tool.h"
 
 /*
- * If --user is given, add that user to tool->caller.tls, which holds all credentials for new connections.
- * A connection then logs in when a member demands it. This function sends no request, so a command
- * that needs no login still works without a quorum. False: an error was reported.
+ * If --user is given, add that user to tool->caller.tls, which holds all credentials for new
+ * connections. A connection then logs in when a member demands it. This function sends no request,
+ * so a command that needs no login still works without a quorum. False: an error was reported.
  */
 bool tn__tool_prepare_login(struct tn__tool *tool);
 
 /* If --user is given, read its password now. False: an error was reported. */
 bool tn__tool_load_password(struct tn__tool *tool);
 
-/* Log in now if tn__caller_must_log_in_first(), unless the member has no store. Returns the status of
- * tn__tool_login(). */
+/* Log in now if tn__caller_must_log_in_first(), unless the member has no store. Returns the status
+ * of tn__tool_login(). */
 int tn__tool_log_in_first(struct tn__tool *tool);
 
 /* Go on with the token of another process. No password is read from here on. */
