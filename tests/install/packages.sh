@@ -59,7 +59,7 @@ has_commented_settings() {
     local option
     grep -x "$SETTINGS" "$root/var/lib/dpkg/info/tenure.conffiles" &&
         ! grep '^[^#]' "$root$SETTINGS" && grep -q '^#TENURED_NAME=' "$root$SETTINGS" || return 1
-    "$root/usr/bin/tenured" --help >"$folder/help"
+    "$root/usr/bin/tenured" --help-all >"$folder/help"
     sed -En 's/^#(TENURED|ETCD)_(\w+)=.*/--\2/p' "$root$SETTINGS" | tr '_[:upper:]' '-[:lower:]' |
         while read -r option; do
             grep -q -E -e "^  $option( |\$)" "$folder/help" || { echo "no option $option"; exit 1; }
