@@ -17,6 +17,7 @@
  *   C2  Time is counted from the client's send. `valid_ns` is the span from the receipt of the
  *       request to the end, times 1 - 2 rho, which is at most (1 - rho) / (1 + rho). So the
  *       client's count is over before the end on this node's clock, if both clocks keep within rho.
+ *       A clock that moves in steps shows the receipt too early, so the span begins `lag_ns` later.
  *   C3  No client is told a time beyond the deadline of the node's own lease.
  *   C4  Each lock has a token of its own: that of the activation that was asked for after the
  *       client was chosen (OPENED or REOPENED). So the tokens of a name rise strictly.
@@ -95,6 +96,7 @@ struct tn__lease_clients_options {
     tn_node_id member;                  /* this node, which its ids name (C12) */
     uint8_t run;                        /* the low bits of its count of starts */
     uint64_t random;                    /* fresh and secret: seeds the index of names */
+    tn_time lag_ns;                     /* C2: how far a reading of the clock may lag */
     tn_time proposer_ns[TN_TABLES_MAX]; /* D_P of each table */
     uint32_t names_max[TN_TABLES_MAX]; /* of each table: C8 shares them among members and clients */
 };
@@ -426,6 +428,10 @@ void tn__lease_clients_use_time(struct tn__lease_clients *clients, uint32_t tabl
 
 /* C2: what may be told of a span from a receipt to an end on this node's clock. */
 tn_time tn__lease_clients_valid(tn_time received, tn_time end, uint32_t drift_ppm);
+
+/* The same, where `read_at` is a reading of this node's clock, which may lag. */
+tn_time tn__lease_clients_valid_from(const struct tn__lease_clients *clients, tn_time read_at,
+                                     tn_time end);
 
 /* What may be told at `now` of a time that ends at `told`, where the client counts from when it
  * gets the answer: C2, less a tenth for the way. */

@@ -90,11 +90,11 @@ void tn__clients_moved(struct tn__clients_turn *turn, uint32_t slot, const struc
 
 /* ---- The next owner -------------------------------------------------------------------------- */
 
-/* H4: the client's time, counted from the receipt, on a clock that may be faster than those before.
- */
-static tn_time lengthen(tn_time remaining, uint32_t drift_ppm)
+/* H4: the client's time, counted from the receipt, on a clock that may be faster than those before,
+ * and whose reading may lag. */
+static tn_time lengthen(tn_time remaining, const struct tn__lease_clients_options *options)
 {
-    return remaining + (remaining / 1000000 + 1) * 3 * drift_ppm;
+    return remaining + (remaining / 1000000 + 1) * 3 * options->drift_ppm + options->lag_ns;
 }
 
 /* The client as if it had asked for the lock here. A client without a certificate may come from
@@ -216,7 +216,7 @@ enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients
         tn__clients_set_secret(clients, added, &acquire);
         holder->is_adoptable = true;
     }
-    holder->told = turn.now + lengthen(lock->remaining, clients->options.drift_ppm);
+    holder->told = turn.now + lengthen(lock->remaining, &clients->options);
     tn__clients_end_at(clients, added, holder->told);
     clients->status.taken++;
     tn__clients_end_tries(&turn, slot, TN__CLIENT_HELD, 0, holder->told - turn.now);
@@ -272,7 +272,7 @@ void tn__clients_own(struct tn__clients_turn *turn, uint32_t slot, const struct 
     if (tn__notice_is_adopted(notice)) { /* H13: the time that other members may have granted */
         holder->told =
             tn__larger(holder->told,
-                       turn->now + lengthen(notice->remaining, turn->clients->options.drift_ppm));
+                       turn->now + lengthen(notice->remaining, &turn->clients->options));
         holder->since = tn__larger(turn->now, 1);
         tn__clients_end_at(turn->clients, name->holder, holder->told);
         turn->clients->status.adopted++;

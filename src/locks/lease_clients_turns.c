@@ -21,8 +21,6 @@ struct tn__clients_turn tn__clients_begin(struct tn__lease_clients *clients, tn_
     return (struct tn__clients_turn){.clients = clients, .output = output, .now = now};
 }
 
-/* C2: (1 - 2 rho) (1 + rho) = 1 - rho - 2 rho^2 < 1 - rho, so the product with 1 - 2 rho is safe.
- */
 void tn__lease_clients_use_time(struct tn__lease_clients *clients, uint32_t table,
                                 tn_time proposer_ns)
 {
@@ -30,6 +28,8 @@ void tn__lease_clients_use_time(struct tn__lease_clients *clients, uint32_t tabl
     clients->options.proposer_ns[table] = proposer_ns;
 }
 
+/* C2: (1 - 2 rho) (1 + rho) = 1 - rho - 2 rho^2 < 1 - rho, so the product with 1 - 2 rho is safe.
+ */
 tn_time tn__lease_clients_valid(tn_time received, tn_time end, uint32_t drift_ppm)
 {
     tn_assert(drift_ppm <= TN_DRIFT_PPM_MAX);
@@ -39,6 +39,13 @@ tn_time tn__lease_clients_valid(tn_time received, tn_time end, uint32_t drift_pp
     tn_time span = end - received;
     tn_time lost = (tn_time)(((tn__u128)span * 2 * drift_ppm + 999999) / 1000000);
     return lost < span ? span - lost : 0;
+}
+
+tn_time tn__lease_clients_valid_from(const struct tn__lease_clients *clients, tn_time read_at,
+                                     tn_time end)
+{
+    return tn__lease_clients_valid(read_at + clients->options.lag_ns, end,
+                                   clients->options.drift_ppm);
 }
 
 /* The tenth is far more than what the drift adds on the way. */
@@ -95,7 +102,7 @@ void tn__clients_fill(const struct tn__lease_clients *clients, const struct tn__
         .cookie = client->cookie,
         .lock = client->id,
         .token = client->token,
-        .valid_ns = tn__lease_clients_valid(client->received, told, clients->options.drift_ppm),
+        .valid_ns = tn__lease_clients_valid_from(clients, client->received, told),
         .told = told,
         .ttl_ns = client->ttl_ns,
         .origin_offset = client->origin_offset,

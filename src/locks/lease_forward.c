@@ -255,8 +255,8 @@ void tn__forward_finish(struct tn__forward *forward, struct tn__forward_entry *e
     outcome.answer.cookie = caller.cookie;
     /* C2: the owner has allowed for the drift of its own part. */
     outcome.answer.valid_ns =
-        reply->valid_ns + tn__lease_clients_valid(entry->received, reply->sent,
-                                                  forward->options.clients->options.drift_ppm);
+        reply->valid_ns +
+        tn__lease_clients_valid_from(forward->options.clients, entry->received, reply->sent);
     tn__forward_drop(forward, entry);
     TN__FORWARD_HOST(forward, finish, &caller, &outcome);
 }

@@ -57,8 +57,7 @@ bool tn__forward_send_event(struct tn__forward *forward, const struct tn__client
                                           .url = url};
         put_lock_terms(&reply, answer);
         reply.sent = answer->origin_offset + slowest_time(forward->options.clients, now);
-        reply.valid_ns =
-            tn__lease_clients_valid(now, answer->told, forward->options.clients->options.drift_ppm);
+        reply.valid_ns = tn__lease_clients_valid_from(forward->options.clients, now, answer->told);
         send_forward_reply(forward, (tn_node_id)(answer->cookie >> 32), &reply);
     }
     return true;

@@ -21,6 +21,15 @@ tn_time tn__clock_now(void)
     return read_clock(CLOCK_BOOTTIME);
 }
 
+tn_time tn__clock_lag(void)
+{
+    struct timespec resolution;
+    int status = clock_getres(CLOCK_BOOTTIME, &resolution);
+    tn_assert(status == 0);
+    tn_time step = (tn_time)resolution.tv_sec * TN_SECOND + (tn_time)resolution.tv_nsec;
+    return step > 0 ? step - 1 : 0;
+}
+
 tn_time tn__clock_awake(void)
 {
     return read_clock(CLOCK_MONOTONIC);

@@ -7,6 +7,10 @@
 /* Nanoseconds since boot, suspended time included (CLOCK_BOOTTIME): the `now` of every event. */
 tn_time tn__clock_now(void);
 
+/* How far a reading of tn__clock_now() may lag behind the true time. 0 with high-resolution timers.
+ * With Linux's clock source `jiffies` it is almost one tick, such as 4 ms. */
+tn_time tn__clock_lag(void);
+
 /* Nanoseconds since boot while not suspended (CLOCK_MONOTONIC). Only for the self-check: the time
  * by which tn__clock_now() runs ahead of this one is the time the machine was suspended. */
 tn_time tn__clock_awake(void);

@@ -1,5 +1,6 @@
 /* The clients of a node, one story a rule: C1 to C6 of lease_clients.h. */
 #include "lease_clients_stage.h"
+#include "locks/lease_clients_internal.h"
 
 static void C1_the_next_client_follows_a_release(void **state)
 {
@@ -171,6 +172,16 @@ static void C2_time_is_counted_from_the_send_less_the_drift(void **state)
                      TN__CLIENT_OK);
     assert_int_equal(renewed.valid_ns, 9 * TN_SECOND - 9 * TN_SECOND / 1000);
     assert_int_equal(renewed.renewals, 1);
+}
+
+static void C2_a_clock_with_steps_gives_one_step_less(void **state)
+{
+    struct stage *stage = *state;
+    const tn_time step = 4 * TN_MILLISECOND;
+    stage->clients->options.lag_ns = step;
+    holder(stage, (struct wish){.ttl = TN_SECOND}, 10);
+    assert_int_equal(stage->out.answers[0].valid_ns, (TN_SECOND - step) / 1000 * 999);
+    assert_int_equal(tn__lease_clients_deadline(stage->clients), stage->now + TN_SECOND);
 }
 
 static void C3_nobody_is_told_more_than_the_nodes_own_lease(void **state)
@@ -661,6 +672,7 @@ int main(void)
         STORY(C1_a_lease_lost_before_its_time_keeps_the_next_client_waiting),
         STORY(C1_a_lost_lease_ends_the_holding_and_the_queue_goes_on),
         STORY(C2_time_is_counted_from_the_send_less_the_drift),
+        STORY(C2_a_clock_with_steps_gives_one_step_less),
         STORY(C3_nobody_is_told_more_than_the_nodes_own_lease),
         STORY(C4_a_token_of_its_own_is_waited_for),
         STORY(C5_a_priority_is_only_for_competing),

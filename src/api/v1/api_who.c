@@ -8,6 +8,7 @@
 #include "api/port/api.h"
 #include "lease/lease_view.h"
 #include "locks/lease_waiters.h"
+#include "os/clock.h"
 
 /* ---- What is known here ------------------------------------------------------------------ */
 
@@ -49,7 +50,7 @@ tn_time tn__api_tell_owned(const struct tn__api *api, uint8_t table, const char 
                            uint8_t name_bytes, tn_time now, tn_time deadline)
 {
     tn__node_lease_tell(api->node, table, name, name_bytes, deadline);
-    return tn__lease_clients_valid(now, deadline,
+    return tn__lease_clients_valid(now + tn__clock_lag(), deadline,
                                    tn__node_config_of(api->node)->lease.drift_ppm); /* C2 */
 }
 

@@ -88,7 +88,7 @@ static void take_stray_answer(void *context, uint64_t number, const struct tn__l
                tn__lock_same_secret(call->lock, client->adoptable)) {
         tn__lock_judge_adoption(clients, client, answer);
         if (answer->kind == TN__CLIENT_GRANTED) {
-            tn__lock_take_time(clients, client, call->sent, answer->valid_ns, 2);
+            tn__lock_take_time(clients, client, call->sent, answer->valid_ns);
         }
     }
 }

@@ -40,10 +40,8 @@ static struct tn__lock_port *home_of(struct tn__lock_clients *clients, struct tn
 /* ---- Judges ---------------------------------------------------------------------------------- */
 
 void tn__lock_take_time(struct tn__lock_clients *clients, struct tn__hostile_client *client,
-                        tn_time sent, tn_time valid_ns, uint32_t clocks)
+                        tn_time sent, tn_time valid_ns)
 {
-    tn_time early = clocks * clients->options.granularity;
-    valid_ns -= early < valid_ns ? early : valid_ns;
     tn_time real = valid_ns / client->rate_ppm * 1000000 +
                    valid_ns % client->rate_ppm * 1000000 / client->rate_ppm;
     tn_time until = sent + (clients->options.overstays != 0 ? 2 : 1) * real;
@@ -182,8 +180,7 @@ static void take_answer(void *context, uint64_t cookie, const struct tn__lock_an
         if (answer->is_adoptable || !tn__lock_same_secret(answer->lock, client->adoptable)) {
             client->adoptable = answer->is_adoptable ? answer->lock : (struct tn__lock_id){0};
         }
-        tn__lock_take_time(clients, client, client->sent, answer->valid_ns,
-                           1U + whole->is_forwarded);
+        tn__lock_take_time(clients, client, client->sent, answer->valid_ns);
     } else if (answer->verdict == TN__CLIENT_MOVED) {
         client->state = TN_LOCK_MOVING;
     } else if (answer->kind != TN__CLIENT_LEAVING) {
@@ -214,7 +211,7 @@ static void take_outcome(void *context, uint64_t cookie, const struct tn__lock_a
     }
     if (answer->kind == TN__CLIENT_GRANTED && client->state != TN_LOCK_IDLE) {
         clients->world->counts.locks_forwarded += whole->is_forwarded;
-        tn__lock_take_time(clients, client, call->sent, answer->valid_ns, 1U + whole->is_forwarded);
+        tn__lock_take_time(clients, client, call->sent, answer->valid_ns);
     } else if (answer->verdict == TN__CLIENT_NO_HOLDING && client->state == TN_LOCK_HOLDING &&
                tn__lock_equal(call->lock, client->lock)) {
         client->state = TN_LOCK_MOVING;

@@ -36,7 +36,7 @@
 struct tn__lock_clients_options {
     uint64_t seed;
     tn_time think_ns;     /* the mean time between two steps of one client */
-    tn_time granularity;  /* of the nodes' clocks: their clients end one step earlier */
+    tn_time granularity;  /* of the nodes' clocks */
     uint32_t count;       /* at most TN_LOCK_CLIENTS_MAX; 0: there are none */
     uint32_t names_count; /* 1 to TN_LOCK_NAMES_MAX */
     uint32_t stops;       /* 1: nodes stop, and a plan of faults starts them again */

@@ -156,7 +156,7 @@ void tn__lock_judge_end(struct tn__lock_clients *clients, uint32_t process, uint
 
 /* lock.C1: the client may act for so long from `sent`, on its own clock. */
 void tn__lock_take_time(struct tn__lock_clients *clients, struct tn__hostile_client *client,
-                        tn_time sent, tn_time valid_ns, uint32_t clocks);
+                        tn_time sent, tn_time valid_ns);
 
 /* Record a request of the client. Returns the number of its call. */
 uint32_t tn__lock_begin_call(struct tn__lock_clients *clients,

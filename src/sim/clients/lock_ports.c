@@ -148,7 +148,6 @@ static void take_gift_header(struct tn__world_process *process, const struct tn_
 static void take_gift(void *context, uint64_t which)
 {
     struct tn__lock_clients *clients = context;
-    tn_time early = clients->options.granularity;
     const struct tn__lock_gift *gift = &clients->gifts[which];
     struct tn__lock_port *port = &clients->ports[gift->to];
     const struct tn__moved_lock *lock = &gift->lock;
@@ -157,11 +156,6 @@ static void take_gift(void *context, uint64_t which)
     }
     if (!tn__lock_port_serves(port) || tn__world_is_witness(clients->world, gift->to)) {
         return;
-    }
-    uint32_t number = (uint32_t)(lock->client[0] - 'A');
-    if (number < TN_LOCK_CLIENTS_MAX) { /* its time is read from one coarse clock more */
-        tn_time *until = &clients->clients[number].until;
-        *until -= early < *until ? early : *until;
     }
     tn__lease_clients_use_time(port->queue, 0, process_of(port)->replica->lease_ns[0]);
     tn__lock_service_take(&port->service, lock, gift->from, tn__lock_port_now(port));
@@ -410,6 +404,7 @@ void tn__lock_port_open(struct tn__lock_port *port)
                    .member = process_of(port)->id,
                    .run = (uint8_t)++port->runs,
                    .random = random,
+                   .lag_ns = port->clients->options.granularity,
                    .proposer_ns = {lease->tables[0].proposer_ns},
                    .names_max = {PLACES}},
         .offers_store = port->clients->world->options.store != 0,
