@@ -106,8 +106,9 @@ bool tn__jobs_store_has_spare(const struct tn__world *world)
             if (group != NULL) {
                 tn_log_status(group->log, replica->now, &status);
             }
-            voters_count++;
-            absent_count += status.state == TN_LOG_STATE_DAMAGED;
+            bool votes = (world->options.log.learners >> i & 1U) == 0;
+            voters_count += votes;
+            absent_count += votes && status.state == TN_LOG_STATE_DAMAGED;
         }
     }
     return absent_count == 0 || 2 * (absent_count + 1) < voters_count;

@@ -138,7 +138,7 @@ static inline uint64_t tn__jobs_below(struct tn__jobs *jobs, uint64_t bound)
 }
 
 /* Would the store, if there is one, keep its quorum without any one member? A member that has lost
- * its log may have no vote there. */
+ * its log may have no vote there, and a learner of the log has none. */
 bool tn__jobs_store_has_spare(const struct tn__world *world);
 
 /* Do the locks and the store keep a majority if any one voter freezes now? The operator may remove
