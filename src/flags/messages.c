@@ -72,19 +72,21 @@ static void add_escaped(struct tn__text *line, const char *text, bool json)
     line->length = (size_t)(at - line->bytes);
 }
 
-/* The time of day in UTC, as in RFC 3339, with milliseconds. */
+/* The time of day in UTC, as in RFC 3339, with milliseconds. Each lock writes two lines, so a
+ * thread formats each second only once. */
 static void add_time(struct tn__text *line)
 {
+    static _Thread_local time_t second;
+    static _Thread_local char second_text[32];
     struct timespec now;
-    struct tm parts;
     clock_gettime(CLOCK_REALTIME, &now);
-    gmtime_r(&now.tv_sec, &parts);
-    const int fields[] = {parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday,
-                          parts.tm_hour,        parts.tm_min,     parts.tm_sec};
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        tn__text_append_digits(line, (uint64_t)fields[i], 10, 2);
-        tn__text_append_bytes(line, &"--T::."[i], 1);
+    if (now.tv_sec != second || second_text[0] == '\0') {
+        struct tm parts;
+        gmtime_r(&now.tv_sec, &parts);
+        (void)strftime(second_text, sizeof(second_text), "%Y-%m-%dT%H:%M:%S.", &parts);
+        second = now.tv_sec;
     }
+    tn__text_append(line, second_text);
     tn__text_append_digits(line, (uint64_t)now.tv_nsec / 1000000, 10, 3);
     tn__text_append(line, "Z");
 }

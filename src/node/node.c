@@ -37,21 +37,29 @@ void tn__node_why(char *why, size_t why_size, const char *text)
     }
 }
 
+void tn__node_log_text(const struct tn_node *node, enum tn_level level, const char *text)
+{
+    if (node->config.on_log == NULL) {
+        return;
+    }
+    char shown[1024]; /* a message may hold what clients and members have sent */
+    tn__plain_escape(text, strlen(text), shown, sizeof(shown));
+    const struct tn__callback callback = tn__callback_begin(node, TN_CALLBACK_LOG);
+    node->config.on_log(level, shown, node->config.data);
+    tn__callback_end(callback);
+}
+
 void tn__node_log(const struct tn_node *node, enum tn_level level, const char *format, ...)
 {
     if (node->config.on_log == NULL) {
         return;
     }
     char text[1024];
-    char shown[1024]; /* a message may hold what clients and members have sent */
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    tn__plain_escape(text, strlen(text), shown, sizeof(shown));
-    const struct tn__callback callback = tn__callback_begin(node, TN_CALLBACK_LOG);
-    node->config.on_log(level, shown, node->config.data);
-    tn__callback_end(callback);
+    tn__node_log_text(node, level, text);
 }
 
 /* ---- The loop's thread

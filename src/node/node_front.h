@@ -152,6 +152,7 @@ extern const struct tn__memory tn__node_memory;
 /* Pass a line to the program's on_log() callback. Any thread may call this. */
 __attribute__((format(printf, 3, 4))) void
 tn__node_log(const struct tn_node *node, enum tn_level level, const char *format, ...);
+void tn__node_log_text(const struct tn_node *node, enum tn_level level, const char *text);
 
 /* Copy the error message `text` into the buffer `why`. Does nothing if `why` is NULL. */
 void tn__node_why(char *why, size_t why_size, const char *text);

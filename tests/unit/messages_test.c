@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include <errno.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,6 +59,17 @@ static void a_line_begins_with_the_time_and_aligns_its_level(void **state)
     assert_in_range(timegm(&parts), before.tv_sec, after.tv_sec);
     assert_int_equal(strspn(rest, "0123456789"), 3);
     assert_string_equal(rest + 3, "Z info    n1: up\n");
+}
+
+static void a_line_of_the_next_second_has_its_own_time(void **state)
+{
+    a_line_begins_with_the_time_and_aligns_its_level(state);
+    struct timespec next;
+    clock_gettime(CLOCK_REALTIME, &next);
+    next = (struct timespec){.tv_sec = next.tv_sec + 1};
+    while (clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &next, NULL) == EINTR) {
+    }
+    a_line_begins_with_the_time_and_aligns_its_level(state);
 }
 
 static void lines_below_the_level_are_left_out(void **state)
@@ -134,6 +146,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_line_has_level_node_and_text, forget),
         cmocka_unit_test_teardown(a_line_begins_with_the_time_and_aligns_its_level, forget),
+        cmocka_unit_test_teardown(a_line_of_the_next_second_has_its_own_time, forget),
         cmocka_unit_test_teardown(lines_below_the_level_are_left_out, forget),
         cmocka_unit_test_teardown(control_characters_stay_out_of_the_terminal, forget),
         cmocka_unit_test_teardown(any_text_makes_one_line_of_json, forget),

@@ -86,7 +86,7 @@ void tn__api_log_answer(void *context, const struct tn__client_answer *answer)
     tn__text_append(&text, ", token ");
     tn__text_append_number(&text, answer->token);
     tn__log_batch_defer(!api->stopping); /* after the stop no turn ends */
-    tn__node_log(api->node, TN_LEVEL_INFO, "%s", line);
+    tn__node_log_text(api->node, TN_LEVEL_INFO, line);
     tn__log_batch_defer(false);
 }
 
