@@ -327,6 +327,8 @@ struct tn__api {
     tn_time limit_logged_until; /* no further message about a limit of connections before */
     bool stopping;
     char successor_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* C9: where its clients may go on */
+    struct tn__lock_id secrets[16];                  /* random bits for the ids of locks */
+    uint32_t secrets_count;                          /* the first so many are unused */
     json_t *permissions;                             /* NULL: every client may do everything */
     uint64_t started_at;                             /* tn__process_started_at() */
     uint64_t client_seed; /* secret, so that no client can choose the hash of its key */

@@ -68,10 +68,18 @@ static void send_lock(void *context, tn_node_id to, const struct tn__moved_lock 
     tn__node_send_lock(((const struct tn__api *)context)->node, to, lock);
 }
 
+/* One system call serves several locks. */
 static bool draw_secret(void *context, struct tn__lock_id *secret)
 {
-    (void)context;
-    return tn__entropy_draw(secret, sizeof(*secret)) == 0;
+    struct tn__api *api = context;
+    if (api->secrets_count == 0) {
+        if (tn__entropy_draw(api->secrets, sizeof(api->secrets)) != 0) {
+            return false;
+        }
+        api->secrets_count = sizeof(api->secrets) / sizeof(api->secrets[0]);
+    }
+    *secret = api->secrets[--api->secrets_count];
+    return true;
 }
 
 static bool program_uses(void *context, uint8_t table, struct tn__span name)
