@@ -76,7 +76,10 @@ def plain_load(load: rows.Load, run: Run) -> None:
 
     for side, servers in run.turns(run.shared_clusters()):
         is_alone = load.clients == 1 and not load.watchers
-        host = servers.hosts[servers.leader()] if is_alone else ""
+        host = ""
+        if is_alone:
+            offset = 1 if load.at_follower else 0
+            host = servers.hosts[(servers.leader() + offset) % len(servers.hosts)]
         if load.watch_connections:  # the load has one connection for the watchers of each endpoint
             host = ",".join(itertools.islice(itertools.cycle(servers.hosts),
                                              load.watch_connections))

@@ -65,6 +65,7 @@ class Load:
     watchers: int = 0
     value_bytes: int = VALUE_BYTES
     watch_connections: int = 0  # 0: one for each member
+    at_follower: bool = False  # of a single client, which otherwise uses the leader
 
     def words(self) -> list[str]:
         return [self.operation, "--clients", str(self.clients),
@@ -78,7 +79,8 @@ class Load:
                    f"{self.clients} clients over {self.connections or self.clients} connections")
         watchers = f", {self.watchers} watchers" if self.watchers else ""
         watchers += f" on {self.watch_connections} connections" if self.watch_connections else ""
-        return f"{OPERATIONS[self.operation]}{size}, {clients}{watchers}"
+        place = " at a follower" if self.at_follower else ""
+        return f"{OPERATIONS[self.operation]}{size}, {clients}{place}{watchers}"
 
 
 LOADS = {
@@ -90,6 +92,7 @@ LOADS = {
     "range-1": Load("range", 1, ("median_us",)),
     "range-64": Load("range", 64, ("per_second", "cpu_us")),
     "keep-alive-1": Load("keep-alive", 1, ("median_us",)),
+    "keep-alive-follower": Load("keep-alive", 1, ("median_us",), at_follower=True),
     "keep-alive-64": Load("keep-alive", 64, ("per_second",)),
     "watch-1": Load("watch", 1, ("events_per_second", "p99_us"), watchers=100),
     "watch-16": Load("watch", 16, ("events_per_second", "p99_us"), watchers=100),
