@@ -76,11 +76,25 @@ def a_timeout_names_its_option(stopped):
                     status == wanted and "raise --timeout" in err, f"{status}: {err}")
 
 
+def a_waiter_that_retries_names_no_option(stopped):
+    for name, flags in (("plain", []), ("durable", ["--durable"])):
+        log = members.folder / f"waiter-{name}"
+        with log.open("w") as err:
+            waiter = cluster.start([TENURE, "lock", *flags, "new", "--timeout", "100ms",
+                                    "--endpoints", members.endpoint(stopped)], stderr=err)
+        retries = wait_for(lambda: "trying again" in log.read_text())
+        waiter.terminate()
+        waiter.wait(cluster.PATIENCE)
+        suite.check(f"a_{name}_waiter_that_retries_names_no_option",
+                    retries and "raise --timeout" not in log.read_text(), log.read_text())
+
+
 def main():
     members.start_all().wait_ready()
     a_lock_outlasts_a_pause()
     stopped = a_new_leader_is_logged()
     a_timeout_names_its_option(stopped)
+    a_waiter_that_retries_names_no_option(stopped)
     members.members[stopped].kill()
     members.members[stopped].wait()
     status, _, err = tenure(stopped, "get", "key")

@@ -132,8 +132,7 @@ void tn__keeper_report(struct tn__keeper *keeper)
     const struct tn__lock_client *client = &keeper->client;
     uint32_t warnings = client->action.warnings;
     if ((warnings & TN_LOCK_WARN_RETRY) != 0 && strcmp(keeper->warned, keeper->why) != 0) {
-        tn__caller_warn(keeper->caller, "%s; trying again%s", keeper->why,
-                        tn__call_timeout_advice(strcmp(keeper->error, "timeout") == 0));
+        tn__caller_warn(keeper->caller, "%s; trying again", keeper->why);
         memcpy(keeper->warned, keeper->why, sizeof(keeper->warned));
     }
     if ((warnings & TN_LOCK_WARN_FOREIGN_KEY) != 0) {
