@@ -50,6 +50,10 @@ def waiting(one):
     expect("with_a_command_too", ["a", "--wait", "200ms", *at, "--", "true"], 124)
     expect("and_it_tries_once", ["a", "--wait", "0", *at, "--", "true"], 3)
     suite.check("the_id_unlocks_it", run([TENURE, "unlock", lock_id, *at])[0] == 0)
+    status, out, err = run([TENURE, "unlock", lock_id, "--json", *at])
+    suite.check("a_second_unlock_does_not_advise_to_lock",
+                status == 1 and last_object(out).get("error") == "no_holding" and
+                "has already ended" in err and "acquire" not in out + err, f"{status} {out} {err}")
     for name, flag in (("lost", ""), ("lost_json", "--json")):
         script = f"exec {TENURE} lock --detach --ttl 1h {flag} {name} {' '.join(at)} >/dev/full"
         status, _, complained = run(["sh", "-c", script])

@@ -135,6 +135,9 @@ enum tn__api_error tn__api_refusal_say(const struct tn__api *api,
                      refusal->answer.places);
     } else if (verdict == TN__CLIENT_RESERVED) {
         tn__text_add(text, "%s", tn_strerror(TN_ERROR_RESERVED));
+    } else if (verdict == TN__CLIENT_NO_HOLDING && answer->method == TN_METHOD_RELEASE) {
+        tn__text_add(text, "this lock has already ended, or it is not yours");
+        say_condition(api, answer, text);
     } else if (sentences[verdict] == NULL) { /* a verdict that is no refusal counts as no reply */
         tn__text_add(text, "%s%s", member, sentences[TN__CLIENT_UNREACHABLE]);
     } else if (verdict >= TN__CLIENT_UNREACHABLE && verdict < TN__CLIENT_VERDICTS_END) {
