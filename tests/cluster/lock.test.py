@@ -102,6 +102,21 @@ def results(one):
            ["h", "--detach", "--ttl", "10ms", "--wait", "5s", *at], 0)
 
 
+def other_tables(one):
+    at = ["--endpoints", one.endpoint(0)]
+    run([TENURE, "lock", "--detach", "--ttl", "60s", "--table", "other", "rep", *at])
+    for name, words, table in (
+            ("a_forced_unlock", ["unlock", "--force", "rep"], "names"),
+            ("a_hand_over", ["hand-over", "--to", one.names[0], "rep"], "names"),
+            ("an_unlock_with_a_table", ["unlock", "--force", "--table", "other", "no"], "other")):
+        status, out, err = run([TENURE, *words, "--json", *at])
+        suite.check(f"{name}_names_the_table_that_it_has_searched",
+                    status == 1 and last_object(out).get("error") == "not_owner" and
+                    f'the table "{table}"' in err and "--table" in err, f"{status} {out} {err}")
+    status, _, err = run([TENURE, "unlock", "--force", "--table", "other", "rep", *at])
+    suite.check("the_right_table_finds_the_lock", status == 0, err)
+
+
 class Held:
     """A running `tenure lock`, whose command has written its number and lives until it is ended.
     The command and a child outside its group and session ignore SIGTERM if `deaf`."""
@@ -532,6 +547,7 @@ def main():
                 'election timeout is 1s, because the last --table is "other"' in one.log(0))
     waiting(one)
     results(one)
+    other_tables(one)
     locks_in_locks(one)
     answers_of_a_server()
     at_least(one)

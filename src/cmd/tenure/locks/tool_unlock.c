@@ -47,12 +47,39 @@ static int call_owner(struct tn__tool *tool, const char *path, json_t *body,
                                                                               : status;
 }
 
+static bool has_no_owner(const struct tn__call_answer *refusal)
+{
+    return strcmp(tn__json_text(refusal->json, "error", ""), "not_owner") == 0 &&
+           json_object_get(refusal->json, "owner") == NULL;
+}
+
+/* Report the refusal of an operator's request. A name without an owner may be locked in another
+ * table, so the message then names the table of the request. */
+static int report_refusal(struct tn__tool *tool, struct tn__call_answer *refusal)
+{
+    if (!has_no_owner(refusal)) {
+        return tn__tool_refused(tool, refusal);
+    }
+    json_t *status = tn__holders_status(tool);
+    const json_t *tables = json_object_get(status, "tables");
+    const char *table = tn__flag_text(&tool->options, "table");
+    if (json_array_size(tables) > 1) {
+        json_object_set_new(
+            refusal->json, "message",
+            json_sprintf("%s. Only the table \"%s\" was searched. If tenure who shows the lock in "
+                         "another table, choose that one with --table",
+                         tn__json_text(refusal->json, "message", "the name is not locked"),
+                         table != NULL ? table
+                                       : tn__json_text(json_array_get(tables, 0), "name", "?")));
+    }
+    json_decref(status);
+    return tn__tool_refused(tool, refusal);
+}
+
 /* Does the refusal mean that no member owns the name, while it has a durable lock? */
 static bool is_only_durable(struct tn__tool *tool, const struct tn__call_answer *refusal)
 {
-    if (strcmp(tn__json_text(refusal->json, "error", ""), "not_owner") != 0 ||
-        json_object_get(refusal->json, "owner") != NULL ||
-        tn__flag_given(&tool->options, "table")) {
+    if (!has_no_owner(refusal) || tn__flag_given(&tool->options, "table")) {
         return false;
     }
     json_t *status = tn__holders_status(tool);
@@ -87,7 +114,7 @@ static int unlock_by_force(struct tn__tool *tool)
         return tn__queue_unlock_name(tool);
     }
     if (answer.status / 100 != 2) {
-        return tn__tool_refused(tool, &answer);
+        return report_refusal(tool, &answer);
     }
     if (answer.status == 202) {
         snprintf(said, sizeof(said),
@@ -150,7 +177,7 @@ int tn__tool_hand_over(struct tn__tool *tool)
                              name);
     }
     if (answer.status / 100 != 2) {
-        return tn__tool_refused(tool, &answer);
+        return report_refusal(tool, &answer);
     }
     if (answer.status == 202) {
         snprintf(said, sizeof(said),
