@@ -96,6 +96,11 @@ def results(one):
                 last_object(out).get("token", 0) > 0, out)
     expect("a_margin_beyond_the_lease_is_wrong_usage",
            ["h", "--margin", "5s", *at, "--", "true"], 2, err="--margin")
+    for name, flags, advice in (
+            ("a_short_ttl_is_named", ["--ttl", "100ms"], "a longer --ttl"),
+            ("a_durable_lock_has_no_table", ["--durable", "--margin", "1h"], "a longer --ttl"),
+            ("a_long_ttl_is_not_blamed", ["--ttl", "60s", "--margin", "5s"], "a longer lease")):
+        expect(name, ["margin", *flags, *at, "--", "true"], 2, err=advice)
     expect("a_ttl_beyond_the_lease_gives_no_margin_beyond_it",
            ["h", "--ttl", "60s", *at, "--", "sh", "-c", "exit 7"], 7)
     expect("and_the_name_is_free_after_that",

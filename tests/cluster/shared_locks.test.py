@@ -132,14 +132,30 @@ def unlocks(server):
     status, _, err = server.attempt("billing", READER)
     server.check("a_key_in_the_way_is_named", status == 3 and "billing/config" in err
                  and "another client" not in err, err)
+    for wait, wanted, error in (("0", 3, "held"), ("300ms", 124, "timeout")):
+        words = ("lock", "--durable", "--json", "--wait", wait, "billing")
+        status, out, err = server.run(*words, "--", "true")
+        last = err.splitlines()[-1]
+        server.check(f"the_last_line_names_that_key_after_a_wait_of_{wait}",
+                     status == wanted and last_object(out).get("error") == error and
+                     '"billing/config"' in last and "move that key" in last and
+                     "another client" not in err and "raise" not in err and "--wait" not in err,
+                     f"{status} {out} {err}")
+        server.check(f"and_it_counts_as_a_conflict_after_a_wait_of_{wait}",
+                     server.run(*words, "--conflict-exit-code", "9", "--", "true")[0] == 9)
     status, _, err = server.run("unlock", "--durable", "--force", "billing")
     server.check("force_leaves_that_key_alone", status == 1 and "billing/config" in err
                  and server.run("get", "billing/config")[1] == "limit=100", err)
     inner = server.run("lock", "--shared", "--detach", "--ttl", "10m", "tree/leaf")[1].strip()
     server.check("and_the_lock_of_a_longer_name",
                  server.run("unlock", "--durable", "--force", "tree")[0] == 1)
+    for wait, advice in (("0", "leave out --wait 0"), ("300ms", "raise --wait")):
+        err = server.run("lock", "--durable", "--wait", wait, "tree", "--", "true")[2]
+        server.check(f"a_key_with_a_lease_is_worth_more_than_a_wait_of_{wait}",
+                     '"tree/leaf/' in err and advice in err, err)
     server.check("the_id_alone_unlocks",
                  server.run("unlock", inner)[0] == 0 and not server.keys("tree"))
+    server.check("a_second_unlock_is_status_3", server.run("unlock", inner)[0] == 3)
     lease = server.run("lease", "grant", "10m")[1].strip()
     server.run("put", "service/db", "up", "--lease", lease)
     status, _, err = server.run("unlock", "--durable", lease)

@@ -77,6 +77,10 @@ void tn__keeper_init(struct tn__keeper *keeper, struct tn__caller *caller, const
  * and `why` are set. */
 bool tn__keeper_lock(struct tn__keeper *keeper, tn_time until);
 
+/* Has the wait ended at a key without a lease? That key does not expire, so a longer wait would not
+ * help. */
+bool tn__keeper_is_blocked_by_data(const struct tn__keeper *keeper);
+
 /* Take the server's news, and renew if it is time. `wake` cuts a renewal short. Returns when to
  * call again at the latest. */
 tn_time tn__keeper_tend(struct tn__keeper *keeper, int wake);

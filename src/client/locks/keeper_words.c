@@ -25,7 +25,7 @@ static const struct {
                                  "did not answer in time. Members that have just started do not "
                                  "vote for one lease time"},
     [TN_LOCK_WHY_HELD] = {"held", NAME, "is locked by another client"},
-    [TN_LOCK_WHY_BLOCKED] = {"held", NAME, "is blocked by a key below it"},
+    [TN_LOCK_WHY_BLOCKED] = {"held", NAME, NULL},
     [TN_LOCK_WHY_WAIT_OVER] = {"timeout", NAME, "was locked all the time"},
     [TN_LOCK_WHY_HELD_ALL_TIME] = {"timeout", NAME, NULL},
     [TN_LOCK_WHY_NO_HOLDER] = {"timeout", NAME, NULL},
@@ -59,6 +59,37 @@ static const struct {
     [TN_LOCK_WHY_KEY_DELETED] = {"lost", NO_SUBJECT, "its key was deleted"},
 };
 
+static const json_t *first_blocker(const struct tn__keeper *keeper)
+{
+    return json_array_get(keeper->queue.pairs, keeper->client.durable.turn.blocker);
+}
+
+bool tn__keeper_is_blocked_by_data(const struct tn__keeper *keeper)
+{
+    return keeper->client.reason.why == TN_LOCK_WHY_BLOCKED &&
+           tn__json_integer(first_blocker(keeper), "lease") == 0;
+}
+
+/* A key with a lease may belong to the lock of a longer name, or to a client of another library. */
+static void add_blocker(const struct tn__keeper *keeper, struct tn__text *text)
+{
+    struct tn__json_bytes key = tn__json_decode(first_blocker(keeper), "key");
+    tn__text_add(text, "is blocked by the key \"%.1200s\"%s", key.at == NULL ? "" : key.at,
+                 tn__keeper_is_blocked_by_data(keeper)
+                     ? ", which is no lock and does not expire: move that key, or give the lock "
+                       "another name"
+                     : " until that key is deleted or its lease ends");
+    free(key.at);
+}
+
+/* A lock needs 1.25 margins when its grant arrives, and the request takes time, too. A durable lock
+ * has no table, so only its TTL limits a grant. */
+static bool is_ttl_too_short(const struct tn__keeper *keeper)
+{
+    tn_time ttl_ns = keeper->options.ttl_ns;
+    return keeper->options.is_durable || (ttl_ns != 0 && ttl_ns / 3 * 2 <= keeper->client.margin);
+}
+
 static void add_sentence(const struct tn__keeper *keeper, struct tn__text *text)
 {
     const struct tn__lock_client *client = &keeper->client;
@@ -68,6 +99,9 @@ static void add_sentence(const struct tn__keeper *keeper, struct tn__text *text)
     tn__flag_print_duration(time, sizeof(time),
                             why == TN_LOCK_WHY_MARGIN ? client->margin : keeper->options.wait_ns);
     switch (why) {
+    case TN_LOCK_WHY_BLOCKED:
+        add_blocker(keeper, text);
+        break;
     case TN_LOCK_WHY_HELD_ALL_TIME:
         tn__text_add(text, "was locked by another client for all of the %s", time);
         break;
@@ -94,10 +128,10 @@ static void add_sentence(const struct tn__keeper *keeper, struct tn__text *text)
                      keeper->name);
         break;
     case TN_LOCK_WHY_MARGIN:
-        tn__text_add(text,
-                     "a margin of %s leaves no time to run: choose a smaller --margin, or a table "
-                     "with a longer lease",
-                     time);
+        tn__text_add(text, "a margin of %s leaves no time to run: choose %s", time,
+                     is_ttl_too_short(keeper)
+                         ? "a longer --ttl, or a smaller --margin"
+                         : "a smaller --margin, or a table with a longer lease");
         break;
     case TN_LOCK_WHY_GIVEN_UP:
         tn__text_add(text, "the wait for \"%s\" was cancelled", keeper->name);
@@ -136,8 +170,7 @@ void tn__keeper_report(struct tn__keeper *keeper)
         memcpy(keeper->warned, keeper->why, sizeof(keeper->warned));
     }
     if ((warnings & TN_LOCK_WARN_FOREIGN_KEY) != 0) {
-        const json_t *pair = json_array_get(keeper->queue.pairs, client->durable.turn.blocker);
-        struct tn__json_bytes key = tn__json_decode(pair, "key");
+        struct tn__json_bytes key = tn__json_decode(first_blocker(keeper), "key");
         tn__caller_warn(keeper->caller,
                         "the key \"%.1200s\" is no lock, but blocks \"%s\" as each key below "
                         "it does: move that key, or give the lock another name",

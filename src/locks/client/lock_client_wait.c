@@ -120,6 +120,8 @@ static void on_health_at_limit(struct tn__lock_client *client, const struct tn__
     if (event->kind == TN_LOCK_GOT_UNAVAILABLE) {
         tn__lock_note(client, TN_LOCK_WHY_REFUSED, event);
         fail_at_limit(client);
+    } else if (client->reason.why == TN_LOCK_WHY_BLOCKED) {
+        fail_at_limit(client);
     } else if (tn__lock_is_in_queue(client)) { /* the holder's key was seen */
         tn__lock_note(client, TN_LOCK_WHY_HELD_ALL_TIME, NULL);
         fail_at_limit(client);

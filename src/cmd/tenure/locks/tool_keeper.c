@@ -69,7 +69,9 @@ static void on_action(void *context)
         (void)snprintf(keeper->why, sizeof(keeper->why),
                        "ended by signal %d (%s) before \"%s\" was locked", number,
                        strsignal(number), keeper->name);
-    } else if (why == TN_LOCK_WHY_HELD || why == TN_LOCK_WHY_BLOCKED) {
+    } else if (why == TN_LOCK_WHY_HELD ||
+               (why == TN_LOCK_WHY_BLOCKED && !keeper->client.reason.is_late &&
+                !tn__keeper_is_blocked_by_data(keeper))) {
         size_t length = strlen(keeper->why);
         (void)snprintf(keeper->why + length, sizeof(keeper->why) - length,
                        ". To wait for it, leave out --wait 0");
@@ -140,6 +142,9 @@ void tn__tool_lock_close(struct tn__tool_lock *lock)
 /* Without a wait, only --timeout limits the time. */
 static const char *timeout_advice(const struct tn__tool_lock *lock)
 {
+    if (tn__keeper_is_blocked_by_data(&lock->keeper)) {
+        return "";
+    }
     bool is_late = strcmp(lock->keeper.error, "timeout") == 0;
     return is_late && tn__flag_duration(&lock->tool->options, "wait") > 0
                ? ". To wait longer, raise --wait"
