@@ -2572,8 +2572,16 @@ class _DurableClaim(_ServerClaim):
                 self._usual = self._lease_seconds()
                 return
             if now() >= self._wait_until:
-                raise self._taken(f'"{self.name}" is locked by another client')
+                raise self._taken(self._describe_obstacle(obstacles[0]))
             self._await_deletion({pair["key"] for pair in obstacles}, revision)
+
+    def _describe_obstacle(self, pair: dict) -> str:
+        """With keys_only etcd 3.7 omits the lease, so a key that ends like a lock counts as one."""
+        key = base64.b64decode(pair["key"])
+        if int(pair.get("lease", 0)) or re.search(rb"/((shared|limit\d+)-)?[0-9a-f]{8,}$", key):
+            return f'"{self.name}" is locked by another client'
+        return (f'"{self.name}" is blocked by the key "{key.decode(errors="replace")}", which is '
+                "no lock: move that key, or give the lock another name")
 
     def _lease_seconds(self) -> float:
         return self._ttl * (1 - 2 * self._settings.drift)

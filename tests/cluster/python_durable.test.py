@@ -170,6 +170,16 @@ def a_wait_ends_in_time_and_without_its_key(name, store):
         assert store.tool("lock", "--durable", "--wait", "0", name, "--", "true") == 3
 
 
+def a_key_that_is_no_lock_is_named(name, store):
+    store.post("kv/put", key=encoded(f"{name}/config"))
+    for options, wait, code in ((WRITER, 0, "held"), (SHARED, 0, "held"), (WRITER, 0.2, "timeout")):
+        error = failure_of(store.lock(name, wait=wait, **options).acquire)
+        assert isinstance(error, tenure.LockTaken) and error.code == code, error
+        assert f'"{name}/config"' in str(error) and "another client" not in str(error), error
+    with store.lock(f"{name}2"):
+        assert "another client" in str(failure_of(store.lock(f"{name}2", wait=0).acquire))
+
+
 def a_waiter_without_its_key_queues_again(name, store):
     waiter = store.lock(name)
     with store.lock(name):
@@ -242,7 +252,7 @@ USES = [
     python_lock_uses.release_gives_up_a_wait, keys_have_the_agreed_form,
     readers_share_and_do_not_pass_a_writer, at_most_so_many_hold, another_limit_is_refused,
     a_reader_waits_for_each_earlier_writer, a_key_of_another_form_is_a_writer,
-    a_wait_ends_in_time_and_without_its_key,
+    a_wait_ends_in_time_and_without_its_key, a_key_that_is_no_lock_is_named,
     a_waiter_without_its_key_queues_again, a_lock_is_renewed_until_an_operator_ends_it,
     a_client_logs_in_and_again_when_its_token_has_ended]  # the last: it turns authentication on
 
