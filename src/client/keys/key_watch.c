@@ -1,4 +1,5 @@
 /* See key_watch.h. */
+#define _GNU_SOURCE
 #include "client/keys/key_watch.h"
 
 #include <stdio.h>
@@ -11,11 +12,21 @@
 
 #define RETRY_NS (100 * TN_MILLISECOND)
 
-static json_t *make_request(const struct tn__key_watch *watch)
+/* The caller frees the text. NULL: there is no memory. */
+static char *make_body(const struct tn__key_watch *watch)
 {
-    json_t *create =
-        json_pack("{s:I, s:b}", "start_revision", (json_int_t)watch->next, "progress_notify", 1);
-    return json_pack("{s:o}", "create_request", tn__json_merge(create, json_incref(watch->range)));
+    json_t *create = tn__json_merge(
+        json_pack("{s:I, s:b}", "start_revision", (json_int_t)watch->next, "progress_notify", 1),
+        json_incref(watch->range));
+    char *text = json_dumps(create, JSON_COMPACT);
+    char *body = NULL;
+    if (text != NULL && asprintf(&body, "{\"create_request\":%s}%s", text,
+                                 watch->is_balanced ? "\n{\"progress_request\":{}}" : "") < 0) {
+        body = NULL;
+    }
+    free(text);
+    json_decref(create);
+    return body;
 }
 
 enum attempt {
@@ -74,14 +85,13 @@ static void plan_refresh(struct tn__key_watch *watch)
 
 static enum attempt begin(struct tn__key_watch *watch, tn_time end, char why[TN_HTTP_WHY_BYTES])
 {
-    json_t *request = make_request(watch);
-    char *body = json_dumps(request, JSON_COMPACT);
-    json_decref(request);
+    char *body = make_body(watch);
     (void)snprintf(why, TN_HTTP_WHY_BYTES, "%s", body == NULL ? "out of memory" : "");
     enum attempt attempt =
         body != NULL ? send_request(watch->caller, body, end, why) : ATTEMPT_FAILED;
     watch->begun_at = tn__clock_now();
     watch->node = attempt == ATTEMPT_BEGUN ? &watch->caller->nodes[watch->caller->current] : NULL;
+    watch->member[0] = '\0';
     plan_refresh(watch);
     free(body);
     return attempt;
@@ -112,39 +122,57 @@ static void go_on(struct tn__key_watch *watch)
     tn__http_wait_end();
 }
 
-/* Does the server answer this request on a second connection? Takes the reference to `request`. */
-static bool answers(struct tn__key_watch *watch, const char *method, const char *path,
-                    json_t *request)
+/* Send a request to the stream's endpoint on a second connection. Takes the reference to `request`.
+ * The caller releases the answer. NULL: there is none with the status 200. */
+static json_t *call_endpoint(struct tn__key_watch *watch, const char *method, const char *path,
+                             json_t *request)
 {
-    struct tn__call_answer answer;
+    struct tn__call_answer answer = {0};
     struct tn__http *probe = malloc(sizeof(*probe));
-    bool serves =
+    bool has_answer =
         probe != NULL && tn__http_open(probe, watch->node->endpoint, &watch->caller->tls) == TN_OK;
-    if (serves) {
+    if (has_answer) {
         probe->token = watch->node->token;
         probe->wake = watch->node->wake;
         probe->second_wake = watch->node->second_wake;
-        serves = tn__call_endpoint(probe, method, path, json_incref(request),
-                                   tn__clock_now() + watch->caller->timeout, &answer) == TN_OK;
+        has_answer = tn__call_endpoint(probe, method, path, json_incref(request),
+                                       tn__clock_now() + watch->caller->timeout, &answer) == TN_OK;
     }
-    if (serves) {
-        serves = answer.status == 200;
+    if (has_answer && answer.status != 200) {
         json_decref(answer.json);
+        has_answer = false;
     }
     if (probe != NULL) {
         tn__http_close(probe);
     }
     free(probe);
     json_decref(request);
-    return serves;
+    return has_answer ? answer.json : NULL;
 }
 
-/* Does a server that sends nothing still serve reads? */
-static bool is_serving(struct tn__key_watch *watch)
+static const char *member_of(const json_t *response)
+{
+    return tn__json_text(json_object_get(response, "header"), "member_id", "");
+}
+
+/* The stream has been silent. May the watch keep it? */
+static bool may_stay(struct tn__key_watch *watch)
 {
     json_t *request = json_copy(watch->range);
     json_object_set_new(request, "count_only", json_true());
-    return answers(watch, "POST", "/v3/kv/range", request);
+    json_t *count = call_endpoint(watch, "POST", "/v3/kv/range", request);
+    if (count == NULL) {
+        return false;
+    }
+    bool may_lack_events =
+        strcmp(member_of(count), watch->member) != 0 && tn__json_revision(count) >= watch->next;
+    json_decref(count);
+    if (may_lack_events && !watch->is_balanced) { /* etcd does not have this path */
+        json_t *serving = call_endpoint(watch, "GET", "/serving?exclude=NOSPACE", NULL);
+        watch->is_balanced = serving != NULL;
+        json_decref(serving);
+    }
+    return !may_lack_events || !watch->is_balanced;
 }
 
 /* Wait for the next line, and keep the login fresh meanwhile. */
@@ -153,7 +181,8 @@ static int read_line(struct tn__key_watch *watch, char **line, tn_time deadline)
     int result;
     do {
         if (tn__clock_now() >= watch->refresh_at) {
-            (void)answers(watch, "GET", "/livez", NULL); /* a failure costs a login at most */
+            /* A failure costs a login at most. */
+            json_decref(call_endpoint(watch, "GET", "/livez", NULL));
             plan_refresh(watch);
         }
         result = tn__http_long_line(watch->node, line, tn__smaller(deadline, watch->refresh_at));
@@ -177,6 +206,7 @@ static bool advance(struct tn__key_watch *watch, const json_t *message)
     if (json_object_get(message, "error") != NULL || tn__json_flag(result, "canceled")) {
         return true;
     }
+    (void)snprintf(watch->member, sizeof(watch->member), "%s", member_of(result));
     for (size_t i = 0; i < count; i++) {
         const json_t *pair = json_object_get(json_array_get(events, i), "kv");
         pass_revision(watch, tn__json_integer(pair, "mod_revision"));
@@ -209,7 +239,7 @@ json_t *tn__key_watch_read(struct tn__key_watch *watch)
             json_decref(message);
         } else if (result == TN_ERROR_CANCELLED || tn__clock_now() >= watch->end) {
             break;
-        } else if (result != TN_ERROR_TIMEOUT || !is_serving(watch)) {
+        } else if (result != TN_ERROR_TIMEOUT || !may_stay(watch)) {
             go_on(watch);
         }
     }

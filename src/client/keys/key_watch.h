@@ -9,6 +9,11 @@
  * reads the key at the same server, through a second connection. A server that hangs, or that has
  * lost the majority, does not answer, and the next one is tried.
  *
+ * Behind a load balancer another member may answer that read, which shows nothing about the
+ * stream's member. If the store has changed since `next`, the watch then connects anew. It also
+ * requests a progress notice, so that the next member need not search the same history again. Some
+ * releases of etcd send that notice before older events, so a watch at etcd keeps its connection.
+ *
  * A stream gets no fresh auth token. So a watch with a login also sends a request four times within
  * a token's time, whose answer may have one. */
 #ifndef TN_CLIENT_KEY_WATCH_H
@@ -27,6 +32,8 @@ struct tn__key_watch {
     struct tn__http *node; /* of the connection; NULL: none */
     tn_time begun_at;      /* the end of the last attempt to connect */
     tn_time refresh_at;    /* of the next request for a fresh token; TN_TIME_NEVER: none */
+    char member[24];       /* the id of the stream's member, as text; "": not known yet */
+    bool is_balanced;      /* one endpoint has led to two members of tenure */
     char why[TN_HTTP_WHY_BYTES];
 };
 
