@@ -141,8 +141,8 @@ def unlocks(server):
                      '"billing/config"' in last and "move that key" in last and
                      "another client" not in err and "raise" not in err and "--wait" not in err,
                      f"{status} {out} {err}")
-        server.check(f"and_it_counts_as_a_conflict_after_a_wait_of_{wait}",
-                     server.run(*words, "--conflict-exit-code", "9", "--", "true")[0] == 9)
+        server.check(f"and_it_is_no_conflict_after_a_wait_of_{wait}",
+                     server.run(*words, "--conflict-exit-code", "9", "--", "true")[0] == wanted)
     status, _, err = server.run("unlock", "--durable", "--force", "billing")
     server.check("force_leaves_that_key_alone", status == 1 and "billing/config" in err
                  and server.run("get", "billing/config")[1] == "limit=100", err)

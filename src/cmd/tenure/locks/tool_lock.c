@@ -44,8 +44,8 @@ static bool show_lock(const struct tn__tool_lock *lock)
 int tn__lock_complain(struct tn__tool_lock *lock)
 {
     const struct tn__flags *options = &lock->tool->options;
-    bool is_conflict =
-        lock->keeper.taken && (lock->status == TN_TOOL_LOCKED || lock->status == TN_TOOL_TIMEOUT);
+    bool is_conflict = lock->keeper.taken && !tn__keeper_is_blocked_by_data(&lock->keeper) &&
+                       (lock->status == TN_TOOL_LOCKED || lock->status == TN_TOOL_TIMEOUT);
     if (is_conflict && tn__flag_given(options, "conflict-exit-code")) {
         lock->status = (int)tn__flag_number(options, "conflict-exit-code");
     }
