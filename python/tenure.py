@@ -64,6 +64,7 @@ _SILENCE = 10.0  # a session has a line at least so often
 _PROBE_GAP = 0.05  # between the probes of all waiters, so that they don't delay the renewals
 _SESSION_TRIES = 3  # after so many sessions without a first line, a proxy may be buffering them
 _WAIT_MAX = 86400.0
+_SIGNAL_DELAY_MAX = 0.1  # until a signal handler runs, while the main thread waits
 
 _LIMIT_MAX = 2 ** 32 - 1  # of the holders of a durable lock
 _WRITER = ""  # the other kinds of durable locks are "shared" and "limitN"
@@ -205,9 +206,17 @@ class _Latch:
             self._listeners.remove(listener)
 
     def wait(self, timeout: float | None = None) -> bool:
+        """Python runs signal handlers only in the main thread. A signal does not interrupt that
+        thread's wait if it arrives just before it, or at another thread. So the main thread wakes
+        up regularly."""
+        is_main = threading.get_ident() == threading.main_thread().ident
+        longest = _SIGNAL_DELAY_MAX if is_main else _WAIT_MAX
+        end = math.inf if timeout is None else now() + timeout
         wakes: queue.SimpleQueue = queue.SimpleQueue()
-        with self.calling(lambda: wakes.put(None)), contextlib.suppress(queue.Empty):
-            wakes.get(timeout=None if timeout is None else max(0.0, timeout))
+        with self.calling(lambda: wakes.put(None)):
+            while not self.is_set and (left := end - now()) > 0:
+                with contextlib.suppress(queue.Empty):
+                    wakes.get(timeout=min(left, longest))
         return self.is_set
 
     async def wait_async(self, timeout: float | None = None) -> None:

@@ -11,12 +11,13 @@ import contextvars
 import functools
 import gc
 import os
+import signal
 import sys
 import threading
 import time
 import weakref
 
-from cluster import wait_for
+from cluster import PATIENCE, wait_for
 from python_uses import (Call, failure_of, fork, interrupt, is_interrupted, signal_when, status_of,
                          tenure)
 
@@ -258,6 +259,21 @@ def a_signal_handler_gives_up_a_wait(name, kind):
     assert is_free(name, kind)
 
 
+def a_signal_that_interrupts_no_system_call_is_handled(name, kind):
+    """The kernel may give a signal to any thread, or to the main thread just before it blocks."""
+    def signal_own_thread():
+        assert wait_for(lambda: kind.waiting(name))
+        signal.pthread_kill(threading.get_ident(), signal.SIGUSR1)
+
+    waiter = kind.lock(name, wait=PATIENCE)
+    signal.signal(signal.SIGUSR1, lambda *_: waiter.release())
+    with kind.rival(name):
+        Call(signal_own_thread)
+        begun = time.monotonic()
+        assert failure_of(waiter.acquire).code == "cancelled"
+        assert time.monotonic() - begun < PATIENCE, "the handler has run only after the wait"
+
+
 def a_signal_handler_releases_at_any_moment(name, kind):
     for _ in range(10):
         with kind.lock(name) as lock:
@@ -374,6 +390,7 @@ OF_ALL_LOCKS = [
     a_task_acquires_by_a_helper_thread, a_former_holder_gives_up_a_wait,
     a_context_keeps_no_lock_alive, a_second_acquire_of_the_holder_is_refused,
     release_gives_up_a_wait, an_interrupt_gives_up_a_wait, a_signal_handler_gives_up_a_wait,
+    a_signal_that_interrupts_no_system_call_is_handled,
     a_signal_handler_releases_at_any_moment, a_child_neither_has_nor_ends_the_lock,
     tasks_take_turns_with_one_object, a_cancelled_task_leaves_nothing_behind,
     a_crowd_of_tasks_takes_turns]
