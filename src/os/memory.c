@@ -91,10 +91,14 @@ void *tn__memory_map(size_t bytes)
     return block != MAP_FAILED ? block : NULL;
 }
 
+/* The kernel unmaps whole pages in any case. ThreadSanitizer clears its record of a page's former
+ * users only if the length covers that page. */
 void tn__memory_unmap(void *block, size_t bytes)
 {
+    const size_t page_bytes = 4096; /* the smallest */
     if (block != NULL) {
-        (void)munmap(block, bytes); /* fails only for a wrong address */
+        /* It fails only for a wrong address. */
+        (void)munmap(block, (bytes + page_bytes - 1) / page_bytes * page_bytes);
     }
 }
 
