@@ -638,8 +638,9 @@ int tn__http_rest(struct tn__http *http, tn_time deadline, struct tn__http_answe
  * end. */
 static int receive_line(struct tn__http *http, size_t size, size_t *length, tn_time deadline)
 {
-    for (;;) {
-        const char *end = memchr(http->lines, '\n', http->line_bytes);
+    for (size_t searched = 0;;) {
+        const char *end = memchr(http->lines + searched, '\n', http->line_bytes - searched);
+        searched = http->line_bytes;
         *length = end == NULL ? http->line_bytes : (size_t)(end - http->lines);
         if (*length >= size) {
             return fail(http, TN_ERROR_TOO_LARGE, "%s sends too long a line", http->endpoint);
@@ -695,6 +696,13 @@ int tn__http_long_line(struct tn__http *http, char **line, tn_time deadline)
         return fail(http, TN_ERROR_NO_MEMORY, "out of memory");
     }
     take_line(http, length, *line);
+    if (http->lines_size > TN_HTTP_LINE_BYTES_MAX && http->line_bytes <= TN_HTTP_LINE_BYTES_MAX) {
+        char *smaller = realloc(http->lines, TN_HTTP_LINE_BYTES_MAX); /* a stream may last long */
+        if (smaller != NULL) {
+            http->lines = smaller;
+            http->lines_size = TN_HTTP_LINE_BYTES_MAX;
+        }
+    }
     return TN_OK;
 }
 
