@@ -143,7 +143,7 @@ def fields(one):
 def long_wait():
     """A server limits each wait to one day, so the tool must repeat its request."""
     server = FakeServer(lambda number, _: (200, granted()) if number == 3
-                        else (408, {"error": "timeout", "message": "it was locked all the time"}))
+                        else (504, {"error": "timeout", "message": "it was locked all the time"}))
     status, out, err = cluster.run([TENURE, "acquire", "--wait", "72h", "x", "--endpoints",
                                     server.endpoint])
     suite.check("acquire_asks_again_until_its_wait_is_over", status == 0 and "token 7" in out, err)

@@ -1,13 +1,16 @@
 /* What an endpoint's answer means: final, not done, or a reason to ask another one. */
+#define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
 #include <tenure/error.h>
 
+#include "api/port/api.h"
 #include "client/calls/verdict.h"
 #include "etcd/errors.h"
 
@@ -97,6 +100,16 @@ static void each_answer_has_its_verdict(void **state)
         {429, FINAL, "{'code':8,'message':'grpc: received message larger than max'}"},
         {500, FINAL, "{'code':2,'message':'auth: permission denied'}"},
         {404, FINAL, "{'code':5,'message':'etcdserver: requested lease not found'}"},
+        {429, ASK_ANOTHER, "{'code':8,'message':'grpc: trying to send message larger than max'}"},
+        /* gateways */
+        {504, ASK_ANOTHER, "{'error':'Gateway Timeout'}"},
+        {502, ASK_ANOTHER, "{'error':'Bad Gateway','cause':'connection reset'}"},
+        {502, ASK_ANOTHER, "{'error':'limit'}"},
+        {500, ASK_ANOTHER, "{'error':'conflict'}"},
+        {502, ASK_ANOTHER, "{'code':8,'message':'upstream reset'}"},
+        {502, ASK_ANOTHER, "{'code':502,'message':'no leader'}"},
+        {504, ASK_ANOTHER, "{'error':{'code':3,'message':'upstream request timeout'}}"},
+        {429, ASK_ANOTHER, "{'error':'Rate limit exceeded'}"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         json_t *body = load(rows[i].body);
@@ -105,6 +118,55 @@ static void each_answer_has_its_verdict(void **state)
         if (verdict != rows[i].verdict) {
             fail_msg("%d %s has the verdict %d", rows[i].status, rows[i].body, verdict);
         }
+    }
+}
+
+static void no_error_of_a_member_is_foreign(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *name;
+        int status;
+    } own[] = {
+#define OWN_ROW(constant, name, status) {name, status},
+        TN_API_ERROR_TABLE(OWN_ROW)};
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+        json_t *body = json_pack("{s:s}", "error", own[i].name);
+        assert_false(tn__is_foreign_answer("/v1/acquire", own[i].status, body));
+        assert_true(tn__is_foreign_answer("/v1/acquire", 502, body));
+        assert_true(tn__is_foreign_answer("/v3/kv/txn", 504, body));
+        json_decref(body);
+    }
+    for (uint32_t code = 1; code <= 16; code++) {
+        json_t *body = json_pack("{s:i}", "code", (int)code);
+        assert_false(tn__is_foreign_answer("/v3/kv/txn", tn__etcd_code_http(code), body));
+        assert_true(tn__is_foreign_answer("/v3/kv/txn", 502, body));
+        json_decref(body);
+    }
+}
+
+static void a_foreign_answer_is_described_by_its_status(void **state)
+{
+    (void)state;
+    static const struct {
+        int status;
+        const char *body;
+        const char *start;
+    } rows[] = {
+        {413, NULL, "answers with HTTP status 413 Payload Too Large, "},
+        {504, "{'error':'Gateway Timeout'}", "answers with HTTP status 504 Gateway Timeout, "},
+        {599, "{'message':'no route'}", "answers with HTTP status 599 (\"no route\"), "},
+        {200, NULL, "does not answer like tenured"},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        char bytes[256];
+        struct tn__text text;
+        json_t *body = rows[i].body != NULL ? load(rows[i].body) : NULL;
+        tn__text_init(&text, bytes, sizeof(bytes));
+        assert_true(tn__is_foreign_answer("/v3/kv/range", rows[i].status, body));
+        tn__describe_foreign_answer(rows[i].status, body, &text);
+        assert_memory_equal(bytes, rows[i].start, strlen(rows[i].start));
+        json_decref(body);
     }
 }
 
@@ -156,6 +218,8 @@ int main(void)
         cmocka_unit_test(only_a_repeatable_request_goes_on_if_it_may_have_been_done),
         cmocka_unit_test(a_request_without_an_answer_is_not_done_only_if_it_was_not_sent),
         cmocka_unit_test(each_answer_has_its_verdict),
+        cmocka_unit_test(no_error_of_a_member_is_foreign),
+        cmocka_unit_test(a_foreign_answer_is_described_by_its_status),
         cmocka_unit_test(the_servers_texts_have_their_reasons),
         cmocka_unit_test(an_outdated_removal_is_known_by_its_code_or_by_a_former_text),
     };

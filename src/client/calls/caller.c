@@ -41,25 +41,21 @@ enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
 
 /* ---- One request to one endpoint ------------------------------------------------------------- */
 
-/* Takes `body`. */
-static int read_answer(struct tn__http *node, struct tn__http_answer *body, struct tn__pairs *pairs,
-                       struct tn__call_answer *answer)
+int tn__call_decode(struct tn__http *node, const char *path, const struct tn__http_answer *got,
+                    struct tn__call_answer *answer)
 {
-    if (pairs != NULL && body->status == 200 &&
-        tn__pairs_begin(pairs, body->body, body->body_bytes)) {
-        answer->json = json_object();
+    json_t *json = json_loadb(got->body, got->body_bytes, JSON_ALLOW_NUL, NULL);
+    free(got->body);
+    *answer = (struct tn__call_answer){.status = got->status, .sent = got->sent};
+    if (!tn__is_foreign_answer(path, got->status, json)) {
+        answer->json = json;
         return TN_OK;
     }
-    answer->json = json_loadb(body->body, body->body_bytes, JSON_ALLOW_NUL, NULL);
-    free(body->body);
-    if (json_is_object(answer->json)) {
-        return TN_OK;
-    }
-    json_decref(answer->json);
-    answer->json = NULL;
-    (void)snprintf(node->why, sizeof(node->why),
-                   "%s does not answer like tenured: is it the client port%s?", node->endpoint,
-                   body->status == 404 ? ", and of this version" : "");
+    struct tn__text why;
+    tn__text_init(&why, node->why, sizeof(node->why));
+    tn__text_add(&why, "%s ", node->endpoint);
+    tn__describe_foreign_answer(got->status, json, &why);
+    json_decref(json);
     return TN_ERROR_MALFORMED;
 }
 
@@ -86,7 +82,12 @@ static int exchange(struct tn__http *node, const struct tn__call_request *reques
     }
     answer->status = got.status;
     answer->sent = got.sent;
-    return streams ? TN_OK : read_answer(node, &got, request->pairs, answer);
+    if (request->pairs != NULL && got.status == 200 &&
+        tn__pairs_begin(request->pairs, got.body, got.body_bytes)) {
+        answer->json = json_object();
+        return TN_OK;
+    }
+    return streams ? TN_OK : tn__call_decode(node, request->path, &got, answer);
 }
 
 int tn__call_endpoint(struct tn__http *node, const char *method, const char *path, json_t *body,
@@ -148,11 +149,15 @@ static void keep_best(struct sending *sending, const struct tn__http *node,
     sending->from = node;
 }
 
-/* False: the endpoint does not answer, so the request is not sent to it. */
+/* False: the endpoint does not answer, or is stopping, so the request is not sent to it. */
 static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time deadline)
 {
     struct tn__call_answer version;
     int result = tn__call_endpoint(node, "GET", "/version", NULL, deadline, &version);
+    if (result == TN_OK && strcmp(tn__json_text(version.json, "error", ""), "stopping") == 0) {
+        result = TN_ERROR_REFUSED;
+        (void)snprintf(node->why, sizeof(node->why), "%s is stopping", node->endpoint);
+    }
     json_decref(version.json);
     if (result != TN_OK) {
         note_failure(sending->failure, node, result);

@@ -79,9 +79,14 @@ __attribute__((format(printf, 2, 3))) void tn__caller_warn(const struct tn__call
                                                            const char *format, ...);
 
 /* Call one endpoint. `body` is taken over and may be NULL. Errors: as tn__http_call(), and
- * TN_ERROR_MALFORMED when the answer is no JSON object. */
+ * those of tn__call_decode(). */
 int tn__call_endpoint(struct tn__http *node, const char *method, const char *path, json_t *body,
                       tn_time deadline, struct tn__call_answer *answer);
+
+/* Decode the whole answer to a request for `path`, and free its body. Errors: TN_ERROR_MALFORMED
+ * for a foreign answer (verdict.h), of which only the status and the time are kept. */
+int tn__call_decode(struct tn__http *node, const char *path, const struct tn__http_answer *got,
+                    struct tn__call_answer *answer);
 
 struct tn__call_round {
     /* Ask `node`, which is the current endpoint. Its share of the time ends at `deadline`. */

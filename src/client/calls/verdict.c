@@ -3,11 +3,15 @@
 
 #include <string.h>
 
+#include <http_parser.h>
+
 #include <tenure/error.h>
 
 /* Status codes of gRPC. */
 enum {
+    CODE_UNKNOWN = 2,
     CODE_INVALID_ARGUMENT = 3,
+    CODE_DEADLINE_EXCEEDED = 4,
     CODE_NOT_FOUND = 5,
     CODE_ALREADY_EXISTS = 6,
     CODE_PERMISSION_DENIED = 7,
@@ -15,6 +19,9 @@ enum {
     CODE_FAILED_PRECONDITION = 9,
     CODE_OUT_OF_RANGE = 11,
     CODE_UNIMPLEMENTED = 12,
+    CODE_INTERNAL = 13,
+    CODE_UNAVAILABLE = 14,
+    CODE_DATA_LOSS = 15,
     CODE_UNAUTHENTICATED = 16,
 };
 
@@ -37,7 +44,8 @@ static const struct known_text {
     {"lease not found", TN_REFUSED_LEASE_NOT_FOUND, TN_ANSWER_FINAL},
     {"lease already exists", TN_REFUSED_LEASE_EXISTS, TN_ANSWER_FINAL},
     {"request is too large", TN_REFUSED_TOO_LARGE, TN_ANSWER_FINAL},
-    {"larger than max", TN_REFUSED_TOO_LARGE, TN_ANSWER_FINAL},
+    {"received message larger than max", TN_REFUSED_TOO_LARGE, TN_ANSWER_FINAL},
+    {"send message larger than max", TN_REFUSED_OTHER, TN_ANSWER_ASK_ANOTHER}, /* the response */
     {"too many operations", TN_REFUSED_TOO_MANY_OPERATIONS, TN_ANSWER_FINAL},
     {"user name is empty", TN_REFUSED_NO_USER, TN_ANSWER_FINAL},
     {"revision of auth store is old", TN_REFUSED_OLD_TOKEN, TN_ANSWER_FINAL},
@@ -60,16 +68,24 @@ static const struct {
     {"bad_request", {"\"forward\" is not a field", TN_REFUSED_NO_FORWARDING, TN_ANSWER_FINAL}},
 };
 
-/* The errors of tenure's own API that are about the member. The others are about the request. */
-static const struct {
-    const char *error;
+/* The errors of tenure's own API, each with the one status that it has (api.md). */
+static const struct own_error {
+    const char *name;
+    int status;
     enum tn__answer_verdict verdict;
 } own_errors[] = {
-    {"joining", TN_ANSWER_NOT_DONE},        {"limit", TN_ANSWER_NOT_DONE},
-    {"slow", TN_ANSWER_NOT_DONE},           {"witness", TN_ANSWER_NOT_DONE},
-    {"busy", TN_ANSWER_ASK_ANOTHER},        {"no_quorum", TN_ANSWER_ASK_ANOTHER},
-    {"repeated", TN_ANSWER_ASK_ANOTHER},    {"stopping", TN_ANSWER_ASK_ANOTHER},
-    {"unreachable", TN_ANSWER_ASK_ANOTHER},
+    {"bad_request", 400, TN_ANSWER_FINAL},     {"unauthorized", 401, TN_ANSWER_FINAL},
+    {"forbidden", 403, TN_ANSWER_FINAL},       {"not_found", 404, TN_ANSWER_FINAL},
+    {"no_holding", 404, TN_ANSWER_FINAL},      {"method", 405, TN_ANSWER_FINAL},
+    {"slow", 408, TN_ANSWER_NOT_DONE},         {"held", 409, TN_ANSWER_FINAL},
+    {"not_owner", 409, TN_ANSWER_FINAL},       {"repeated", 409, TN_ANSWER_ASK_ANOTHER},
+    {"ending", 409, TN_ANSWER_FINAL},          {"reserved", 409, TN_ANSWER_FINAL},
+    {"conflict", 409, TN_ANSWER_FINAL},        {"too_large", 413, TN_ANSWER_FINAL},
+    {"limit", 429, TN_ANSWER_NOT_DONE},        {"not_offered", 501, TN_ANSWER_FINAL},
+    {"busy", 503, TN_ANSWER_ASK_ANOTHER},      {"no_quorum", 503, TN_ANSWER_ASK_ANOTHER},
+    {"undecided", 503, TN_ANSWER_ASK_ANOTHER}, {"stopping", 503, TN_ANSWER_ASK_ANOTHER},
+    {"joining", 503, TN_ANSWER_NOT_DONE},      {"unreachable", 503, TN_ANSWER_ASK_ANOTHER},
+    {"witness", 503, TN_ANSWER_NOT_DONE},      {"timeout", 504, TN_ANSWER_FINAL},
 };
 
 /* "" if there is no such text. */
@@ -86,6 +102,36 @@ static json_int_t code_of(const json_t *error)
     return json_integer_value(code != NULL ? code : json_object_get(error, "grpc_code"));
 }
 
+/* A line of a stream has the status 200 of that stream. */
+static const struct own_error *find_own_error(int status, const json_t *error)
+{
+    for (size_t i = 0; i < sizeof(own_errors) / sizeof(own_errors[0]); i++) {
+        if (strcmp(own_errors[i].name, text_of(error, "error")) == 0 &&
+            (status == own_errors[i].status || status == 200)) {
+            return &own_errors[i];
+        }
+    }
+    return NULL;
+}
+
+/* etcd derives the status from the code. Its versions differ only in the statuses below 500. */
+static bool is_error_of_etcd(int status, const json_t *error)
+{
+    json_int_t code = code_of(error);
+    switch (status) {
+    case 500:
+        return code == CODE_UNKNOWN || code == CODE_INTERNAL || code == CODE_DATA_LOSS;
+    case 501:
+        return code == CODE_UNIMPLEMENTED;
+    case 503:
+        return code == CODE_UNAVAILABLE;
+    case 504:
+        return code == CODE_DEADLINE_EXCEEDED;
+    default:
+        return (status == 200 || status / 100 == 4) && code > 0 && code <= CODE_UNAUTHENTICATED;
+    }
+}
+
 const json_t *tn__error_in(const json_t *answer)
 {
     const json_t *inner = json_object_get(answer, "error");
@@ -95,6 +141,42 @@ const json_t *tn__error_in(const json_t *answer)
 bool tn__is_refusal(int status, const json_t *answer)
 {
     return status / 100 != 2 || json_object_get(answer, "error") != NULL;
+}
+
+bool tn__is_foreign_answer(const char *path, int status, const json_t *answer)
+{
+    if (!json_is_object(answer)) {
+        return true;
+    }
+    const json_t *error = tn__error_in(answer);
+    if (status / 100 == 2 || is_error_of_etcd(status, error) ||
+        (status == 503 && json_object_get(answer, "health") != NULL)) {
+        return false;
+    }
+    /* A gateway may call its 504 "timeout", too. A member does so only in its own API. */
+    return find_own_error(status, error) == NULL ||
+           (status == 504 && strncmp(path, "/v1/", strlen("/v1/")) != 0);
+}
+
+void tn__describe_foreign_answer(int status, const json_t *answer, struct tn__text *text)
+{
+    if (status / 100 == 2) {
+        tn__text_add(text, "does not answer like tenured: is it the client port?");
+        return;
+    }
+    const char *phrase = http_status_str((enum http_status)status);
+    tn__text_add(text, "answers with HTTP status %d", status);
+    if (*phrase != '<') { /* "<unknown>" */
+        tn__text_add(text, " %s", phrase);
+    }
+    const char *message = text_of(tn__error_in(answer), "message");
+    message = *message != '\0' ? message : text_of(answer, "error");
+    if (*message != '\0' && strcmp(message, phrase) != 0) {
+        tn__text_add(text, " (\"%.150s\")", message);
+    }
+    tn__text_add(text, status == 404 ? ": is it the client port, and of this version?"
+                                     : ", which is not an answer of tenured: see the log of the "
+                                       "proxy there, or check the port");
 }
 
 const char *tn__refusal_message(const json_t *answer)
@@ -164,24 +246,15 @@ static enum tn__answer_verdict judge_code(json_int_t code)
 
 static enum tn__answer_verdict judge_refusal(int status, const json_t *error)
 {
-    const char *name = text_of(error, "error");
+    const struct own_error *own = find_own_error(status, error);
+    if (own == NULL && !is_error_of_etcd(status, error)) {
+        return TN_ANSWER_ASK_ANOTHER;
+    }
     if (*text_of(error, "cause") != '\0') {
         return TN_ANSWER_NOT_DONE;
     }
     const struct known_text *known = find_text(error);
-    if (known != NULL) {
-        return known->verdict;
-    }
-    for (size_t i = 0; i < sizeof(own_errors) / sizeof(own_errors[0]); i++) {
-        if (strcmp(own_errors[i].error, name) == 0) {
-            return own_errors[i].verdict;
-        }
-    }
-    if (code_of(error) != 0) {
-        return judge_code(code_of(error));
-    }
-    /* A proxy's refusal has no name. A later release may have more errors with the status 503. */
-    return *name == '\0' || status == 503 ? TN_ANSWER_ASK_ANOTHER : TN_ANSWER_FINAL;
+    return known != NULL ? known->verdict : own != NULL ? own->verdict : judge_code(code_of(error));
 }
 
 enum tn__answer_verdict tn__verdict_of(int result, int status, const json_t *answer)

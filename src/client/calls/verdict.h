@@ -1,5 +1,10 @@
 /* What the answer of one endpoint means for a client that has several. These functions are pure.
  *
+ * A request had no effect only if it was never sent, or if the server itself has refused it. An
+ * error is the server's if it has a name of tenure's own API, or a status code of gRPC, together
+ * with the HTTP status that belongs to that name or code. Each other error is *foreign*: a proxy
+ * may have made it after it has passed the request on. So its fields prove nothing.
+ *
  * tenure's own reasons are codes: the fields `error`, `cause` and `outdated` (api.md). Only the
  * errors of etcd's API and of former releases are recognized by their text, in one table. */
 #ifndef TN_CLIENT_VERDICT_H
@@ -8,6 +13,8 @@
 #include <stdbool.h>
 
 #include <jansson.h>
+
+#include "base/text.h"
 
 enum tn__answer_verdict {
     TN_ANSWER_FINAL,       /* a success, or a refusal that each member would give */
@@ -49,6 +56,12 @@ const json_t *tn__error_in(const json_t *answer);
 
 /* Is the answer an error? A stream can have one after the HTTP status 200. */
 bool tn__is_refusal(int status, const json_t *answer);
+
+/* Is this whole answer to a request for `path` not from tenured or etcd? `answer` may be NULL. */
+bool tn__is_foreign_answer(const char *path, int status, const json_t *answer);
+
+/* Append what follows the endpoint in a sentence about such an answer. It names the status. */
+void tn__describe_foreign_answer(int status, const json_t *answer, struct tn__text *text);
 
 /* The sentence of a refusal, for people. */
 const char *tn__refusal_message(const json_t *answer);

@@ -370,7 +370,8 @@ static int send_request(struct tn__http *http, const char *method, const char *p
                         const char *body, tn_time deadline)
 {
     size_t body_bytes = body == NULL ? 0 : strlen(body);
-    const char *token = tn__http_token(http);
+    /* etcd 3.4 refuses a login that carries an expired token. */
+    const char *token = strcmp(path, TN_HTTP_LOGIN_PATH) == 0 ? "" : tn__http_token(http);
     size_t size = strlen(path) + strlen(token) + body_bytes + TN_FLAG_HOST_BYTES + 256;
     char *request = malloc(size);
     if (request == NULL) {

@@ -114,8 +114,7 @@ bool tn__exchange_open(struct tn__exchange *exchange, const char *path, char *bo
     }
     exchange->answer = (struct tn__call_answer){.status = head.status, .sent = head.sent};
     if (head.body != NULL) {
-        exchange->answer.json = json_loadb(head.body, head.body_bytes, 0, NULL);
-        free(head.body);
+        result = tn__call_decode(exchange->node, path, &head, &exchange->answer);
     }
     return tn__exchange_result(exchange, result);
 }

@@ -155,9 +155,7 @@ static bool resume_renewal(struct tn__exchange *exchange)
     int result = tn__http_resume(exchange->node, exchange->action->deadline, &late);
     exchange->answer = (struct tn__call_answer){.status = late.status, .sent = late.sent};
     if (result == TN_OK) {
-        exchange->answer.json = json_loadb(late.body, late.body_bytes, 0, NULL);
-        result = json_is_object(exchange->answer.json) ? TN_OK : TN_ERROR_MALFORMED;
-        free(late.body);
+        result = tn__call_decode(exchange->node, "/v1/renew", &late, &exchange->answer);
     }
     return tn__exchange_result(exchange, result);
 }

@@ -114,7 +114,7 @@ static int complain(struct tn__tool *tool, json_t *error, const char *path, bool
         snprintf(message, sizeof(message), "%.300s%s. %s%s", text, cause.text, effect,
                  is_known ? "Another member may serve the request" : advise(reason));
     } else {
-        bool is_in_doubt = is_once && tn__verdict_of(TN_OK, 500, error) == TN_ANSWER_ASK_ANOTHER;
+        bool is_in_doubt = is_once && tn__verdict_of(TN_OK, 200, error) == TN_ANSWER_ASK_ANOTHER;
         snprintf(message, sizeof(message), "%.500s%s", text,
                  is_in_doubt ? ". " TN_CALL_MAY_BE_DONE : "");
     }

@@ -55,9 +55,9 @@ int tn__import_try(struct tn__tool *tool, const char *path, json_t *body,
     int result = tn__call_endpoint(node, "POST", path, body, tn__clock_now() + tool->caller.timeout,
                                    &answer);
     *final = (struct tn__call_answer){0};
-    if (result == TN_ERROR_MALFORMED) {
-        /* A response that is not JSON counts as a refusal, not as an error, because etcd responds
-         * with plain text to a path that it does not support. */
+    if (result == TN_ERROR_MALFORMED && answer.status == 404) {
+        /* This counts as a refusal, not as an error, because etcd responds with plain text to a
+         * path that it does not support. */
         return TN_CMD_DONE;
     }
     if (result != TN_OK) {
