@@ -144,6 +144,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)
 endif()
 
 # For tenured. Versions 3.0.0 and 3.0.1 overwrite memory (src/os/memory.h), and Debian 13 has one.
+# That of conda-forge has no effect, because it does not replace malloc().
 # mimalloc's own installation puts its header into a folder with the version.
 find_library(TN_MIMALLOC_LINK_LIBRARIES mimalloc)
 cmake_path(GET TN_MIMALLOC_LINK_LIBRARIES PARENT_PATH folder)

@@ -1,4 +1,7 @@
-/* The table of lease configurations: see lease_rows.h. */
+/* The table of lease configurations: see lease_rows.h.
+ *
+ * The independent model (tests/model) has not completed these rows: retry-5-messages, retry-twice,
+ * renew-crash-3-acceptors, own-open-refused, release-crash-directed, and four of "shipped-...". */
 #include "check/lease_rows.h"
 
 #include <string.h>
