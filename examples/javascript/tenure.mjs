@@ -1,5 +1,5 @@
 // etcd's lock and fenced writes over the JSON API, for Node.js 18 or later.
-// See docs/guides/javascript.md.
+// See docs/guides/java.md.
 //
 // Each client of the lock NAME has a lease, and the key NAME/LEASE, which ends with the lease.
 // The client with the oldest key holds the lock. Each request may be repeated at any member.

@@ -17,8 +17,7 @@ from setup_world import SetupWorld
 from world import cluster, eventually, expect, hosts, tap
 
 GO = page("guides/go.md")
-JAVA = page("guides/java.md")
-JAVASCRIPT = page("guides/javascript.md")
+JAVA = page("guides/java.md")  # also the guide for JavaScript
 PYTHON = page("guides/python.md")
 
 
@@ -43,14 +42,15 @@ LANGUAGES = [
              GO.block("example report"), GO.block("example leader"), GO.block("tenure cert"),
              GO.block("TENURE_ENDPOINTS"), build=GO.block("go build")),
     Language("java", JAVA, ("javac",),
-             [JAVA.block("/app/report-lock"), JAVA.block("/app/election")],
-             JAVA.block("java Report"), JAVA.block("java Leader"), JAVA.block("tenure cert"),
-             JAVA.block("TENURE_ENDPOINTS"), build=JAVA.block("javac"),
-             convert=JAVA.block("keytool"), variables=JAVA.block("javac").splitlines()[0]),
-    Language("javascript", JAVASCRIPT, ("node",),
-             [JAVASCRIPT.block("/app/report-lock"), JAVASCRIPT.block("/app/election")],
-             JAVASCRIPT.block("node report"), JAVASCRIPT.block("node leader"),
-             JAVASCRIPT.block("tenure cert"), JAVASCRIPT.block("export TENURE_ENDPOINTS")),
+             [JAVA.block("try (Lock lock"), JAVA.block("/app/election")],
+             JAVA.inline("java Report hello"), JAVA.inline("java Leader one"),
+             JAVA.block("tenure cert"),
+             JAVA.block("TENURE_ENDPOINTS") + JAVA.block("JDK_JAVA_OPTIONS"),
+             build=JAVA.block("javac"), convert=JAVA.block("keytool"),
+             variables=JAVA.block("javac").splitlines()[0]),
+    Language("javascript", JAVA, ("node",), [JAVA.block("await Lock.acquire")],
+             JAVA.inline("node report.mjs hello"), JAVA.inline("node leader.mjs one"),
+             JAVA.block("tenure cert"), JAVA.block("TENURE_ENDPOINTS") + JAVA.block("TENURE_CA")),
 ]
 
 
@@ -129,7 +129,6 @@ def a_save_that_another_write_overtakes_is_refused(world, language):
 
 @GO.tests("A lock with fencing", "Connect to a cluster")
 @JAVA.tests("A lock with fencing", "Connect to a cluster")
-@JAVASCRIPT.tests("A lock with fencing", "Connect to a cluster")
 def the_write_of_a_paused_owner_is_refused(world, language):
     world.sh(world.members[0], f"tenure del /app/ --prefix; {language.certify}")
     shutil.copytree(world.members[0].path("app"), world.client.path(f"{language.name}/app"))
@@ -149,7 +148,6 @@ def the_write_of_a_paused_owner_is_refused(world, language):
 
 @GO.tests("A leader election")
 @JAVA.tests("A leader election")
-@JAVASCRIPT.tests("A leader election")
 def another_leads_after_a_pause_a_crash_and_the_loss_of_a_server(world, language):
     def await_work(program):
         eventually(f"{program.name} works", lambda: stored(world, "/app/worker") == program.name)

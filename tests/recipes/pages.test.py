@@ -21,6 +21,7 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
     "data_differs",  # tests/cluster/data_differs.test.py
     "export",  # tests/install/tutorial.test.py
     "c_client",  # tests/cluster/client_guide.test.py
+    "javascript",  # Debian does not have the package etcd3
     "patroni",  # make patroni
     "kubernetes",  # make kubernetes
     "embedding", "cpp", "event_loop",  # tests/install
@@ -29,7 +30,6 @@ GUIDES_WITHOUT_RECIPE = {f"guides/{name}.md" for name in (
 BLOCKS_WITHOUT_RECIPE = {
     "concepts/lease_times.md": ["tenured --table"],  # tests/cluster/lock.test.py
     "guides/audit_log.md": ["[Service]"],  # a setting of the journal, and none of tenure
-    "guides/javascript.md": ["new Etcd3"],  # Debian does not have the package
     "guides/python.md": ["except tenure.LockTaken", "Etcd3Client"],  # python_guide.test.py
     "guides/state_machine.md": ["int main(", "for i in a b c"],  # tests/install
     "guides/three_machines.md": ["make install", "make deb"],  # tests/install
@@ -69,7 +69,6 @@ TITLES_WITHOUT_RECIPE = {
         "Move a lock to another member",  # tests/cluster/access.test.py
         "Durable locks",  # tests/cluster/durable.test.py
     ],
-    "guides/javascript.md": ["With the package etcd3"],  # Debian does not have the package
     "guides/python.md": [
         "A lost lock", "A server that is stopped", "TLS",  # tests/cluster/python.test.py
         "Skip the work if the lock is taken", "Read and write keys",  # python_guide.test.py
