@@ -548,7 +548,9 @@ TN_EXPORT int tn_node_member_add(struct tn_node *node, const char *name, const c
 /* Have a member leave the cluster for good [not callback]. It returns when the cluster has decided
  * it. The member then gives its vote back and serves until the others have all that it was needed
  * for. If it has left already or is leaving, this changes nothing. `version`: do nothing if the
- * members have another version; 0: any. `timeout_ns`: the longest wait. See also changes.h.
+ * members have another version; 0: any. `timeout_ns`: the longest wait. Unlike in the other changes
+ * of members, 0 is not 10 s: the call proposes the removal once, does not wait for it, and so
+ * usually ends with TN_ERROR_TIMEOUT. See also changes.h.
  *
  * Errors: TN_ERROR_NOT_FOUND (no such member); TN_ERROR_CONFLICT (another version, or the member
  * has failed and was to replace another one in a group: cancel that, or remove it there first);

@@ -37,7 +37,7 @@ BLOCKS_WITHOUT_RECIPE = {
 TITLES_WITHOUT_RECIPE = {
     "../SECURITY.md": [  # no procedure
         "What is open by default", "What each option closes", "Derived certificates",
-        "Ids of locks", "Files that root writes", "Whom a member trusts",
+        "Login tokens", "Ids of locks", "Files that root writes", "Whom a member trusts",
         "Reporting a vulnerability",
     ],
     "concepts/lease_times.md": [
@@ -63,6 +63,7 @@ TITLES_WITHOUT_RECIPE = {
     "guides/full_store.md": [
         "What works meanwhile", "btrfs, ZFS and snapshots",  # tests/cluster/file_systems.test.py
     ],
+    "guides/docker.md": ["From a compose file for etcd"],  # no command
     "guides/fencing.md": ["S3, and other storage that cannot check a token"],  # no command
     "guides/from_etcd.md": ["Before you switch"],  # no procedure
     "guides/inspect_locks.md": [
