@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""Stores the C interface of a release, and compares the present headers with it by abidiff.
+"""Stores the C and C++ interface of a release, and compares the present headers with it.
 
     tools/interface.py          compare with each tests/releases/*/interface.inc; status 1: a break
     tools/interface.py COMMIT   write tests/releases/COMMIT/interface.inc, from git
 
-An interface is the preprocessed text of the public headers, so it serves each architecture. For a
-comparison both texts become libraries of empty functions. The fields behind the end of a struct
-that may grow (include/tenure/sizes.h) are cut off first, so abidiff may find only additions.
+An interface is a text, so it serves each architecture. It has three parts:
+  - The preprocessed C headers. For a comparison both texts become libraries of empty functions.
+    The fields that were appended to a struct that may grow (include/tenure/sizes.h) are cut off
+    first, so abidiff may find only additions.
+  - Their macros. Each name must stay, and each constant must keep its value.
+  - The public declarations of the C++ headers (interface_cxx.py). Each must stay as it is.
 """
 import functools
 import pathlib
@@ -15,12 +18,20 @@ import subprocess
 import sys
 import tempfile
 
+import interface_cxx
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 STANDARD = ("stdbool.h", "stddef.h", "stdint.h")
 STRUCT = re.compile(r"^struct (tn_\w+) \{(.*?)^\};", re.MULTILINE | re.DOTALL)
 MEMBER = re.compile(r"(?:[^;{}]|\{[^{}]*\})+;")  # an anonymous union is one member
 FIELD = re.compile(r"\(\*(\w+)\)\(|(\w+)(?:\[[^;]*\])?;")
 SIZE = re.compile(r"\{(\d+), sizeof\(struct (\w+)\)\}")
+MACRO = re.compile(r"^#define ((?:TN|tn)_\w+)(\([^)]*\))? ?(.*)\n", re.MULTILINE)
+CXX = re.compile(r"^// C\+\+: (.*)\n", re.MULTILINE)
+# These constants change with each release.
+VERSION_NUMBER = re.compile(r"TN_VERSION_\w+|TN_FEATURE_LEVEL")
+# Only the library allocates these structs, so they may grow at their ends without an id.
+ALLOCATED = {"tn_pair"}
 
 
 def output_of(*command: str | pathlib.Path) -> str:
@@ -32,13 +43,16 @@ def interface_of(include: pathlib.Path) -> str:
     with tempfile.TemporaryDirectory() as empty:
         for name in STANDARD:
             pathlib.Path(empty, name).touch()
-        headers = pathlib.Path(empty, "headers.h")  # tenure.h leaves out the simulator's library
-        headers.write_text("".join(f"#include <tenure/{name}>\n" for name in ("tenure.h", "sim.h")
-                                   if (include / "tenure" / name).exists()))
-        text = output_of("gcc", "-E", "-P", "-nostdinc", f"-I{empty}", f"-I{include}",
-                         "-DTN_FIRST_SYMBOLS", "-DTENURE_EXPORT_H", "-DTN_EXPORT=",
-                         "-DTN_EXTENSION=", headers)
-    return "".join(f"#include <{name}>\n" for name in STANDARD) + text
+        headers = pathlib.Path(empty, "headers.h")
+        headers.write_text("".join(f"#include <tenure/{path.name}>\n"
+                                   for path in sorted(include.glob("tenure/*.h"))))
+        command = ("gcc", "-E", "-P", "-nostdinc", f"-I{empty}", f"-I{include}",
+                   "-DTN_FIRST_SYMBOLS", "-DTENURE_EXPORT_H", "-DTN_EXPORT=", "-DTN_EXTENSION=")
+        text = output_of(*command, headers)
+        macros = sorted(macro[0] for macro in MACRO.finditer(output_of(*command, "-dM", headers)))
+    cxx = [f"// C++: {declaration}\n" for path in sorted(include.glob("tenure/*.hpp"))
+           for declaration in interface_cxx.declarations_of(path.read_text())]
+    return "".join([*(f"#include <{name}>\n" for name in STANDARD), text, *macros, *cxx])
 
 
 def store(commit: str) -> None:
@@ -66,10 +80,10 @@ def without_growth(then: str, now: str) -> tuple[str, str]:
         name, body = struct.groups()
         ends = [member.end() for member in MEMBER.finditer(body)
                 if last_fields.get(name) in fields_of(member[0])]
-        if name not in growing or not ends or not body[ends[0]:].strip():
+        if name not in growing | ALLOCATED or not ends or not body[ends[0]:].strip():
             return struct[0]
         kept, added = body[:ends[0]], body[ends[0]:]
-        assertions.append(f"""
+        assertions.append("" if name in ALLOCATED else f"""
             struct kept_{name} {{{kept}}};
             struct __attribute__((packed)) added_{name} {{{added}}};
             _Static_assert(offsetof(struct {name}, {fields_of(added)[0]}) ==
@@ -107,6 +121,20 @@ def complaint_of(command: list[str], text: str = "") -> list[str]:
     return [done.stdout] if done.returncode != 0 else []
 
 
+def broken_macros(then: str, now: str) -> tuple[list[str], str]:
+    """The macros that `now` lacks, and assertions that its rewritten constants have their former
+    values. A list or a function-like macro may be rewritten."""
+    present = {name: (parameters, body) for name, parameters, body in MACRO.findall(now)}
+    lost, assertions = [], []
+    for name, parameters, body in MACRO.findall(then):
+        if name not in present or parameters.count(",") != present[name][0].count(","):
+            lost.append(f"the macro {name}{parameters} is lost")
+        elif not parameters and body != present[name][1] and not re.search("[;{]", body) \
+                and not VERSION_NUMBER.fullmatch(name):
+            assertions.append(f'_Static_assert(({name}) == ({body}), "{name} has changed");\n')
+    return lost, "".join(assertions)
+
+
 def breaks(then: str, now: str, folder: pathlib.Path) -> list[str]:
     """The incompatibilities of the interface `now` with `then`. `folder` is for temporary files."""
     present = {name: fields_of(body) for name, body in STRUCT.findall(now)}
@@ -116,9 +144,13 @@ def breaks(then: str, now: str, folder: pathlib.Path) -> list[str]:
              if field not in present.get(name, []) and not field.startswith("reserved")]
     found += [f"struct {name} has lost the id {number}"
               for number, name in set(SIZE.findall(then)) - set(SIZE.findall(now))]
-    shortened, assertions = without_growth(then, now)
+    found += [f"the C++ declaration is lost: {declaration}"
+              for declaration in sorted(set(CXX.findall(then)) - set(CXX.findall(now)))]
+    lost, constants = broken_macros(then, now)
+    shortened, layouts = without_growth(then, now)
     libraries = [str(library_of(text, folder)) for text in (then, shortened)]
-    return (found + complaint_of(["gcc", "-fsyntax-only", "-xc", "-"], now + assertions) +
+    return (found + lost +
+            complaint_of(["gcc", "-fsyntax-only", "-xc", "-"], now + constants + layouts) +
             complaint_of(["abidiff", "--no-default-suppression", "--no-added-syms", *libraries]))
 
 

@@ -12,6 +12,7 @@ import tap
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 import interface  # noqa: E402
+import interface_cxx  # noqa: E402
 
 # Each break: a pattern in the current interface, its replacement, and the expected error text.
 BREAKS = {
@@ -28,7 +29,34 @@ BREAKS = {
     "a_removed_function": (r"void tn_node_stop\(.*?;", "", "Removed function"),
     "another_parameter": (r"(tn_group_hold\(.*?)uint64_t", r"\1uint32_t", "tn_group_hold"),
     "another_value_of_an_enum": (r"TN_ROLE_VOTER,", "TN_ROLE_VOTER = 9,", "TN_ROLE_VOTER"),
+    "a_field_in_front_of_a_pair": (r"struct tn_pair \{", r"\g<0> int64_t more;", "int64_t more"),
+    "a_field_after_the_pair_of_an_event": (r"struct tn_pair pair;", r"\g<0> int more;", "int more"),
+    "a_removed_function_of_the_client": (r"int tn_watch_fd\(.*?;", "", "Removed function"),
+    "another_value_of_a_macro": (r"TN_IF_ANY \(-1\)", "TN_IF_ANY (-2)", "TN_IF_ANY has changed"),
+    "another_text_of_a_macro": (r'"log/"', '"logs/"', "TN_GROUP_LEASE_PREFIX"),
+    "a_removed_macro": (r"#define TN_LOG_INFO ", "#define TN_MORE ", "TN_LOG_INFO is lost"),
+    "a_renamed_method": (r" held\(\)", " is_held()", "LockGuard:: [[nodiscard]] bool held()"),
 }
+HEADER = """#include <string>
+namespace tenure {
+namespace detail { inline int hidden() { return '}'; } }
+class Base; /* int comment(); */
+template <class T> class [[nodiscard]] Box : public Base {
+    int first_;
+  public:
+    explicit Box(int size = {},
+                 const char *name = "") : size_(size) { if (size) { throw "}"; } }
+    virtual T get() const = 0;
+    struct Item { int id = 1; };
+  private:
+    struct Close { int hidden; };
+};
+}"""
+DECLARATIONS = ["tenure:: class Base",
+                "tenure:: template <class T> class [[nodiscard]] Box : public Base",
+                'tenure::Box:: explicit Box(int size = {}, const char *name = "")',
+                "tenure::Box:: virtual T get() const = 0", "tenure::Box:: struct Item",
+                "tenure::Box::Item:: int id = 1"]
 suite = tap.Suite()
 
 
@@ -39,10 +67,13 @@ def changed(text, pattern, replacement):
 
 
 def grown(text):
-    for name in {name for _, name in interface.SIZE.findall(text)}:
+    for name in {name for _, name in interface.SIZE.findall(text)} | {"tn_pair"}:
         text = changed(text, rf"(struct {name} \{{.*?)\n\}};", r"\1 uint64_t more;\n};")
     text = changed(text, "TN_MESSAGE_KINDS_END,", r"TN_MESSAGE_MORE, \g<0>")
-    return text + "int tn_node_more(struct tn_node *node);\n"
+    for name in ("TN_VERSION_MINOR ", "TN_FEATURE_LEVEL ", 'TN_VERSION_TEXT "'):
+        text = changed(text, name, r"\g<0>1")
+    text = changed(text, "TN_IF_MISSING 0", "TN_IF_MISSING (1 - 1)")
+    return text + "int tn_node_more(struct tn_node *node);\n#define TN_MORE 1\n"
 
 
 def main(folder):
@@ -52,6 +83,8 @@ def main(folder):
     difference = set(re.findall(r"(tn_\w+);", listed)) ^ \
         set(re.findall(r"^(?!static|typedef) ?\w[\w *]*\b(tn_\w+)\(", first, re.MULTILINE))
     suite.check("the_first_version_has_the_symbols_of_afc5a8d9", not difference, difference)
+    found = interface_cxx.declarations_of(HEADER)
+    suite.check("finds_the_public_declarations_of_cxx", found == DECLARATIONS, found)
     if not shutil.which("abidiff"):
         suite.skip("interface", "it needs abidiff, of the package abigail-tools")
         return suite.finish()
@@ -59,10 +92,10 @@ def main(folder):
     for commit, then in releases.items():
         found = interface.breaks(then, now, folder)
         suite.check(f"is_compatible_with_{commit}", not found, "\n".join(found))
-    found = interface.breaks(first, grown(now), folder)
+    found = interface.breaks(now, grown(now), folder)
     suite.check("allows_appended_fields_constants_and_functions", not found, "\n".join(found))
     for name, (pattern, replacement, words) in BREAKS.items():
-        found = "\n".join(interface.breaks(first, changed(now, pattern, replacement), folder))
+        found = "\n".join(interface.breaks(now, changed(now, pattern, replacement), folder))
         suite.check(f"refuses_{name}", words in found, found)
     return suite.finish()
 
