@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Upgrades three hosts from a former release under load, goes back half way, and goes on.
+"""Upgrades three hosts from a former release under load, goes back half way, and goes on. If both
+have the same feature level, all hosts then go back once more.
 
 Usage: upgrade.py [OLD]
 
@@ -309,10 +310,20 @@ def the_level_rises_when_the_last_member_is_upgraded(world):
     world.await_checkpoints()
 
 
+def all_members_go_back_if_the_level_is_the_same(world):
+    """Each of them starts from a checkpoint and a log of the new build."""
+    if new_level() > world.old_level:
+        return
+    for host in list(world.members):
+        world.replace(host, OLD)
+        world.judge()
+    for host in list(world.members):
+        world.stop(host)
+        world.start(host, NEW)
+
+
 def the_old_program_is_refused_and_changes_no_file(world):
-    if new_level() == world.old_level:  # then a downgrade is always possible
-        world.replace(world.a, OLD)
-        world.replace(world.a, NEW)
+    if new_level() == world.old_level:
         return
     world.stop(world.a)
     before, logged = world.files(world.a), len(world.log(world.a))
@@ -355,5 +366,6 @@ play(UpgradeWorld,
      both_members_go_back,
      two_members_are_upgraded_again,
      the_level_rises_when_the_last_member_is_upgraded,
+     all_members_go_back_if_the_level_is_the_same,
      the_old_program_is_refused_and_changes_no_file,
      an_old_newcomer_is_refused_and_a_new_one_joins)
