@@ -203,6 +203,42 @@ def test_two_directories():
                 status == 1 and "but its folder" in err, err)
 
 
+def start_in_image(name, *flags, **variables):
+    """Returns the exit status, or None if the server serves, and its log."""
+    port = cluster.free_ports(1)[0]
+    variables = {"TENURED_DATA_DIR": str(folder / "anonymous"), **variables}
+    with open(folder / f"{name}.log", "w") as output:
+        server = cluster.start([TENURED, "--listen-client", f"127.0.0.1:{port}", *flags],
+                               env=cluster.environment(**variables), stdout=output, stderr=output)
+    wait_for(lambda: server.poll() is not None
+             or run([TENURE, "put", "key", name, "--endpoints", f"127.0.0.1:{port}"])[0] == 0)
+    status = server.poll()
+    server.terminate()
+    server.wait(cluster.PATIENCE)
+    return status, log(name)
+
+
+def test_directory_of_the_image():
+    volume, config = folder / "volume", folder / "image.yml"
+    config.write_text(f"data-dir: {volume}\n")
+    for way, flags, variables in (("variable", [], {"ETCD_DATA_DIR": str(volume)}),
+                                  ("file", ["--config-file", str(config)], {})):
+        status, said = start_in_image(way, *flags, **variables)
+        suite.check(f"the_image_does_not_override_the_empty_directory_of_a_{way}",
+                    status == 2 and f"set TENURED_DATA_DIR={volume}" in said
+                    and not (folder / "anonymous").exists(), said)
+    status, said = start_in_image("remedy", ETCD_DATA_DIR=f"{volume}/",
+                                  TENURED_DATA_DIR=str(volume))
+    suite.check("the_remedy_starts_it", status is None and "container image" not in said, said)
+    status, said = start_in_image("flag", "--data-dir", str(folder / "of-flag"),
+                                  ETCD_DATA_DIR=str(folder / "empty"))
+    suite.check("a_flag_overrides_both", status is None and "container image" not in said, said)
+    status, said = start_in_image("used", ETCD_DATA_DIR=str(folder / "empty"),
+                                  TENURED_DATA_DIR=str(volume))
+    suite.check("data_in_the_directory_of_the_image_is_served_with_a_warning",
+                status is None and f"this member's data is in {volume}" in said, said)
+
+
 def main():
     test_founding()
     test_new_addresses()
@@ -212,6 +248,7 @@ def main():
     test_old_copy()
     test_restore_beside_the_cluster()
     test_two_directories()
+    test_directory_of_the_image()
 
 
 cluster.play(main, suite, folder)

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "flags/messages.h"
@@ -54,12 +55,53 @@ static const char *find_directory_of_etcd(const struct tn__flags *flags, char pa
     return "ETCD_DATA_DIR";
 }
 
+static size_t length_without_end_slashes(const char *path)
+{
+    size_t length = strlen(path);
+    while (length > 0 && path[length - 1] == '/') {
+        length--;
+    }
+    return length;
+}
+
+/* Directories that do not exist yet are compared by their paths. */
 static bool are_same(const char *a, const char *b)
 {
     struct stat of_a;
     struct stat of_b;
-    return stat(a, &of_a) == 0 && stat(b, &of_b) == 0 && of_a.st_dev == of_b.st_dev &&
-           of_a.st_ino == of_b.st_ino;
+    if (stat(a, &of_a) == 0 && stat(b, &of_b) == 0) {
+        return of_a.st_dev == of_b.st_dev && of_a.st_ino == of_b.st_ino;
+    }
+    size_t length = length_without_end_slashes(a);
+    return length == length_without_end_slashes(b) && memcmp(a, b, length) == 0;
+}
+
+/* The container image sets TENURED_DATA_DIR, so the user may not know of that variable. A directory
+ * that it overrides is then the user's volume, and `chosen` is lost with the container. */
+static bool check_overridden(const struct tn__flags *flags, const char *chosen, bool has_data)
+{
+    const char *of_file =
+        tn__flag_given(flags, "config-file") ? tn__flag_text_of_file(flags, "data-dir") : NULL;
+    const char *named = of_file != NULL ? of_file : get_variable("ETCD_DATA_DIR");
+    const char *option = of_file != NULL ? "data-dir of the configuration file" : "ETCD_DATA_DIR";
+    if (tn__flag_source(flags, "data-dir") != TN_FROM_ENVIRONMENT ||
+        get_variable("TENURED_DATA_DIR") == NULL || named == NULL || are_same(named, chosen)) {
+        return true;
+    }
+    if (has_data) {
+        tn__message(TN_LEVEL_WARNING,
+                    "this member's data is in %s (TENURED_DATA_DIR, which the container image "
+                    "sets), and not in %s (%s). In a container, check that %s is a volume that "
+                    "you keep, and make both options name it",
+                    chosen, named, option, chosen);
+    } else {
+        tn__message(TN_LEVEL_ERROR,
+                    "the options name two data directories, and both are empty: %s "
+                    "(TENURED_DATA_DIR, which the container image sets) overrides %s (%s). To use "
+                    "the second one, set TENURED_DATA_DIR=%s",
+                    chosen, named, option, named);
+    }
+    return has_data;
 }
 
 bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chosen)
@@ -77,17 +119,20 @@ bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chose
     other.has_etcd = tn__directory_inspect(&other, &files, path) != TN_OK || other.has_etcd;
     enum tn__directory_choice choice = tn__directory_compare(&own, &other);
     const char *own_option = name_own_option(flags);
+    if (choice == TN_CHOICE_CLEAR) {
+        return check_overridden(flags, chosen, own.has_node_file || own.has_fence || own.has_etcd);
+    }
     if (choice == TN_CHOICE_IN_USE) {
         tn__message(TN_LEVEL_WARNING,
                     "this member goes on with data directory %s (%s). %s (%s) has data too, which "
                     "is not used. Make both options name the same directory",
                     chosen, own_option, path, option);
-    } else if (choice != TN_CHOICE_CLEAR) {
+    } else {
         tn__message(TN_LEVEL_ERROR,
                     "the options name two data directories: %s (%s) %s, and %s (%s), which etcd "
                     "uses, has data. Make both options name the one that has the cluster's data",
                     chosen, own_option,
                     choice == TN_CHOICE_EMPTIER ? "is empty" : "has etcd's files", path, option);
     }
-    return choice == TN_CHOICE_CLEAR || choice == TN_CHOICE_IN_USE;
+    return choice == TN_CHOICE_IN_USE;
 }

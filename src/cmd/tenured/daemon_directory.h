@@ -12,7 +12,8 @@
 
 /* Check that tenured may use the data directory `chosen`. Returns false, and logs the reason, if
  * etcd would use another directory with the same options, that directory has data, and tenured has
- * not used `chosen` before. */
+ * not used `chosen` before. The same holds if TENURED_DATA_DIR overrides a directory that another
+ * option names, and both are empty. */
 bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chosen);
 
 #endif
