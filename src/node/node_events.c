@@ -151,13 +151,11 @@ static void report_leader(struct tn_node *node, uint32_t group, tn_node_id leade
     if (former != leader) {
         tn__node_event(node, TN_NODE_EVENT_LEADER, TN_LEVEL_INFO, "%s", text);
     }
-    /* A node may have thousands of replicated logs (groups), so print a message only for the one
-     * that holds the key-value store. */
-    if (group == TN_STORE_GROUP) {
-        tn__node_log(node, TN_LEVEL_INFO, "%s", text);
-        if (former == node->config.ids[node->config.self] && leader != former) {
-            report_suspicion(node);
-        }
+    tn__node_log(node, TN_LEVEL_INFO, "%s", text);
+    /* This line concerns the whole member, so it is not repeated for each group. */
+    if (group == TN_STORE_GROUP && former == node->config.ids[node->config.self] &&
+        leader != former) {
+        report_suspicion(node);
     }
 }
 

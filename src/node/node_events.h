@@ -76,8 +76,8 @@ void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind,
                             tn_time now);
 
 /* The leader of a replicated log is the node that holds the log's leader lease. Add an event if
- * `notice` shows that such a lease has a new holder, with the reason that this member knows. For
- * the key-value store's log, also print that, and the end of each tenure of this member. Call this
+ * `notice` shows that such a lease has a new holder, and print it, with the reason that this member
+ * knows. For the key-value store's log, also print the end of each tenure of this member. Call this
  * and the next two functions on the event loop's thread. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice);
 

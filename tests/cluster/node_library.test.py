@@ -16,7 +16,7 @@ import tap  # noqa: E402
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="node-library-"))
 SMALL, WHOLE = cluster.BUILD / "tests/node_counter", cluster.BUILD / "bin/examples/counter"
 WARNING = "the cluster has a key-value store, but this member neither replicates it"
-A, B, C, CLIENTS = (f"127.0.0.1:{port}" for port in cluster.free_ports(4))
+A, B, C, D, E, CLIENTS = (f"127.0.0.1:{port}" for port in cluster.free_ports(6))
 suite = tap.Suite()
 
 
@@ -86,9 +86,38 @@ def run_beside_servers():
     suite.check("the_member_without_it_warns_once", log_of("z").count(WARNING) == 1, log_of("z"))
 
 
+def operate_programs():
+    """Three programs without a client port, and one follower after the other with such a port."""
+    flags = ("--peers", f"p={A},q={B},r={C}", "--bootstrap")
+    programs = {name: start(name, SMALL, *flags) for name in "pqr"}
+    suite.check("each_log_names_the_leader_of_a_program_s_group", cluster.wait_for(
+        lambda: all(re.search(r"member [pqr] leads group 0", log_of(name)) for name in "pqr")),
+        log_of("p"))
+    follower = ("--follower", "--listen-client", CLIENTS, "--join", f"{A},{B}", "--listen-peer")
+    server = start("server", cluster.TENURED, *follower, D)
+    assert cluster.wait_for(lambda: tool("members")[1].count(" connected ") == 4), log_of("server")
+    programs.pop("r").kill()
+    status, _, said = cluster.run([cluster.TENURE, "members", "remove", "r", "--within=10s",
+                                   "--timeout=10s", "--endpoints", CLIENTS])
+    *earlier, last = said.splitlines()
+    suite.check("a_refusal_is_shown_once_while_the_removal_is_tried_again",
+                sum("programs without a store" in line for line in earlier) == 1, said)
+    suite.check("the_last_message_has_the_refusal",
+                status != 0 and "programs without a store" in last, said)
+    stop(server)
+    copy = start("copy", WHOLE, *follower, E)
+    assert cluster.wait_for(lambda: " leads" in tool("leader")[1]), log_of("copy")
+    shown = tool("status")[1]
+    suite.check("the_status_of_a_program_denies_no_leader", "leader none" not in shown, shown)
+    done = tool("members", "remove", "r")
+    suite.check("a_copy_of_the_program_removes_the_member", done[0] == 0, done)
+    stop(copy, *programs.values())
+
+
 def main():
     count_together()
     keep_the_store()
+    operate_programs()
     run_beside_servers()
 
 

@@ -65,7 +65,8 @@ static void refuse_unchecked(struct tn__connection *connection, bool changes_clu
     } else {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, with_cause("unchecked"),
                      "the client's rights can't be checked now (%s). A majority of the members "
-                     "must run, and this one must have opened its key-value store",
+                     "must run the key-value store, and this one must have opened it. If they are "
+                     "programs without a store, ask a copy of such a program with a client port",
                      message);
     }
 }

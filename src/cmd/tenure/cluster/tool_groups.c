@@ -222,6 +222,16 @@ static int cancel_change(struct tn__tool *tool, uint32_t group)
     return status;
 }
 
+/* The obstacle that an answer names, or else its refusal, as ": REASON". */
+static struct tn__obstacle_words find_reason_of_wait(const struct tn__call_answer *answer)
+{
+    struct tn__obstacle_words words = tn__tool_obstacle(answer->json);
+    if (words.text[0] == '\0' && is_busy(answer)) {
+        snprintf(words.text, sizeof(words.text), ": %.1000s", tn__refusal_message(answer->json));
+    }
+    return words;
+}
+
 /* Send the change until it is complete. It is safe to repeat, so each request waits only for a part
  * of its endpoint's timeout. Once the change is committed, the next requests carry `version`, and
  * only wait for its end. Otherwise they could undo a cancellation. */
@@ -236,9 +246,9 @@ static int request_change(struct tn__tool *tool, const char *path, json_t *body)
                         json_integer((json_int_t)(wait < TN_SECOND ? wait : TN_SECOND) /
                                      (json_int_t)TN_MILLISECOND));
     do {
-        tn__waiting_explain("the change is not complete%s", tn__tool_obstacle(answer.json).text);
+        tn__waiting_explain("the change is not complete%s", find_reason_of_wait(&answer).text);
         if (answer.json != NULL && tn__clock_now() >= note_at && !tn__waiting_is_reported()) {
-            tn__cmd_print(stderr, "tenure: waiting%s\n", tn__tool_obstacle(answer.json).text);
+            tn__cmd_print(stderr, "tenure: waiting%s\n", find_reason_of_wait(&answer).text);
             note_at = TN_TIME_NEVER;
         }
         if (json_object_get(answer.json, "version") != NULL) {

@@ -8,6 +8,7 @@
 #include <tenure/error.h>
 
 #include "base/numbers.h"
+#include "base/text.h"
 #include "cmd/tenure/calls/tool_waiting.h"
 #include "cmd/tenure/cluster/tool_changes.h"
 #include "cmd/tenure/cluster/tool_members_check.h"
@@ -23,6 +24,9 @@
 /* How long one call waits for a removal. Then another endpoint can take over. */
 #define HELD_NS (30 * TN_SECOND)
 
+/* A shorter refusal, as during an election, is not printed. */
+#define REFUSAL_SHOWN_AFTER_NS TN_SECOND
+
 /* ---- Removing a member ----------------------------------------------------------------------- */
 
 /* The name counts at the first look only, as a successor may get it. */
@@ -33,8 +37,10 @@ struct removal {
     bool can_wait;   /* the server takes `node` and `wait`, which release afc5a8d9 does not */
     bool was_absent; /* the endpoint had no connection to the member before its removal */
     enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_CANCELLED, REMOVAL_OVER } state;
-    json_t *last;    /* the last member or error that had the field `obstacle`; NULL: none */
-    json_t *members; /* the last list that had the member; NULL: none */
+    json_t *last;       /* the last member or error that had the field `obstacle`; NULL: none */
+    json_t *members;    /* the last list that had the member; NULL: none */
+    char refusal[1024]; /* of the last request, if it names no obstacle; "": none */
+    tn_time show_refusal_at;
 };
 
 static void note_obstacle(struct removal *removal, json_t *object)
@@ -42,6 +48,26 @@ static void note_obstacle(struct removal *removal, json_t *object)
     if (json_is_object(json_object_get(object, "obstacle"))) {
         json_decref(removal->last);
         removal->last = json_incref(object);
+    }
+}
+
+static void note_refusal(struct removal *removal, const struct tn__call_answer *answer)
+{
+    bool is_refused = answer->status != 200 && json_object_get(answer->json, "obstacle") == NULL;
+    const char *message = is_refused ? tn__json_text(answer->json, "message", "") : "";
+    if (strncmp(message, removal->refusal, sizeof(removal->refusal) - 1) != 0) {
+        snprintf(removal->refusal, sizeof(removal->refusal), "%s", message);
+        removal->show_refusal_at = tn__clock_now() + REFUSAL_SHOWN_AFTER_NS;
+    }
+}
+
+/* Print each refusal that lasts, once. */
+static void show_refusal(const struct tn__tool *tool, struct removal *removal)
+{
+    if (removal->refusal[0] != '\0' && tn__clock_now() >= removal->show_refusal_at && !tool->json) {
+        tn__cmd_print(stderr, "tenure: the removal is refused, and is tried again: %s\n",
+                      removal->refusal);
+        removal->show_refusal_at = TN_TIME_NEVER;
     }
 }
 
@@ -137,6 +163,7 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
         return tn__tool_refused(tool, &answer);
     }
     note_obstacle(removal, answer.json);
+    note_refusal(removal, &answer);
     removal->state = tn__json_flag(answer.json, "gone") ? REMOVAL_OVER : removal->state;
     if (removal->id == 0) { /* the first list lacked the name, so the next one counts as first */
         removal->id = tn__json_number(answer.json, "node", 0);
@@ -149,11 +176,16 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
 static int report_wait(struct tn__tool *tool, const struct removal *removal)
 {
     char message[TN_CALL_MESSAGE_BYTES];
-    snprintf(message, sizeof(message),
-             "%.100s %s%s. Do not stop %.100s while tenure members lists it", removal->name,
-             removal->state == REMOVAL_DECIDED ? "leaves the cluster, but is still needed"
-                                               : "may still leave, but that is not decided yet",
-             tn__tool_obstacle(removal->last).text, removal->name);
+    struct tn__text text;
+    tn__text_init(&text, message, sizeof(message));
+    tn__text_add(&text, "%.100s %s%s", removal->name,
+                 removal->state == REMOVAL_DECIDED ? "leaves the cluster, but is still needed"
+                                                   : "may still leave, but that is not decided yet",
+                 tn__tool_obstacle(removal->last).text);
+    if (removal->refusal[0] != '\0') {
+        tn__text_add(&text, ". The last request was refused: %s", removal->refusal);
+    }
+    tn__text_add(&text, ". Do not stop %.100s while tenure members lists it", removal->name);
     tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
     return tn__tool_end(
         tool, TN_TOOL_TIMEOUT, "timeout", message,
@@ -178,6 +210,7 @@ static int await_removal(struct tn__tool *tool, struct removal *removal)
             return report_wait(tool, removal);
         }
         tn__waiting_explain_removal(removal->name, removal->id);
+        show_refusal(tool, removal);
         if (is_decided && !tool->json && tn__clock_now() >= note_at && !tn__waiting_is_reported()) {
             tn__cmd_print(stderr, "tenure: waiting, as %s is still needed%s\n", removal->name,
                           tn__tool_obstacle(removal->last).text);

@@ -261,7 +261,8 @@ static void show_stalled_groups(const struct tn__tool *tool, struct tn__http *no
     json_decref(list);
 }
 
-/* The leader of the store, which is also the one that etcd's tools show. */
+/* The leader of the store, which is also the one that etcd's tools show. A member without an open
+ * store gets no line: `tenure leader` lists the leaders of a program's groups. */
 static void show_leader(struct tn__http *node, const json_t *status, tn_time deadline)
 {
     struct tn__call_answer answer;
@@ -278,8 +279,6 @@ static void show_leader(struct tn__http *node, const json_t *status, tn_time dea
     } else if (tn__json_number(group, "group", -1) == TN_STORE_GROUP) {
         tn__cmd_print(stdout, "  leader %s\n",
                       tn__json_text(json_object_get(group, "leader"), "name", "not known now"));
-    } else {
-        tn__cmd_print(stdout, "  leader none: no store is open here, and plain locks need none\n");
     }
     json_decref(answer.json);
 }
