@@ -491,6 +491,29 @@ static void frozen_member(void)
     FAILS(tn_client_get(client, "unsent", LONG, &pair, WHY), NOT_FOUND, "unsent");
 }
 
+/* The member freezes after a renewal. A thread that runs late makes no check fail. */
+static void margin(void)
+{
+    const tn_time margin_ns = 3 * TN_SECOND; /* twice the default */
+    struct tn_lock *lock = take("margin", LIST("durable", "ttl=6s", "margin=3s"));
+    tn_time granted;
+    tn_time deadline;
+    tn_lock_held(lock, NULL, &granted);
+    while (tn_lock_held(lock, NULL, &deadline) && deadline == granted) {
+        usleep(10000);
+    }
+    script("freeze");
+    for (tn_time before = tn_client_now(); tn_lock_held(lock, NULL, &deadline);
+         before = tn_client_now()) {
+        CHECK(before < deadline - margin_ns);
+        usleep(10000);
+    }
+    CHECK(tn_client_now() + margin_ns >= deadline);
+    CHECK(is_readable(tn_lock_fd(lock), margin_ns / 4));
+    script("thaw");
+    FAILS(tn_lock_close(lock, WHY), NOT_OWNER, "margin");
+}
+
 /* ---- Processes and threads ------------------------------------------------------------------- */
 
 static void child_process(void)
@@ -601,7 +624,7 @@ static const struct {
     CASE(conditions),    CASE(values),        CASE(changes),         CASE(compaction),
     CASE(plain_lock),    CASE(durable_lock),  CASE(several_holders), CASE(forced_unlock),
     CASE(many_locks),    CASE(cancel_lock),   CASE(cancel_reads),    CASE(frozen_member),
-    CASE(child_process), CASE(threads),
+    CASE(child_process), CASE(threads),       CASE(margin),
 };
 
 int main(int argc, char **argv)

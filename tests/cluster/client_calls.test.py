@@ -76,6 +76,8 @@ def carry_out(endpoint, words):
     """A request of script() in client_calls.c."""
     if words[0] == "freeze_at":
         thaw(words[1].encode())
+    elif words[0] == "freeze":
+        cluster.freeze(MEMBER.members[0])
     elif words[0] == "thaw":
         thaw()
     elif words[0] == "await_frozen":
@@ -114,7 +116,7 @@ def play_frozen():
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
         relay.daemon_threads = True
         threading.Thread(target=relay.serve_forever, daemon=True).start()
-        for case in ("cancel_reads", "frozen_member"):
+        for case in ("cancel_reads", "frozen_member", "margin"):
             play(case, f"127.0.0.1:{relay.server_address[1]}")
             thaw()
         relay.shutdown()
