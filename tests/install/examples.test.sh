@@ -45,35 +45,17 @@ python3 -c 'import sys; sys.exit(open(sys.argv[1]).read() not in open(sys.argv[2
     "$TN_SOURCE_DIR/examples/counter.cpp" "$TN_SOURCE_DIR/docs/guides/cpp.md"
 check page_shows_the_whole_counter_in_cxx $?
 
-out=$(timeout 60 "$bin/leader_task" --diskless)
-status=$?
-echo "$out" | sed 's/^/# /'
-[ $status -eq 0 ] && [ "$(echo "$out" | grep -c 'as the leader, token 0$')" -eq 3 ]
-check leader_task_leads_a_cluster_of_one $?
-
-# Three members with disks: each leads in turn, and no token falls.
+# tests/recipes/production.test.py runs three schedulers.
 dir=$(mktemp -d)
-base=$((20000 + $$ % 12000))
-peers="a=127.0.0.1:$base,b=127.0.0.1:$((base + 1)),c=127.0.0.1:$((base + 2))"
-pids=
-for name in a b c; do
-    timeout 60 "$bin/leader_task" --name $name --data-dir "$dir/$name" --peers "$peers" \
-        >"$dir/$name.out" 2>"$dir/$name.err" &
-    pids="$pids $!"
-done
-# A member that is done leaves; the last one alone has no majority: the first two to finish count.
-for _ in $(seq 1 300); do
-    done=$(cat "$dir"/?.out | grep -c 'round 3 ')
-    [ "$done" -ge 2 ] && break
+timeout 60 "$bin/scheduler" --data-dir "$dir/data" >"$dir/out" 2>"$dir/err" &
+for _ in $(seq 1 600); do
+    grep -q '^job 2$' "$dir/out" && break
     sleep 0.1
 done
-# shellcheck disable=SC2086
-kill $pids 2>/dev/null
-wait 2>/dev/null
-sed 's/^/# /' "$dir"/?.out "$dir"/?.err
-tokens=$(cat "$dir"/?.out | sed 's/.*token //' | sort -n | uniq | wc -l)
-[ "$done" -ge 2 ] && [ "$tokens" -ge 2 ] && ! grep -q 'token 0$' "$dir"/?.out
-check leader_task_leads_in_turn_under_a_token_of_its_own $?
+kill $!
+wait $! && [ "$(grep -m 2 '^job' "$dir/out" | xargs)" = "job 1 job 2" ]
+check scheduler_runs_its_jobs_in_a_cluster_of_one $?
+sed 's/^/# /' "$dir/out" "$dir/err"
 rm -rf "$dir"
 
 # The examples of the log: three processes each, all at once; after a while one of each is killed
