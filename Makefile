@@ -334,7 +334,7 @@ wheel: setup ## build/wheel/*.whl: the Python modules with the library and its s
 	@tools/wheel.sh build build/wheel
 
 release: deb static $(CROSS) ## build/release/: source, packages, programs, wheels, images, chart
-	@tools/setup.sh release wheel
+	@tools/setup.sh release wheel playground
 	@tools/release.sh build
 
 fresh: ## as root: build, test and install on a fresh Debian 12; SUITE=trixie for Debian 13

@@ -54,6 +54,9 @@ add_architecture() { # add_architecture ARCH FOLDER STRIP: the static programs, 
 tools/source_archive.sh "tenure-$version" >"$out/tenure-$version.tar.gz"
 cp "$build"/deb/*_"$version"-*.deb packaging/compose.yaml "$out/"
 
+playground/build.py "$build" >/dev/null
+cp "$build/playground.html" "$out/tenure-$version-playground.html"
+
 # A chart's archive is its folder, so it needs no helm.
 cp -r packaging/helm/tenure "$scratch/"
 sed -i -E "s/^(version|appVersion): .*/\1: $version/" "$scratch/tenure/Chart.yaml"

@@ -21,7 +21,8 @@ FOLDERS = ("bench", "docs", "examples", "include", "man", "packaging", "playgrou
 SUFFIXES = (".c", ".h", ".py", ".sh", ".md", ".patch", ".cmake", ".html")
 # Files that the build or the reader makes, and headers of the system.
 ELSEWHERE = {"tenure_core.c", "tenure_core.h", "err.h", "inttypes.h", "stdio.h", "string.h",
-             "signal.h", "unistd.h", "poll.h", "stdlib.h", "elect.c"}
+             "signal.h", "unistd.h", "poll.h", "stdlib.h", "elect.c",
+             "tenure-VERSION-playground.html"}
 NAME = re.compile(r"(?<![\w./*$<>{}-])(?:<(?=[\w/]+\.h>))?([\w*][\w./*@-]*)")
 LINK = re.compile(r"\]\(([^)\s]*)\)")
 

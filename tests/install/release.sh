@@ -121,6 +121,11 @@ helm_reads_the_chart() {
         grep -x 2
 }
 
+playground_is_the_page_of_the_build() {
+    grep -q WebAssembly "$release/tenure-$version-playground.html" &&
+        cmp "$release/tenure-$version-playground.html" "$release/../playground.html"
+}
+
 source_archive_configures() {
     tar -x -f "$release/tenure-$version.tar.gz" && cd "tenure-$version" &&
         cmake --preset release --log-level=WARNING
@@ -144,6 +149,7 @@ check one_image_has_the_programs_of_each_architecture
 check wheel_works_in_a_venv
 check wheel_for_arm64_works
 check helm_reads_the_chart
+check playground_is_the_page_of_the_build
 check source_archive_configures
 check source_archive_makes_itself_again
 echo "1..$count"
