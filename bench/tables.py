@@ -134,13 +134,14 @@ def source(origin: Origin) -> str:
             "client port and the peer port.")
 
 
-def ratios(_origin: Origin, figures: rows.Figures) -> str:
+def ratios(origin: Origin, figures: rows.Figures) -> str:
     """The median, the best and the worst of the column "advantage" for three members."""
     ranked = sorted((float(advantage(figures, line).replace(",", "")), line.label)
                     for line in rows.CLUSTER_LINES)
     typical = statistics.median(ratio for ratio, _ in ranked)
     best, worst = (f"{digits(ratio, 2)} ({label})" for ratio, label in (ranked[-1], ranked[0]))
-    return (f"The store is typically **{digits(typical, 2)} times** as fast as etcd: that is the "
+    return (f"The store is typically **{digits(typical, 2)} times** as fast as the better of "
+            f"etcd {origin.versions['bookworm']} and {origin.versions['trixie']}: that is the "
             f"median of {len(ranked)} measurements with three members. The best ratio is {best}, "
             f"and the worst is {worst}.")
 

@@ -61,7 +61,8 @@ def differences(root, name, headlines, lines, report):
     shown = "".join(readme[slice(*tables.marked(readme, one))] for one in report.pages["README.md"])
     figures = figures_in(page, lines)
     unmeasured = {line.key: dict.fromkeys(line.sides, [1]) for line in lines}
-    origin = tables.Origin("", "", collections.defaultdict(str), report.plan)
+    versions = zip(("bookworm", "trixie"), re.findall(r"etcd (\S+) \(Debian", page))
+    origin = tables.Origin("", "", collections.defaultdict(str, versions), report.plan)
     texts = report.texts(origin, made_up_figures() | unmeasured | figures)
     expected = "".join(texts[one] + "\n" for one in report.pages["README.md"])
 

@@ -76,15 +76,23 @@ class Election:
             suite.check(f"{self.path}: a bad {words[0]} is reported", status > 0 and cause in said,
                         f"status {status}: {said}")
 
+    def check_missing_peer(self):
+        own, missing = (f"127.0.0.1:{port}" for port in cluster.free_ports(2))
+        status, _, said = cluster.run(["./elect", "--name", "d", "--peers", f"d={own},e={missing}",
+                                       "--log-level", "warning"], cwd=self.folder)
+        suite.check(f"{self.path}: a missing peer is reported", status > 0 and missing in said,
+                    f"status {status}: {said}")
+
 
 def main():
-    elections = _, guide = Election("README.md"), Election("docs/guides/embedding.md")
+    elections = readme, guide = Election("README.md"), Election("docs/guides/embedding.md")
     try:
         for election in elections:
             election.check_and_kill_leader()
         for election in elections:
             election.check_next_leader()
             election.check_errors()
+        readme.check_missing_peer()
         guide.check_clean_stop()
         tokens = [int(token) for token in re.findall(r"token (\d+)", guide.output())]
         suite.check("the next leader has a higher token", tokens and 0 < tokens[0] < tokens[-1],

@@ -9,6 +9,7 @@ Each line of each block of code needs a row in STEPS, so a new command fails unt
                      the built tenure and a job that prints
     the first block  of write_keys.md: typed after those, so that they also try the store
     the C program    compiled and run by election.test.py
+    the state machine  its lines are those of examples/counter.c, which examples.test.sh runs
     tenure-sim       run by tests/scenarios/origins.test.py
     make TARGET      not run, as it would build, run this test again or install into the machine.
                      The Makefile must have each target that the page names, also outside the
@@ -85,11 +86,18 @@ def check_make(page):
     suite.check("the Makefile has each target", named and named <= targets, sorted(named - targets))
 
 
+def check_excerpt(page):
+    counter = (cluster.SOURCE / "examples/counter.c").read_text()
+    excerpt = re.search(r"(?s)## Replicate a state machine.*?```c\n(.*?)```", page)[1]
+    missing = [line for line in excerpt.splitlines() if line != "..." and line not in counter]
+    suite.check("the state machine is that of the counter", not missing, missing)
+
+
 def check_blocks(page, folder):
     (folder / "build/bin").mkdir(parents=True)
     (folder / "build/bin/tenure").symlink_to(cluster.TENURE)
     (folder / "build/bin/tenured").symlink_to(os.path.abspath([cluster.TENURED, *sys.argv[1:]][-1]))
-    examples = terminal.EXAMPLE.findall(re.sub(r"(?s)## Elect a leader in C.*?\n## ", "", page))
+    examples = terminal.EXAMPLE.findall(re.sub(r"(?s)## Elect a leader in C.*?\n## Play", "", page))
     lines = [line for commands, _ in examples for line in commands.splitlines()
              if not line.startswith(("make ", "tenure-sim "))]
     guide = (cluster.SOURCE / "docs/guides/cron_job.md").read_text()
@@ -123,6 +131,7 @@ def main():
     terminal.enter()
     page = (cluster.SOURCE / "README.md").read_text()
     check_make(page)
+    check_excerpt(page)
     folder = pathlib.Path(tempfile.mkdtemp())
     try:
         check_blocks(page, folder)
