@@ -26,11 +26,13 @@ import base64
 import contextlib
 import contextvars
 import encodings.idna  # noqa: F401 (a child hangs if it is forked while a thread imports this)
+import errno
 import functools
 import gc
 import http.client
 import inspect
 import io
+import ipaddress
 import itertools
 import json
 import logging
@@ -78,8 +80,12 @@ _SETTINGS_SECONDS = 60.0  # for so long a server's settings are used
 _FIT_SECONDS = 1.0  # for so long a server that could grant locks is not probed again
 _FIT_PROBES = ("/readyz/majority", "/readyz/non_learner")
 
-_IDLE_MAX = 16  # a client keeps so many connections to a server between its locks
+_IDLE_MAX = 128  # a client keeps so many connections to a server between its calls
 _IDLE_SECONDS = 50.0  # and uses one for so long. A member closes it after 60 s
+_HANDSHAKES_MAX = 8  # at once to one server, for new locks and who()
+_HANDSHAKE_SECONDS = 10.0  # for so long a later call continues one that has timed out
+_LOOKUP_SECONDS = 0.1  # after so long a lookup, a connection uses the name's former addresses
+_KEEP_ALIVE = {"TCP_KEEPIDLE": 15, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
 
 # A caller that gives up a wait stays so many seconds for the server to confirm it.
 _GIVE_UP_SECONDS = 1.0
@@ -168,6 +174,14 @@ class _Transient(Error):
     """Another server, or the same one a little later, may not have this error."""
 
 
+class _AskAgain(_Transient):
+    """After the other servers, this one is worth a second request in the same round."""
+
+
+class _GatewayError(_AskAgain):
+    """A proxy has answered with status 5xx. The server may have executed the request."""
+
+
 class _DurableInUse(Exception):
     """A client that waits for a plain lock has found durable clients, and joins their queue."""
 
@@ -242,9 +256,35 @@ class _Thread(threading.Thread):
         super().__init__(target=target, name="tenure", daemon=True)
 
 
+class _ForkGate:
+    """Keeps fork() from running while another thread is in OpenSSL, whose locks would stay locked
+    in the child. No call inside waits for the network, so fork() does not either."""
+
+    def __init__(self) -> None:
+        self._entry = threading.RLock()
+        self._inside: set[int] = set()
+
+    def call(self, function: Callable, *arguments: Any, **options: Any) -> Any:
+        try:
+            with self._entry:
+                self._inside.add(threading.get_ident())
+            return function(*arguments, **options)
+        finally:
+            self._inside.discard(threading.get_ident())
+
+    def close(self) -> None:
+        self._entry.acquire()
+        while self._inside - {threading.get_ident()}:
+            time.sleep(0.001)
+
+    def open(self) -> None:
+        self._entry.release()
+
+
+_openssl = _ForkGate()
 _exiting = _Latch()  # the interpreter runs its exit functions
 _running: set[_Claim] = set()  # the claims of this process whose thread runs
-_connections: weakref.WeakSet = weakref.WeakSet()
+_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
 _pools: weakref.WeakSet[_Pool] = weakref.WeakSet()
 
 
@@ -280,28 +320,26 @@ def _at_exit() -> None:
 def _in_child() -> None:
     """Drop the parent's sockets. Else the server would keep the waits of a parent that has died.
     The descriptors stay in use, because their objects close them later."""
+    _openssl.open()
     _running.clear()
     for pool in list(_pools):
-        pool.clear()
-    for connection in list(_connections):
-        if connection.sock is not None and connection.sock.fileno() >= 0:
+        pool.begin_in_child()
+    for sock in list(_sockets):
+        if sock.fileno() >= 0:
             with open(os.devnull, "rb") as null:
-                os.dup2(null.fileno(), connection.sock.fileno(), inheritable=False)
-    _connections.clear()
+                os.dup2(null.fileno(), sock.fileno(), inheritable=False)
+    _sockets.clear()
 
 
 atexit.register(_at_exit)
-os.register_at_fork(after_in_child=_in_child)
+os.register_at_fork(before=_openssl.close, after_in_parent=_openssl.open, after_in_child=_in_child)
 
 
-# ---- Servers ----------------------------------------------------------------------------------
-
-
-class _Settings(NamedTuple):
-    """What a server states in /v1/status. The defaults are for etcd, which has no such path."""
-    drift: float = _DRIFT
-    tables: tuple[str, ...] = ()  # the default one first. Empty: the server has only durable locks
-    lease_times: tuple[float, ...] = ()  # of these tables, in seconds
+# ---- Connections ------------------------------------------------------------------------------
+#
+# Each endpoint has a _Pool of idle connections, and a _Dialer that makes new ones. A lookup or a
+# handshake outlives the call that has begun it. A new lock and who() wait for one of a few
+# handshakes (_Pool.borrow). Renewals, adoptions and releases connect at once (_Server.connect).
 
 
 class _Tls:
@@ -313,7 +351,7 @@ class _Tls:
         self._files = [path if not path or os.path.isabs(path) else
                        os.path.join(os.getcwd(), os.fsdecode(path))
                        for path in (ca, certificate, key)]
-        self._loaded = self._versions(), self._load(None)
+        self._loaded = self._versions(), _openssl.call(self._load, None)
         self._warned_of: list[tuple] = []
 
     def context(self) -> ssl.SSLContext:
@@ -323,7 +361,7 @@ class _Tls:
         try:
             versions = self._versions()
             if len(versions) == len(loaded) and versions != loaded:
-                context = self._load(lambda: "")  # a thread must not prompt for a key's password
+                context = _openssl.call(self._load, lambda: "")  # must not prompt for a password
                 self._loaded = versions, context
         except OSError as error:
             if versions != self._warned_of:
@@ -339,6 +377,7 @@ class _Tls:
     def _load(self, password: Callable[[], str] | None) -> ssl.SSLContext:
         ca, certificate, key = self._files
         context = ssl.create_default_context(cafile=ca)
+        context.sslsocket_class = _TlsSocket
         if ca is not None:
             # Python 3.13 refuses a CA without the extension keyUsage, as `openssl req -x509` makes
             # it. The servers, the tool and earlier versions of Python accept it.
@@ -351,65 +390,344 @@ class _Tls:
         return context
 
 
-class _TlsConnection(http.client.HTTPConnection):
-    """Unlike HTTPSConnection, it gets the present certificates each time that it connects."""
-    default_port = http.client.HTTPS_PORT
-
-    def __init__(self, host: str, port: int, timeout: float, tls: _Tls) -> None:
-        super().__init__(host, port, timeout)
-        self._tls = tls
-
-    def connect(self) -> None:
-        context = self._tls.context()
-        super().connect()
-        self.sock = context.wrap_socket(self.sock, server_hostname=self.host)
+def _poll(waits: list[tuple[socket.socket, int]], seconds: float) -> list[int]:
+    """The descriptors that have one of their events within that time."""
+    poll = select.poll()
+    for sock, events in waits:
+        poll.register(sock, events)
+    return [descriptor for descriptor, _ in poll.poll(min(max(seconds, 0), _WAIT_MAX) * 1000)]
 
 
 def _has_input(sock: socket.socket) -> bool:
-    poll = select.poll()
-    poll.register(sock, select.POLLIN)
-    return bool(poll.poll(0))
+    return bool(_poll([(sock, select.POLLIN)], 0))
+
+
+def _try_tls(function: Callable, *arguments: Any) -> tuple[Any, int]:
+    """The result of a call on a socket that does not block, or else the event that it needs."""
+    try:
+        return _openssl.call(function, *arguments), 0
+    except ssl.SSLWantReadError:
+        return None, select.POLLIN
+    except ssl.SSLWantWriteError:
+        return None, select.POLLOUT
+
+
+class _TlsSocket(ssl.SSLSocket):
+    """It waits outside of OpenSSL: see _ForkGate."""
+
+    def settimeout(self, seconds: float | None) -> None:
+        self._seconds = math.inf if seconds is None else seconds
+        super().settimeout(0)
+
+    def read(self, *arguments: Any) -> Any:
+        return self._complete(super().read, *arguments)
+
+    def send(self, *arguments: Any) -> int:
+        return self._complete(super().send, *arguments)
+
+    def _complete(self, function: Callable, *arguments: Any) -> Any:
+        end = now() + self._seconds
+        while True:
+            result, events = _try_tls(function, *arguments)
+            if not events:
+                return result
+            if not _poll([(self, events)], end - now()) and now() >= end:
+                raise socket.timeout("timed out")
+
+
+class _Handshake:
+    """The handshakes of TCP and TLS with one address. They never block, so that any call can
+    continue them."""
+
+    def __init__(self, family: int, address: tuple, host: str,
+                 context: ssl.SSLContext | None) -> None:
+        self.address, self.context, self.began = address, context, now()
+        self.events = select.POLLOUT  # that advance() needs next. 0: the socket is ready
+        self.sock = socket.socket(family)
+        self._host = host
+        _sockets.add(self.sock)
+        self.sock.setblocking(False)
+        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name, value in _KEEP_ALIVE.items():
+            if hasattr(socket, name):
+                self.sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+        if (error := self.sock.connect_ex(address)) not in (0, errno.EINPROGRESS):
+            self.sock.close()
+            raise OSError(error, os.strerror(error))
+
+    def advance(self) -> None:
+        if not isinstance(self.sock, _TlsSocket):
+            if error := self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                raise OSError(error, os.strerror(error))
+            if self.context is None:
+                self.events = 0
+                return
+            self.sock = _openssl.call(self.context.wrap_socket, self.sock,
+                                      server_hostname=self._host, do_handshake_on_connect=False)
+            _sockets.add(self.sock)
+        self.events = _try_tls(self.sock.do_handshake)[1]
+
+
+def _pop_all(items: list) -> Iterator[Any]:
+    """A thread owns the item that it has popped."""
+    with contextlib.suppress(IndexError):
+        while True:
+            yield items.pop()
+
+
+class _Lookup:
+    """One lookup of a name. Its thread cannot be interrupted, and runs to the end."""
+
+    def __init__(self) -> None:
+        self.began, self.done = now(), _Latch()
+        self.error: Exception | None = None
+
+
+class _Dialer:
+    """Makes the sockets to one endpoint. It keeps the last addresses of the name, and when each of
+    them has failed. Such an address goes to the end."""
+
+    def __init__(self, host: str, port: int, tls: _Tls | None) -> None:
+        self.host, self.port, self.tls = host, port, tls
+        self.failed_at: dict[tuple, float] = {}
+        self.distrusted_at: dict[tuple, float] = {}  # a request on an open connection has failed
+        self.unfinished: list[_Handshake] = []  # their calls have timed out
+        self.lookup: _Lookup | None = None  # the latest one
+        self._addresses: dict[tuple, int] = {}  # with their families
+
+    def distrust(self, address: tuple) -> None:
+        self.failed_at[address] = self.distrusted_at[address] = now()
+
+    def resolve(self, timeout: float) -> None:
+        """Begin a lookup unless one runs. Wait for it only briefly if addresses are known."""
+        with contextlib.suppress(ValueError):
+            ipaddress.ip_address(self.host)
+            self._addresses = self._addresses or self._find_addresses()
+            return
+        lookup = self.lookup
+        if lookup is None or lookup.done.is_set:
+            lookup = self.lookup = _Lookup()
+            try:
+                _Thread(functools.partial(self._look_up, lookup)).start()
+            except RuntimeError:  # as during the exit of Python 3.12
+                self._look_up(lookup)
+        lookup.done.wait(min(timeout / 4, lookup.began + _LOOKUP_SECONDS - now())
+                         if self._addresses else timeout)
+        if not self._addresses:
+            raise lookup.error or socket.timeout(f"no name server has answered for {self.host}")
+
+    def _look_up(self, lookup: _Lookup) -> None:
+        try:
+            self._addresses = self._find_addresses()
+            for times in (self.failed_at, self.distrusted_at):
+                for address in times.copy().keys() - self._addresses.keys():
+                    times.pop(address, None)
+        except (OSError, UnicodeError) as error:
+            lookup.error = error
+        finally:
+            lookup.done.set()
+
+    def _find_addresses(self) -> dict[tuple, int]:
+        return {address: family for family, *_, address in
+                socket.getaddrinfo(self.host, self.port, type=socket.SOCK_STREAM)}
+
+    def dial(self, timeout: float, may_continue: bool = False) -> _Handshake:
+        """The first handshake that succeeds. Each has its share of the time alone, and then the
+        next address is tried beside it. With `may_continue`, an unfinished one comes first."""
+        context = self.tls and self.tls.context()
+        running = self._take_unfinished(context) if may_continue else []
+        share = timeout / (len(self._addresses) + len(running))
+        end, next_at = now() + timeout, now() + share * len(running)
+        tried: list[tuple] = []
+        failure = None
+        try:
+            while True:
+                untried = [one for one in self._addresses.items() if one[0] not in tried]
+                if untried and (not running or now() >= next_at):
+                    address, family = min(
+                        untried, key=lambda one: self.failed_at.get(one[0], -math.inf))
+                    tried.append(address)
+                    next_at = now() + share
+                    try:
+                        running.append(_Handshake(family, address, self.host, context))
+                    except OSError as error:
+                        self.failed_at[address], failure = now(), error
+                    continue
+                if not running:
+                    raise failure
+                ready = _poll([(one.sock, one.events) for one in running],
+                              min(next_at if untried else end, end) - now())
+                for one in [one for one in running if one.sock.fileno() in ready]:
+                    failure = self._advance(one, running) or failure
+                    if not one.events:
+                        return self._finish(one, running)
+                if not ready and now() >= end:
+                    self._keep_unfinished(running)
+                    raise socket.timeout("timed out")
+        finally:
+            for one in running:
+                one.sock.close()
+
+    def _advance(self, handshake: _Handshake, running: list[_Handshake]) -> OSError | None:
+        try:
+            handshake.advance()
+            return None
+        except OSError as error:
+            running.remove(handshake)
+            handshake.sock.close()
+            self.failed_at[handshake.address] = now()
+            return error
+
+    def _finish(self, winner: _Handshake, running: list[_Handshake]) -> _Handshake:
+        for slower in running[:running.index(winner)]:
+            self.failed_at[slower.address] = now()
+        self.failed_at.pop(winner.address, None)
+        running.remove(winner)
+        return winner
+
+    def _take_unfinished(self, context: ssl.SSLContext | None) -> list[_Handshake]:
+        for one in _pop_all(self.unfinished):
+            if now() < one.began + _HANDSHAKE_SECONDS and one.context is context:
+                return [one]
+            one.sock.close()
+        return []
+
+    def _keep_unfinished(self, running: list[_Handshake]) -> None:
+        for one in running:
+            self.failed_at[one.address] = now()
+        if len(self.unfinished) < _HANDSHAKES_MAX:
+            self.unfinished.append(running.pop(0))
+
+
+class _Connection(http.client.HTTPConnection):
+    """Proxies in the environment are not used. Silence or an overloaded server makes the client
+    distrust the address, and its idle connections."""
+
+    def __init__(self, dialer: _Dialer, timeout: float) -> None:
+        super().__init__(dialer.host, dialer.port, timeout)
+        if dialer.tls is not None:
+            self.default_port = http.client.HTTPS_PORT
+        self.address: tuple = ()
+        self._dialer = dialer
+
+    def connect(self) -> None:
+        self._dialer.resolve(self.timeout)
+        self.attach(self._dialer.dial(self.timeout))
+
+    def attach(self, handshake: _Handshake) -> None:
+        self.sock, self.address = handshake.sock, handshake.address
+        self.sock.settimeout(self.timeout)
+
+    def getresponse(self) -> http.client.HTTPResponse:
+        try:
+            response = super().getresponse()
+        except socket.timeout:
+            self._dialer.distrust(self.address)
+            raise
+        if response.status in (429, 502, 503):
+            self._dialer.distrust(self.address)
+        return response
 
 
 class _Pool:
-    """The idle connections to one server. None has a request outstanding. A thread owns the one
-    that it has popped, so there is no mutex for a child of fork() to inherit."""
+    """The idle connections to one server, the oldest first. None has a request outstanding."""
 
-    def __init__(self) -> None:
-        self._idle: list[tuple[http.client.HTTPConnection, float]] = []  # and since when
-        weakref.finalize(self, self._close, self._idle)
+    def __init__(self, host: str, port: int, tls: _Tls | None) -> None:
+        self.dialer = _Dialer(host, port, tls)
+        self._idle: list[tuple[_Connection, float]] = []  # and since when
+        self._changed = threading.Condition()  # guards _idle and the next two
+        self._handshakes = 0  # that borrow() runs now
+        self._connected_at = -math.inf  # when the last of them has succeeded
+        weakref.finalize(self, self._close, self._idle, self.dialer.unfinished)
         _pools.add(self)
 
     def __reduce__(self) -> tuple:
         """The pickled copy of a client has no connections."""
-        return _Pool, ()
+        return _Pool, (self.dialer.host, self.dialer.port, self.dialer.tls)
 
-    def put(self, connection: http.client.HTTPConnection) -> None:
-        if connection.sock is None or len(self._idle) >= _IDLE_MAX or _exiting.is_set:
-            connection.close()
-        else:
-            self._idle.append((connection, now()))
+    def begin_in_child(self) -> None:
+        self._changed, self._handshakes, self.dialer.lookup = threading.Condition(), 0, None
+        self._close(self._idle, self.dialer.unfinished)
 
-    def take(self, tls: _Tls | None) -> tuple[http.client.HTTPConnection | None, float]:
+    def put(self, connection: _Connection) -> None:
+        with self._changed:
+            if connection.sock is None or len(self._idle) >= _IDLE_MAX or _exiting.is_set:
+                connection.close()
+            else:
+                self._idle.append((connection, now()))
+                self._changed.notify()
+
+    def retire(self) -> None:
+        """Close the connections that are too old, or were idle during a fault of their address."""
+        def is_usable(connection: _Connection, since: float) -> bool:
+            return since > max(now() - _IDLE_SECONDS,
+                               self.dialer.distrusted_at.get(connection.address, -math.inf))
+
+        with self._changed:
+            for one in [one for one in self._idle if not is_usable(*one)]:
+                self._idle.remove(one)
+                one[0].close()
+
+    def take(self) -> tuple[_Connection, float] | None:
         """The latest connection that is still open and has the present certificates, and its idle
         seconds. Input on an idle connection can only be its end."""
-        with contextlib.suppress(IndexError):
-            while True:
-                connection, since = self._idle.pop()
-                if (now() - since < _IDLE_SECONDS and not _has_input(connection.sock) and
-                        (tls is None or connection.sock.context is tls.context())):
+        context = self.dialer.tls and self.dialer.tls.context()
+        with self._changed:
+            self.retire()
+            for connection, since in _pop_all(self._idle):
+                if not _has_input(connection.sock) and (
+                        context is None or connection.sock.context is context):
                     return connection, now() - since
                 connection.close()
-        return None, 0.0
+        return None
 
-    def clear(self) -> None:
-        self._close(self._idle)
+    def borrow(self, timeout: float, lookup_seconds: float) -> tuple[_Connection, float]:
+        """As take(), or else a new connection. Only a few handshakes run at once. The wait for
+        them does not count towards the timeout while they succeed."""
+        if taken := self.take():
+            return taken
+        self.dialer.resolve(lookup_seconds)
+        began = now()
+
+        def time_left() -> float:
+            return max(began, self._connected_at) + timeout - now()
+
+        with self._changed:
+            while not (taken := self.take()) and self._handshakes >= _HANDSHAKES_MAX:
+                if time_left() <= 0:
+                    raise socket.timeout("timed out")
+                self._changed.wait(time_left())
+            if taken:
+                self._changed.notify()  # it may have been woken for a handshake
+                return taken
+            self._handshakes += 1
+        try:
+            connection = _Connection(self.dialer, timeout)
+            connection.attach(self.dialer.dial(time_left(), may_continue=True))
+            self._connected_at = now()
+            return connection, 0.0
+        finally:
+            with self._changed:
+                self._handshakes -= 1
+                self._changed.notify()
 
     @staticmethod
-    def _close(idle: list[tuple[http.client.HTTPConnection, float]]) -> None:
-        with contextlib.suppress(IndexError):
-            while True:
-                idle.pop()[0].close()
+    def _close(idle: list[tuple[_Connection, float]], unfinished: list[_Handshake]) -> None:
+        for connection, _ in _pop_all(idle):
+            connection.close()
+        for handshake in _pop_all(unfinished):
+            handshake.sock.close()
+
+
+# ---- Servers ----------------------------------------------------------------------------------
+
+
+class _Settings(NamedTuple):
+    """What a server states in /v1/status. The defaults are for etcd, which has no such path."""
+    drift: float = _DRIFT
+    tables: tuple[str, ...] = ()  # the default one first. Empty: the server has only durable locks
+    lease_times: tuple[float, ...] = ()  # of these tables, in seconds
 
 
 class _Server:
@@ -426,60 +744,66 @@ class _Server:
         if url.scheme == "https" and tls is None:
             tls = _Tls()
         self.endpoint = endpoint
-        self._address = (url.hostname, url.port)
-        self._tls = None if url.scheme == "http" else tls
         self._login = login
         self.settings = (_Settings(), -math.inf)  # as the server has stated them, and when
         self._fit_at = -math.inf
         self._last_probe = -math.inf
-        self.pool = _Pool()
+        self.pool = _Pool(url.hostname, url.port, None if url.scheme == "http" else tls)
 
     def connect(self, timeout):
-        """A connection that is not made yet. Proxies in the environment are not used."""
-        if self._tls is None:
-            connection = http.client.HTTPConnection(*self._address, timeout=timeout)
-        else:
-            connection = _TlsConnection(*self._address, timeout, self._tls)
-        _connections.add(connection)
-        return connection
+        """A connection that is not made yet."""
+        return _Connection(self.pool.dialer, timeout)
 
-    def reuse(self, timeout: float, may_be_balancer: bool) -> http.client.HTTPConnection:
-        """An idle connection, or else as connect(). A load balancer may have dropped the member of
+    def reuse(self, timeout: float, may_be_balancer: bool,
+              lookup_seconds: float = math.inf) -> _Connection:
+        """An open connection: see _Pool.borrow(). A load balancer may have dropped the member of
         an idle connection meanwhile, so that member must pass a probe first."""
-        connection, idle_seconds = self.pool.take(self._tls)
-        if connection is None:
-            return self.connect(timeout)
+        connection, idle_seconds = self.pool.borrow(timeout, lookup_seconds)
         _connect(connection, timeout)
         with contextlib.suppress(OSError, http.client.HTTPException):
             if not (may_be_balancer and idle_seconds >= _FIT_SECONDS and
                     self._fails(_FIT_PROBES, min(timeout, _PROBE_MIN), connection)):
                 return connection
-        self.pool.clear()
-        return self.connect(timeout)
+        return self.pool.borrow(timeout, lookup_seconds)[0]
+
+    def call(self, timeout: float, request: Callable[[_Connection], Any],
+             connection: _Connection | None = None) -> Any:
+        """Run requests that may be repeated, by default on an idle connection or else a new one.
+        If they succeed, the connection goes to the pool."""
+        connection = connection or (self.pool.take() or [self.connect(timeout)])[0]
+        while True:
+            is_kept = connection.sock is not None
+            try:
+                _connect(connection, timeout)
+                result = request(connection)
+                self.pool.put(connection)
+                return result
+            except BaseException as error:
+                connection.close()
+                if not is_kept or isinstance(error, socket.timeout) or not isinstance(
+                        error, (OSError, http.client.HTTPException)):
+                    raise
 
     def is_healthy(self, timeout):
         """Can this server grant locks now? They need no store, and no vote of this member."""
-        connection = self.connect(timeout)
-        try:
+        def ask(connection: _Connection) -> bool:
             connection.request("GET", "/readyz")
             response = connection.getresponse()
             failed = {line.split()[0] for line in response.read().splitlines()
                       if line.startswith(b"[-]")}
             return response.status == 200 or bool(failed) and not failed & _FOR_LOCKS
+
+        try:
+            return self.call(timeout, ask)
         except (OSError, http.client.HTTPException):
             return False
-        finally:
-            connection.close()
 
     def _fails(self, paths: tuple[str, ...], timeout: float,
-               kept: http.client.HTTPConnection | None = None) -> bool:
+               kept: _Connection | None = None) -> bool:
         """Does one of these probes fail? A server that does not know them passes. They carry the
         token, so that the login of a waiter stays fresh. If `kept` is open, they use that
         connection, and close it unless they pass."""
-        connection = kept if kept is not None and kept.sock is not None else self.connect(timeout)
-        usual_timeout, has_passed = connection.timeout, False
-        try:
-            _connect(connection, timeout)
+        def fails(connection: _Connection) -> bool:
             for path in paths:
                 token = self._login and self._login.token
                 connection.request("GET", path, headers={"Authorization": token} if token else {})
@@ -488,13 +812,21 @@ class _Server:
                     self._login.refresh(token, response)
                 response.read()
                 if response.status == 503:
+                    connection.close()
                     return True
-            has_passed = True
             return False
+
+        if kept is None or kept.sock is None:
+            return self.call(timeout, fails)
+        usual_timeout = kept.timeout
+        try:
+            _connect(kept, timeout)
+            return fails(kept)
+        except BaseException:
+            kept.close()
+            raise
         finally:
-            connection.timeout = usual_timeout
-            if connection is not kept or not has_passed:
-                connection.close()
+            kept.timeout = usual_timeout
 
     def is_unfit(self, timeout: float, kept: http.client.HTTPConnection | None = None) -> bool:
         """Does it report that it lacks a majority or a vote? Raises if it is silent."""
@@ -552,7 +884,7 @@ class _Endpoints:
 
     def has_failed(self, server: _Server) -> None:
         self._failed_at[server] = now()
-        server.pool.clear()  # the server may be frozen, or short of connections
+        server.pool.retire()
 
     def has_refused(self, server: _Server, error: Error) -> None:
         if error.code == "witness":
@@ -579,13 +911,18 @@ class _Endpoints:
         """The result of the first server that serves the request. If none does, this raises
         _Transient with the most useful reason."""
         failure = None
-        for server in self.each():
+        again: list[_Server] = []
+        for server in self._servers:
+            server.pool.retire()
+        for server in itertools.chain(self.each(), again):
             try:
                 result = request(server)
                 self.has_answered(server)
                 return result
             except _Transient as error:
                 self.has_refused(server, error)
+                if isinstance(error, _AskAgain) and server not in again:
+                    again.append(server)
                 if failure is None or error.code != "witness":  # a server's reason says more
                     failure = error
             except (OSError, http.client.HTTPException) as error:
@@ -593,6 +930,38 @@ class _Endpoints:
                     failure = _Transient("unreachable", f"{server.endpoint}: {error!r}")
             self.has_failed(server)
         raise failure
+
+
+def _printable(text: str) -> str:
+    """For a message. Text of other clients must not add a line, or steer a terminal."""
+    return "".join(one if one.isprintable() else ascii(one)[1:-1] for one in text)
+
+
+def _is_from_server(error: dict, status: int) -> bool:
+    """A proxy's page may be JSON, too. But it has neither the name of an error with a message, as
+    tenure's own API has, nor one of gRPC's numbers."""
+    name, number = error.get("error"), error.get("code", error.get("grpc_code"))
+    if not isinstance(error.get("message"), str):
+        return False
+    if number is not None:
+        return number in range(1, 17)
+    if status >= 500 and status != 503:
+        return (status, name) in ((501, "not_offered"), (504, "timeout"))
+    return isinstance(name, str) and re.fullmatch("[a-z_]+", name) is not None
+
+
+def _error_of_proxy(error: dict, status: int) -> Error:
+    """A refusal with a name is final. Without one, it may be that of a proxy's missing route."""
+    name = error.get("error")
+    text = "".join(f": {one:.200}" for one in (name, error.get("message")) if isinstance(one, str))
+    message = _printable(f"status {status}, and no answer of tenured{text}")
+    if status >= 500:
+        return _GatewayError("busy", message)
+    if status == 401:
+        return _LoginNeeded("unauthorized", message)
+    if isinstance(name, str) and name not in _PASSING and status not in (408, 429):
+        return Error(_printable(name), message)
+    return _Transient("busy", message)
 
 
 def _decode(text: bytes, status: int) -> dict:
@@ -606,9 +975,12 @@ def _decode(text: bytes, status: int) -> dict:
         return answer
     answer = answer if isinstance(answer, dict) else {}
     answer = answer["error"] if isinstance(answer.get("error"), dict) else answer  # of a stream
-    message = answer.get("message", f"status {status}, and no answer of tenured")
+    if not _is_from_server(answer, status):
+        raise _error_of_proxy(answer, status)
+    message = answer["message"]
     if "cause" in answer:  # the message is only the nearest one that etcd has
         message = answer.get("reason", message)
+    message = _printable(message)
     number = answer.get("code", answer.get("grpc_code"))
     if status == 401 or number == 16 or number == 3 and message.endswith(_LOGIN_NEEDED):
         raise _LoginNeeded("unauthorized", message)
@@ -618,8 +990,10 @@ def _decode(text: bytes, status: int) -> dict:
         code = _STORE_CODES.get(number, "store")
         passes = number not in _STORE_FINAL and not message.startswith(_OVER_QUOTA)
     else:
-        code = answer.get("error", "busy")
+        code = answer["error"]
         passes = code in _PASSING or status == 503
+    if "stopping" in (code, answer.get("cause")):  # a new connection may reach another member
+        raise _AskAgain(code, message)
     raise (_Transient if passes else Error)(code, message)
 
 
@@ -707,6 +1081,7 @@ class _Login:
 
     def __init__(self, user: str, password: str) -> None:
         self.token: str | None = None  # None: log in first. "": the servers have no users
+        self.expects_tls = False  # the client has a CA or an endpoint with TLS, and has not warned
         self._body = json.dumps({"name": user, "password": password}).encode()
         self._mutexes: dict[int, threading.Lock] = {}  # by process: a child may inherit one locked
 
@@ -719,6 +1094,7 @@ class _Login:
         is_locked = mutex.acquire(timeout=connection.timeout)  # its owner's server may be down
         try:
             if self.token == refused:
+                self._warn_without_tls(connection)
                 self.token = self._ask(connection)
             return self.token
         finally:
@@ -729,6 +1105,15 @@ class _Login:
         """Keep the successor of the token `sent`, unless another thread has a newer one."""
         if (fresh := response.getheader("Tenure-Token")) and self.token == sent:
             self.token = fresh
+
+    def _warn_without_tls(self, connection: _Connection) -> None:
+        _connect(connection, connection.timeout)
+        if (self.expects_tls and not isinstance(connection.sock, _TlsSocket) and
+                not ipaddress.ip_address(connection.address[0].partition("%")[0]).is_loopback):
+            self.expects_tls = False
+            _log.warning("the password goes to %s:%d without TLS, so others on the network can "
+                         "read it: write https:// before that endpoint", connection.host,
+                         connection.port)
 
     def _ask(self, connection: http.client.HTTPConnection) -> str:
         connection.request("POST", "/v3/auth/authenticate", self._body)
@@ -792,8 +1177,8 @@ class Client:
     limits of their own.
 
     With `user` and `password` the client logs in, and again when its login has ended. A client may
-    be used by all threads, and by children of fork(). It keeps the connection of a released lock
-    for the next one.
+    be used by all threads, and by children of fork(). It keeps its connections for the next
+    calls.
     """
 
     def __init__(self, endpoints="127.0.0.1:2379", *, ca=None, certificate=None, key=None,
@@ -810,6 +1195,9 @@ class Client:
         self.timeout = timeout
         self.servers = [_Server(one.strip(), tls, self._login) for one in endpoints.split(",")]
         self._endpoints = _Endpoints(self.servers)
+        if self._login is not None:
+            self._login.expects_tls = tls is not None or any(
+                server.pool.dialer.tls is not None for server in self.servers)
         self._has_warned_of_ttl = False
 
     @classmethod
@@ -903,12 +1291,12 @@ class Client:
             raise Error(error.code, str(error)) from None
 
     def _read_holders(self, name: str, table: str | None, server: _Server) -> list[Holder]:
-        if server.is_unfit(self.timeout):  # it would call each name free
-            raise _Transient("no_quorum", f"{server.endpoint} has no quorum, or no vote")
-        with contextlib.closing(server.connect(self.timeout)) as connection:
+        def read(connection: _Connection) -> list[Holder]:
             def get(path: str, read: Callable = _answer, **fields: str) -> Any:
                 return self._post(connection, _with_query(path, **fields), None, read=read)[0]
 
+            if server.is_unfit(timeout, connection):  # it would call each name free
+                raise _Transient("no_quorum", f"{server.endpoint} has no quorum, or no vote")
             holders = []
             for one in [table] if table else get("/v1/status", _stated_settings).tables:
                 who = get("/v1/who", _check_answer, name=name, table=one, ask="1")
@@ -923,6 +1311,9 @@ class Client:
                     **_keys_below(prefix), "sort_target": "CREATE", "sort_order": "ASCEND"})
                 holders += _durable_holders(prefix, keys.get("kvs", []))
             return holders
+
+        timeout = _WAIT_MAX if self.timeout is None else self.timeout
+        return server.call(timeout, read, server.reuse(timeout, len(self.servers) == 1))
 
     def _post(self, connection: http.client.HTTPConnection, path: str,
               body: dict | list[dict] | None, patience: float | None = None,
@@ -1486,6 +1877,7 @@ class _ServerClaim(_Claim):
         self._endpoints = client._endpoints
         self._server = next(self._endpoints.each())
         self._connection = self._server.connect(client.timeout)  # to _server, kept between calls
+        self._hurried: set[_Server] = set()  # they have had only their share of a short wait
 
     def start(self, lock: Holding) -> None:
         if self._on_lost is not None:
@@ -1568,8 +1960,8 @@ class _ServerClaim(_Claim):
         self._stop_if_released()
         self._connection.close()
         self._server = server
-        self._connection = server.reuse(self._client.timeout, len(self._client.servers) == 1)
         try:
+            self._reach_server()
             self._ask()
         except (OSError, http.client.HTTPException, _Transient):
             self._stop_if_released()  # release() has cut the connection: the server has not failed
@@ -1577,6 +1969,33 @@ class _ServerClaim(_Claim):
         if now() >= self._until:
             raise _Transient("slow", f"{server.endpoint}: the answer came too late")
         self._renew_at = now() + self._renewal_pause(self._time_left())
+
+    def _waiting_step(self) -> float:
+        """The time limit for a step of a call before the grant."""
+        return self._client.timeout
+
+    def _is_queued(self) -> bool:
+        """May the claim have a place in a queue, which it must keep alive?"""
+        raise NotImplementedError
+
+    def _reach_server(self) -> None:
+        """Get a connection to _server, and check it. At first a server has only its share of a
+        short wait. It gets the whole timeout if no other one serves."""
+        server, count, timeout = self._server, len(self._client.servers), self._waiting_step()
+        share = max((self._wait_until - now()) / count, _PROBE_MIN)
+        hurries = count > 1 and share < timeout and not (self._tries_once or
+                                                         server in self._hurried)
+        timeout = share if hurries else timeout
+        try:
+            self._connection = (server.connect(timeout) if self._is_queued() else
+                                server.reuse(timeout, count == 1, share if hurries else math.inf))
+            self._connection.timeout = self._client.timeout
+            self._check_server(timeout)
+        except socket.timeout as error:
+            if not hurries:
+                raise
+            self._hurried.add(server)
+            raise _AskAgain("unreachable", f"{server.endpoint}: {error!r}") from None
 
     def _check_server(self, timeout: float) -> None:
         """A member without a majority or a vote lets a request wait until it has them. So the
@@ -1663,6 +2082,11 @@ class _ServerClaim(_Claim):
         self._connection.close()
         self._server, self._connection = server, server.connect(self._client.timeout)
 
+    def _return_connection(self) -> None:
+        """Its last answer has been read."""
+        self._server.pool.put(self._connection)
+        self._connection = self._server.connect(self._client.timeout)
+
     def _call(self, path: str, body: dict | None, timeout: float,
               read: Callable[[http.client.HTTPResponse], Any] = _answer,
               patience: float | None = None, may_be_late: bool = False) -> tuple[Any, float]:
@@ -1694,9 +2118,7 @@ class _ServerClaim(_Claim):
         for count in itertools.count(1):
             try:
                 attempt()
-                self._server.pool.put(self._connection)
-                self._connection = self._server.connect(self._client.timeout)
-                return None
+                return self._return_connection()
             except (OSError, http.client.HTTPException, Error) as error:
                 _log.debug('the lock "%s" is not released, and may end by itself: %r', self.name,
                            error)
@@ -2009,15 +2431,23 @@ class _Session:
 
     def _is_still_queued(self) -> bool:
         """A single endpoint may be a load balancer. Any member passes a renewal on to the member
-        of the wait, which answers 404. Silence may be that of another member."""
-        with contextlib.closing(self._claim._server.connect(self._period)) as connection:
+        of the wait, which answers 404. Silence may be that of another member. The connection is
+        kept only while its member has a quorum, because it may be the member of the wait."""
+        def renew(connection: _Connection) -> bool:
             try:
                 self._claim._client._post(connection, "/v1/renew", {"holding": self.id})
                 return False
             except _Transient as error:
+                connection.close()
                 return error.code in ("busy", "limit")  # no connection is left for the probe
-            except (OSError, http.client.HTTPException, Error):
+            except Error:
                 return True
+
+        try:
+            self._claim._server.has_quorum(self._period)
+            return self._claim._server.call(self._period, renew)
+        except (OSError, http.client.HTTPException):
+            return True
 
 
 class _Home(NamedTuple):
@@ -2065,9 +2495,11 @@ class _LockClaim(_ServerClaim):
         self._place: _QueuePlace | None = None
         self._head_seconds = _HEAD_SECONDS
 
+    def _is_queued(self) -> bool:
+        return bool(self._waits)
+
     def _ask(self) -> None:
         self._id = None
-        self._check_server(self._client.timeout)
         try:
             grant, sent = self._wait_at_server()
         except Error as error:
@@ -2112,7 +2544,9 @@ class _LockClaim(_ServerClaim):
                 silent = 0 if session.id else silent - 1 if is_sessionless else silent + 1
                 former.close()
                 former, self._connection = self._connection, self._server.connect(timeout)
-        except Exception:
+        except Exception as error:
+            if self._tries_once and getattr(error, "code", "") == "held":
+                self._return_connection()
             self._connection.close()
             raise
         finally:
@@ -2176,8 +2610,9 @@ class _LockClaim(_ServerClaim):
             with self._interruptible(self._connection):
                 self._unanswered = self._server
                 grant = self._client._post(self._connection, "/v1/acquire", body, patience, read)
-        except Error:
-            self._unanswered = None
+        except Error as error:
+            if not isinstance(error, _GatewayError):
+                self._unanswered = None
             raise
         except (OSError, http.client.HTTPException) as error:
             if not may_repeat or isinstance(error, socket.timeout):
@@ -2480,10 +2915,11 @@ class _LockClaim(_ServerClaim):
         try:
             if self._id is None and waits and self._withdraw(waits.pop(0)):
                 self._unanswered = None
-            if self._unanswered is not None and self.released.is_set:
+            if self._unanswered is not None and (self.released.is_set or self._id is None):
                 self._use(self._unanswered)
                 grant, _ = self._call("/v1/acquire", {**self._body, "wait_ms": 0},
-                                      self._client.timeout)
+                                      self._client.timeout if self.released.is_set else
+                                      _WITHDRAW_SECONDS)
                 self._id = grant["holding"]
             if self._id is not None:
                 self._repeat_release(self._unlock, 1)
@@ -2564,9 +3000,11 @@ class _DurableClaim(_ServerClaim):
     def _key(self) -> str:
         return _base64(self._prefix + f"{self._kind}-{self._lease:x}".lstrip("-").encode())
 
+    def _is_queued(self) -> bool:
+        return self._lease != 0
+
     def _ask(self) -> None:
         self._until = 0.0  # the lease may have ended since a failure
-        self._check_server(self._waiting_step())
         while True:
             self._stop_if_released()
             if now() >= self._renewal_time():
@@ -2589,8 +3027,8 @@ class _DurableClaim(_ServerClaim):
         key = base64.b64decode(pair["key"])
         if int(pair.get("lease", 0)) or re.search(rb"/((shared|limit\d+)-)?[0-9a-f]{8,}$", key):
             return f'"{self.name}" is locked by another client'
-        return (f'"{self.name}" is blocked by the key "{key.decode(errors="replace")}", which is '
-                "no lock: move that key, or give the lock another name")
+        return (f'"{self.name}" is blocked by the key "{_printable(key.decode(errors="replace"))}",'
+                " which is no lock: move that key, or give the lock another name")
 
     def _lease_seconds(self) -> float:
         return self._ttl * (1 - 2 * self._settings.drift)

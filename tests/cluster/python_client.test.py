@@ -123,7 +123,7 @@ def an_unknown_503_leads_to_the_next_server(name, kind):
 
 
 def a_wait_too_short_for_a_vote_gets_a_free_lock(name, _kind):
-    fake = Answers(lambda body: (504, {"error": "timeout"}) if body["wait_ms"] else
+    fake = Answers(lambda body: (504, {"error": "timeout", "message": ""}) if body["wait_ms"] else
                    (409, {"error": "held"}) if fake.count("/v1/acquire") == 1 else
                    (200, granted()))
     with tenure.Client(fake.endpoint).lock(name, wait=0.001):

@@ -114,6 +114,7 @@ def a_frozen_member_is_left(name, port):
 
 
 def few_are_kept_and_they_end_with_the_client(name, port):
+    tenure._IDLE_MAX = 16
     balancer, client = after_one_lock(name, port)
     with contextlib.ExitStack() as locks:
         for number in range(20):

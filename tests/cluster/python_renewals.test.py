@@ -2,7 +2,6 @@
 """The renewals of python/tenure.py while members are silent or distant. The test plays the
 members, and sets the clock."""
 import contextlib
-import http.client
 import io
 import itertools
 import json
@@ -29,7 +28,7 @@ class Holder:
     def __init__(self, name, *answers):
         self.answers = list(answers)
         tenure.now = lambda: START
-        http.client.HTTPConnection.connect = self.time_out
+        tenure._Connection.connect = self.time_out
         claim = tenure._LockClaim(tenure.Client("member.invalid:1"), {"name": name, "table": None},
                                   None, None)
         claim._id, claim._is_adoptable, claim._usual, claim._until = "a", True, 1.0, START + 0.5
@@ -103,7 +102,7 @@ def distant_claim(name, endpoints_count, trip, left, on_lost=None):
     def connect(connection):
         connection.sock = DistantSocket(trip, connection.timeout)
 
-    http.client.HTTPConnection.connect = connect
+    tenure._Connection.connect = connect
     tenure.now = lambda: START
     client = tenure.Client(",".join(["member.invalid:1"] * endpoints_count))
     claim = tenure._LockClaim(client, {"name": name, "table": None}, None, on_lost)
