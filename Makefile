@@ -138,6 +138,7 @@ else
 	@tools/setup.sh bench instructions
 	@python3 bench/instructions.py
 	@python3 bench/peers.py
+	@python3 bench/client.py
 	@python3 bench/run.py
 	@python3 bench/etcd.py
 	@python3 bench/sites.py
