@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 """The same situations for `tenure lock`, Python and the C client, with plain and durable locks.
 
-A trial is a generator. It runs once for each of the six clients, in step, on one cluster. Where
-it yields a function, such as a fault, that is called once for all six. A bare `yield` only lets
-the others catch up. Arguments select the trials or clients whose names contain them.
+Each trial runs once for each of the six clients: see in_step.py. Arguments select the trials or
+clients whose names contain them. client_trials.test.py has the situations that need a network.
 """
 # needs: program_tenured program_tenure client_job
 # timeout: 400
 import contextlib
 import copy
+import functools
 import itertools
 import os
 import pathlib
@@ -27,6 +27,7 @@ import cluster  # noqa: E402
 import tap  # noqa: E402
 from balancer import Balancer  # noqa: E402
 from cluster import TENURE, now, wait_for  # noqa: E402
+from in_step import run_in_step, selected  # noqa: E402
 from python_uses import FORK, tenure  # noqa: E402
 from relay import Relay  # noqa: E402
 
@@ -443,23 +444,10 @@ TRIALS = [
 CLIENTS = [Tool, Python, Library]
 
 
-def run_in_step(trial, locks, members):
-    runs, result = {lock: trial(lock, members) for lock in locks}, None
-    while runs:
-        action = None
-        for lock, run in list(runs.items()):
-            try:
-                action = run.send(result)
-            except Exception as end:
-                outputs = "".join(f"{job.label}: {job.output()}\n" for job in lock.jobs)
-                suite.check(f"{lock.title}: {trial.__name__}", isinstance(end, StopIteration),
-                            traceback.format_exc() + outputs)
-                del runs[lock]
-        result = action and action()
-
-
-def selected(items):
-    return [one for one in items if any(word in one.__name__ for word in sys.argv[1:])] or items
+def report(trial, lock, end):
+    outputs = "".join(f"{job.label}: {job.output()}\n" for job in lock.jobs)
+    suite.check(f"{lock.title}: {trial.__name__}", isinstance(end, StopIteration),
+                "".join(traceback.format_exception(None, end, end.__traceback__)) + outputs)
 
 
 def main():
@@ -470,7 +458,8 @@ def main():
                  for client in selected(CLIENTS) for kind in ("plain", "durable")]
         locks[0].tool("put", "store", "has a leader")
         try:
-            run_in_step(trial, locks, members)
+            run_in_step({lock: trial(lock, members) for lock in locks},
+                        functools.partial(report, trial))
         finally:
             for job in itertools.chain(*(lock.jobs for lock in locks)):
                 job.process.kill()
