@@ -9,10 +9,8 @@ rows that CI runs. lock_trials.test.py has the situations of locks that need no 
 # needs: program_tenured program_tenure client_driver
 # timeout: 2400
 import concurrent.futures
-import contextlib
 import itertools
 import json
-import os
 import pathlib
 import shutil
 import signal
@@ -27,11 +25,11 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
 import cluster  # noqa: E402
 import hosts  # noqa: E402
 import tap  # noqa: E402
-from client_stage import (ENDPOINTS, LEASE, ONE_NAME, TOKEN_SECONDS, Etcd, Stage,  # noqa: E402
-                          Tenured, sockets_of)
+from client_cell import Cell, DoesNotApply  # noqa: E402
+from client_stage import LEASE, ONE_NAME, TOKEN_SECONDS, Etcd, Stage, Tenured  # noqa: E402
 from cluster import PATIENCE, wait_for  # noqa: E402
 from drivers import Library, Python, Tool  # noqa: E402
-from gateway import Answer, CutAfter, Gateway, Late  # noqa: E402
+from gateway import Answer, CutAfter, Late  # noqa: E402
 from in_step import run_in_step, selected  # noqa: E402
 from logins import b64  # noqa: E402
 
@@ -40,126 +38,7 @@ SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="client-trials-"))
 CLIENTS = [Tool, Library, Python]
 THREADS = 50
 ROWS = []
-numbers = itertools.count()
 suite = tap.Suite()
-
-
-class DoesNotApply(Exception):
-    pass
-
-
-class Cell:
-    """One client in one row. Its keys and locks are below `prefix`, and `key` has a value.
-
-    A *call* is "read", "write", or a kind of lock, which is then taken and released."""
-
-    def __init__(self, client, members):
-        self.client, self.members, self.stage = client, members, members.stage
-        self.host, self.router = self.stage.hosts[client], self.stage.routers[client]
-        self.router.connections.clear()
-        self.prefix = f"/cell{next(numbers)}/"
-        self.key = self.prefix + "key"
-        members.put(self.key, "value")
-        self.kinds = members.kinds
-        self.calls = ["read", *["write"] * self.has("put"), *self.kinds]
-        self.drivers = []
-        self.install("client")
-
-    def has(self, ability):
-        return ability not in self.client.lacks
-
-    def needs(self, ability):
-        if not self.has(ability):
-            raise DoesNotApply(self.client.lacks[ability])
-
-    def install(self, certificate):
-        for name, file in (("ca.pem", "ca.pem"), ("client.pem", f"{certificate}.pem"),
-                           ("client.key", f"{certificate}.key")):
-            self.host.write(f"/etc/tls/{name}", (SCRATCH / file).read_text(), 0o600)
-
-    def open(self, endpoints=ENDPOINTS, variables=None, **options):
-        """A new client, which the methods below use."""
-        options = {"ca": "/etc/tls/ca.pem", "cert": "/etc/tls/client.pem",
-                   "key": "/etc/tls/client.key", "endpoints": endpoints, **options}
-        options = {f"TENURE_{name.upper()}": value for name, value in options.items()}
-        self.driver = self.client(self.host, {**options, **(variables or {})})
-        self.drivers.append(self.driver)
-
-    def open_gateway(self, has_tls=True, **options):
-        """A new client, whose only endpoint is a gateway to the first member."""
-        gateway = Gateway(self.stage.address, self.members.hosts[0].address, self.stage.to_members,
-                          self.stage.to_clients if has_tls else None)
-        self.open(f"{'https' if has_tls else 'http'}://gateway.test:{gateway.port}", **options)
-        return gateway
-
-    def close(self):
-        def is_empty():
-            running = self.host.processes()
-            for pid in running:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
-            return not running
-
-        assert wait_for(is_empty)
-        for driver in self.drivers:
-            driver.process.stdin.close()
-
-    def send(self, *words):
-        return self.driver.send(*words)
-
-    def name(self):
-        return f"{self.prefix}name{next(numbers)}"
-
-    def words_of(self, call, seconds=PATIENCE):
-        if call == "read":
-            return ("get", self.key, seconds) if self.has("get") else ("who", self.name())
-        if call == "write":
-            return "put", self.name(), "value", seconds
-        return "lock", self.name(), seconds, call
-
-    def attempt(self, call, seconds=PATIENCE, count=1):
-        """Makes the call in `count` threads. Returns the replies that are not "ok"."""
-        commands = [self.send(*self.words_of(call, seconds)) for _ in range(count)]
-        replies = [command.reply() for command in commands]
-        releases = [self.send("unlock", command.id) for command, reply in zip(commands, replies)
-                    if call in self.kinds and reply.outcome == "ok"]
-        replies += [release.reply() for release in releases]
-        return [reply for reply in replies if reply.outcome != "ok"]
-
-    def succeed(self, *calls, count=1):
-        """By default, each call that the client has."""
-        for call in calls or self.calls:
-            failures = self.attempt(call, count=count)
-            assert not failures, (call, len(failures), failures[0])
-
-    def hold(self):
-        """A lock of each kind."""
-        return [self.send(*self.words_of(kind)).expect() for kind in self.kinds]
-
-    def release(self, locks):
-        """Fails if one of them was lost."""
-        for lock in locks:
-            self.send("unlock", lock.id).expect()
-
-    def occupy(self, name, label):
-        """Another client takes the durable lock."""
-        lease = self.members.must("/v3/lease/grant", {"TTL": 600})["ID"]
-        self.members.put(f"{name}/{int(lease):x}", label, lease=lease)
-
-    def watch(self):
-        """A watch that has got an event, or None if the client has no watches."""
-        if not self.has("watch"):
-            return None
-        key = self.name() + "/"
-        return self.send("watch", key, self.members.put(key, "first")).expect("put", "first")
-
-    def follows(self, watch):
-        if watch is not None:
-            self.members.put(watch.words[1], value := f"value{next(numbers)}")
-            watch.expect("put", value)
-
-    def sockets(self):
-        return sockets_of(self.driver.process.pid)
 
 
 def row(is_quick=False, not_at_etcd=None):
