@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A login that is in use outlives a restart of its member. What ends a token ends its
 successors."""
+# needs: program_tenured program_tenure tests/wall_clock.so
 import pathlib
 import sys
 import tempfile
