@@ -2,7 +2,7 @@
 set(TN_CLIENT_FILES
     base/address_text.c base/base64.c base/conditions.c base/error.c base/text.c
     flags/flag_values.c http/answer.c
-    locks/client/*.c locks/durable_queue.c locks/lock_words.c locks/other_kind.c
+    locks/client/*.c locks/durable_queue.c locks/lock_words.c locks/other_kind.c locks/watch/*.c
     net/address.c net/certificate.c net/cluster_key.c net/derived.c net/derived_keys.c
     net/tls_context.c net/tls_dates.c net/tls_derived.c net/tls_names.c net/tls_trust.c
     os/assert.c os/clock.c os/entropy.c os/journal.c os/log_batch.c os/process.c os/thread.c)

@@ -167,9 +167,17 @@ struct tn_watch_event {
  * the present keys, and then reports each later change. Otherwise it reports the changes from that
  * revision on. This function does not wait: tn_watch_next() returns the cluster's errors.
  *
- * Each change comes once and in order, also when members fail. The watch leaves a frozen or
- * isolated member within twice the option `timeout`. While no member serves, it warns and
- * retries. */
+ * Each change comes once and in order, also when members fail. On each new connection, and when no
+ * change has come for the option `timeout`, the watch checks itself by a linearizable read. So
+ * within twice that time it leaves a frozen or isolated member, and a connection that fails to
+ * bring the present state of a key. If a proxy keeps such a connection open, a new value in a range
+ * of 1000 keys or more may take one more `timeout` for each 1000 keys, and a key that is already
+ * deleted again comes only with the next change. While the watch may be out of date, it retries,
+ * and warns.
+ *
+ * If the store's revision is below one that it has reported to this watch, the store was restored
+ * or has begun anew. The watch then acts as after a compaction. A new store that has already
+ * reached the old one's revision can go unnoticed. */
 TN_EXPORT int tn_client_watch(struct tn_client *client, const char *key, bool is_prefix,
                               int64_t revision, struct tn_watch **watch, char *why,
                               size_t why_size);
@@ -177,8 +185,8 @@ TN_EXPORT int tn_client_watch(struct tn_client *client, const char *key, bool is
 /* Wait at most `timeout_ns` for the next event. 0 does not wait. `*event` is valid until the next
  * tn_watch_next() or tn_watch_close(). The watch goes on after two errors, and repeats any other:
  *   TN_ERROR_TIMEOUT     there is no event yet
- *   TN_ERROR_COMPACTED   the next changes are no longer stored. If you go on, the watch lists the
- *                        keys anew, from TN_WATCH_LIST_BEGIN on */
+ *   TN_ERROR_COMPACTED   the next changes are no longer stored, or the store has gone back. If you
+ *                        go on, the watch lists the keys anew, from TN_WATCH_LIST_BEGIN on */
 TN_EXPORT int tn_watch_next(struct tn_watch *watch, tn_time timeout_ns,
                             const struct tn_watch_event **event, char *why, size_t why_size);
 

@@ -6,22 +6,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/numbers.h"
 #include "client/calls/causes.h"
 #include "os/clock.h"
 
-#define RETRY_NS (100 * TN_MILLISECOND)
+/* ---- Connecting ------------------------------------------------------------------------------ */
 
 /* The caller frees the text. NULL: there is no memory. */
-static char *make_body(const struct tn__key_watch *watch)
+static char *make_body(const struct tn__key_watch *watch, const struct tn__watch_action *action)
 {
-    json_t *create = tn__json_merge(
-        json_pack("{s:I, s:b}", "start_revision", (json_int_t)watch->next, "progress_notify", 1),
-        json_incref(watch->range));
+    json_t *create = tn__json_merge(json_pack("{s:I, s:b}", "start_revision",
+                                              (json_int_t)action->revision, "progress_notify", 1),
+                                    json_incref(watch->range));
     char *text = json_dumps(create, JSON_COMPACT);
     char *body = NULL;
-    if (text != NULL && asprintf(&body, "{\"create_request\":%s}%s", text,
-                                 watch->is_balanced ? "\n{\"progress_request\":{}}" : "") < 0) {
+    if (text != NULL &&
+        asprintf(&body, "{\"create_request\":%s}%s", text,
+                 action->requests_progress ? "\n{\"progress_request\":{}}" : "") < 0) {
         body = NULL;
     }
     free(text);
@@ -79,101 +81,130 @@ struct tn__http *tn__caller_begin_watch(struct tn__caller *caller, const char *b
 
 static void plan_refresh(struct tn__key_watch *watch)
 {
-    long ttl = watch->node != NULL ? strtol(watch->node->response.token_ttl, NULL, 10) : 0;
+    long ttl = strtol(watch->node->response.token_ttl, NULL, 10);
     watch->refresh_at = ttl > 0 ? tn__clock_now() + (tn_time)ttl * TN_SECOND / 4 : TN_TIME_NEVER;
 }
 
-static enum attempt begin(struct tn__key_watch *watch, tn_time end, char why[TN_HTTP_WHY_BYTES])
+static void close_stream(struct tn__key_watch *watch)
 {
-    char *body = make_body(watch);
-    (void)snprintf(why, TN_HTTP_WHY_BYTES, "%s", body == NULL ? "out of memory" : "");
-    enum attempt attempt =
-        body != NULL ? send_request(watch->caller, body, end, why) : ATTEMPT_FAILED;
-    watch->begun_at = tn__clock_now();
-    watch->node = attempt == ATTEMPT_BEGUN ? &watch->caller->nodes[watch->caller->current] : NULL;
-    watch->member[0] = '\0';
-    plan_refresh(watch);
-    free(body);
-    return attempt;
+    if (watch->node != NULL) {
+        tn__http_disconnect(watch->node);
+        watch->node = NULL;
+    }
 }
 
-/* Leave the endpoint, and go on at another one. Servers may be restarting, so try for the time of
- * a round. After a failure, `node` is NULL. */
-static void go_on(struct tn__key_watch *watch)
+static enum tn__watch_event_kind open_stream(struct tn__key_watch *watch,
+                                             const struct tn__watch_action *action)
 {
     struct tn__caller *caller = watch->caller;
-    tn__key_watch_disconnect(watch);
-    (void)tn__caller_pass_over(caller);
-    tn_time end = tn__larger(tn__clock_now(), watch->begun_at + RETRY_NS) + caller->timeout;
-    tn__http_wait_begin();
-    for (bool is_first = true; tn__caller_pause(caller, watch->begun_at + RETRY_NS);
-         is_first = false) {
-        char latest[TN_HTTP_WHY_BYTES] = "";
-        bool had_time = is_first || tn__clock_now() + caller->timeout / 2 < end;
-        enum attempt attempt = begin(watch, end, latest);
-        /* The last attempt is late for lack of time, which must not hide why the others failed. */
-        if (attempt != ATTEMPT_LATE || had_time) {
-            memcpy(watch->why, latest, sizeof(latest));
-        }
-        if (attempt == ATTEMPT_BEGUN || attempt == ATTEMPT_DENIED || tn__clock_now() >= end) {
-            break;
-        }
+    close_stream(watch);
+    if (action->leaves_endpoint) {
+        (void)tn__caller_pass_over(caller);
     }
-    tn__http_wait_end();
+    if (!tn__caller_pause(caller, action->not_before)) {
+        return TN_WATCH_GOT_FAILED;
+    }
+    char why[TN_HTTP_WHY_BYTES] = "out of memory";
+    bool has_time = action->not_before + caller->timeout / 2 < action->deadline;
+    char *body = make_body(watch, action);
+    enum attempt attempt =
+        body != NULL ? send_request(caller, body, action->deadline, why) : ATTEMPT_FAILED;
+    free(body);
+    if (attempt == ATTEMPT_BEGUN) {
+        watch->node = &caller->nodes[caller->current];
+        plan_refresh(watch);
+        return TN_WATCH_GOT_OK;
+    }
+    /* The last attempt is late for lack of time, which must not hide why the others failed. */
+    if (attempt != ATTEMPT_LATE || has_time) {
+        memcpy(watch->why, why, sizeof(why));
+    }
+    return attempt == ATTEMPT_DENIED ? TN_WATCH_GOT_DENIED : TN_WATCH_GOT_FAILED;
 }
 
-/* Send a request to the stream's endpoint on a second connection. Takes the reference to `request`.
- * The caller releases the answer. NULL: there is none with the status 200. */
-static json_t *call_endpoint(struct tn__key_watch *watch, const char *method, const char *path,
-                             json_t *request)
+/* ---- Requests beside the stream -------------------------------------------------------------- */
+
+static void note_refusal(struct tn__key_watch *watch, const char *reason)
 {
-    struct tn__call_answer answer = {0};
-    struct tn__http *probe = malloc(sizeof(*probe));
-    bool has_answer =
-        probe != NULL && tn__http_open(probe, watch->node->endpoint, &watch->caller->tls) == TN_OK;
-    if (has_answer) {
-        probe->token = watch->node->token;
-        probe->wake = watch->node->wake;
-        probe->second_wake = watch->node->second_wake;
-        has_answer = tn__call_endpoint(probe, method, path, json_incref(request),
-                                       tn__clock_now() + watch->caller->timeout, &answer) == TN_OK;
-    }
-    if (has_answer && answer.status != 200) {
-        json_decref(answer.json);
-        has_answer = false;
-    }
-    if (probe != NULL) {
-        tn__http_close(probe);
-    }
-    free(probe);
-    json_decref(request);
-    return has_answer ? answer.json : NULL;
+    (void)snprintf(watch->why, sizeof(watch->why), "%.200s: %.300s", watch->node->endpoint, reason);
 }
 
-static const char *member_of(const json_t *response)
+/* Send a request to the stream's endpoint on another connection: a POST of `body`, which is taken,
+ * or else a GET. True: the status is 200. The caller releases `*answer`, which may be NULL. */
+static bool call_endpoint(struct tn__key_watch *watch, const char *path, json_t *body,
+                          tn_time deadline, json_t **answer)
 {
-    return tn__json_text(json_object_get(response, "header"), "member_id", "");
+    struct tn__call_answer got = {0};
+    struct tn__http *http = malloc(sizeof(*http));
+    int error = http == NULL ? TN_ERROR_NO_MEMORY
+                             : tn__http_open(http, watch->node->endpoint, &watch->caller->tls);
+    if (error == TN_OK) {
+        http->token = watch->node->token;
+        http->wake = watch->node->wake;
+        http->second_wake = watch->node->second_wake;
+        error = tn__call_endpoint(http, body != NULL ? "POST" : "GET", path, json_incref(body),
+                                  tn__smaller(deadline, watch->end), &got);
+    }
+    if (error != TN_OK) {
+        (void)snprintf(watch->why, sizeof(watch->why), "%s",
+                       http != NULL ? http->why : "out of memory");
+    } else if (got.status != 200) {
+        note_refusal(watch, tn__refusal_message(got.json));
+    }
+    if (http != NULL) {
+        tn__http_close(http);
+    }
+    free(http);
+    json_decref(body);
+    *answer = got.json;
+    return error == TN_OK && got.status == 200;
 }
 
-/* The stream has been silent. May the watch keep it? */
-static bool may_stay(struct tn__key_watch *watch)
+static bool get_path(struct tn__key_watch *watch, const char *path, tn_time deadline)
 {
-    json_t *request = json_copy(watch->range);
-    json_object_set_new(request, "count_only", json_true());
-    json_t *count = call_endpoint(watch, "POST", "/v3/kv/range", request);
-    if (count == NULL) {
-        return false;
-    }
-    bool may_lack_events =
-        strcmp(member_of(count), watch->member) != 0 && tn__json_revision(count) >= watch->next;
-    json_decref(count);
-    if (may_lack_events && !watch->is_balanced) { /* etcd does not have this path */
-        json_t *serving = call_endpoint(watch, "GET", "/serving?exclude=NOSPACE", NULL);
-        watch->is_balanced = serving != NULL;
-        json_decref(serving);
-    }
-    return !may_lack_events || !watch->is_balanced;
+    json_t *answer;
+    bool is_served = call_endpoint(watch, path, NULL, deadline, &answer);
+    json_decref(answer);
+    return is_served;
 }
+
+static uint64_t member_of(const json_t *response)
+{
+    return strtoull(tn__json_text(json_object_get(response, "header"), "member_id", ""), NULL, 10);
+}
+
+/* READ, COUNT and SEARCH. */
+static struct tn__watch_event read_range(struct tn__key_watch *watch,
+                                         const struct tn__watch_action *action)
+{
+    bool is_search = action->kind == TN_WATCH_DO_SEARCH;
+    json_int_t revision = action->revision;
+    json_t *fields =
+        is_search ? json_pack("{s:I, s:I, s:i, s:b}", "revision", revision, "min_mod_revision",
+                              (json_int_t)watch->client.next, "limit", 1, "keys_only", 1)
+                  : json_pack("{s:I, s:b}", "revision", revision, "count_only", 1);
+    json_t *body = tn__json_merge(fields, json_incref(watch->range));
+    json_t *answer = NULL;
+    struct tn__watch_event event = {.kind = TN_WATCH_GOT_FAILED};
+    if (body == NULL) {
+        (void)snprintf(watch->why, sizeof(watch->why), "out of memory");
+    } else if (!call_endpoint(watch, "/v3/kv/range", body, action->deadline, &answer)) {
+        bool is_compacted = tn__reason_of(answer) == TN_REFUSED_COMPACTED;
+        event.kind = is_compacted ? TN_WATCH_GOT_COMPACTED : TN_WATCH_GOT_FAILED;
+    } else if (tn__json_revision(answer) <= 0) {
+        note_refusal(watch, "it answers a read without a revision");
+    } else {
+        event.kind = TN_WATCH_GOT_OK;
+        event.revision = tn__json_revision(answer);
+        event.member = member_of(answer);
+        event.keys = is_search ? (int64_t)json_array_size(json_object_get(answer, "kvs"))
+                               : tn__json_integer(answer, "count");
+    }
+    json_decref(answer);
+    return event;
+}
+
+/* ---- The stream ------------------------------------------------------------------------------ */
 
 /* Wait for the next line, and keep the login fresh meanwhile. */
 static int read_line(struct tn__key_watch *watch, char **line, tn_time deadline)
@@ -182,7 +213,7 @@ static int read_line(struct tn__key_watch *watch, char **line, tn_time deadline)
     do {
         if (tn__clock_now() >= watch->refresh_at) {
             /* A failure costs a login at most. */
-            json_decref(call_endpoint(watch, "GET", "/livez", NULL));
+            (void)get_path(watch, "/livez", deadline);
             plan_refresh(watch);
         }
         result = tn__http_long_line(watch->node, line, tn__smaller(deadline, watch->refresh_at));
@@ -190,68 +221,180 @@ static int read_line(struct tn__key_watch *watch, char **line, tn_time deadline)
     return result;
 }
 
-static void pass_revision(struct tn__key_watch *watch, int64_t revision)
-{
-    if (revision >= watch->next && revision < INT64_MAX) {
-        watch->next = revision + 1;
-    }
-}
-
-/* Move `next` past a message. False: the message has nothing for the host. */
-static bool advance(struct tn__key_watch *watch, const json_t *message)
+/* DENIED stands for each message that ends the watch, except for a compaction. */
+static struct tn__watch_event event_of(const json_t *message)
 {
     const json_t *result = json_object_get(message, "result");
-    const json_t *events = json_object_get(result, "events");
-    size_t count = json_array_size(events);
+    const json_t *changes = json_object_get(result, "events");
+    int64_t compacted = tn__json_integer(result, "compact_revision");
+    if (compacted > 0) {
+        return (struct tn__watch_event){.kind = TN_WATCH_GOT_COMPACTED, .revision = compacted};
+    }
     if (json_object_get(message, "error") != NULL || tn__json_flag(result, "canceled")) {
-        return true;
+        return (struct tn__watch_event){.kind = TN_WATCH_GOT_DENIED};
     }
-    (void)snprintf(watch->member, sizeof(watch->member), "%s", member_of(result));
-    for (size_t i = 0; i < count; i++) {
-        const json_t *pair = json_object_get(json_array_get(events, i), "kv");
-        pass_revision(watch, tn__json_integer(pair, "mod_revision"));
+    struct tn__watch_event event = {
+        .kind = tn__json_flag(result, "created") ? TN_WATCH_GOT_CREATED : TN_WATCH_GOT_PROGRESS,
+        .revision = tn__json_revision(result),
+        .member = member_of(result),
+    };
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        const json_t *pair = json_object_get(change, "kv");
+        bool is_deleted = strcmp(tn__json_text(change, "type", ""), "DELETE") == 0;
+        event.kind = TN_WATCH_GOT_CHANGES;
+        event.last_change = tn__json_integer(pair, "mod_revision");
+        event.keys += is_deleted ? -1 : tn__json_integer(pair, "version") == 1;
     }
-    /* A progress notice follows all changes up to its revision. "created" precedes them. */
-    if (count == 0 && (watch->next == 0 || !tn__json_flag(result, "created"))) {
-        pass_revision(watch, tn__json_revision(result));
-    }
-    return count > 0;
+    return event;
 }
 
-json_t *tn__key_watch_read(struct tn__key_watch *watch)
+static struct tn__watch_event read_message(struct tn__key_watch *watch, tn_time deadline,
+                                           json_t **message)
 {
-    if (watch->node == NULL) {
-        (void)begin(watch, tn__clock_now() + watch->caller->timeout, watch->why);
+    char *line = NULL;
+    size_t part_bytes = watch->node->line_bytes;
+    int error = read_line(watch, &line, tn__smaller(deadline, watch->end));
+    if (error == TN_ERROR_TIMEOUT) {
+        return (struct tn__watch_event){.kind = TN_WATCH_GOT_SILENCE,
+                                        .has_part = watch->node->line_bytes > part_bytes};
     }
-    while (watch->node != NULL) {
-        char *line = NULL;
-        tn_time silence = tn__clock_now() + watch->silence_ns;
-        int result = read_line(watch, &line, tn__smaller(watch->end, silence));
-        if (result == TN_OK) {
-            json_t *message = json_loads(line, 0, NULL);
-            free(line);
-            /* A line that can't be parsed may have had events, so they are requested again. */
-            if (message == NULL || tn__verdict_of(TN_OK, 200, message) != TN_ANSWER_FINAL) {
-                go_on(watch);
-            } else if (advance(watch, message)) {
-                return message;
-            }
-            json_decref(message);
-        } else if (result == TN_ERROR_CANCELLED || tn__clock_now() >= watch->end) {
-            break;
-        } else if (result != TN_ERROR_TIMEOUT || !may_stay(watch)) {
-            go_on(watch);
+    *message = error == TN_OK ? json_loads(line, 0, NULL) : NULL;
+    free(line);
+    if (*message != NULL && tn__verdict_of(TN_OK, 200, *message) == TN_ANSWER_FINAL) {
+        return event_of(*message);
+    }
+    /* A line that can't be parsed may have had events, so they are requested again. */
+    if (error == TN_OK || error == TN_ERROR_NOT_FOUND) {
+        note_refusal(watch, error == TN_OK ? tn__refusal_message(*message) : "it ends the stream");
+    } else {
+        memcpy(watch->why, watch->node->why, sizeof(watch->why));
+    }
+    return (struct tn__watch_event){.kind = TN_WATCH_GOT_FAILED};
+}
+
+/* ---- Actions --------------------------------------------------------------------------------- */
+
+static struct tn__watch_event perform(struct tn__key_watch *watch,
+                                      const struct tn__watch_action *action, json_t **message)
+{
+    switch (action->kind) {
+    case TN_WATCH_DO_CONNECT:
+        return (struct tn__watch_event){.kind = open_stream(watch, action)};
+    case TN_WATCH_DO_LISTEN:
+        return read_message(watch, action->deadline, message);
+    case TN_WATCH_DO_PROBE: /* etcd does not have this path */
+        return (struct tn__watch_event){
+            .kind = get_path(watch, "/serving?exclude=NOSPACE", action->deadline)
+                        ? TN_WATCH_GOT_OK
+                        : TN_WATCH_GOT_FAILED};
+    default:
+        return read_range(watch, action);
+    }
+}
+
+static void warn(struct tn__key_watch *watch, enum tn__watch_warning warning)
+{
+    if (warning == TN_WATCH_WARN_SILENT) {
+        note_refusal(watch, "its stream is silent");
+    }
+    if (warning != TN_WATCH_WARN_NONE) {
+        tn__caller_warn(watch->caller, "the watch may be out of date: %s; trying again",
+                        watch->why);
+    }
+}
+
+/* False: the action is no result. */
+static bool find_result(struct tn__key_watch *watch, const struct tn__watch_action *action,
+                        enum tn__key_watch_result *result)
+{
+    switch (action->kind) {
+    case TN_WATCH_DO_DELIVER:
+        *result = TN_KEY_WATCH_CHANGES;
+        return true;
+    case TN_WATCH_DO_GIVE_UP:
+        *result = TN_KEY_WATCH_UNREACHABLE;
+        return true;
+    case TN_WATCH_DO_RESET_COMPACTED:
+        (void)snprintf(
+            watch->why, sizeof(watch->why),
+            "the watch is at revision %lld, but changes before revision %lld are no longer stored",
+            (long long)watch->client.next, (long long)action->revision);
+        *result = TN_KEY_WATCH_RESET;
+        return true;
+    case TN_WATCH_DO_RESET_BEHIND:
+        (void)snprintf(watch->why, sizeof(watch->why),
+                       "the store has gone back from revision %lld to %lld: it was restored, or "
+                       "has begun anew",
+                       (long long)watch->client.reported, (long long)action->revision);
+        *result = TN_KEY_WATCH_RESET;
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* For the observer, all attempts to connect are one wait. */
+static void observe_connecting(bool was_connecting, bool is_connecting)
+{
+    if (is_connecting && !was_connecting) {
+        tn__http_wait_begin();
+    } else if (was_connecting && !is_connecting) {
+        tn__http_wait_end();
+    }
+}
+
+static enum tn__key_watch_result run_actions(struct tn__key_watch *watch, json_t **message)
+{
+    struct tn__watch_event event = {.kind = TN_WATCH_GOT_RESUME};
+    for (;;) {
+        enum tn__key_watch_result result;
+        bool was_connecting = watch->client.state == TN_WATCH_CONNECTING;
+        struct tn__watch_action action =
+            tn__watch_client_step(&watch->client, &event, tn__clock_now());
+        observe_connecting(was_connecting, action.kind == TN_WATCH_DO_CONNECT);
+        warn(watch, action.warning);
+        if (find_result(watch, &action, &result)) {
+            return result;
+        }
+        json_decref(*message);
+        *message = NULL;
+        event = perform(watch, &action, message);
+        if (event.kind == TN_WATCH_GOT_DENIED && action.kind == TN_WATCH_DO_LISTEN) {
+            return TN_KEY_WATCH_REFUSED;
+        }
+        bool is_failed = event.kind == TN_WATCH_GOT_FAILED;
+        if (((is_failed || event.kind == TN_WATCH_GOT_SILENCE) && tn__clock_now() >= watch->end) ||
+            (is_failed && !tn__caller_pause(watch->caller, 0))) {
+            observe_connecting(action.kind == TN_WATCH_DO_CONNECT, false);
+            return TN_KEY_WATCH_STOPPED;
         }
     }
-    return NULL;
+}
+
+void tn__key_watch_start(struct tn__key_watch *watch, int64_t next, int64_t reported)
+{
+    tn_assert(watch->node == NULL);
+    watch->client = (struct tn__watch_client){.silence_ns = watch->silence_ns,
+                                              .timeout_ns = watch->caller->timeout,
+                                              .next = next,
+                                              .reported = reported};
+}
+
+enum tn__key_watch_result tn__key_watch_read(struct tn__key_watch *watch, json_t **message)
+{
+    *message = NULL;
+    enum tn__key_watch_result result = run_actions(watch, message);
+    if (result != TN_KEY_WATCH_CHANGES) {
+        tn__key_watch_disconnect(watch);
+    }
+    return result;
 }
 
 void tn__key_watch_disconnect(struct tn__key_watch *watch)
 {
-    if (watch->node != NULL) {
-        tn__http_disconnect(watch->node);
-        watch->node = NULL;
-    }
+    close_stream(watch);
+    tn__watch_client_disconnected(&watch->client);
 }
 
 void tn__key_watch_explain_end(const struct tn__key_watch *watch, const json_t *result,

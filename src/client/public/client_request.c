@@ -22,6 +22,7 @@ struct outcome {
 static int error_of_refusal(const struct tn__call_answer *answer)
 {
     switch (tn__reason_of(answer->json)) {
+    case TN_REFUSED_FUTURE_REVISION: /* the store has gone back while a watch lists its keys */
     case TN_REFUSED_COMPACTED:
         return TN_ERROR_COMPACTED;
     case TN_REFUSED_TOO_LARGE:

@@ -109,30 +109,26 @@ static int list_keys(struct tn_watch *watch, int64_t revision)
         error = list_page(watch, &page);
     }
     free(page.after.at);
-    watch->stream.next = revision + 1;
+    tn__key_watch_start(&watch->stream, revision + 1, revision);
     return error != TN_OK
                ? error
                : deliver(watch, (struct batch){.kind = TN_WATCH_LIST_END, .revision = revision});
 }
 
 /* Errors: also TN_ERROR_CLOSED, if the stream has ended and may be opened again. */
-static int take_message(struct tn_watch *watch, const json_t *message)
+static int deliver_changes(struct tn_watch *watch)
 {
+    json_t *message;
+    enum tn__key_watch_result got = tn__key_watch_read(&watch->stream, &message);
     const json_t *result = json_object_get(message, "result");
-    long long compacted = tn__json_integer(result, "compact_revision");
-    if (compacted > 0) {
-        return tn__why_fail(
-            why_of(watch), TN_ERROR_COMPACTED,
-            "the watch is at revision %lld, but changes before revision %lld are no longer stored",
-            (long long)watch->stream.next, compacted);
-    }
-    if (result != NULL && !tn__json_flag(result, "canceled")) {
-        return deliver_items(watch, json_object_get(result, "events"));
-    }
-    return tn__why_fail(why_of(watch), TN_ERROR_CLOSED, "%s",
-                        message == NULL
-                            ? watch->stream.why
-                            : tn__json_text(result, "cancel_reason", tn__refusal_message(message)));
+    const char *why = got == TN_KEY_WATCH_REFUSED
+                          ? tn__json_text(result, "cancel_reason", tn__refusal_message(message))
+                          : watch->stream.why;
+    int error = got == TN_KEY_WATCH_RESET ? TN_ERROR_COMPACTED : TN_ERROR_CLOSED;
+    error = got == TN_KEY_WATCH_CHANGES ? deliver_items(watch, json_object_get(result, "events"))
+                                        : tn__why_fail(why_of(watch), error, "%s", why);
+    json_decref(message);
+    return error;
 }
 
 /* The first read waits for a member that serves, logs in, and shows whether a refusal is final. */
@@ -143,14 +139,15 @@ static int follow(struct tn_watch *watch)
         tn__json_merge(json_pack("{s:b}", "count_only", 1), json_incref(watch->stream.range));
     int error = read_range(watch, count, &answer);
     tn__channel_share(watch->channel);
-    if (error == TN_OK && watch->stream.next == 0) {
+    const struct tn__watch_client *state = &watch->stream.client;
+    if (error == TN_OK && state->next == 0) {
         error = list_keys(watch, tn__json_revision(answer));
+    } else if (error == TN_OK && state->reported == 0) {
+        tn__key_watch_start(&watch->stream, state->next, tn__json_revision(answer));
     }
     json_decref(answer);
     while (error == TN_OK) {
-        json_t *message = tn__key_watch_read(&watch->stream);
-        error = take_message(watch, message);
-        json_decref(message);
+        error = deliver_changes(watch);
     }
     tn__key_watch_disconnect(&watch->stream);
     return error;
@@ -172,7 +169,7 @@ static void *run(void *context)
         if (deliver(watch, (struct batch){.error = error}) != TN_OK) {
             return NULL;
         }
-        watch->stream.next = 0; /* after a compaction */
+        tn__key_watch_start(&watch->stream, 0, 0); /* after TN_ERROR_COMPACTED */
     }
 }
 
@@ -197,7 +194,7 @@ static void free_watch(struct tn_watch *watch)
 }
 
 /* Returns 0, or the errno of what is lacking. */
-static int start(struct tn_watch *watch, struct tn_client *client)
+static int start(struct tn_watch *watch, struct tn_client *client, int64_t revision)
 {
     pthread_mutex_init(&watch->mutex, NULL);
     pthread_cond_init(&watch->changed, NULL);
@@ -213,6 +210,7 @@ static int start(struct tn_watch *watch, struct tn_client *client)
     watch->stream.caller = &watch->channel->caller;
     watch->stream.silence_ns = client->options.timeout;
     watch->stream.end = TN_TIME_NEVER;
+    tn__key_watch_start(&watch->stream, revision, 0);
     tn__caller_set_wakes(watch->stream.caller, watch->stop, client->cancel);
     return tn__thread_start(&watch->thread, run, watch) == TN_OK ? 0 : EAGAIN;
 }
@@ -241,8 +239,7 @@ int tn_client_watch(struct tn_client *client, const char *key, bool is_prefix, i
         return tn__why_shortage(reason, ENOMEM);
     }
     made->stream.range = tn__json_range(key, strlen(key), is_prefix);
-    made->stream.next = revision;
-    int shortage = start(made, client);
+    int shortage = start(made, client, revision);
     if (shortage != 0) {
         free_watch(made);
         return tn__why_shortage(reason, shortage);

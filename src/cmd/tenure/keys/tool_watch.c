@@ -26,50 +26,39 @@ static void print_events(const struct tn__tool *tool, json_t *result)
     fflush(stdout);
 }
 
-static int complain_of_end(struct tn__tool *tool, const struct tn__key_watch *watch,
-                           const json_t *result)
+static int complain_of_refusal(struct tn__tool *tool, const struct tn__key_watch *watch,
+                               const json_t *message)
 {
-    char message[TN_CALL_MESSAGE_BYTES];
-    long long compacted = tn__json_integer(result, "compact_revision");
-    if (compacted > 0) {
-        return tn__tool_fail(tool, TN_CMD_FAILED, "canceled",
-                             "changes before revision %lld are no longer stored. Read the keys "
-                             "again, and watch from there",
-                             compacted);
-    }
-    tn__key_watch_explain_end(watch, result, message);
-    return tn__tool_fail(tool, TN_CMD_FAILED, "canceled",
-                         "the server has ended the watch at revision %lld: %s",
-                         (long long)watch->next, message);
-}
-
-/* Print a message. A status other than TN_CMD_DONE ends the watch. */
-static int take(struct tn__tool *tool, const struct tn__key_watch *watch, json_t *message)
-{
-    json_t *result = json_object_get(message, "result");
+    char reason[TN_CALL_MESSAGE_BYTES];
     json_t *error = json_object_get(message, "error");
     if (error != NULL) {
         return tn__tool_store_refused(tool, "/v3/watch", json_incref(error));
     }
-    if (tn__json_flag(result, "canceled")) {
-        return complain_of_end(tool, watch, result);
-    }
-    print_events(tool, result);
-    return TN_CMD_DONE;
+    tn__key_watch_explain_end(watch, json_object_get(message, "result"), reason);
+    return tn__tool_fail(tool, TN_CMD_FAILED, "canceled",
+                         "the server has ended the watch at revision %lld: %s",
+                         (long long)watch->client.next, reason);
 }
 
 static int follow(struct tn__tool *tool, struct tn__key_watch *watch)
 {
-    for (json_t *message; (message = tn__key_watch_read(watch)) != NULL;) {
-        int status = take(tool, watch, message);
+    json_t *message;
+    enum tn__key_watch_result result;
+    while ((result = tn__key_watch_read(watch, &message)) == TN_KEY_WATCH_CHANGES) {
+        print_events(tool, json_object_get(message, "result"));
         json_decref(message);
-        if (status != TN_CMD_DONE) {
-            return status;
-        }
     }
-    return tn__clock_now() >= watch->end
-               ? TN_CMD_DONE
-               : tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", watch->why);
+    int status = TN_CMD_DONE;
+    if (result == TN_KEY_WATCH_REFUSED) {
+        status = complain_of_refusal(tool, watch, message);
+    } else if (result == TN_KEY_WATCH_RESET) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "canceled",
+                               "%s. Read the keys again, and watch from there", watch->why);
+    } else if (tn__clock_now() < watch->end) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", watch->why);
+    }
+    json_decref(message);
+    return status;
 }
 
 int tn__tool_watch(struct tn__tool *tool)
@@ -80,11 +69,11 @@ int tn__tool_watch(struct tn__tool *tool)
         .caller = &tool->caller,
         .silence_ns = SILENCE_NS,
         .range = tn__json_range(key, strlen(key), tn__flag_switch(options, "prefix")),
-        .next = (int64_t)tn__flag_number(options, "rev"),
         .end = tn__flag_given(options, "duration")
                    ? tn__clock_now() + tn__flag_duration(options, "duration")
                    : TN_TIME_NEVER,
     };
+    tn__key_watch_start(&watch, (int64_t)tn__flag_number(options, "rev"), 0);
     int status = follow(tool, &watch);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(json_pack("{s:s}", "event", "end"));

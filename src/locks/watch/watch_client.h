@@ -1,0 +1,163 @@
+/* The decisions of a client's watch of keys. The host (client/keys/key_watch.c) gives this object
+ * an event with the time, carries out the one action that it returns, and gives it the result.
+ *
+ * `next` is the first revision that has not been delivered. All changes of one revision come in one
+ * message, so each stream begins at `next`. Progress notifications move `next` while the keys are
+ * quiet. Otherwise a compaction would pass it, and the next stream would be refused.
+ *
+ *   IDLE --> CONNECTING --> CREATING --> check <--> LISTENING
+ *               ^                          |            |
+ *               +--------------------------+------------+  the stream has failed, or is overdue
+ *
+ * A client can't send anything on an open stream of the JSON API, so silence proves nothing. The
+ * watch therefore makes a *check* on another connection to the same endpoint: on each new stream,
+ * and after `silence_ns` without changes. A check takes at most `timeout_ns`, and ends at the first
+ * row that applies:
+ *
+ *   any state  A read fails.                                           Connect anew.
+ *   READING    The store's revision is below `reported`.               Reset.
+ *              It is below `next`.                                     The watch is current.
+ *   PROBING    A load balancer has chosen another member of tenure.    The stream is in doubt.
+ *   COUNTING   The range has more or fewer keys than were delivered.   The stream is in doubt.
+ *   SEARCHING  A key of the range has changed at `next` or later.      The stream is in doubt.
+ *              Otherwise:                                              The watch is current.
+ *
+ * A stream in doubt is *overdue* if it then stays silent for a short time, and is replaced. Behind
+ * a load balancer the new stream requests a progress notification, which ends the doubt. Some
+ * releases of etcd send that before older events, so at etcd only the keys are compared.
+ *
+ * Invariants:
+ *   W1  `next` passes a revision only if a stream has delivered all changes up to it.
+ *   W2  Only a linearizable read can show that the store has gone back. A stream's member may lag.
+ *   W3  After a reconnection, nothing is delivered before such a read has succeeded.
+ *
+ * A new store that has already reached `reported` looks like the old one. The comparison of keys
+ * does not see a key that was created and deleted again. So on a dead stream whose connection a
+ * proxy keeps open, those two changes wait for the next one. Other dead connections are ended by
+ * the host's TCP keep-alive. */
+#ifndef TN_LOCKS_WATCH_CLIENT_H
+#define TN_LOCKS_WATCH_CLIENT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <tenure/types.h>
+
+/* A search costs the server time for each key of the range. So after a search, the watch leaves
+ * out the searches of one `silence_ns` for each so many keys. */
+#define TN_WATCH_SEARCH_KEYS 1000
+
+enum tn__watch_action_kind {
+    /* Close the stream, wait for `not_before`, and open one at `revision`: OK, DENIED, FAILED. */
+    TN_WATCH_DO_CONNECT,
+    /* Wait for a message: CREATED, CHANGES, PROGRESS, COMPACTED, SILENCE, FAILED. */
+    TN_WATCH_DO_LISTEN,
+
+    /* Requests to the stream's endpoint: OK with these fields, or FAILED. A read at a `revision`
+     * may also end with COMPACTED. */
+    TN_WATCH_DO_READ,   /* linearizably: `revision`, `member`, and `keys` in the range */
+    TN_WATCH_DO_PROBE,  /* OK: the server is tenured */
+    TN_WATCH_DO_COUNT,  /* `keys` in the range at `revision` */
+    TN_WATCH_DO_SEARCH, /* the same, of those changed at `next` or later; at most 1 */
+
+    /* Results for the program. The next event is RESUME. */
+    TN_WATCH_DO_DELIVER, /* the message of the event CHANGES */
+    TN_WATCH_DO_GIVE_UP, /* no endpoint has accepted a stream */
+
+    /* The program must read the keys anew, and start a new watch. */
+    TN_WATCH_DO_RESET_COMPACTED, /* the changes before `revision` are no longer stored */
+    TN_WATCH_DO_RESET_BEHIND,    /* the store is at `revision`, which is below `reported` */
+};
+
+/* Why the watch may be out of date. It reports that once, until it is in touch again. */
+enum tn__watch_warning {
+    TN_WATCH_WARN_NONE,
+    TN_WATCH_WARN_FAILED, /* the host has the reason of its last event FAILED */
+    TN_WATCH_WARN_SILENT, /* the stream does not send what is due */
+};
+
+struct tn__watch_action {
+    enum tn__watch_action_kind kind;
+    enum tn__watch_warning warning;
+    int64_t revision;
+    tn_time deadline;
+    tn_time not_before;     /* CONNECT */
+    bool leaves_endpoint;   /* CONNECT: begin with the next endpoint */
+    bool requests_progress; /* CONNECT */
+};
+
+enum tn__watch_event_kind {
+    TN_WATCH_GOT_RESUME, /* the program waits for changes */
+    TN_WATCH_GOT_OK,
+    TN_WATCH_GOT_FAILED,    /* a request has failed, or the stream has ended */
+    TN_WATCH_GOT_DENIED,    /* a refusal that each endpoint would give */
+    TN_WATCH_GOT_CREATED,   /* `revision`, `member` */
+    TN_WATCH_GOT_CHANGES,   /* `revision`, `last_change`, `keys` created minus keys deleted */
+    TN_WATCH_GOT_PROGRESS,  /* all changes up to `revision` were sent */
+    TN_WATCH_GOT_COMPACTED, /* `revision`: the oldest that is stored */
+    TN_WATCH_GOT_SILENCE,   /* the deadline has come: `has_part` */
+};
+
+struct tn__watch_event {
+    enum tn__watch_event_kind kind;
+    int64_t revision; /* of the header, except for COMPACTED */
+    int64_t last_change;
+    int64_t keys;
+    uint64_t member;
+    bool has_part; /* more bytes of a long message have arrived during this wait */
+};
+
+enum tn__watch_state {
+    TN_WATCH_IDLE, /* there is no stream */
+    TN_WATCH_CONNECTING,
+    TN_WATCH_CREATING, /* waits for the stream's first message */
+    TN_WATCH_LISTENING,
+    TN_WATCH_READING,
+    TN_WATCH_PROBING,
+    TN_WATCH_COUNTING,
+    TN_WATCH_SEARCHING,
+    TN_WATCH_RESET, /* takes no further event */
+};
+
+enum tn__watch_contact {
+    TN_WATCH_STARTING,
+    TN_WATCH_IN_TOUCH,     /* changes arrive, or the last check has found that none is missing */
+    TN_WATCH_OUT_OF_TOUCH, /* and a warning or GIVE_UP has reported that */
+};
+
+/* The host sets the first group of fields, and zeroes the others. */
+struct tn__watch_client {
+    tn_time silence_ns;
+    tn_time timeout_ns;
+    int64_t next;     /* 0: not known yet, begin with the next change */
+    int64_t reported; /* the highest revision that the store has reported; 0: none */
+
+    enum tn__watch_state state;
+    enum tn__watch_contact contact;
+    uint32_t failures;     /* streams that were left since the watch last was current */
+    uint32_t replacements; /* those among them that were overdue */
+    bool is_balanced;      /* one endpoint has led to two members of tenure */
+    bool is_counted;       /* `keys` is valid */
+    int64_t keys;          /* in the range at the revision before `next` */
+
+    tn_time connected_at; /* the end of the last attempt to connect */
+    tn_time connect_end;  /* CONNECTING: no attempt begins after this time */
+    uint64_t member;      /* of the stream */
+    tn_time check_at;     /* the start of the next check */
+    tn_time search_at;    /* no search begins before this time */
+
+    /* The present or last check. */
+    tn_time check_end;
+    int64_t read_revision;
+    int64_t read_keys;
+    tn_time overdue_at; /* 0: the stream is not in doubt */
+    bool lacks_changes; /* in doubt, because the keys differ */
+};
+
+struct tn__watch_action tn__watch_client_step(struct tn__watch_client *watch,
+                                              const struct tn__watch_event *event, tn_time now);
+
+/* The host has closed the stream between two actions. The next event is RESUME. */
+void tn__watch_client_disconnected(struct tn__watch_client *watch);
+
+#endif
