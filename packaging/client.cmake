@@ -4,6 +4,7 @@ set(TN_CLIENT_FILES
     flags/flag_values.c http/answer.c
     locks/client/*.c locks/durable_queue.c locks/lock_words.c locks/other_kind.c locks/watch/*.c
     net/address.c net/certificate.c net/cluster_key.c net/derived.c net/derived_keys.c
+    net/openssl_guard.c
     net/tls_context.c net/tls_dates.c net/tls_derived.c net/tls_names.c net/tls_trust.c
     os/assert.c os/clock.c os/entropy.c os/journal.c os/log_batch.c os/process.c os/thread.c)
 set(tn_client_world tn::openssl tn::jansson tn::http_parser Threads::Threads)

@@ -497,10 +497,96 @@ static void a_release_leaves_a_member_that_gets_no_votes(void **state)
     expect_call(TN_LOCK_OP_RELEASE, 2);
 }
 
+static void many_reports_of_one_fault_move_the_choice_once(void **state)
+{
+    (void)state;
+    struct tn__lock_endpoints three = {.count = 3};
+    for (uint32_t failed = 0; failed < 7; failed++) { /* also when all have failed before */
+        for (int report = 0; report < 4; report++) {
+            tn__lock_endpoints_leave(&three, failed % 3);
+            assert_int_equal(tn__lock_endpoints_first(&three), (failed + 1) % 3);
+        }
+    }
+    three = (struct tn__lock_endpoints){.count = 3, .current = 1, .silent = 4};
+    assert_int_equal(tn__lock_endpoints_best(&three, 2), 0);
+    assert_int_equal(tn__lock_endpoints_best(&three, 3), 2);
+}
+
+static void an_old_copy_does_not_undo_the_shared_choice(void **state)
+{
+    (void)state;
+    struct tn__lock_endpoints shared = {.count = 3, .current = 2, .silent = 3, .timeout_at = 9};
+    const struct tn__lock_endpoints before = {.count = 3, .silent = 2};
+    struct tn__lock_endpoints after = {.count = 3, .witnesses = 4, .timeout_at = 5};
+    tn__lock_endpoints_merge(&shared, &before, &after);
+    assert_int_equal(shared.current, 2);
+    assert_int_equal(shared.silent, 1);
+    assert_int_equal(shared.witnesses, 4);
+    assert_int_equal(shared.timeout_at, 9);
+    after.current = 1;
+    tn__lock_endpoints_merge(&shared, &before, &after);
+    assert_int_equal(shared.current, 1);
+}
+
+static void no_time_is_left_for_endpoints_that_have_just_been_silent(void **state)
+{
+    (void)state;
+    const tn_time then = 100 * TN_SECOND;
+    struct tn__lock_endpoints three = {.count = 3, .silent = 2, .timeout_at = then};
+    assert_true(tn__lock_endpoints_must_share(&three, 0, then));
+    assert_false(tn__lock_endpoints_must_share(&three, 4, then));
+    three.witnesses = 4;
+    assert_false(tn__lock_endpoints_must_share(&three, 0, then));
+    assert_true(tn__lock_endpoints_must_share(&three, 0, then + TN_LOCK_SILENCE_NS));
+}
+
+static void start_short_wait(tn_time wait_ns)
+{
+    const struct tn__lock_client_options options = {.endpoints = &endpoints,
+                                                    .timeout_ns = TN_SECOND};
+    tn__lock_client_init(&client, &options);
+    tn__lock_client_start(&client, now + wait_ns, now);
+}
+
+static void the_endpoints_share_a_short_wait(void **state)
+{
+    (void)state;
+    endpoints = (struct tn__lock_endpoints){.count = 3};
+    now = TN_SECOND;
+    start_short_wait(300 * TN_MILLISECOND);
+    ANSWER(HAS_MAJORITY, 0, TIMEOUT);
+    ANSWER(HAS_MAJORITY, 1, TIMEOUT);
+    assert_int_equal(now, 1200 * TN_MILLISECOND);
+    queue_at(2, "a");
+    start_short_wait(300 * TN_MILLISECOND);
+    expect_call(TN_LOCK_OP_HAS_MAJORITY, 2);
+    assert_int_equal(client.action.deadline, now + TN_SECOND / 3);
+}
+
+static void a_short_wait_ends_in_time_if_no_endpoint_answers(void **state)
+{
+    (void)state;
+    for (tn_time wait_ns = TN_MILLISECOND; wait_ns < TN_SECOND; wait_ns *= 2) {
+        endpoints = (struct tn__lock_endpoints){.count = 3};
+        now = TN_SECOND;
+        start_short_wait(wait_ns);
+        for (uint32_t endpoint = 0; endpoint < 3; endpoint++) {
+            ANSWER(HAS_MAJORITY, endpoint, TIMEOUT);
+        }
+        assert_int_equal(client.action.kind, TN_LOCK_DO_NOTHING);
+        assert_true(now <= TN_SECOND + tn__larger(wait_ns, TN_SECOND / 3));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_silent_endpoint_is_asked_last_until_it_answers),
+        cmocka_unit_test(many_reports_of_one_fault_move_the_choice_once),
+        cmocka_unit_test(an_old_copy_does_not_undo_the_shared_choice),
+        cmocka_unit_test(no_time_is_left_for_endpoints_that_have_just_been_silent),
+        cmocka_unit_test(the_endpoints_share_a_short_wait),
+        cmocka_unit_test(a_short_wait_ends_in_time_if_no_endpoint_answers),
         cmocka_unit_test(a_waiter_stays_while_no_other_member_is_better),
         cmocka_unit_test(a_waiter_that_has_moved_releases_both_waits),
         cmocka_unit_test(the_first_timeout_is_the_reason),

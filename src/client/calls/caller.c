@@ -5,36 +5,112 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/numbers.h"
 #include "os/clock.h"
 
 /* ---- Rounds ---------------------------------------------------------------------------------- */
 
+/* A host may have dropped endpoints. */
+struct tn__lock_endpoints tn__caller_choice(const struct tn__caller *caller)
+{
+    struct tn__lock_endpoints choice = tn__pool_choice(caller->tls.pool);
+    choice.count = caller->nodes_count;
+    choice.current = caller->current;
+    choice.silent &= (1U << choice.count) - 1;
+    choice.witnesses &= (1U << choice.count) - 1;
+    return choice;
+}
+
+void tn__caller_choose(struct tn__caller *caller, struct tn__lock_endpoints *known,
+                       const struct tn__lock_endpoints *choice)
+{
+    tn__pool_merge_choice(caller->tls.pool, known, choice);
+    *known = *choice;
+    caller->current = choice->current;
+}
+
 static void make_current(struct tn__caller *caller, const struct tn__http *node)
 {
-    caller->current = (uint32_t)(node - caller->nodes);
+    struct tn__lock_endpoints known = {.current = caller->current};
+    const struct tn__lock_endpoints choice = {.current = (uint32_t)(node - caller->nodes)};
+    tn__caller_choose(caller, &known, &choice);
 }
 
 struct tn__http *tn__caller_pass_over(struct tn__caller *caller)
 {
-    caller->current = (caller->current + 1) % caller->nodes_count;
+    uint32_t asked = 0;
+    const struct tn__lock_endpoints choice = tn__caller_choice(caller);
+    tn__http_distrust(&caller->nodes[caller->current]);
+    make_current(caller, &caller->nodes[tn__lock_endpoints_next(&choice, choice.current, &asked)]);
     return &caller->nodes[caller->current];
+}
+
+static void rate_endpoint(struct tn__lock_endpoints *choice, const struct tn__http *node,
+                          enum tn__answer_verdict verdict)
+{
+    if (node->is_silent || node->response.status != 0) {
+        tn__lock_endpoints_note(choice, choice->current, node->is_silent);
+    }
+    if (node->is_silent) {
+        choice->timeout_at = tn__clock_now();
+    }
+    if (node->is_witness) {
+        choice->witnesses |= 1U << choice->current;
+    } else if (verdict == TN_ANSWER_FINAL && node->response.status != 0) {
+        choice->witnesses &= ~(1U << choice->current);
+    }
+}
+
+/* Next time, a load balancer may choose another member. But a server that has too many requests is
+ * sound, and must not get a handshake for each idle connection, too. */
+static void leave_endpoint(struct tn__http *node)
+{
+    if (node->response.status == 429) {
+        tn__http_disconnect(node);
+    } else {
+        tn__http_distrust(node);
+    }
+}
+
+/* An endpoint that need not share a short round gets as long as in a whole one. */
+static tn_time share_of_round(const struct tn__caller *caller,
+                              const struct tn__lock_endpoints *choice, uint32_t asked, tn_time end)
+{
+    tn_time now = tn__clock_now();
+    tn_time share = tn__http_share(end, choice->count - (uint32_t)__builtin_popcount(asked));
+    return tn__lock_endpoints_must_share(choice, asked, now)
+               ? share
+               : tn__larger(share, tn__smaller(end, now + caller->timeout / choice->count));
 }
 
 enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
                                          const struct tn__call_round *round)
 {
     tn_time end = round->end != 0 ? round->end : tn__clock_now() + caller->timeout;
+    struct tn__lock_endpoints known = tn__caller_choice(caller);
+    struct tn__lock_endpoints choice = known;
+    uint32_t first = tn__lock_endpoints_first(&choice);
+    uint32_t asked = 0;
     enum tn__answer_verdict verdict = TN_ANSWER_NOT_DONE;
+    choice.current = first;
     tn__http_wait_begin();
-    for (uint32_t left = caller->nodes_count; left > 0; left--) {
-        struct tn__http *node = &caller->nodes[caller->current];
-        verdict = round->attempt(round->context, node, tn__http_share(end, left));
+    do {
+        struct tn__http *node = &caller->nodes[choice.current];
+        tn_time deadline = share_of_round(caller, &choice, asked, end);
+        tn__caller_choose(caller, &known, &choice);
+        verdict = round->attempt(round->context, node, deadline);
+        rate_endpoint(&choice, node, verdict);
         if (!tn__verdict_goes_on(verdict, round->is_repeatable)) {
             break;
         }
-        tn__http_disconnect(node); /* next time, a load balancer may choose another member */
-        (void)tn__caller_pass_over(caller);
-    }
+        leave_endpoint(node);
+        uint32_t next = tn__lock_endpoints_next(&choice, choice.current, &asked);
+        choice.current = asked != 0 ? next : first;
+        if (deadline == end && node->is_silent) {
+            break; /* the next round begins at the next endpoint */
+        }
+    } while (asked != 0);
+    tn__caller_choose(caller, &known, &choice);
     tn__http_wait_end();
     return verdict;
 }
@@ -162,7 +238,6 @@ static bool prepare_once(struct sending *sending, struct tn__http *node, tn_time
     if (result != TN_OK) {
         note_failure(sending->failure, node, result);
     }
-    node->used = false; /* tn__http_begin() must not send the request a second time */
     return result == TN_OK;
 }
 
@@ -178,7 +253,9 @@ static enum tn__answer_verdict attempt_request(void *context, struct tn__http *n
     deadline = request->each_ns != 0 ? tn__clock_now() + request->each_ns
                : request->is_once    ? sending->end
                                      : deadline;
+    node->is_once = request->is_once;
     int result = exchange(node, request, deadline, &answer);
+    node->is_once = false;
     enum tn__answer_verdict verdict = tn__verdict_of(result, answer.status, answer.json);
     enum rank rank = rank_of(verdict, answer.json);
     if (request->elsewhere != NULL &&

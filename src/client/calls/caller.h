@@ -1,6 +1,6 @@
 /* The one place where a client goes on from an endpoint to the next.
  *
- * A *round* asks each endpoint at most once, and begins with caller->current. The endpoints share
+ * A *round* asks each endpoint at most once, in the order of lock_endpoints.h. They share
  * the round's time, so that one that hangs leaves time for the others. Each attempt gets a verdict
  * (verdict.h):
  *
@@ -18,7 +18,7 @@
 #include "client/calls/fields.h"
 #include "client/calls/pairs.h"
 #include "client/calls/verdict.h"
-#include "client/http/client_http.h"
+#include "client/http/pool.h"
 
 #define TN_CALL_ENDPOINTS_MAX 16
 
@@ -36,11 +36,11 @@ struct tn__endpoint_list {
     char items[TN_CALL_ENDPOINTS_MAX][512];
 };
 
-/* The connections of one thread to a cluster. Its *host*, which is `tenure` or the public library,
+/* The requests of one thread to a cluster. Its *host*, which is `tenure` or the public library,
  * sets the first group of fields, and zeroes the others. */
 struct tn__caller {
-    tn_time timeout; /* of a round */
-    struct tn__http_tls tls;
+    tn_time timeout;         /* of a round */
+    struct tn__http_tls tls; /* without a pool, the caller gets one of its own */
     json_t *user;      /* the body of a login, owned; NULL: there is none, or it is not read yet */
     bool has_password; /* the host can get `user` without a prompt */
     void (*on_warning)(const char *text, void *data); /* may be NULL */
@@ -48,9 +48,9 @@ struct tn__caller {
 
     struct tn__http *nodes;
     uint32_t nodes_count;
-    uint32_t current;      /* the endpoint that answered last */
-    bool has_logged_in;    /* or has found that authentication is off */
-    struct tn__http spare; /* of the last lock's session, for the next one; `lines` NULL: none */
+    uint32_t current;          /* the endpoint that answered last */
+    bool has_logged_in;        /* or has found that authentication is off */
+    struct tn__pool *own_pool; /* NULL: the pool is the host's */
 };
 
 /* An answer of a node. */
@@ -68,6 +68,17 @@ void tn__caller_find_credentials(struct tn__caller *caller,
 int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *endpoints,
                     char why[TN_HTTP_WHY_BYTES]);
 void tn__caller_close(struct tn__caller *caller);
+
+/* Return the connections to the pool. */
+void tn__caller_release(struct tn__caller *caller);
+
+/* What the client knows of its endpoints, with this caller's current one. */
+struct tn__lock_endpoints tn__caller_choice(const struct tn__caller *caller);
+
+/* Make `choice` the caller's, and pass its difference from `known` on to the client's other
+ * callers. `known` becomes equal to it. */
+void tn__caller_choose(struct tn__caller *caller, struct tn__lock_endpoints *known,
+                       const struct tn__lock_endpoints *choice);
 
 /* Set the descriptors that cancel the waits at all endpoints; -1 is none. */
 void tn__caller_set_wakes(struct tn__caller *caller, int first, int second);
@@ -96,13 +107,13 @@ struct tn__call_round {
     tn_time end; /* 0: after --timeout */
 };
 
-/* Returns the last verdict. The endpoint that ends the round stays the current one. If none does,
- * the first one is current again. */
+/* Returns the last verdict. The endpoint that ends the round stays the current one. If all were
+ * asked in vain, the first one is current again. */
 enum tn__answer_verdict tn__caller_round(struct tn__caller *caller,
                                          const struct tn__call_round *round);
 
-/* Leave the current endpoint, whose stream or lock has failed between two rounds. Returns the new
- * current one. */
+/* Leave the current endpoint, whose stream or lock has failed between two rounds, and close
+ * the connection to it. Returns the new current one. */
 struct tn__http *tn__caller_pass_over(struct tn__caller *caller);
 
 struct tn__call_request {

@@ -85,9 +85,11 @@ void tn__caller_find_credentials(struct tn__caller *caller,
 int tn__caller_open(struct tn__caller *caller, const struct tn__endpoint_list *endpoints,
                     char why[TN_HTTP_WHY_BYTES])
 {
-    caller->spare.socket = -1;
+    if (caller->tls.pool == NULL) {
+        caller->tls.pool = caller->own_pool = tn__pool_open(caller->on_warning, caller->data);
+    }
     caller->nodes = calloc(tn__larger(endpoints->count, 1), sizeof(*caller->nodes));
-    if (caller->nodes == NULL) {
+    if (caller->nodes == NULL || caller->tls.pool == NULL) {
         (void)snprintf(why, TN_HTTP_WHY_BYTES, "out of memory");
         return TN_ERROR_NO_MEMORY;
     }
@@ -107,11 +109,16 @@ void tn__caller_close(struct tn__caller *caller)
     for (uint32_t i = 0; i < caller->nodes_count; i++) {
         tn__http_close(&caller->nodes[i]);
     }
-    if (caller->spare.lines != NULL) {
-        tn__http_close(&caller->spare);
-    }
+    tn__pool_close(caller->own_pool);
     free(caller->nodes);
     json_decref(caller->user);
+}
+
+void tn__caller_release(struct tn__caller *caller)
+{
+    for (uint32_t i = 0; i < caller->nodes_count; i++) {
+        tn__http_release(&caller->nodes[i]);
+    }
 }
 
 void tn__caller_set_wakes(struct tn__caller *caller, int first, int second)

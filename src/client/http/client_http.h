@@ -1,13 +1,15 @@
 /* A small blocking HTTP/1.1 client for the client port of a node (docs/reference/api.md).
  *
- * One struct is one endpoint and at most one connection to it, kept alive between calls. Every wait
- * is bounded by a deadline on CLOCK_BOOTTIME and can be cut short by a descriptor that becomes
- * readable (`wake`). No threads, no signals. */
+ * One struct is one thread's requests to one endpoint. It borrows a connection from the pool
+ * (pool.h), and keeps it until tn__http_release(). So a probe and the request after it reach the
+ * same member, also behind a load balancer. Every wait is bounded by a deadline on CLOCK_BOOTTIME
+ * and can be cut short by a descriptor that becomes readable (`wake`). No signals. */
 #ifndef TN_CLIENT_CLIENT_HTTP_H
 #define TN_CLIENT_CLIENT_HTTP_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/socket.h>
 
 #include <tenure/error.h>
 #include <tenure/types.h>
@@ -42,9 +44,26 @@ struct tn__http_login {
     char token[TN_HTTP_TOKEN_BYTES_MAX + 1]; /* "": none yet */
 };
 
-/* How a client proves who it is, and whom it trusts. */
+struct tn__pool;
+struct tn__pool_endpoint;
+struct tn__connection;
+
+struct tn__socket_address {
+    socklen_t bytes;
+    struct sockaddr_storage storage;
+};
+
+/* Where a connection leads. */
+struct tn__route {
+    struct tn__pool_endpoint *endpoint; /* NULL: nowhere */
+    struct tn__socket_address address;
+};
+
+/* How a client proves who it is, whom it trusts, and where it keeps its connections. */
 struct tn__http_tls {
-    const char *ca_file; /* NULL: the system's. All files are read anew for each connection. */
+    /* All users of a pool have the same files. NULL: each struct tn__http has a pool of its own. */
+    struct tn__pool *pool;
+    const char *ca_file; /* NULL: the system's */
     bool trusts_system;  /* also the system's authorities, in addition to `ca_file` */
     const char *certificate_file;
     const char *key_file;
@@ -65,15 +84,23 @@ struct tn__http {
     struct tn__flag_address address;
     bool secure;
     struct tn__http_tls tls;
-    const char *token;     /* sent with each request, as Authorization; NULL: that of the login */
-    const char *server;    /* what messages call it; NULL: tenured */
-    bool speaks_http2;     /* the caller has its own frames for this connection */
-    int wake;              /* a descriptor that cuts waits short; -1: none */
-    int second_wake;       /* the same */
-    int socket;            /* -1: not connected */
-    bool used;             /* a request has gone over this connection */
+    const char *token;  /* sent with each request, as Authorization; NULL: that of the login */
+    const char *server; /* what messages call it; NULL: tenured */
+    bool speaks_http2;  /* the caller has its own frames for this connection */
+    int wake;           /* a descriptor that cuts waits short; -1: none */
+    int second_wake;    /* the same */
+    bool is_urgent;     /* a held lock depends on the requests, so they wait for no others */
+    bool is_once;       /* no request is sent a second time */
+
+    struct tn__pool *own_pool;         /* NULL: the pool is shared */
+    struct tn__connection *connection; /* borrowed; NULL: none */
+    int socket;                        /* of `connection`; -1: none */
+    struct tn__route route;            /* of the last connection, for tn__http_distrust() */
+    bool has_sent;                     /* a request has gone over it since it was borrowed */
+    bool needs_new;                    /* the present request accepts no idle connection */
+
     bool is_witness;       /* a witness has refused the last request */
-    void *session;         /* TLS of this connection */
+    bool is_silent;        /* the head of the last answer has not come in time */
     size_t body_bytes_max; /* of an answer: a power of two; at first TN_HTTP_BODY_BYTES_MAX */
     bool allows_late;      /* a request stays outstanding if the head of its answer is late */
     tn_time late_sent;     /* when the outstanding request was sent; 0: there is none */
@@ -116,10 +143,18 @@ bool tn__http_await(int first, int second, tn_time until);
  * without the scheme too (may be NULL). Errors: TN_ERROR_INVALID, TN_ERROR_NO_MEMORY. */
 int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__http_tls *tls);
 
+/* Includes tn__http_release(). May be called again. */
 void tn__http_close(struct tn__http *http);
 
-/* Drop the connection; the next call makes a new one. */
+/* Return the connection to the pool. One with an unread answer is closed instead. */
+void tn__http_release(struct tn__http *http);
+
+/* Close the connection; the next call borrows another one. */
 void tn__http_disconnect(struct tn__http *http);
+
+/* The same after a fault of the server: see tn__pool_distrust(). A request that gets no answer
+ * does this by itself. */
+void tn__http_distrust(struct tn__http *http);
 
 /* The token that requests carry; "": none. */
 const char *tn__http_token(const struct tn__http *http);
@@ -127,13 +162,16 @@ const char *tn__http_token(const struct tn__http *http);
 /* Keep the token of a login. False: it is too long, or can't stand in a header. */
 bool tn__http_login_keep(struct tn__http_login *login, const char *token);
 
-/* Connect, if there is no connection. Errors: as below. */
+/* Borrow a connection, if there is none. Errors: as below. */
 int tn__http_connect(struct tn__http *http, tn_time deadline);
 
+/* Was the connection made for `http`, and has it had no answer yet? */
+bool tn__http_is_new(const struct tn__http *http);
+
 /* Send a request and wait for the whole answer. `body` may be NULL. A connection that was kept and
- * has ended meanwhile is made anew, once. Errors, with `why` filled: TN_ERROR_TIMEOUT,
- * TN_ERROR_CANCELLED (by `wake`), TN_ERROR_REFUSED (cannot connect, or a witness refuses),
- * TN_ERROR_CLOSED (ended early), TN_ERROR_TLS, TN_ERROR_MALFORMED, TN_ERROR_TOO_LARGE,
+ * has ended meanwhile is made anew, once, unless `is_once`. Errors, with `why` filled:
+ * TN_ERROR_TIMEOUT, TN_ERROR_CANCELLED (by `wake`), TN_ERROR_REFUSED (cannot connect, or a witness
+ * refuses), TN_ERROR_CLOSED (ended early), TN_ERROR_TLS, TN_ERROR_MALFORMED, TN_ERROR_TOO_LARGE,
  * TN_ERROR_NO_MEMORY. */
 int tn__http_call(struct tn__http *http, const char *method, const char *path, const char *body,
                   tn_time deadline, struct tn__http_answer *answer);
@@ -156,8 +194,8 @@ int tn__http_line(struct tn__http *http, char *line, size_t size, tn_time deadli
 /* As tn__http_line(), for lines of up to TN_HTTP_BODY_BYTES_MAX. The caller frees the line. */
 int tn__http_long_line(struct tn__http *http, char **line, tn_time deadline);
 
-/* Discard the rest of a stream. True: it has ended, and the connection can take a request. */
-bool tn__http_drain(struct tn__http *http, tn_time deadline);
+/* Discard the rest of a stream. If it ends in time, the connection can take a request. */
+void tn__http_drain(struct tn__http *http, tn_time deadline);
 
 /* For a caller that waits by itself: one attempt to receive into http->input, or to send. */
 enum tn__http_tls_want tn__http_receive(struct tn__http *http, size_t *count);

@@ -14,12 +14,14 @@
 
 #include "base/assert.h"
 #include "flags/flag_values.h"
+#include "os/clock.h"
 #include "os/thread.h"
 
 struct tn__resolve {
-    atomic_int owners; /* the caller and the thread */
+    atomic_int owners; /* the callers and the thread */
     int done;          /* readable when `found` and `error` are there */
-    atomic_bool is_done;
+    _Atomic(tn_time) ended_at;
+    bool is_literal;
     int error;
     struct addrinfo *found;
     char host[TN_FLAG_HOST_BYTES];
@@ -37,7 +39,7 @@ static void look_up(struct tn__resolve *resolve, int flags)
 
 static void finish(struct tn__resolve *resolve)
 {
-    atomic_store(&resolve->is_done, true); /* the flag publishes the result */
+    atomic_store(&resolve->ended_at, tn__clock_now()); /* this publishes the result */
     ssize_t written = write(resolve->done, &(uint64_t){1}, sizeof(uint64_t));
     tn_assert(written == sizeof(uint64_t));
 }
@@ -86,13 +88,30 @@ struct tn__resolve *tn__resolve_open(const char *host, uint16_t port)
         return NULL;
     }
     look_up(resolve, AI_NUMERICHOST); /* an address asks no name server */
-    if (resolve->found != NULL) {
+    resolve->is_literal = resolve->found != NULL;
+    if (resolve->is_literal) {
         finish(resolve);
     } else if (!start_thread(resolve)) {
         tn__resolve_close(resolve);
         return NULL;
     }
     return resolve;
+}
+
+struct tn__resolve *tn__resolve_share(struct tn__resolve *resolve)
+{
+    atomic_fetch_add(&resolve->owners, 1);
+    return resolve;
+}
+
+tn_time tn__resolve_ended_at(const struct tn__resolve *resolve)
+{
+    return atomic_load(&resolve->ended_at);
+}
+
+bool tn__resolve_is_literal(const struct tn__resolve *resolve)
+{
+    return resolve->is_literal;
 }
 
 int tn__resolve_descriptor(const struct tn__resolve *resolve)
@@ -102,7 +121,7 @@ int tn__resolve_descriptor(const struct tn__resolve *resolve)
 
 struct addrinfo *tn__resolve_result(struct tn__resolve *resolve, int *error)
 {
-    tn_assert(atomic_load(&resolve->is_done));
+    tn_assert(tn__resolve_ended_at(resolve) != 0);
     *error = resolve->error;
     struct addrinfo *found = resolve->found;
     resolve->found = NULL;

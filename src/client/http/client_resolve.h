@@ -7,7 +7,10 @@
 #define TN_CLIENT_CLIENT_RESOLVE_H
 
 #include <netdb.h>
+#include <stdbool.h>
 #include <stdint.h>
+
+#include <tenure/types.h>
 
 struct tn__resolve; /* Opaque. */
 
@@ -15,7 +18,16 @@ struct tn__resolve; /* Opaque. */
  * NULL: no memory or no thread. tn__resolve_close() follows in every case. */
 struct tn__resolve *tn__resolve_open(const char *host, uint16_t port);
 
+/* Add an owner, which calls tn__resolve_close(), too. */
+struct tn__resolve *tn__resolve_share(struct tn__resolve *resolve);
+
 int tn__resolve_descriptor(const struct tn__resolve *resolve);
+
+/* 0: the lookup still runs. */
+tn_time tn__resolve_ended_at(const struct tn__resolve *resolve);
+
+/* Is the host an address, and no name? */
+bool tn__resolve_is_literal(const struct tn__resolve *resolve);
 
 /* Once, after the end: the addresses, for freeaddrinfo(3); or NULL, and `*error` is as of
  * getaddrinfo(3). */

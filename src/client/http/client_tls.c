@@ -1,8 +1,4 @@
-/* TLS under client_http: see client_tls.h. TLS 1.2 or later, the server's certificate always
- * verified.
- *
- * Each connection reads the certificate files anew, so a renewed certificate is used from the next
- * connection on. */
+/* The TLS session of one connection: see client_tls.h. */
 #include "client/http/client_tls.h"
 
 #include <errno.h>
@@ -16,14 +12,13 @@
 #include <openssl/x509v3.h>
 
 #include "base/assert.h"
-#include "client/http/key_files.h"
+#include "client/http/tls_cache.h"
 #include "net/derived.h"
+#include "net/openssl_guard.h"
 #include "net/tls_dates.h"
 #include "net/tls_trust.h"
-#include "os/process.h"
 
-/* Report the error of OpenSSL, with the file or the peer. */
-static bool fail(struct tn__http *http, const char *what, const char *which)
+bool tn__http_tls_fail(struct tn__http *http, const char *what, const char *which)
 {
     unsigned long code = ERR_get_error();
     const char *reason = ERR_SYSTEM_ERROR(code) ? strerror(ERR_GET_REASON(code))
@@ -34,74 +29,6 @@ static bool fail(struct tn__http *http, const char *what, const char *which)
              reason == NULL ? "OpenSSL gives no reason" : reason);
     ERR_clear_error();
     return false;
-}
-
-static bool use_cluster_key(struct tn__http *http, SSL_CTX *context)
-{
-    const char *file = http->tls.cluster_key_file;
-    struct tn__derived_keys keys;
-    if (!http->tls.is_in_library) {
-        tn__process_forbid_core_dumps();
-    }
-    bool is_used =
-        tn__key_files_read(&keys, file, TN_SIGNER_CURRENT, http->why, sizeof(http->why)) &&
-        (tn__derived_use_as_client(context, &keys, "root") ||
-         fail(http, "no certificate can be derived from", file));
-    tn__derived_keys_forget(&keys);
-    return is_used;
-}
-
-static bool configure(struct tn__http *http, SSL_CTX *context)
-{
-    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-    tn__tls_trust(context);
-    SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    const struct tn__http_tls *tls = &http->tls;
-    if (tls->cluster_key_file != NULL) {
-        return use_cluster_key(http, context);
-    }
-    if (tls->is_in_library) { /* OpenSSL takes this text as the passphrase */
-        SSL_CTX_set_default_passwd_cb_userdata(context, (void *)"");
-    }
-    if (tls->ca_file == NULL || tls->trusts_system) {
-        SSL_CTX_set_default_verify_paths(context);
-    }
-    if (tls->ca_file != NULL && SSL_CTX_load_verify_locations(context, tls->ca_file, NULL) != 1) {
-        return fail(http, "--ca cannot be used:", tls->ca_file);
-    }
-    if (tls->certificate_file != NULL &&
-        SSL_CTX_use_certificate_chain_file(context, tls->certificate_file) != 1) {
-        return fail(http, "--cert cannot be used:", tls->certificate_file);
-    }
-    if (tls->key_file != NULL &&
-        (SSL_CTX_use_PrivateKey_file(context, tls->key_file, SSL_FILETYPE_PEM) != 1 ||
-         SSL_CTX_check_private_key(context) != 1)) {
-        return fail(http, "--key cannot be used:", tls->key_file);
-    }
-    return true;
-}
-
-/* NULL after a failure, which http->why explains. */
-static SSL_CTX *make_context(struct tn__http *http)
-{
-    ERR_clear_error();
-    errno = 0;
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    if (context == NULL) {
-        fail(http, "TLS cannot be used at", http->endpoint);
-    } else if (!configure(http, context)) {
-        SSL_CTX_free(context);
-        context = NULL;
-    }
-    return context;
-}
-
-bool tn__http_check(struct tn__http *http)
-{
-    SSL_CTX *context = http->secure ? make_context(http) : NULL;
-    bool fine = context != NULL || !http->secure;
-    SSL_CTX_free(context);
-    return fine;
 }
 
 /* OpenSSL's own socket BIO uses write(). Then a server that has ended would end this program by
@@ -151,36 +78,48 @@ static bool attach_socket(SSL *session, int socket)
     return reader != NULL && writer != NULL;
 }
 
-bool tn__http_tls_begin(struct tn__http *http)
+static void enter_openssl(void)
 {
-    tn_assert(http->session == NULL && http->socket >= 0);
-    SSL_CTX *context = make_context(http);
-    if (context == NULL) {
-        return false;
+    tn__openssl_enter();
+    ERR_clear_error();
+    errno = 0;
+}
+
+static bool prepare_session(struct tn__http *http, SSL *session, int socket)
+{
+    if (session == NULL || !attach_socket(session, socket)) {
+        return tn__http_tls_fail(http, "TLS cannot be used at", http->endpoint);
     }
-    SSL *session = SSL_new(context);
-    SSL_CTX_free(context); /* the session keeps it */
-    if (session == NULL || !attach_socket(session, http->socket)) {
-        SSL_free(session);
-        return fail(http, "TLS cannot be used at", http->endpoint);
-    }
-    http->session = session;
     const char *host = http->address.host;
     if (!tn__tls_expect_host(session, host)) {
-        return fail(http, "the host cannot be checked:", host);
+        return tn__http_tls_fail(http, "the host cannot be checked:", host);
     }
     const char *http2 = http->tls.cluster_key_file != NULL ? TN_DERIVED_ALPN "\x02h2" : "\x02h2";
     if (http->speaks_http2 &&
         SSL_set_alpn_protos(session, (const uint8_t *)http2, (unsigned)strlen(http2)) != 0) {
-        return fail(http, "HTTP/2 cannot be used at", http->endpoint);
+        return tn__http_tls_fail(http, "HTTP/2 cannot be used at", http->endpoint);
     }
     return true;
 }
 
-/* The advice for a server with a derived certificate; NULL if there is none. */
-static const char *find_derived_advice(const struct tn__http *http)
+bool tn__http_tls_begin(struct tn__connection *connection, struct tn__http *http,
+                        struct tn__tls_cache *cache)
 {
-    switch (SSL_get_verify_result(http->session)) {
+    tn_assert(connection->session == NULL && connection->socket >= 0);
+    if (!tn__tls_cache_refresh(cache, http, 0)) {
+        return false;
+    }
+    connection->session = tn__tls_cache_session(cache, &connection->files_version);
+    enter_openssl();
+    bool is_prepared = prepare_session(http, connection->session, connection->socket);
+    tn__openssl_leave();
+    return is_prepared;
+}
+
+/* The advice for a server with a derived certificate; NULL if there is none. */
+static const char *find_derived_advice(const struct tn__http *http, const SSL *session)
+{
+    switch (SSL_get_verify_result(session)) {
     case X509_V_OK:
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
@@ -211,13 +150,13 @@ static const char *find_derived_advice(const struct tn__http *http)
 }
 
 /* What the user has to change, where the reason shows it; else NULL. */
-static const char *find_advice(const struct tn__http *http)
+static const char *find_advice(const struct tn__http *http, const SSL *session)
 {
-    const X509 *shown = sk_X509_value(SSL_get_peer_cert_chain(http->session), 0);
+    const X509 *shown = sk_X509_value(SSL_get_peer_cert_chain(session), 0);
     if (shown != NULL && tn__derived_claims_role(shown, TN_DERIVED_MEMBERS)) {
-        return find_derived_advice(http);
+        return find_derived_advice(http, session);
     }
-    switch (SSL_get_verify_result(http->session)) {
+    switch (SSL_get_verify_result(session)) {
     case X509_V_OK:
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
@@ -244,7 +183,7 @@ static const char *find_advice(const struct tn__http *http)
 }
 
 /* Report a certificate that is out of date, if there is one. */
-static bool explain_dates(struct tn__http *http, bool has_broken)
+static bool explain_dates(struct tn__http *http, SSL *session, bool has_broken)
 {
     static const struct tn__tls_owners owners = {"this client", "the server"};
     struct tn__text why;
@@ -252,14 +191,15 @@ static bool explain_dates(struct tn__http *http, bool has_broken)
     tn__text_add(&why, "no secure connection to %.200s: ", http->endpoint);
     /* In TLS 1.3 the server refuses a client after the handshake. The request may then meet a
      * closed connection before the alert is read. */
-    int reason = has_broken && !http->used ? SSL_R_SSLV3_ALERT_BAD_CERTIFICATE
-                                           : ERR_GET_REASON(ERR_peek_error());
-    return tn__tls_add_dates(&why, http->session, reason, &owners);
+    int reason = has_broken && !http->has_sent ? SSL_R_SSLV3_ALERT_BAD_CERTIFICATE
+                                               : ERR_GET_REASON(ERR_peek_error());
+    return tn__tls_add_dates(&why, session, reason, &owners);
 }
 
-static enum tn__http_tls_want want(struct tn__http *http, int result, const char *what)
+static enum tn__http_tls_want want(struct tn__http *http, SSL *session, int result,
+                                   const char *what)
 {
-    int error = SSL_get_error(http->session, result);
+    int error = SSL_get_error(session, result);
     switch (error) {
     case SSL_ERROR_WANT_READ:
         return TN_TLS_READ;
@@ -268,9 +208,9 @@ static enum tn__http_tls_want want(struct tn__http *http, int result, const char
     case SSL_ERROR_ZERO_RETURN:
         return TN_TLS_ENDED;
     default: {
-        long verdict = SSL_get_verify_result(http->session);
-        const char *advice = find_advice(http);
-        if (explain_dates(http, error == SSL_ERROR_SYSCALL)) {
+        long verdict = SSL_get_verify_result(session);
+        const char *advice = find_advice(http, session);
+        if (explain_dates(http, session, error == SSL_ERROR_SYSCALL)) {
             ERR_clear_error();
         } else if (advice != NULL) {
             ERR_clear_error();
@@ -281,44 +221,54 @@ static enum tn__http_tls_want want(struct tn__http *http, int result, const char
                      "the certificate of %s is not accepted: %s. Give the CA certificate with --ca",
                      http->endpoint, X509_verify_cert_error_string(verdict));
         } else {
-            fail(http, what, http->endpoint);
+            tn__http_tls_fail(http, what, http->endpoint);
         }
         return TN_TLS_FAILED;
     }
     }
 }
 
-enum tn__http_tls_want tn__http_tls_greet(struct tn__http *http)
+static enum tn__http_tls_want leave_openssl(struct tn__http *http, SSL *session, int result,
+                                            const char *what)
 {
-    ERR_clear_error();
-    errno = 0;
-    int result = SSL_connect(http->session);
-    return result == 1 ? TN_TLS_DONE : want(http, result, "no secure connection to");
+    enum tn__http_tls_want next = result == 1 ? TN_TLS_DONE : want(http, session, result, what);
+    tn__openssl_leave();
+    return next;
+}
+
+enum tn__http_tls_want tn__http_tls_greet(struct tn__connection *connection, struct tn__http *http)
+{
+    SSL *session = connection->session;
+    enter_openssl();
+    return leave_openssl(http, session, SSL_connect(session), "no secure connection to");
 }
 
 enum tn__http_tls_want tn__http_tls_read(struct tn__http *http, char *bytes, size_t size,
                                          size_t *count)
 {
-    ERR_clear_error();
-    errno = 0;
-    int result = SSL_read_ex(http->session, bytes, size, count);
-    return result == 1 ? TN_TLS_DONE : want(http, result, "reading fails from");
+    SSL *session = http->connection->session;
+    enter_openssl();
+    return leave_openssl(http, session, SSL_read_ex(session, bytes, size, count),
+                         "reading fails from");
 }
 
 enum tn__http_tls_want tn__http_tls_write(struct tn__http *http, const char *bytes, size_t length,
                                           size_t *count)
 {
-    ERR_clear_error();
-    errno = 0;
-    int result = SSL_write_ex(http->session, bytes, length, count);
-    return result == 1 ? TN_TLS_DONE : want(http, result, "writing fails to");
+    SSL *session = http->connection->session;
+    enter_openssl();
+    return leave_openssl(http, session, SSL_write_ex(session, bytes, length, count),
+                         "writing fails to");
 }
 
-void tn__http_tls_end(struct tn__http *http)
+void tn__http_tls_end(struct tn__connection *connection)
 {
-    if (http->session != NULL) {
-        SSL_shutdown(http->session); /* sends the end of TLS if the socket takes it at once */
-        SSL_free(http->session);
-        http->session = NULL;
+    if (connection->session != NULL) {
+        tn__openssl_enter();
+        SSL_shutdown(connection->session); /* sends the end of TLS if the socket takes it at once */
+        SSL_free(connection->session);
+        ERR_clear_error(); /* the thread may be the program's, which has its own use of OpenSSL */
+        tn__openssl_leave();
+        connection->session = NULL;
     }
 }

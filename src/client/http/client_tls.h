@@ -5,18 +5,24 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "client/http/client_http.h"
+#include "client/http/connection.h"
 
-/* Make http->session over http->socket; the certificate must be the host's. */
-bool tn__http_tls_begin(struct tn__http *http);
+/* Report the error of OpenSSL in http->why, with the file or the peer. Returns false. */
+bool tn__http_tls_fail(struct tn__http *http, const char *what, const char *which);
 
-enum tn__http_tls_want tn__http_tls_greet(struct tn__http *http);
+/* Make the connection's session; the certificate must be that of the host of `http`. */
+bool tn__http_tls_begin(struct tn__connection *connection, struct tn__http *http,
+                        struct tn__tls_cache *cache);
+
+enum tn__http_tls_want tn__http_tls_greet(struct tn__connection *connection, struct tn__http *http);
+
+/* On the connection that `http` has borrowed. */
 enum tn__http_tls_want tn__http_tls_read(struct tn__http *http, char *bytes, size_t size,
                                          size_t *count);
 enum tn__http_tls_want tn__http_tls_write(struct tn__http *http, const char *bytes, size_t length,
                                           size_t *count);
 
 /* End the session of a connection, if there is one. */
-void tn__http_tls_end(struct tn__http *http);
+void tn__http_tls_end(struct tn__connection *connection);
 
 #endif

@@ -8,12 +8,17 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Fill `path` with that of `name` in the directory of `file`. Does it exist? */
-static bool find_sibling(char path[PATH_MAX], const char *file, const char *name)
+void tn__key_files_sibling(char *path, const char *file, const char *name)
 {
     const char *slash = strrchr(file, '/');
     (void)snprintf(path, PATH_MAX, "%.*s%s", slash != NULL ? (int)(slash + 1 - file) : 0, file,
                    name);
+}
+
+/* Fill `path` with that of `name` in the directory of `file`. Does it exist? */
+static bool find_sibling(char path[PATH_MAX], const char *file, const char *name)
+{
+    tn__key_files_sibling(path, file, name);
     return strcmp(path, file) != 0 && access(path, F_OK) == 0;
 }
 

@@ -19,6 +19,9 @@ enum tn__key_signer {
     TN_SIGNER_NEWEST,  /* sign with the key that remains after the key change */
 };
 
+/* Fill `path`, of PATH_MAX bytes, with that of `name` in the directory of `file`. */
+void tn__key_files_sibling(char *path, const char *file, const char *name);
+
 /* Read the cluster key in `file`, and the second key if there is one. False: `why` has the reason.
  * Call tn__derived_keys_forget() in both cases. */
 bool tn__key_files_read(struct tn__derived_keys *keys, const char *file, enum tn__key_signer signer,

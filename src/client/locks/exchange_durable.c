@@ -1,12 +1,9 @@
 /* The requests and the watch of a durable lock, in the JSON form of etcd's API: see
  * exchange.h. */
 #define _GNU_SOURCE
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/numbers.h"
 #include "client/locks/exchange.h"
@@ -16,10 +13,6 @@
 
 /* More watchers would not fit into a request. */
 #define WATCHERS_MAX 1000U
-
-/* An idle watch sends nothing, so TCP keep-alives have to detect a dead connection. */
-#define KEEPALIVE_SECONDS 5
-#define KEEPALIVE_PROBES 3
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
@@ -246,26 +239,10 @@ static char *watch_body(const struct tn__keeper *keeper)
     return text;
 }
 
-/* A Unix socket refuses these options, and needs none. */
-static void keep_alive(int socket)
-{
-    const int on = 1;
-    const int seconds = KEEPALIVE_SECONDS;
-    const int probes = KEEPALIVE_PROBES;
-    (void)setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
-    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof(seconds));
-    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof(seconds));
-    (void)setsockopt(socket, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
-}
-
 static void open_watch(struct tn__exchange *exchange)
 {
-    if (!tn__exchange_open(exchange, "/v3/watch", watch_body(exchange->keeper))) {
-        return;
-    }
-    if (exchange->answer.status == 200) {
-        keep_alive(exchange->node->socket);
-    } else {
+    if (tn__exchange_open(exchange, "/v3/watch", watch_body(exchange->keeper)) &&
+        exchange->answer.status != 200) {
         tn__exchange_refusal(exchange);
     }
 }

@@ -33,7 +33,7 @@ void tn__keeper_init(struct tn__keeper *keeper, struct tn__caller *caller, const
     keeper->options = *options;
     keeper->advise_at = TN_TIME_NEVER;
     keeper->wake = keeper->stream.socket = -1;
-    keeper->endpoints.count = caller->nodes_count;
+    keeper->endpoints = keeper->known = tn__caller_choice(caller);
     keeper->has_random = tn__entropy_draw(client.random, sizeof(client.random)) == TN_OK;
     tn__lock_client_init(&keeper->client, &client);
 }
@@ -55,39 +55,42 @@ static void notify(const struct tn__keeper *keeper, void (*hook)(void *context))
 
 /* ---- The stream's connection ----------------------------------------------------------------- */
 
-static void move_connection(struct tn__http *to, struct tn__http *from)
-{
-    tn__http_close(to);
-    *to = *from;
-    to->wake = -1;
-    from->socket = -1;
-    from->session = from->lines = NULL;
-}
-
-/* The server ends a session after a release or a refused try. The next lock reuses that connection.
- * Any other stream is closed, because the server must notice that the client has left. */
-static void close_stream(struct tn__keeper *keeper)
+/* The server ends a session after a release or a refused try, so its connection can return to the
+ * pool. Any other stream is closed, because the server must notice that the client has left. */
+static void close_stream(struct tn__keeper *keeper, uint32_t failed)
 {
     const struct tn__lock_client *client = &keeper->client;
     bool has_ended = client->phase == TN_LOCK_PHASE_IDLE && !tn__lock_is_in_queue(client) &&
                      (keeper->is_released || client->reason.why == TN_LOCK_WHY_HELD);
-    if (has_ended && keeper->stream.socket >= 0) {
-        move_connection(&keeper->caller->spare, &keeper->stream);
+    if (has_ended) {
+        tn__http_drain(&keeper->stream, tn__clock_now() + DRAIN_NS);
+    }
+    for (uint32_t i = 0; i < keeper->caller->nodes_count; i++) {
+        if ((failed >> i & 1U) != 0 &&
+            strcmp(keeper->caller->nodes[i].endpoint, keeper->stream.endpoint) == 0) {
+            tn__http_distrust(&keeper->stream);
+        }
     }
     tn__http_close(&keeper->stream);
 }
 
-/* False: out of memory. */
-static bool open_stream(struct tn__keeper *keeper, const char *endpoint)
+/* A holder opens a session because the last one has failed, or its member has. So the new one must
+ * not take an idle connection to that member, and prefers another address. False: out of memory. */
+static bool open_stream(struct tn__keeper *keeper, uint32_t endpoint)
 {
-    struct tn__http *spare = &keeper->caller->spare;
-    if (strcmp(spare->endpoint, endpoint) == 0 &&
-        tn__http_drain(spare, tn__clock_now() + DRAIN_NS)) {
-        move_connection(&keeper->stream, spare);
-        return true;
+    const struct tn__caller *caller = keeper->caller;
+    if (keeper->client.phase != TN_LOCK_PHASE_WAITING && keeper->stream_route.endpoint != NULL) {
+        tn__pool_distrust(caller->tls.pool, &keeper->stream_route, true);
     }
-    tn__http_close(spare);
-    return tn__http_open(&keeper->stream, endpoint, &keeper->caller->tls) == TN_OK;
+    return tn__http_open(&keeper->stream, caller->nodes[endpoint].endpoint, &caller->tls) == TN_OK;
+}
+
+/* A request on which a lock or a place in its queue depends. */
+static bool is_urgent(const struct tn__lock_client *client)
+{
+    return client->phase != TN_LOCK_PHASE_WAITING ||
+           client->action.operation == TN_LOCK_OP_KEEP_ALIVE ||
+           client->action.operation == TN_LOCK_OP_READ_KEY;
 }
 
 /* ---- One action ------------------------------------------------------------------------------ */
@@ -147,8 +150,10 @@ static bool reach_member(struct tn__exchange *exchange, int wake)
     tn_time deadline = exchange->action->deadline;
     node->wake = wake;
     node->second_wake = exchange->keeper->calls->socket;
-    int result = node->secure ? tn__http_connect(node, deadline)
-                              : tn__http_call(node, "GET", "/livez", NULL, deadline, &answer);
+    int result = node->secure ? tn__http_connect(node, deadline) : TN_OK;
+    if (result == TN_OK && !(node->secure && tn__http_is_new(node))) { /* no handshake was made */
+        result = tn__http_call(node, "GET", "/livez", NULL, deadline, &answer);
+    }
     free(answer.body);
     node->second_wake = -1;
     return tn__exchange_result(exchange, result);
@@ -160,11 +165,12 @@ static void call(struct tn__exchange *exchange, int wake)
     const struct tn__lock_action *action = exchange->action;
     struct tn__http *node = &keeper->caller->nodes[action->endpoint];
     if (action->uses_stream && keeper->stream.lines == NULL &&
-        !open_stream(keeper, node->endpoint)) {
+        !open_stream(keeper, action->endpoint)) {
         tn__exchange_fail(exchange, TN_LOCK_GOT_REFUSED, "memory", "out of memory");
         return;
     }
     exchange->node = action->uses_stream ? &keeper->stream : node;
+    exchange->node->is_urgent = is_urgent(&keeper->client);
     if (action->yields_to_renewal && !reach_member(exchange, wake)) {
         return;
     }
@@ -179,6 +185,10 @@ static void call(struct tn__exchange *exchange, int wake)
         tn__exchange_probe(exchange);
     }
     exchange->node->wake = -1;
+    exchange->node->is_urgent = false;
+    if (action->uses_stream) {
+        keeper->stream_route = keeper->stream.route;
+    }
 }
 
 /* A call that the stream cuts short. */
@@ -213,21 +223,25 @@ static void replace_session(struct tn__exchange *exchange, int wake)
     *stream = former;
 }
 
-/* The client has chosen its next action: do the parts that take no time. */
-static void prepare_action(struct tn__keeper *keeper)
+/* The client has chosen its next action: do the parts that take no time. After a final refusal, the
+ * endpoints that it disconnects have not failed. */
+static void prepare_action(struct tn__keeper *keeper, bool is_refused)
 {
     struct tn__caller *caller = keeper->caller;
     const struct tn__lock_action *action = &keeper->client.action;
-    caller->current = keeper->endpoints.current;
+    uint32_t failed = is_refused ? 0 : action->disconnects;
+    tn__caller_choose(caller, &keeper->known, &keeper->endpoints);
     keeper->calls = &caller->nodes[keeper->client.home];
     tn__keeper_word_reason(keeper);
     notify(keeper, keeper->hooks.on_action);
     tn__keeper_report(keeper);
     if (action->closes_stream) {
-        close_stream(keeper);
+        close_stream(keeper, failed);
     }
     for (uint32_t i = 0; i < caller->nodes_count; i++) {
-        if ((action->disconnects >> i & 1U) != 0) {
+        if ((failed >> i & 1U) != 0) {
+            tn__http_distrust(&caller->nodes[i]);
+        } else if ((action->disconnects >> i & 1U) != 0) {
             tn__http_disconnect(&caller->nodes[i]);
         }
     }
@@ -238,7 +252,7 @@ static void pass_event(struct tn__exchange *exchange)
     exchange->event.now = tn__clock_now();
     tn__lock_client_take(&exchange->keeper->client, &exchange->event);
     json_decref(exchange->answer.json);
-    prepare_action(exchange->keeper);
+    prepare_action(exchange->keeper, exchange->event.kind == TN_LOCK_GOT_REFUSED);
 }
 
 static void note_outcome(struct tn__keeper *keeper, enum tn__lock_event_kind kind)
@@ -307,10 +321,10 @@ bool tn__keeper_lock(struct tn__keeper *keeper, tn_time until)
     options->is_detached = keeper->detached;
     options->has_outer = tn__outer_find(keeper->outer, keeper->name, NULL) != NULL;
     options->has_durable_outer = tn__outer_find(keeper->outer, keeper->name, "") != NULL;
-    keeper->endpoints.current = keeper->caller->current;
+    keeper->endpoints = keeper->known = tn__caller_choice(keeper->caller);
     keeper->warned[0] = '\0';
     tn__lock_client_start(&keeper->client, until, tn__clock_now());
-    prepare_action(keeper);
+    prepare_action(keeper, false);
     run(keeper, keeper->wake);
     if (keeper->client.phase != TN_LOCK_PHASE_HOLDING) {
         return false;
@@ -356,6 +370,6 @@ tn_time tn__keeper_term_at(const struct tn__keeper *keeper)
 void tn__keeper_release(struct tn__keeper *keeper)
 {
     tn__lock_client_release(&keeper->client, tn__clock_now());
-    prepare_action(keeper);
+    prepare_action(keeper, false);
     run(keeper, -1);
 }

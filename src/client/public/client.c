@@ -1,4 +1,4 @@
-/* The client and its pool of channels: see client_internal.h. */
+/* The client and its channels: see client_internal.h. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #include "client/public/client_internal.h"
 #include "os/clock.h"
 
-#define IDLE_CHANNELS_MAX 16
+#define IDLE_CHANNELS_MAX 64
 
 struct tn__why tn__why_begin(char *text, size_t size)
 {
@@ -99,6 +99,7 @@ static struct tn__channel *open_channel(struct tn_client *client)
     channel->client = client;
     caller->timeout = options->timeout;
     caller->tls = options->tls;
+    caller->tls.pool = client->pool;
     caller->on_warning = options->on_warning;
     caller->data = options->data;
     caller->user = options->login != NULL ? json_loads(options->login, 0, NULL) : NULL;
@@ -127,16 +128,13 @@ struct tn__channel *tn__channel_take(struct tn_client *client)
     }
     if (channel != NULL) {
         client->references++;
-        channel->shared_endpoint = channel->caller.current = client->current;
         if (client->token[0] != '\0') {
             channel->caller.has_logged_in = tn__http_login_keep(&channel->login, client->token);
         }
     }
     pthread_mutex_unlock(&client->mutex);
-    for (uint32_t i = 0; channel != NULL && i < channel->caller.nodes_count; i++) {
-        if (i != channel->caller.current) {
-            tn__http_disconnect(&channel->caller.nodes[i]);
-        }
+    if (channel != NULL) {
+        channel->caller.current = tn__pool_choice(client->pool).current;
     }
     return channel;
 }
@@ -145,9 +143,6 @@ void tn__channel_share(struct tn__channel *channel)
 {
     struct tn_client *client = channel->client;
     pthread_mutex_lock(&client->mutex);
-    if (channel->caller.current != channel->shared_endpoint) {
-        client->current = channel->shared_endpoint = channel->caller.current;
-    }
     if (channel->login.token[0] != '\0') {
         memcpy(client->token, channel->login.token, strlen(channel->login.token) + 1);
     }
@@ -170,6 +165,7 @@ static void drop_reference(struct tn_client *client)
     if (client->cancel >= 0) {
         (void)close(client->cancel);
     }
+    tn__pool_close(client->pool);
     json_decref(client->outer);
     tn__client_options_free(&client->options);
     pthread_mutex_destroy(&client->mutex);
@@ -180,6 +176,7 @@ void tn__channel_return(struct tn__channel *channel)
 {
     struct tn_client *client = channel->client;
     tn__caller_set_wakes(&channel->caller, -1, -1);
+    tn__caller_release(&channel->caller);
     tn__channel_share(channel);
     pthread_mutex_lock(&client->mutex);
     bool is_kept = client->idle_count < IDLE_CHANNELS_MAX;
@@ -216,7 +213,8 @@ static int configure(struct tn_client *client, const char *const *options, struc
         return tn__why_fail(why, TN_ERROR_INVALID,
                             "TENURE_LOCK_OUTER was changed: it is for tenure alone; unset it");
     }
-    client->idle = client->outer != NULL ? open_channel(client) : NULL;
+    client->pool = tn__pool_open(client->options.on_warning, client->options.data);
+    client->idle = client->outer != NULL && client->pool != NULL ? open_channel(client) : NULL;
     if (client->idle == NULL) {
         return tn__why_shortage(why, ENOMEM);
     }

@@ -1,8 +1,9 @@
 /* What the files behind tenure/client.h share.
  *
- * Each call, lock and watch takes a *channel* from the client's pool, and uses it alone. So the
- * code that `tenure` shares with the library needs no mutex. A channel that returns keeps its
- * connections. Channels pass on the serving endpoint and the login's token through the client. */
+ * Each call, lock and watch takes a *channel* from the client, and uses it alone. So the code that
+ * `tenure` shares with the library needs no mutex. A channel borrows its connections from the
+ * client's pool (pool.h), and an idle channel has none. Channels pass on the login's token through
+ * the client. */
 #ifndef TN_CLIENT_CLIENT_INTERNAL_H
 #define TN_CLIENT_CLIENT_INTERNAL_H
 
@@ -18,13 +19,13 @@ struct tn__channel {
     struct tn__caller caller;
     struct tn__http_login login;
     struct tn_client *client;
-    uint32_t shared_endpoint; /* caller.current when the channel was last taken or shared */
-    struct tn__channel *next; /* in the pool */
+    struct tn__channel *next; /* among the idle ones */
 };
 
 struct tn_client {
     struct tn__client_options options;
     json_t *outer; /* see outer.h; only read */
+    struct tn__pool *pool;
     pid_t process;
     int cancel; /* an eventfd: readable after `is_cancelled` is set */
     atomic_bool is_cancelled;
@@ -34,7 +35,6 @@ struct tn_client {
     size_t references;     /* the program's, and one for each channel in use */
     struct tn__channel *idle;
     uint32_t idle_count;
-    uint32_t current;
     char token[TN_HTTP_TOKEN_BYTES_MAX + 1];
 };
 
@@ -66,7 +66,7 @@ tn_time tn__client_deadline(tn_time timeout_ns);
 /* NULL: out of memory. No descriptor cancels the channel's waits yet. */
 struct tn__channel *tn__channel_take(struct tn_client *client);
 
-/* Let later channels begin with this one's endpoint and token. */
+/* Let later channels begin with this one's token. */
 void tn__channel_share(struct tn__channel *channel);
 
 /* This may free the client. */

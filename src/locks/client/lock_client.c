@@ -159,7 +159,7 @@ void tn__lock_client_start(struct tn__lock_client *client, tn_time until, tn_tim
 {
     tn_assert(client->action.kind == TN_LOCK_DO_NOTHING || client->action.kind == TN_LOCK_DO_HOLD);
     end_lock_action(client, now);
-    client->wait = (struct tn__lock_wait){.until = until};
+    client->wait = (struct tn__lock_wait){.begun_at = now, .until = until};
     client->check.rule.has_met = client->turns.is_joining = false;
     client->turns.pauses_count = client->turns.timeouts_count = 0;
     tn__lock_wait_begin(client);
@@ -170,6 +170,9 @@ static void rate_called_endpoint(struct tn__lock_client *client, const struct tn
     uint32_t endpoint = client->last_call.endpoint;
     if (event->kind == TN_LOCK_GOT_TIMEOUT || tn__lock_is_answer(event)) {
         tn__lock_endpoints_note(client->options.endpoints, endpoint, !tn__lock_is_answer(event));
+    }
+    if (event->kind == TN_LOCK_GOT_TIMEOUT) {
+        client->options.endpoints->timeout_at = event->now;
     }
     if (event->is_witness) {
         client->options.endpoints->witnesses |= 1U << endpoint;

@@ -81,6 +81,7 @@ typedef void tn__lock_step(struct tn__lock_client *client);
 typedef void tn__lock_done(struct tn__lock_client *client, enum tn__lock_outcome outcome);
 
 struct tn__lock_wait {
+    tn_time begun_at;
     tn_time until;
     tn_time round_end;
     tn_time asked_at;       /* when the attempt at the current endpoint began */

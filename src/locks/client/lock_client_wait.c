@@ -12,9 +12,21 @@
 #define LOCK_PAUSE_NS_MAX (5 * TN_SECOND)
 #define LOCK_DOUBLINGS_MAX 6U
 
+/* However short a wait is, an endpoint gets this long for its first answer. */
+#define LOCK_SHARE_NS_MIN (50 * TN_MILLISECOND)
+
 static bool is_lock_wait_over(const struct tn__lock_client *client)
 {
     return client->wait.until != TN_LOCK_ONCE && client->now + TN_MILLISECOND >= client->wait.until;
+}
+
+/* Even the shortest wait has the time of one attempt to find a member that answers. */
+static tn_time lock_search_end(const struct tn__lock_client *client)
+{
+    const struct tn__lock_wait *wait = &client->wait;
+    tn_time attempt_ns = client->options.timeout_ns / client->options.endpoints->count;
+    return wait->until == TN_LOCK_ONCE ? TN_TIME_NEVER
+                                       : tn__larger(wait->until, wait->begun_at + attempt_ns);
 }
 
 /* ---- An attempt ------------------------------------------------------------------------------ */
@@ -56,10 +68,30 @@ static void on_other_serving(struct tn__lock_client *client, const struct tn__lo
 
 static tn__lock_handler on_member_readiness;
 
+/* The endpoints share a wait that is shorter than a round, so that a silent one leaves time for the
+ * others. The last one that is likely to answer gets the rest. */
+static tn_time first_answer_deadline(const struct tn__lock_client *client)
+{
+    const struct tn__lock_endpoints *endpoints = client->options.endpoints;
+    const struct tn__lock_wait *wait = &client->wait;
+    if (wait->until == TN_LOCK_ONCE) {
+        return TN_TIME_NEVER;
+    }
+    tn_time whole_ns = wait->until - tn__smaller(wait->until, wait->begun_at);
+    tn_time share_end =
+        tn__time_after(client->now, tn__larger(whole_ns / endpoints->count, LOCK_SHARE_NS_MIN));
+    return tn__lock_endpoints_must_share(endpoints, client->asked, client->now)
+               ? share_end
+               : tn__larger(share_end, lock_search_end(client));
+}
+
 /* The probe uses the connection of the request that follows, so that both reach one member. */
 static void probe_readiness(struct tn__lock_client *client, enum tn__lock_operation operation)
 {
     tn_time deadline = client->wait.asked_at + client->wait.answer_ns;
+    if (operation == TN_LOCK_OP_HAS_MAJORITY) {
+        deadline = tn__smaller(deadline, first_answer_deadline(client));
+    }
     tn__lock_call(client, operation, deadline, on_member_readiness)->uses_stream =
         !tn__lock_is_in_queue(client);
 }
@@ -204,7 +236,7 @@ void tn__lock_attempt_end(struct tn__lock_client *client, enum tn__lock_outcome 
         accept_lock_grant(client);
     } else if (outcome == TN_LOCK_RETRY && wait->is_unanswered && !wait->is_repeated) {
         begin_lock_attempt(client, true); /* the lost answer may have been the grant */
-    } else if (outcome == TN_LOCK_RETRY && !is_lock_wait_over(client) &&
+    } else if (outcome == TN_LOCK_RETRY && client->now + TN_MILLISECOND < lock_search_end(client) &&
                tn__lock_pass_over(client)) {
         begin_lock_attempt(client, false);
     } else {

@@ -18,7 +18,7 @@ struct tn__wait {
     char explanation[TN_CALL_MESSAGE_BYTES]; /* "": the command has given no reason */
     int64_t leaving;                         /* the id of the member to be removed; 0: none */
     char endpoint[sizeof(((struct tn__http *)NULL)->endpoint)];
-    struct tn__http_tls tls; /* without the login, which belongs to the main thread */
+    struct tn__http_tls tls; /* without the login and the pool of the main thread */
     char token[TN_HTTP_TOKEN_BYTES_MAX + 1];
 };
 

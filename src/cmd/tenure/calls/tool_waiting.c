@@ -172,6 +172,7 @@ static void begin_request(const struct tn__http *http)
         (void)snprintf(wait->token, sizeof(wait->token), "%s", tn__http_token(http));
         wait->tls = http->tls;
         wait->tls.login = NULL;
+        wait->tls.pool = NULL;
         leave();
     }
 }

@@ -1,0 +1,65 @@
+/* The connections of one client, which its calls, locks and watches borrow. Any thread may use it.
+ *
+ * The pool has the TLS context (tls_cache.h) and the client's choice of an endpoint. For each
+ * endpoint it has the last addresses of its name, the choice among them, at most one lookup, the
+ * connections in progress, and the idle ones. Both choices follow lock_endpoints.h.
+ *
+ *          a call begins it            ready             tn__pool_return()
+ *     none ---------------> IN PROGRESS -----> BORROWED <-------------------> IDLE
+ *                            |       ^            |       tn__pool_borrow()    |
+ *          the call gives up v       | next call  | a fault, or an             | old, retired
+ *                             PARKED              v unread answer              v or distrusted
+ *                                               closed                       closed
+ *
+ * The pool has no thread. A call that needs a connection *drives* those in progress, by poll() and
+ * steps that do not block (connection.h). Meanwhile it is a *waiter*, and takes the first
+ * connection that becomes ready or is returned. Each use of the pool closes what has expired.
+ *
+ * Invariants
+ *   1  A connection has one owner: the pool, the call that drives it, or a struct tn__http.
+ *   2  An idle connection has no unread answer, and has the present TLS context. It has worked
+ *      since the last fault at its address.
+ *   3  An endpoint has no idle connection while a waiter would take one.
+ *   4  A request begins a connection only while fewer than TN_POOL_ATTEMPTS_MAX are in progress to
+ *      that address, unless the request is urgent.
+ *   5  No thread holds the mutex while it waits for the network, or reads a file. */
+#ifndef TN_CLIENT_POOL_H
+#define TN_CLIENT_POOL_H
+
+#include "client/http/client_http.h"
+#include "locks/client/lock_endpoints.h"
+
+#define TN_POOL_ATTEMPTS_MAX 8U
+#define TN_POOL_IDLE_MAX 128U
+
+/* Less than the 60 s after which a member, and many a proxy, closes an idle connection. */
+#define TN_POOL_IDLE_NS (30 * TN_SECOND)
+
+/* `on_warning` may be NULL. NULL: out of memory. */
+struct tn__pool *tn__pool_open(void (*on_warning)(const char *text, void *data), void *data);
+
+/* No connection may be borrowed any more. NULL does nothing. */
+void tn__pool_close(struct tn__pool *pool);
+
+/* Get a connection to the endpoint of `http`. Errors: as tn__http_connect(). */
+int tn__pool_borrow(struct tn__http *http, tn_time deadline, struct tn__connection **connection);
+
+/* Take back a connection that has no unread answer. */
+void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection);
+
+/* A request has met a fault at this address. Close its idle connections, because behind a load
+ * balancer they may lead to the same member. If the address `has_failed`, new connections prefer
+ * another one. */
+void tn__pool_distrust(struct tn__pool *pool, const struct tn__route *route, bool has_failed);
+
+/* Load the certificate files of `http`, unless they are loaded. False: http->why has the reason. */
+bool tn__pool_check_files(struct tn__http *http);
+
+/* The client's choice of an endpoint, without its `count`. */
+struct tn__lock_endpoints tn__pool_choice(struct tn__pool *pool);
+
+/* See tn__lock_endpoints_merge(). */
+void tn__pool_merge_choice(struct tn__pool *pool, const struct tn__lock_endpoints *before,
+                           const struct tn__lock_endpoints *after);
+
+#endif

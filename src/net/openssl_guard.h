@@ -1,0 +1,22 @@
+/* OpenSSL in a process that is not ours, and that may call exit() or fork() at any time.
+ *
+ * exit(). OpenSSL's handler of atexit() frees its global state while threads of the library still
+ * use it. So the library initializes OpenSSL without that handler. The first initialization in a
+ * process decides, and tenure/client.h has the rule for a program that comes first.
+ *
+ * fork(). OpenSSL has global locks and no handler of pthread_atfork(). A lock that another thread
+ * holds during a fork() stays locked in the child for ever. So threads use OpenSSL only between
+ * tn__openssl_enter() and tn__openssl_leave(), and fork() waits until no thread is there. Code
+ * between the two never waits for the network, so fork() does not either. */
+#ifndef TN_NET_OPENSSL_GUARD_H
+#define TN_NET_OPENSSL_GUARD_H
+
+/* Call this before the first use of OpenSSL. Any thread may call it, and any number of times. */
+void tn__openssl_prepare(void);
+
+/* Any number of threads may be between these two, and the pairs may be nested. They keep errno.
+ * The first one includes tn__openssl_prepare(). */
+void tn__openssl_enter(void);
+void tn__openssl_leave(void);
+
+#endif

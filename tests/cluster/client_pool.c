@@ -1,0 +1,240 @@
+/* client_pool OPTION...: a program with one client, for client_pool.test.py.
+ *
+ * It reads commands "WORD NUMBER", and answers each with one line: a number and a reason. It has
+ * its own name server, clock and send(), so that the script decides when these return, and what. */
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <err.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <tenure/client.h>
+
+#define LONG_MS 30000
+#define WHY why, sizeof(why)
+
+enum { THREADS_MAX = 64, FILES_MAX = 1024 };
+
+static _Thread_local char why[1024];
+static const char *const *options;
+static struct tn_client *client;
+static struct tn_lock *lock;
+static pthread_t threads[THREADS_MAX];
+static int threads_count;
+static atomic_int successes, lookups, warnings, skipped_seconds;
+static atomic_bool is_send_slow, is_in_send, gets_at_exit;
+
+/* ---- The system ------------------------------------------------------------------------------ */
+
+/* The file "names" has the addresses of pool.test. While it is missing, the lookup waits. */
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
+{
+    int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
+    *(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
+    if (strcmp(name, "pool.test") != 0 || (req->ai_flags & AI_NUMERICHOST) != 0) {
+        return real(name, service, req, pai);
+    }
+    lookups++;
+    FILE *names = NULL;
+    for (int i = 0; i < LONG_MS && (names = fopen("names", "re")) == NULL; i++) {
+        usleep(1000);
+    }
+    char address[64];
+    *pai = NULL;
+    for (struct addrinfo **end = pai; names != NULL && fscanf(names, "%63s", address) == 1 &&
+                                      real(address, service, req, end) == 0;) {
+        end = &(*end)->ai_next;
+    }
+    if (names != NULL) {
+        (void)fclose(names);
+    }
+    return *pai != NULL ? 0 : EAI_AGAIN;
+}
+
+int clock_gettime(clockid_t clock_id, struct timespec *tp)
+{
+    int result = (int)syscall(SYS_clock_gettime, clock_id, tp);
+    tp->tv_sec += clock_id == CLOCK_BOOTTIME ? skipped_seconds : 0;
+    return result;
+}
+
+/* With TLS, OpenSSL is the caller. */
+ssize_t send(int fd, const void *buf, size_t n, int flags)
+{
+    if (atomic_exchange(&is_send_slow, false)) {
+        is_in_send = true;
+        usleep(300000);
+        is_in_send = false;
+    }
+    return sendto(fd, buf, n, flags, NULL, 0);
+}
+
+/* ---- Commands -------------------------------------------------------------------------------- */
+
+static void on_warning(const char *text, void *data)
+{
+    (void)data;
+    warnings += strstr(text, "former certificates") != NULL;
+}
+
+static tn_time from_ms(int milliseconds)
+{
+    return (unsigned)milliseconds * TN_MILLISECOND;
+}
+
+static int get(int limit_ms)
+{
+    struct tn_pair *pair;
+    int error = tn_client_get(client, "k", from_ms(limit_ms), &pair, WHY);
+    free(pair);
+    return error;
+}
+
+static int put(int limit_ms)
+{
+    return tn_client_put(client, "k", "v", 1, TN_IF_ANY, from_ms(limit_ms), NULL, WHY);
+}
+
+static int take(int limit_ms)
+{
+    return tn_client_lock(client, "l", NULL, from_ms(limit_ms), &lock, WHY);
+}
+
+static int release(int unused)
+{
+    (void)unused;
+    return tn_lock_close(lock, WHY);
+}
+
+static void *get_once(void *unused)
+{
+    successes += get(LONG_MS) == TN_OK;
+    return unused;
+}
+
+static int start(int count)
+{
+    while (threads_count < count && threads_count < THREADS_MAX) {
+        if (pthread_create(&threads[threads_count++], NULL, get_once, NULL) != 0) {
+            errx(2, "no thread");
+        }
+    }
+    return 0;
+}
+
+/* Returns how many of the threads have succeeded. */
+static int join(int unused)
+{
+    (void)unused;
+    while (threads_count > 0) {
+        pthread_join(threads[--threads_count], NULL);
+    }
+    return atomic_exchange(&successes, 0);
+}
+
+/* Returns the status of a child that reads with a client of its own, or with 0 ends at once. */
+static int make_child(int reads)
+{
+    pid_t child = fork();
+    if (child == 0) {
+        alarm(LONG_MS / 1000);
+        _exit(is_in_send ? 3
+                         : reads != 0 && (tn_client_open(options, NULL, NULL, &client, WHY) != 0 ||
+                                          get(LONG_MS) != TN_OK));
+    }
+    int status = -1;
+    return child > 0 && waitpid(child, &status, 0) == child ? status : -1;
+}
+
+static int make_child_during_send(int reads)
+{
+    is_send_slow = true;
+    (void)start(1);
+    while (!is_in_send && successes == 0) {
+        usleep(1000);
+    }
+    return make_child(reads);
+}
+
+/* Returns the number of TCP sockets whose keep-alive is as given. */
+static int count_sockets(int keeps_alive)
+{
+    int count = 0;
+    for (int file = STDERR_FILENO + 1; file < FILES_MAX; file++) {
+        int protocol = 0;
+        int value = 0;
+        socklen_t size = sizeof(int);
+        count += getsockopt(file, SOL_SOCKET, SO_PROTOCOL, &protocol, &size) == 0 &&
+                 protocol == IPPROTO_TCP &&
+                 getsockopt(file, SOL_SOCKET, SO_KEEPALIVE, &value, &size) == 0 &&
+                 value == keeps_alive;
+    }
+    return count;
+}
+
+static int skip(int seconds)
+{
+    return skipped_seconds += seconds;
+}
+
+static int count(int of_warnings)
+{
+    return of_warnings != 0 ? warnings : lookups;
+}
+
+/* It is registered before the client is opened, so it runs after any handler of OpenSSL. */
+static void at_exit(void)
+{
+    if (gets_at_exit) {
+        dprintf(STDOUT_FILENO, "%d %s\n", get(LONG_MS), why);
+    }
+}
+
+static int leave(int status)
+{
+    gets_at_exit = true;
+    exit(status);
+}
+
+int main(int argc, const char **argv)
+{
+    static const struct {
+        const char *word;
+        int (*run)(int number);
+    } commands[] = {
+        {"get", get},         {"put", put},
+        {"lock", take},       {"unlock", release},
+        {"start", start},     {"join", join},
+        {"fork", make_child}, {"fork_in_send", make_child_during_send},
+        {"skip", skip},       {"sockets", count_sockets},
+        {"count", count},     {"exit", leave},
+    };
+    options = argv + (argc > 0);
+    if (atexit(at_exit) != 0 || tn_client_open(options, on_warning, NULL, &client, WHY) != TN_OK) {
+        errx(2, "%s", why);
+    }
+    char word[16];
+    char number[16];
+    while (scanf("%15s %15s", word, number) == 2) {
+        for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
+            if (strcmp(commands[i].word, word) == 0) {
+                why[0] = '\0';
+                int result = commands[i].run((int)strtol(number, NULL, 10));
+                dprintf(STDOUT_FILENO, "%d %s\n", result, why);
+            }
+        }
+    }
+    tn_client_close(client);
+    return count_sockets(0) + count_sockets(1);
+}
