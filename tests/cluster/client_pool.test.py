@@ -248,6 +248,22 @@ def few_handshakes_run_at_once_and_a_release_passes_them():
     program.close()
 
 
+def after_a_timeout_handshakes_begin_one_after_the_other():
+    server = Server(secure=True)
+    program = Program(server.endpoints, *TLS)
+    program.must("get")
+    server.connections[0].is_frozen = True
+    server.greets.clear()
+    begun = cluster.now()
+    assert program("get", SHORT) != 0
+    program("start", 20)
+    assert program("get", SHORT) != 0
+    assert len(server.connections) <= 2 + (cluster.now() - begun) / 0.25
+    assert wait_for(lambda: len(server.connections) == 1 + ATTEMPTS_MAX)
+    server.greets.set()
+    assert program("join") == 20
+
+
 def idle_connections_are_kept_for_a_time_with_keep_alive():
     server = Server()
     program = Program(server.endpoints)
@@ -352,6 +368,7 @@ def main():
                  a_name_may_get_another_address, calls_leave_a_frozen_address_of_a_name,
                  short_locks_leave_a_frozen_endpoint, a_handshake_outlives_its_call,
                  few_handshakes_run_at_once_and_a_release_passes_them,
+                 after_a_timeout_handshakes_begin_one_after_the_other,
                  idle_connections_are_kept_for_a_time_with_keep_alive,
                  a_fault_ends_the_idle_connections_of_its_address,
                  a_write_takes_no_idle_connection_without_a_probe_and_is_sent_once,

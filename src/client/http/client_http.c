@@ -108,7 +108,8 @@ void tn__http_disconnect(struct tn__http *http)
 void tn__http_distrust(struct tn__http *http)
 {
     if (http->route.endpoint != NULL) {
-        tn__pool_distrust(http->tls.pool, &http->route, true);
+        tn__pool_distrust(http->tls.pool, &http->route,
+                          http->is_silent ? TN_POOL_TIMEOUT : TN_POOL_FAILED);
     }
     http->route.endpoint = NULL;
     tn__http_disconnect(http);
@@ -285,7 +286,7 @@ static int begin_request(struct tn__http *http, const char *method, const char *
     int status = attempt_request(http, method, path, body, deadline, answer);
     if (status == TN_ERROR_CLOSED && !is_once && !tn__http_is_new(http) &&
         http->response.head_bytes == 0) {
-        tn__pool_distrust(http->tls.pool, &http->connection->route, false);
+        tn__pool_distrust(http->tls.pool, &http->connection->route, TN_POOL_ENDED);
         tn__http_disconnect(http);
         http->needs_new = true;
         status = attempt_request(http, method, path, body, deadline, answer);
@@ -293,7 +294,7 @@ static int begin_request(struct tn__http *http, const char *method, const char *
     http->needs_new = false;
     http->is_silent = status == TN_ERROR_TIMEOUT;
     if (http->late_sent != 0) {
-        tn__pool_distrust(http->tls.pool, &http->connection->route, true);
+        tn__pool_distrust(http->tls.pool, &http->connection->route, TN_POOL_TIMEOUT);
     } else if (status != TN_OK) {
         tn__http_abandon(http, status);
     }

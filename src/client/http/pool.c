@@ -7,6 +7,9 @@
 #include "client/http/pool_internal.h"
 #include "os/clock.h"
 
+/* Between two searches for expired connections. */
+#define SWEEP_NS TN_SECOND
+
 /* The life of a parked connection. The kernel repeats an unanswered SYN more and more rarely, so a
  * new one finds a recovered host sooner. A member ends a handshake after 10 s. */
 #define PARKED_CONNECT_NS (2 * TN_SECOND)
@@ -146,7 +149,7 @@ tn_time tn__pool_lock(struct tn__pool *pool)
     pthread_mutex_lock(&pool->mutex);
     tn_time now = tn__clock_now();
     uint64_t files_version = atomic_load(&pool->cache.version);
-    if (now >= pool->swept_at + TN_POOL_SWEEP_NS || files_version != pool->files_version) {
+    if (now >= pool->swept_at + SWEEP_NS || files_version != pool->files_version) {
         pool->files_version = files_version;
         sweep(pool, now);
     }
@@ -196,14 +199,18 @@ void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection)
     tn__pool_unlock(pool);
 }
 
-void tn__pool_distrust(struct tn__pool *pool, const struct tn__route *route, bool has_failed)
+void tn__pool_distrust(struct tn__pool *pool, const struct tn__route *route,
+                       enum tn__pool_fault fault)
 {
     struct tn__pool_endpoint *endpoint = route->endpoint;
     tn_time now = tn__pool_lock(pool);
     uint32_t index = tn__pool_address_index(route);
     if (index < endpoint->choice.count) {
         endpoint->addresses[index].distrusted_at = now;
-        if (has_failed) {
+        if (fault == TN_POOL_TIMEOUT) {
+            endpoint->addresses[index].timeout_at = now;
+        }
+        if (fault != TN_POOL_ENDED) {
             tn__lock_endpoints_leave(&endpoint->choice, index);
         }
         sweep_endpoint(pool, endpoint, now);

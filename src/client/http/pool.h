@@ -21,7 +21,8 @@
  *      since the last fault at its address.
  *   3  An endpoint has no idle connection while a waiter would take one.
  *   4  A request begins a connection only while fewer than TN_POOL_ATTEMPTS_MAX are in progress to
- *      that address, unless the request is urgent.
+ *      that address. After a timeout it also waits for the last one, because handshakes may be what
+ *      delays the server's answers. An urgent request waits for neither.
  *   5  No thread holds the mutex while it waits for the network, or reads a file. */
 #ifndef TN_CLIENT_POOL_H
 #define TN_CLIENT_POOL_H
@@ -47,10 +48,16 @@ int tn__pool_borrow(struct tn__http *http, tn_time deadline, struct tn__connecti
 /* Take back a connection that has no unread answer. */
 void tn__pool_return(struct tn__pool *pool, struct tn__connection *connection);
 
+enum tn__pool_fault {
+    TN_POOL_ENDED,   /* a connection had ended before its request, as idle ones may */
+    TN_POOL_FAILED,  /* new connections prefer another address */
+    TN_POOL_TIMEOUT, /* the same, and they begin one after the other for a while */
+};
+
 /* A request has met a fault at this address. Close its idle connections, because behind a load
- * balancer they may lead to the same member. If the address `has_failed`, new connections prefer
- * another one. */
-void tn__pool_distrust(struct tn__pool *pool, const struct tn__route *route, bool has_failed);
+ * balancer they may lead to the same member. */
+void tn__pool_distrust(struct tn__pool *pool, const struct tn__route *route,
+                       enum tn__pool_fault fault);
 
 /* Load the certificate files of `http`, unless they are loaded. False: http->why has the reason. */
 bool tn__pool_check_files(struct tn__http *http);

@@ -25,6 +25,11 @@
 /* If all of the last addresses refuse, a running lookup gets this long to bring others. */
 #define LOOKUP_NS (250 * TN_MILLISECOND)
 
+/* For SLOW_NS after a timeout, a connection waits for the last one, but at most for STAGGER_NS:
+ * behind a load balancer, that one may lead to a frozen member. */
+#define SLOW_NS (2 * TN_SECOND)
+#define STAGGER_NS (250 * TN_MILLISECOND)
+
 struct borrower {
     struct tn__http *http;
     struct tn__pool *pool;
@@ -144,16 +149,22 @@ static void park(struct borrower *borrower, struct tn__connection *connection, b
     }
 }
 
-static bool may_begin(const struct borrower *borrower, uint32_t index)
+/* Invariant 4. */
+static bool may_begin(const struct borrower *borrower, uint32_t index, tn_time now)
 {
+    const struct tn__pool_address *target = &borrower->endpoint->addresses[index];
     uint32_t count = 0;
+    bool has_young = false;
     for (const struct tn__connection *connection = borrower->endpoint->attempts; connection != NULL;
          connection = connection->next) {
-        count += tn__socket_address_equals(&connection->route.address,
-                                           &borrower->endpoint->addresses[index].address);
+        if (tn__socket_address_equals(&connection->route.address, &target->address)) {
+            count++;
+            has_young = has_young || now < connection->begun_at + STAGGER_NS;
+        }
     }
+    bool is_slow = target->timeout_at != 0 && now < target->timeout_at + SLOW_NS;
     return borrower->driven_count < DRIVEN_MAX &&
-           (count < TN_POOL_ATTEMPTS_MAX || borrower->http->is_urgent);
+           (borrower->http->is_urgent || (count < TN_POOL_ATTEMPTS_MAX && !(is_slow && has_young)));
 }
 
 static uint32_t count_addresses_left(const struct borrower *borrower)
@@ -172,7 +183,8 @@ static int begin_own(struct borrower *borrower, tn_time now)
         borrower->next_address_at =
             tn__smaller(tn__http_share(borrower->deadline, left), now + ADDRESS_NS_MAX);
     }
-    if (borrower->queued == 0 || !may_begin(borrower, (uint32_t)__builtin_ctz(borrower->queued))) {
+    if (borrower->queued == 0 ||
+        !may_begin(borrower, (uint32_t)__builtin_ctz(borrower->queued), now)) {
         return TN_OK;
     }
     const struct tn__route route = {endpoint,
@@ -267,8 +279,8 @@ static int plan(struct borrower *borrower, tn_time now)
     borrower->poll_until = has_address_left
                                ? tn__smaller(borrower->next_address_at, borrower->deadline)
                                : borrower->deadline;
-    if (borrower->queued != 0) { /* a parked connection may expire, and make room */
-        borrower->poll_until = tn__smaller(borrower->poll_until, now + TN_POOL_SWEEP_NS);
+    if (borrower->queued != 0) { /* a connection in progress gets older, or expires */
+        borrower->poll_until = tn__smaller(borrower->poll_until, now + STAGGER_NS);
     }
     if (error == TN_OK && !has_address_left && !has_own(borrower)) {
         error = fail_or_await_lookup(borrower, now);

@@ -15,9 +15,6 @@
 #include "client/http/pool.h"
 #include "client/http/tls_cache.h"
 
-/* Between two searches for expired connections. */
-#define TN_POOL_SWEEP_NS TN_SECOND
-
 struct tn__pool_waiter {
     struct tn__pool_waiter *next;
     int wake;                      /* an eventfd: the endpoint has changed */
@@ -28,6 +25,7 @@ struct tn__pool_waiter {
 struct tn__pool_address {
     struct tn__socket_address address;
     tn_time distrusted_at; /* the last fault; 0: none */
+    tn_time timeout_at;    /* the last fault that was a timeout; 0: none */
     tn_time overtaken_at;  /* the latest beginning of a connection that has become ready */
 };
 

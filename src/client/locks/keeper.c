@@ -80,7 +80,7 @@ static bool open_stream(struct tn__keeper *keeper, uint32_t endpoint)
 {
     const struct tn__caller *caller = keeper->caller;
     if (keeper->client.phase != TN_LOCK_PHASE_WAITING && keeper->stream_route.endpoint != NULL) {
-        tn__pool_distrust(caller->tls.pool, &keeper->stream_route, true);
+        tn__pool_distrust(caller->tls.pool, &keeper->stream_route, TN_POOL_FAILED);
     }
     return tn__http_open(&keeper->stream, caller->nodes[endpoint].endpoint, &caller->tls) == TN_OK;
 }
