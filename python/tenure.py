@@ -517,6 +517,12 @@ class _Dialer:
         if not self._addresses:
             raise lookup.error or socket.timeout(f"no name server has answered for {self.host}")
 
+    def prepare(self) -> None:
+        """Begin the first lookup, so that a failover need not wait for a name server."""
+        if self.lookup is None and not self._addresses:
+            with contextlib.suppress(OSError, UnicodeError):  # a connection reports it
+                self.resolve(0)
+
     def _look_up(self, lookup: _Lookup) -> None:
         try:
             self._addresses = self._find_addresses()
@@ -2052,6 +2058,8 @@ class _ServerClaim(_Claim):
         return True
 
     def _keep(self) -> None:
+        for server in self._client.servers:
+            server.pool.dialer.prepare()
         while self._await_renewal(self._renew_at - now()) and self.held() and self._try_renewal():
             pass
         while self.held():

@@ -74,6 +74,18 @@ def a_lookup_may_take_longer_than_the_timeout(cell):
 
 
 @row()
+def a_failover_does_not_wait_for_a_slow_lookup(cell):
+    """A lookup takes longer than the locks have left when they need another member."""
+    cell.stage.name_servers[0].ignored.add(cell.host.address)
+    cell.open(variables={"RES_OPTIONS": f"timeout:{LEASE}"})
+    locks = cell.hold()
+    yield outlast_lease
+    yield lambda: cell.members.stop(0, signal.SIGKILL)
+    yield outlast_lease
+    cell.release(locks)
+
+
+@row()
 def known_addresses_serve_while_all_name_servers_are_off(cell):
     cell.open(ONE_NAME)
     locks, watch = cell.hold(), cell.watch()
