@@ -28,6 +28,10 @@ struct tn__group_view {
     bool has_halted;       /* the state machines execute nothing until the next restart */
     bool is_level_rising;  /* this is the only member, and its program has a higher feature level */
     bool is_isolated;      /* its long frames reach no majority (give_way.h) */
+    /* These three are also valid while the log is not open here. */
+    tn_time started_at;       /* of this member's process */
+    bool has_replayed;        /* the log is open, and its replay is over (replica_replay.h) */
+    bool is_served_elsewhere; /* another member leads, and a sound one has replayed the log */
 
     /* The replica does not know these. The owner of the state machine sets them. */
     bool has_left;      /* this member has learned of its own removal from the cluster */

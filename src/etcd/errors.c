@@ -31,6 +31,7 @@ enum tn__condition tn__etcd_error_condition(enum tn__etcd_error error)
 {
     return error == TN_ETCD_ERROR_DISK_FULL  ? TN_CONDITION_DISK_FULL
            : error == TN_ETCD_ERROR_ISOLATED ? TN_CONDITION_ISOLATED
+           : error == TN_ETCD_ERROR_NOT_OPEN ? TN_CONDITION_CATCHING_UP
                                              : TN_CONDITIONS_END;
 }
 
@@ -55,7 +56,8 @@ const char *tn__etcd_error_cause(enum tn__etcd_error error)
 bool tn__etcd_error_refuses_write(enum tn__etcd_error error)
 {
     return error == TN_ETCD_ERROR_ISOLATED || error == TN_ETCD_ERROR_REMOVED ||
-           error == TN_ETCD_ERROR_STOPPING || error == TN_ETCD_ERROR_HALTED;
+           error == TN_ETCD_ERROR_STOPPING || error == TN_ETCD_ERROR_HALTED ||
+           error == TN_ETCD_ERROR_NOT_OPEN;
 }
 
 const char *tn__etcd_error_reason(enum tn__etcd_error error)

@@ -70,8 +70,9 @@
     X(OVER_QUOTA, 8, "quota exceeded")                                                             \
     X(QUOTA_NOT_FOUND, 5, "there is no such quota: see tenure quota list")                         \
     X(TOO_MANY_QUOTAS, 9, "there is no room for another quota: remove some")                       \
-    /* Another refusal of a new write. */                                                          \
-    X(HALTED, 14, "the key-value store of this member has stopped")
+    /* Further refusals of a new write. */                                                         \
+    X(HALTED, 14, "the key-value store of this member has stopped")                                \
+    X(NOT_OPEN, 14, "the key-value store is not open yet")
 
 enum tn__etcd_error {
 #define TN_ETCD_ERROR_ENUM(constant, code, message) TN_ETCD_ERROR_##constant,

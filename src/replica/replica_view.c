@@ -3,6 +3,8 @@
 
 #include "base/numbers.h"
 #include "lease/quorum.h"
+#include "replica/apply/replica_replay.h"
+#include "replica/peers/replica_health.h"
 
 const struct tn__levels *tn__replica_levels(const struct tn__replica *replica)
 {
@@ -106,6 +108,24 @@ void tn__replica_brief_view(const struct tn__replica *replica, uint32_t group,
     }
 }
 
+/* Do the reports show another full member that can execute a write to this group? */
+static bool has_other_server(const struct tn__replica *replica, uint32_t group)
+{
+    const uint32_t harmless = TN_TROUBLE_RESTART_WAIT | TN_TROUBLE_DISK_LOW;
+    tn_member_set left = replica->health.have_group_reports & ~replica->members.roster.witnesses &
+                         replica->frames.connected[TN_CHANNEL_CONTROL];
+    for (; left != 0; left &= left - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(left);
+        const struct tn__span report = tn__replica_group_report(replica, member);
+        uint32_t effects = tn__troubles_effects(tn__replica_troubles(replica, member) & ~harmless);
+        if (tn__group_report_find(report, group).state == TN_GROUP_SOUND &&
+            (effects & TN_EFFECT_ABSENT) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
                             const struct tn__roster *roster, tn_time now,
                             struct tn__group_view *view)
@@ -114,15 +134,22 @@ void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
     const struct tn__replica_group *here = tn__replica_here(replica, group);
     *view = (struct tn__group_view){
         .standing = {.run = options->restart_word, .self = options->members[options->self]},
-        .roster = roster};
-    if (here == NULL || here->executor == NULL) {
+        .roster = roster,
+        .started_at = replica->members.seen_at[options->self]};
+    bool is_open = here != NULL && here->executor != NULL;
+    tn_node_id owner =
+        is_open ? tn__replica_leader(replica, group, now) : tn__replica_find_leader(replica, group);
+    view->is_served_elsewhere =
+        owner != 0 && owner != view->standing.self && has_other_server(replica, group);
+    if (!is_open) {
         return;
     }
+    view->has_replayed = tn__replica_has_replayed(here);
     read_group_status(here, now, &view->standing);
     read_log(here, now, view);
     read_brief_status(here, view);
     view->level = tn__replica_level(replica);
     view->is_level_rising = view->level < replica->levels.known &&
                             __builtin_popcount(tn__roster_members(view->roster)) == 1;
-    view->owner = tn__replica_leader(replica, group, now);
+    view->owner = owner;
 }

@@ -141,6 +141,9 @@ bool tn__etcd_awaits_vote(struct tn__service *service);
  */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new);
 
+/* The error that ends a parked call while the store is not open. TN_ETCD_ERROR_NONE: it waits. */
+enum tn__etcd_error tn__etcd_parked_error(const struct tn__etcd_call *call);
+
 /* The error with which this member refuses a new write at once. TN_ETCD_ERROR_NONE: it accepts
  * writes. */
 enum tn__etcd_error tn__etcd_write_refusal(const struct tn__service *service);

@@ -13,6 +13,11 @@
  * store opens if it has executed all of its own log. A new member must also have received the log
  * up to the slot at which it joined.
  *
+ * Until the store is open, calls are *parked*, and end with "no leader" after a while. etcd's clients
+ * do not repeat a write after that error. So while other members serve the store, a parked write
+ * gets a refusal after which they try another member. It comes at once if this member has run for
+ * an election timeout, and still loads or replays its log.
+ *
  * In a rolling restart, operators often stop the next member as soon as this one responds. So calls
  * wait a moment longer, until the member has learned when each lease was last renewed (Y8).
  *
@@ -346,14 +351,33 @@ static bool lacks_leader(const struct tn__service *service, bool is_new)
     return is_due && !tn__etcd_is_led(service);
 }
 
-/* etcd's clients repeat a read or a stream after "server stopped", but not a write. */
-static enum tn__etcd_error error_of_halt(const struct tn__etcd_call *call, bool has_no_effect)
+/* etcd's clients repeat a read or a stream after "server stopped" or "no leader", but not these. */
+static bool is_write_to_store(const struct tn__etcd_call *call)
 {
     enum tn__right right = call->route->right;
-    bool is_write =
-        (right == TN_RIGHT_WRITE || right == TN_RIGHT_ROOT_WRITE || right == TN_RIGHT_USERS) &&
-        (call->route->traits & TN_ETCD_STREAMS) == 0;
-    return is_write && has_no_effect ? TN_ETCD_ERROR_HALTED : TN_ETCD_ERROR_STOPPED;
+    return (right == TN_RIGHT_WRITE || right == TN_RIGHT_ROOT_WRITE || right == TN_RIGHT_USERS) &&
+           (call->route->traits & (TN_ETCD_NEEDS_STORE | TN_ETCD_STREAMS)) == TN_ETCD_NEEDS_STORE;
+}
+
+static enum tn__etcd_error error_of_halt(const struct tn__etcd_call *call, bool has_no_effect)
+{
+    return is_write_to_store(call) && has_no_effect ? TN_ETCD_ERROR_HALTED : TN_ETCD_ERROR_STOPPED;
+}
+
+enum tn__etcd_error tn__etcd_parked_error(const struct tn__etcd_call *call)
+{
+    const struct tn__service *service = call->service;
+    tn_assert(call->state == TN_ETCD_PARKED && !service->is_open);
+    const struct tn__group_view view = tn__etcd_view(service);
+    tn_time election_ns = service->options.election_ns;
+    bool sends_away = view.is_served_elsewhere && is_write_to_store(call);
+    bool opens_late = !view.has_replayed && service->now >= view.started_at + election_ns;
+    bool is_overdue = service->now >= call->begun_at + tn__etcd_hold(election_ns);
+    if (!(is_overdue || (sends_away && opens_late)) ||
+        TN__HOST_WITH(service, awaits_first_leader, call->begun_at)) {
+        return TN_ETCD_ERROR_NONE;
+    }
+    return sends_away ? TN_ETCD_ERROR_NOT_OPEN : TN_ETCD_ERROR_NO_LEADER;
 }
 
 /*

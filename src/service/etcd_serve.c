@@ -578,6 +578,15 @@ static enum tn__etcd_error find_first_obstacle(const struct tn__etcd_call *call)
                                                       : obstacle;
 }
 
+static void end_parking_if_due(struct tn__etcd_call *call)
+{
+    enum tn__etcd_error error =
+        call->service->is_open ? TN_ETCD_ERROR_NONE : tn__etcd_parked_error(call);
+    if (error != TN_ETCD_ERROR_NONE) {
+        tn__etcd_fail(call, error);
+    }
+}
+
 static void serve_call(struct tn__etcd_call *call)
 {
     struct tn__service *service = call->service;
@@ -593,6 +602,7 @@ static void serve_call(struct tn__etcd_call *call)
         /* It is answered. */
     } else if (needs_open_store(call) && service->member.opening != TN_ETCD_OPENING_OVER) {
         call->state = TN_ETCD_PARKED;
+        end_parking_if_due(call);
     } else {
         tn__etcd_serve_user(call);
     }
@@ -642,10 +652,8 @@ void tn__etcd_tick(struct tn__etcd_call *call)
         if (service->now >= call->begun_at + service->options.election_ns) {
             tn__etcd_unpark(call);
         }
-    } else if (call->state == TN_ETCD_PARKED &&
-               service->now >= call->begun_at + tn__etcd_hold(service->options.election_ns) &&
-               !TN__HOST_WITH(service, awaits_first_leader, call->begun_at)) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEADER);
+    } else if (call->state == TN_ETCD_PARKED) {
+        end_parking_if_due(call);
     } else {
         tn__etcd_tick_family(call);
     }

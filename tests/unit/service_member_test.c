@@ -79,6 +79,62 @@ static void a_store_that_has_halted_stays_closed(void **state)
     assert_false(world.is_open);
 }
 
+static const struct tn__etcd_put_request put_k = {.key = {(const uint8_t *)"k", 1}};
+
+static void a_store_that_loads_sends_writes_to_the_members_that_serve(void **state)
+{
+    (void)state;
+    struct client client;
+    world.view = (struct tn__group_view){.is_served_elsewhere = true};
+    call(&client, "kv/put", &put_k);
+    expect_refusal(&client, TN_ETCD_ERROR_NOT_OPEN);
+    assert_true(tn__etcd_error_refuses_write(TN_ETCD_ERROR_NOT_OPEN));
+    assert_string_equal(tn__etcd_error_cause(TN_ETCD_ERROR_NOT_OPEN), "catching_up");
+
+    call(&client, "kv/range", &own_k); /* clients repeat a read anyway */
+    assert_true(tn__etcd_is_open(&client.call));
+    pass(HOLD + TN_SECOND);
+    expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
+}
+
+static void a_write_waits_for_a_store_that_may_open_soon_or_is_the_only_one(void **state)
+{
+    (void)state;
+    const struct {
+        struct tn__group_view view;
+        bool has_just_started;
+        enum tn__etcd_error error;
+    } rows[] = {
+        {{.is_served_elsewhere = false}, false, TN_ETCD_ERROR_NO_LEADER},
+        {{.is_served_elsewhere = true}, true, TN_ETCD_ERROR_NOT_OPEN},
+        {{.is_served_elsewhere = true, .has_replayed = true}, false, TN_ETCD_ERROR_NOT_OPEN},
+    };
+    struct client client;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        world.view = rows[i].view;
+        world.view.started_at = rows[i].has_just_started ? world.stage.now : 0;
+        call(&client, "kv/put", &put_k);
+        assert_true(tn__etcd_is_open(&client.call));
+        pass(HOLD + TN_SECOND);
+        expect_refusal(&client, rows[i].error);
+    }
+}
+
+static void the_first_use_of_a_store_waits_for_it(void **state)
+{
+    (void)state;
+    struct client client;
+    world.view = (struct tn__group_view){.is_served_elsewhere = true};
+    world.is_first_use = true;
+    call(&client, "kv/put", &put_k);
+    pass(HOLD + TN_SECOND);
+    tn__service_opened(&world.service, world.stage.now);
+    end_attempt(TN_OK);
+    commit();
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+}
+
 /* ---- Fitness --------------------------------------------------------------------------------- */
 
 static bool is_sent_away(void)
@@ -686,6 +742,9 @@ int main(void)
         CLOSED(a_member_without_a_majority_answers_from_its_own_state),
         CLOSED(a_recovered_store_is_raised_before_the_first_answer),
         CLOSED(a_store_that_has_halted_stays_closed),
+        CLOSED(a_store_that_loads_sends_writes_to_the_members_that_serve),
+        CLOSED(a_write_waits_for_a_store_that_may_open_soon_or_is_the_only_one),
+        CLOSED(the_first_use_of_a_store_waits_for_it),
         OPEN(a_member_that_falls_behind_ends_the_calls_that_follow_the_store),
         OPEN(without_a_leader_only_the_calls_end_that_need_one),
         OPEN(a_new_call_that_needs_a_leader_waits_longer_for_the_first_one),

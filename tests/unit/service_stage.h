@@ -28,6 +28,7 @@ static struct {
     struct tn__group_view view; /* host_view() adds the leader, the members and the steps */
     bool is_wanted;
     bool is_open; /* the service has reported the store as open */
+    bool is_first_use;
     bool is_followed;
     bool is_busy;             /* a long command holds the store */
     struct tn__etcd_ask *ask; /* the pending proposal or read; the tests have one at a time */
@@ -62,8 +63,9 @@ static bool host_no(void *context)
 
 static bool host_awaits_first_leader(void *context, tn_time begun_at)
 {
+    (void)context;
     (void)begun_at;
-    return host_no(context);
+    return world.is_first_use;
 }
 
 static bool host_try_hold(void *context)

@@ -44,7 +44,7 @@ static void fill_view(void *context, struct tn__group_view *view)
 {
     const struct tn__etcd_store *store = context;
     const struct tn_node *node = store->node;
-    tn__replica_group_view(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
+    tn__replica_group_view(tn__node_replica_of(node), TN_STORE_GROUP,
                            &tn__node_config_of(node)->roster, tn__clock_now(), view);
     add_host_status(store, view);
 }
