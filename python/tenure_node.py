@@ -617,8 +617,8 @@ class Node:
         return not self.members()
 
     def is_ready(self) -> bool:
-        """Is this member connected to a majority, and has each group replayed its log? See
-        tn_node_is_ready() in tenure/node.h. A closed node is not ready."""
+        """Has this member a majority, has it replayed its logs, and does it vote if it is meant to?
+        See tn_node_is_ready() in tenure/node.h. A closed node is not ready."""
         try:
             return bool(self._handle.call(_library().tn_node_is_ready))
         except Error:  # the node is closed

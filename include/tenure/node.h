@@ -570,11 +570,16 @@ TN_EXPORT int tn_node_member_remove(struct tn_node *node, const char *name, uint
 TN_SIZED int tn_node_who(struct tn_node *node, const char *table, const char *name,
                          struct tn_lease_view *view);
 
-/* Return true if this member is ready to serve [any]. Use it for your program's readiness probe. A
- * ready member is connected to a majority, its restart wait is over, and each open group has
- * replayed its log: the machines have executed what was committed when the group was opened. A
- * member is not ready while it stops, or while a group is halted, stuck or damaged. After a start
- * it also waits up to 60 s for your program to open the groups that it has stored. */
+/* Return true if this member is ready [any], as /readyz and `tenure status` do. Use it for your
+ * program's readiness probe, and open your groups before you wait for it. A ready member is
+ * connected to a majority, its restart wait is over, and its machines have executed what was
+ * committed when their group was opened. It also votes, unless it is a follower, a learner that
+ * waits for an operator, or a second member that waits for a third. It does not wait for a group
+ * that moves to it, or to replay a group that is new here and has at most `window_slots` slots.
+ *
+ * A member is not ready while it stops, while a group is halted, stuck or damaged, or while its
+ * key-value store can't serve. After a start it waits up to 60 s for your program to open the
+ * groups that it has stored. */
 TN_EXPORT bool tn_node_is_ready(struct tn_node *node);
 
 enum tn_member_state {

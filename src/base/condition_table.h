@@ -14,7 +14,8 @@
  *
  *   - a bit in find_own_conditions() of replica/peers/replica_health.c, or in node/node_health.c.
  *     If its texts have figures, node/node_conditions.c supplies them;
- *   - a local condition in node/node_conditions.c, or in api/monitor/api_conditions.c.
+ *   - a local condition in replica/readiness.c, node/node_conditions.c, or
+ *     api/monitor/api_conditions.c.
  */
 #ifndef TN_BASE_CONDITION_TABLE_H
 #define TN_BASE_CONDITION_TABLE_H
@@ -62,7 +63,7 @@
                   "If a majority is lost for good, use tenure recover "                            \
                   "(docs/guides/lost_quorum.md)}",                                                 \
         .checks = TN_CHECK_MAJORITY | TN_CHECK_LINEARIZABLE_READ,                                  \
-        .fails = TN_FAILS_CLIENTS | TN_PROBE_NOT_READY,                                            \
+        .fails = TN_FAILS_CLIENTS,                                                                 \
         .alert = "TenureNoMajority")                                                               \
     /* The other members see DISK_FAULT. */                                                        \
     LOCAL(NODE_FILE, .name = "node_file",                                                          \
@@ -136,16 +137,15 @@
     REPORTED(RESTART_WAIT, 5, .name = "restart_wait",                                              \
         .message = TN_RESTART_WAIT_MESSAGE,                                                        \
         .of_member = "started a moment ago, and does not vote yet",                                \
-        .checks = TN_CHECK_RESTART_WAIT, .fails = TN_FAILS_CLIENTS | TN_PROBE_NOT_READY,           \
+        .checks = TN_CHECK_RESTART_WAIT, .fails = TN_FAILS_CLIENTS,                                \
         .effects = TN_EFFECT_ABSENT | TN_EFFECT_RESTARTING)                                        \
     /* Other members may have locks in that table, and need this member's vote. */                 \
     LOCAL(IDLE_WAIT, .name = "restart_wait_unused",                                                \
         .message = TN_RESTART_WAIT_MESSAGE,                                                        \
-        .checks = TN_CHECK_RESTART_WAIT, .fails = TN_PROBE_NOT_READY)                              \
+        .checks = TN_CHECK_RESTART_WAIT)                                                           \
     /* The same in a cluster of one. */                                                            \
     LOCAL(LONE_IDLE_WAIT, .name = "restart_wait_alone",                                            \
-        .message = TN_RESTART_WAIT_MESSAGE,                                                        \
-        .fails = TN_PROBE_NOT_READY)                                                               \
+        .message = TN_RESTART_WAIT_MESSAGE)                                                        \
     /* The observing member sets this bit itself. No report contains it. */                        \
     REPORTED(UNKNOWN, 6, .name = "unknown",                                                        \
         .of_member = "has not reported its health yet",                                            \
@@ -158,12 +158,12 @@
     REPORTED(REPLAYING, 16, .name = "replaying",                                                   \
         .message = "this member has not replayed the log of {a group} yet{}",                      \
         .of_member = "has not replayed its log yet",                                               \
-        .checks = TN_CHECK_STORE, .fails = TN_FAILS_CLIENTS | TN_PROBE_NOT_READY,                  \
+        .checks = TN_CHECK_STORE, .fails = TN_FAILS_CLIENTS,                                       \
         .effects = TN_EFFECT_ABSENT)                                                               \
     REPORTED(STOPPING, 17, .name = "stopping",                                                     \
         .message = "this member is stopping",                                                      \
         .of_member = "is stopping",                                                                \
-        .checks = TN_CHECK_NODE, .fails = TN_FAILS_CLIENTS | TN_PROBE_NOT_READY,                   \
+        .checks = TN_CHECK_NODE, .fails = TN_FAILS_CLIENTS,                                        \
         .effects = TN_EFFECT_ABSENT)                                                               \
     LOCAL(NO_LEADER, .name = "no_leader",                                                          \
         .message = "etcdserver: no leader",                                                        \
@@ -183,7 +183,7 @@
     /* Y9 */                                                                                       \
     LOCAL(UNSURE, .name = "lease_ages_unknown",                                                    \
         .message = "this member does not know yet how much time the leases of keys have left",     \
-        .checks = TN_CHECK_STORE, .fails = TN_PROBE_NOT_READY)                                     \
+        .checks = TN_CHECK_STORE)                                                                  \
     /* Only a probe tries the read. */                                                             \
     LOCAL(NO_READ, .name = "read_fails",                                                           \
         .message = "{a linearizable read has failed}",                                             \
@@ -193,6 +193,11 @@
         .message = "{this member is still a learner}",                                             \
         .remedy = "see {'tenure members'}",                                                        \
         .checks = TN_CHECK_VOTE | TN_CHECK_NON_LEARNER, .fails = TN_FAILS_CLIENTS)                 \
+    /* The member list shows this member as a voter. The store's log has LACKS_VOTE instead. */    \
+    LOCAL(LACKS_LOG_VOTE, .name = "lacks_log_vote",                                                \
+        .message = "this member does not vote in {a group} yet",                                   \
+        .remedy = "see 'tenure status --groups'",                                                  \
+        .checks = TN_CHECK_VOTE)                                                                   \
     LOCAL(NO_VOTER, .name = "no_voter", .is_normal = true,                                         \
         .message = "this member is a learner or a follower",                                       \
         .checks = TN_CHECK_NON_LEARNER)                                                            \

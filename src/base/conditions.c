@@ -130,6 +130,29 @@ uint32_t tn__conditions_with_effect(uint32_t effects)
 
 /* ---- The conditions that hold ---------------------------------------------------------------- */
 
+tn__condition_set tn__conditions_of_troubles(uint32_t troubles)
+{
+    tn__condition_set conditions = 0;
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
+        const struct tn__condition_row *row = &condition_rows[condition];
+        bool is_shown = (troubles & row->trouble) != 0 && row->message != NULL;
+        conditions |= is_shown ? tn__condition_bit(condition) : 0;
+    }
+    return conditions;
+}
+
+enum tn__condition tn__conditions_first_failing(tn__condition_set conditions, uint32_t probes,
+                                                uint32_t excluded)
+{
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
+        if ((conditions & tn__condition_bit(condition)) != 0 &&
+            tn__condition_fails(condition, probes, excluded)) {
+            return condition;
+        }
+    }
+    return TN_CONDITIONS_END;
+}
+
 void tn__conditions_note(struct tn__health_status *conditions, enum tn__condition condition,
                          const struct tn__figures *figures)
 {
@@ -146,6 +169,21 @@ void tn__conditions_note(struct tn__health_status *conditions, enum tn__conditio
     conditions->reasons[condition] = text.bytes;
     conditions->remedies[condition] = remedy_at < text.length ? text.bytes + remedy_at : NULL;
     conditions->texts_length += text.length + 1;
+}
+
+tn__condition_set tn__conditions_noted(const struct tn__health_status *conditions)
+{
+    tn__condition_set noted = 0;
+    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
+        noted |= conditions->reasons[condition] != NULL ? tn__condition_bit(condition) : 0;
+    }
+    return noted;
+}
+
+const char *tn__conditions_not_ready(const struct tn__health_status *conditions)
+{
+    enum tn__condition why = tn__why_not_ready(tn__conditions_noted(conditions));
+    return why != TN_CONDITIONS_END ? conditions->reasons[why] : NULL;
 }
 
 enum tn__verdict tn__conditions_verdict(const struct tn__health_status *conditions)

@@ -54,15 +54,14 @@ enum tn__probe {
     TN_PROBE_HEALTH = 1 << 14,
     TN_PROBE_OWN_HEALTH = 1 << 15, /* /health?serializable=true */
     TN_PROBE_GRPC = 1 << 16,
-    TN_PROBE_ERRORS = 1 << 17,    /* the list `errors` of maintenance/status */
-    TN_PROBE_NOT_READY = 1 << 18, /* the field `not_ready` of /v1/status */
+    TN_PROBE_ERRORS = 1 << 17, /* the list `errors` of maintenance/status */
     TN_PROBE_READYZ = TN_CHECK_NON_LEARNER - 1,
     TN_PROBE_CHECKS = TN_ALARM_CORRUPT - 1,
 
     /* Sets that many conditions fail. */
     TN_FAILS_READS = TN_CHECK_SERIALIZABLE_READ | TN_CHECK_LINEARIZABLE_READ,
     TN_FAILS_CLIENTS = TN_PROBE_HEALTH | TN_PROBE_GRPC,
-    TN_FAILS_MEMBER = TN_FAILS_CLIENTS | TN_PROBE_ERRORS | TN_PROBE_NOT_READY,
+    TN_FAILS_MEMBER = TN_FAILS_CLIENTS | TN_PROBE_ERRORS,
     TN_FAILS_ITSELF = TN_FAILS_MEMBER | TN_PROBE_OWN_HEALTH,
 };
 
@@ -141,6 +140,29 @@ uint32_t tn__conditions_with_effect(uint32_t effects);
 
 /* ---- The conditions that hold ---------------------------------------------------------------- */
 
+/* A bit for each enum tn__condition. */
+typedef uint64_t tn__condition_set;
+_Static_assert(TN_CONDITIONS_END <= 64, "each condition has a bit in a tn__condition_set");
+
+static inline tn__condition_set tn__condition_bit(enum tn__condition condition)
+{
+    return (tn__condition_set)1 << condition;
+}
+
+/* The conditions that a member shows for a set of reported ones (TN_TROUBLE_x). */
+tn__condition_set tn__conditions_of_troubles(uint32_t troubles);
+
+/* The most serious of `conditions` for which tn__condition_fails(); TN_CONDITIONS_END: none. */
+enum tn__condition tn__conditions_first_failing(tn__condition_set conditions, uint32_t probes,
+                                                uint32_t excluded);
+
+/* The definition of "ready" (replica/readiness.h). Returns why a member with these conditions is
+ * not ready; TN_CONDITIONS_END: it is ready. */
+static inline enum tn__condition tn__why_not_ready(tn__condition_set conditions)
+{
+    return tn__conditions_first_failing(conditions, TN_PROBE_READYZ, 0);
+}
+
 /* Starts zeroed. It points into itself, so do not copy it. */
 struct tn__health_status {
     const char *reasons[TN_CONDITIONS_END];  /* message and remedy; NULL: it does not hold */
@@ -152,6 +174,11 @@ struct tn__health_status {
 /* Record that a condition holds. `figures` may be NULL. */
 void tn__conditions_note(struct tn__health_status *conditions, enum tn__condition condition,
                          const struct tn__figures *figures);
+
+tn__condition_set tn__conditions_noted(const struct tn__health_status *conditions);
+
+/* The reason of tn__why_not_ready(), with its remedy; NULL: the member is ready. */
+const char *tn__conditions_not_ready(const struct tn__health_status *conditions);
 
 /* The member's overall health: the highest severity among the conditions that hold. */
 enum tn__verdict tn__conditions_verdict(const struct tn__health_status *conditions);

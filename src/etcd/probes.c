@@ -19,14 +19,13 @@ const char *tn__probe_name(uint32_t probe)
 const char *tn__probe_fault(const struct tn__health_status *conditions, uint32_t probes,
                             uint32_t excluded)
 {
-    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
-        const char *reason = conditions->reasons[condition];
-        if (reason != NULL && tn__condition_fails(condition, probes, excluded)) {
-            const char *of_etcd = tn__condition_row(condition)->etcd_reason;
-            return of_etcd != NULL ? of_etcd : reason;
-        }
+    enum tn__condition condition =
+        tn__conditions_first_failing(tn__conditions_noted(conditions), probes, excluded);
+    if (condition == TN_CONDITIONS_END) {
+        return NULL;
     }
-    return NULL;
+    const char *of_etcd = tn__condition_row(condition)->etcd_reason;
+    return of_etcd != NULL ? of_etcd : conditions->reasons[condition];
 }
 
 void tn__probe_list(const struct tn__health_status *conditions, uint32_t checks, uint32_t excluded,

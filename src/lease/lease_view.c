@@ -184,6 +184,11 @@ void tn__own_lease_status(const struct tn_lease *lease, tn_time now, struct tn_l
     }
 }
 
+uint32_t tn__lease_tables_count(const struct tn_lease *lease)
+{
+    return lease->tables_count;
+}
+
 tn_time tn__lease_restart_wait_end(const struct tn_lease *lease, uint32_t table)
 {
     tn_assert(table < lease->tables_count);

@@ -23,6 +23,8 @@ bool tn__lease_would_return(const struct tn_lease *lease, const struct tn_reques
  * then. Returns false if no request is needed, because the node has given the name up already. */
 bool tn__lease_keep_deadline(const struct tn_lease *lease, tn_time now, struct tn_request *release);
 
+uint32_t tn__lease_tables_count(const struct tn_lease *lease);
+
 /* A4: when this node begins to vote in a table. */
 tn_time tn__lease_restart_wait_end(const struct tn_lease *lease, uint32_t table);
 

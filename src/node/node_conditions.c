@@ -15,6 +15,7 @@
 #include "replica/apply/replica_replay.h"
 #include "replica/members/replica_copies.h"
 #include "replica/peers/replica_health.h"
+#include "replica/readiness.h"
 #include "replica/replica_give_way.h"
 
 /* Free space may cross a threshold many times a minute. */
@@ -48,7 +49,12 @@ static void note_cause(struct tn__health_status *conditions, enum tn__condition 
     }
 }
 
-/* ---- This member's reported conditions ------------------------------------------------------- */
+static bool has(tn__condition_set conditions, enum tn__condition condition)
+{
+    return (conditions & tn__condition_bit(condition)) != 0;
+}
+
+/* ---- This member's own conditions ------------------------------------------------------------ */
 
 static void note_stuck(const struct tn__replica *replica, struct tn__health_status *conditions)
 {
@@ -117,15 +123,12 @@ static struct shortage find_shortage(const struct tn_node *node, uint32_t own)
     return shortage;
 }
 
-/* A full member with a full disk serves until its WAL has no room. A witness exists to store what
- * may come, so it fails at once. DISK_LOW also holds while the disk is full. */
-static void note_space(const struct tn_node *node, uint32_t own,
+/* `fails`: DISK_FULL holds. DISK_LOW also holds while the disk is full. */
+static void note_space(const struct tn_node *node, uint32_t own, bool fails,
                        struct tn__health_status *conditions)
 {
     const struct tn__free_space *space = &node->replica->health.space;
     bool is_full = space->condition == TN_TROUBLE_DISK_FULL;
-    bool fails = tn__replica_waits_for_space(node->replica) ||
-                 ((own & TN_TROUBLE_DISK_FULL) != 0 && node->config.is_witness);
     if (is_full || space->condition == TN_TROUBLE_DISK_LOW) {
         const struct shortage shortage = find_shortage(node, own);
         tn__conditions_note(conditions, TN_CONDITION_DISK_LOW,
@@ -144,13 +147,29 @@ static void note_space(const struct tn_node *node, uint32_t own,
     }
 }
 
-/* First note the conditions that have figures. Each other one gets the plain words of its row. */
-static void note_reported(const struct tn_node *node, struct tn__health_status *conditions)
+static void note_votes(const struct tn_node *node, tn__condition_set found,
+                       struct tn__health_status *conditions)
 {
+    if (has(found, TN_CONDITION_LACKS_VOTE) && !has(found, TN_CONDITION_NO_VOTER)) {
+        tn__conditions_note(
+            conditions, TN_CONDITION_LACKS_VOTE,
+            TN_FIGURES("this node does not vote on the store's log", "'tenure status --groups'"));
+    }
+    if (has(found, TN_CONDITION_LACKS_LOG_VOTE)) {
+        uint32_t group = tn__replica_group_without_vote(node->replica) & TN_GROUP_ID_MAX;
+        note_cause(conditions, TN_CONDITION_LACKS_LOG_VOTE, tn__group_name(group).text);
+    }
+}
+
+/* First note the conditions that have figures. Each other one gets the plain words of its row. */
+static void note_own(const struct tn_node *node, tn_time now, struct tn__health_status *conditions)
+{
+    tn__condition_set found = tn__replica_conditions(node->replica, now);
     uint32_t own = tn__replica_troubles(node->replica, node->config.self);
     note_cause(conditions, TN_CONDITION_HALTED, tn__node_halt_fault(node));
     note_cause(conditions, TN_CONDITION_DISK_FAULT, tn__node_disk_fault(node));
-    note_space(node, own, conditions);
+    note_space(node, own, has(found, TN_CONDITION_DISK_FULL), conditions);
+    note_votes(node, found, conditions);
     note_stuck(node->replica, conditions);
     tn__node_note_difference(node, conditions);
     if ((own & TN_TROUBLE_REPLAYING) != 0) {
@@ -160,13 +179,10 @@ static void note_reported(const struct tn_node *node, struct tn__health_status *
         note_cause(conditions, TN_CONDITION_BAD_LINK,
                    names_of(node, tn__replica_bad_links(node->replica), ", ").text);
     }
-    /* A member reports these in more states than it shows them in: see their rows. */
-    own &= ~(uint32_t)(TN_TROUBLE_HALTED | TN_TROUBLE_DISK_FAULT | TN_TROUBLE_DISK_FULL |
-                       TN_TROUBLE_RESTART_WAIT);
+    /* The replica learns of a stop only in the loop's next iteration. */
+    found |= atomic_load(&node->stop_wanted) ? tn__condition_bit(TN_CONDITION_STOPPING) : 0;
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
-        const struct tn__condition_row *row = tn__condition_row(condition);
-        if ((own & row->trouble) != 0 && row->message != NULL &&
-            conditions->reasons[condition] == NULL) {
+        if (has(found, condition) && conditions->reasons[condition] == NULL) {
             tn__conditions_note(conditions, condition, NULL);
         }
     }
@@ -207,7 +223,7 @@ const char *tn__node_note_short_lease(const struct tn_node *node, uint32_t table
 void tn__node_log_conditions(const struct tn_node *node, struct tn__condition_log *log)
 {
     struct tn__health_status conditions = {0};
-    note_reported(node, &conditions);
+    note_own(node, node->now, &conditions);
     (void)tn__node_note_short_lease(node, UINT32_MAX, &conditions);
     for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END; condition++) {
         const struct tn__condition_row *row = tn__condition_row(condition);
@@ -307,8 +323,6 @@ static void note_copies(const struct tn_node *node, struct tn__health_status *co
 void tn__node_conditions(const struct tn_node *node, tn_time now,
                          struct tn__health_status *conditions)
 {
-    struct tn_lease_status lease;
-    tn_lease_status(node->lease, now, &lease);
     note_cause(conditions, TN_CONDITION_FAILED, node->failure.reason);
     if (node->greeting.removed) {
         tn__conditions_note(conditions, TN_CONDITION_OUT_OF_DATE,
@@ -316,16 +330,13 @@ void tn__node_conditions(const struct tn_node *node, tn_time now,
     } else if (node->greeting.out_of_date) {
         tn__conditions_note(conditions, TN_CONDITION_OUT_OF_DATE, NULL);
     }
-    if (lease.ceiling_failed != 0) {
-        tn__conditions_note(conditions, TN_CONDITION_NODE_FILE, NULL);
-    }
-    note_reported(node, conditions);
+    (void)tn__node_note_no_majority(node, conditions);
+    note_own(node, now, conditions);
     if (conditions->reasons[TN_CONDITION_DISK_FULL] != NULL) {
         conditions->reasons[TN_CONDITION_DISK_LOW] = NULL;
     }
     (void)tn__node_note_short_lease(node, UINT32_MAX, conditions);
     note_members(node, conditions);
-    (void)tn__node_note_no_majority(node, conditions);
     note_copies(node, conditions);
     note_cause(conditions, TN_CONDITION_OTHER_CLUSTER, tn__node_other_cluster(node, now));
     uint32_t store_key = tn__node_group_key(node, TN_STORE_GROUP);

@@ -7,8 +7,8 @@
 
 #include "base/conditions.h"
 
-/* Note the conditions that hold, with their figures. The restart wait is left to the caller, which
- * knows the lease tables that clients use. */
+/* Note the conditions that hold, with their figures: those of replica/readiness.h, and those that
+ * only the runtime detects. A query (node_calls.c) may call this, too. */
 void tn__node_conditions(const struct tn_node *node, tn_time now,
                          struct tn__health_status *conditions);
 

@@ -16,6 +16,7 @@
 #include <tenure/group.h>
 #include <tenure/node.h>
 
+#include "base/conditions.h"
 #include "base/group_keys.h"
 #include "net/listener.h"
 #include "node/group/node_opener.h"
@@ -77,6 +78,8 @@ struct tn__node_front {
     enum tn__rbac (*rbac)(void *context);
     /* The revision of the key-value store; 0: it is not open. */
     uint64_t (*revision)(void *context);
+    /* The health conditions of the key-value store. It takes no lock, so a query may call it. */
+    tn__condition_set (*store_conditions)(void *context);
     /* The port that clients connect to. */
     uint16_t (*port)(void *context);
     /* Reload the client API's permissions file. Runs on a thread of the embedding program, not on

@@ -9,8 +9,8 @@
 #include "base/assert.h"
 #include "lease/lease_times.h"
 #include "node/node_addresses.h"
+#include "node/node_conditions.h"
 #include "os/clock.h"
-#include "replica/peers/replica_health.h"
 
 struct who_call {
     uint32_t table;
@@ -88,15 +88,19 @@ int tn__own_node_status(struct tn_node *node, struct tn_node_status *status)
     return tn__node_query(node, status_on_loop, status);
 }
 
-static int check_ready(struct tn_node *node, void *is_ready)
+static int readiness_on_loop(struct tn_node *node, void *why)
 {
-    *(bool *)is_ready = !atomic_load(&node->stop_wanted) && !node->greeting.removed &&
-                        !node->greeting.out_of_date && tn__replica_is_ready(node->replica);
+    struct tn__health_status conditions = {0};
+    const struct tn__node_front *front = &node->front;
+    tn__node_conditions(node, tn__clock_now(), &conditions);
+    tn__condition_set of_store =
+        front->context != NULL ? front->store_conditions(front->context) : 0;
+    *(enum tn__condition *)why = tn__why_not_ready(tn__conditions_noted(&conditions) | of_store);
     return TN_OK;
 }
 
 bool tn_node_is_ready(struct tn_node *node)
 {
-    bool is_ready = false;
-    return tn__node_query(node, check_ready, &is_ready) == TN_OK && is_ready;
+    enum tn__condition why;
+    return tn__node_query(node, readiness_on_loop, &why) == TN_OK && why == TN_CONDITIONS_END;
 }

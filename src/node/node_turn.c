@@ -256,6 +256,7 @@ int tn__node_replica_open(struct tn_node *node)
                   .open_cluster_log = tn__node_members_want_log,
                   .open_witnessed = tn__node_witness_open,
                   .position_failed = tn__node_witness_failed,
+                  .has_store = config->store,
                   .calling = tn__node_members_calling,
                   .lists = node->greeting.listed,
                   .levels = tn__node_level_change,

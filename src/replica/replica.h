@@ -96,6 +96,7 @@
  * says so. */
 struct tn__replica_world {
     void *context;
+    bool has_store; /* this member has a key-value store, and opens TN_STORE_GROUP by itself */
     tn__frames_send *send;
     /* Make the record durable; then give WRITTEN or WRITE_FAILED with its number. */
     void (*write_node_file)(void *context, const struct tn_record *record);
@@ -490,10 +491,6 @@ tn_member_set tn__replica_may_stop(const struct tn__replica *replica);
 
 /* Is a majority of the voters connected? */
 bool tn__replica_has_quorum(const struct tn__replica *replica);
-
-/* Does this member vote in the group, if it is to? A follower and a held learner do not.
- * Where one member votes alone, the next one waits for a third one, unless it is wanted. */
-bool tn__replica_takes_part(const struct tn__replica *replica, uint32_t group);
 
 /* Which members this node sees. */
 struct tn__members_view tn__replica_view(const struct tn__replica *replica);

@@ -254,7 +254,8 @@ class Cluster:
         if status != 0:
             return False
         node = last_object(out)["nodes"][0]
-        return "not_ready" not in node and all(
+        # A lone member is ready before its restart wait ends, but grants no lock yet.
+        return "not_ready" not in node and node["restart_wait_ms"] == 0 and all(
             m["self"] or m["connected"] for m in node["members"])
 
     def owner(self, name, among=None):

@@ -1,5 +1,6 @@
 /* A member counts for MAY STOP, and is ready, only when it has replayed its log (replica_replay.h).
- * The members are a, b and c, and b is the one that restarts. */
+ * A new one must also open its groups, and vote (readiness.h). The members are a, b and c. b is the
+ * one that restarts, and d joins. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +12,7 @@
 #include <tenure/error.h>
 
 #include "replica/apply/replica_replay.h"
+#include "replica/members/replica_seen.h"
 #include "replica/peers/replica_health.h"
 #include "support/cluster_story.h"
 
@@ -33,6 +35,11 @@ static tn_time plan_job(void *context, uint32_t process, enum tn__world_job job,
 static struct tn__replica *replica_of(uint32_t process)
 {
     return story.world->processes[process].replica;
+}
+
+static bool is_ready(uint32_t process)
+{
+    return tn__world_is_ready(story.world, process);
 }
 
 static void propose(void)
@@ -104,7 +111,7 @@ static void expect_replay(bool is_overloaded)
     for (uint32_t after = 0; after < 2 * TN_SECOND / STORY_STEP_NS; steps++) {
         assert_true(steps < STORY_PATIENCE_NS / STORY_STEP_NS);
         if (executed_at_b() < end) {
-            assert_false(tn__replica_is_ready(replica_of(B)));
+            assert_false(is_ready(B));
             expect_a_may_stop(false);
         } else {
             after++;
@@ -115,7 +122,7 @@ static void expect_replay(bool is_overloaded)
         story_pass(&story, STORY_STEP_NS);
     }
     assert_true(steps >= VALUES * EXECUTION_NS / STORY_STEP_NS);
-    assert_true(tn__replica_is_ready(replica_of(B)));
+    assert_true(is_ready(B));
     expect_a_may_stop(true);
 }
 
@@ -166,7 +173,7 @@ static void Z5_a_member_outside_the_group_knows_of_the_replay(void **state)
     memcpy(story.world->options.founders[0], "a,b,c", sizeof("a,b,c"));
     start(5);
     expect_replay_after_restart(false);
-    assert_true(tn__replica_is_ready(replica_of(D)));
+    assert_true(is_ready(D));
     story_end(&story);
 }
 
@@ -178,7 +185,7 @@ static void Z5_a_witness_is_no_substitute_for_the_replay(void **state)
     assert_int_equal(story_join_witness(&story, "c"), C);
     story_await_voters(&story, 3);
     expect_replay_after_restart(false);
-    assert_true(tn__replica_is_ready(replica_of(C)));
+    assert_true(is_ready(C));
     story_end(&story);
 }
 
@@ -189,7 +196,7 @@ static void Z5_a_group_that_is_opened_again_is_replayed(void **state)
     start(3);
     assert_true(tn__world_close_group(story.world, B, 0));
     write_values();
-    assert_true(tn__replica_is_ready(replica_of(B)));
+    assert_true(is_ready(B));
     is_slow = true;
     assert_true(tn__world_settle_group(story.world, B, 0, false));
     expect_replay(false);
@@ -207,12 +214,12 @@ static void a_program_gets_a_minute_to_open_its_groups(void **state)
     start_b();
     story_pass(&story, 55 * TN_SECOND);
     assert_null(tn__world_here(story.world, B, 0));
-    assert_false(tn__replica_is_ready(replica_of(B)));
+    assert_false(is_ready(B));
     story_pass(&story, 10 * TN_SECOND);
-    assert_true(tn__replica_is_ready(replica_of(B)));
+    assert_true(is_ready(B));
     expect_a_may_stop(false);
     replica_of(B)->health.of_world = TN_TROUBLE_REPLAYING; /* it loads the checkpoint */
-    assert_false(tn__replica_is_ready(replica_of(B)));
+    assert_false(is_ready(B));
     story_end(&story);
 }
 
@@ -226,7 +233,7 @@ static void the_founding_of_a_group_is_no_replay(void **state)
         assert_false(tn__replica_is_replaying(replica_of(B)));
         story_pass(&story, STORY_STEP_NS);
     }
-    assert_true(tn__replica_is_ready(replica_of(B)));
+    assert_true(is_ready(B));
     story_end(&story);
 }
 
@@ -258,7 +265,100 @@ static void Z5_a_member_that_has_begun_to_stop_does_not_count(void **state)
     tn__replica_flush(replica_of(B));
     story_pass(&story, STORY_STEP_NS);
     expect_a_may_stop(false);
-    assert_false(tn__replica_is_ready(replica_of(B)));
+    assert_false(is_ready(B));
+    story_end(&story);
+}
+
+/* ---- New members ----------------------------------------------------------------------------- */
+
+static bool is_voter(uint32_t process)
+{
+    return (story_roster(&story)->voters >> process & 1U) != 0;
+}
+
+static bool votes_in_log(uint32_t process, uint32_t group)
+{
+    return (tn__world_log_status(story.world, process, group).voters >> process & 1U) != 0;
+}
+
+static void G3_a_new_member_is_ready_only_when_it_votes_in_each_log(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    write_values();
+    assert_int_equal(story_join(&story, "d"), D);
+    for (tn_time end = story.world->now + STORY_PATIENCE_NS; !is_ready(D);) {
+        assert_true(story.world->now < end);
+        tn__world_run(story.world, story.world->now + 200 * TN_MICROSECOND);
+        tn__world_keep_connections(story.world);
+    }
+    assert_true(votes_in_log(D, 0) && votes_in_log(D, STORY_CLUSTER_GROUP));
+    story_end(&story);
+}
+
+static void join_without_group(void)
+{
+    assert_int_equal(story_join(&story, "d"), D);
+    tn__world_crash(story.world, D, TN_SIM_DISK_PROCESS_ONLY, 0);
+    story.world->processes[D].late_groups = 1;
+    assert_int_equal(tn__world_start(story.world, D), TN_OK);
+    story_pass(&story, 20 * TN_SECOND);
+    assert_null(tn__world_here(story.world, D, 0));
+}
+
+static void expect_closed_at_d(uint32_t process)
+{
+    struct tn__seen seen;
+    tn__replica_see(replica_of(process), &seen);
+    const struct tn__obstacle why = tn__plan_member_status(&seen, D);
+    tn__replica_free_seen(replica_of(process), &seen);
+    assert_int_equal(why.kind, TN_OBSTACLE_CLOSED);
+    assert_int_equal(why.group, 0);
+    assert_int_equal(why.member, story.world->processes[D].id);
+}
+
+static void G3_a_new_member_gets_no_vote_before_it_has_opened_its_groups(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    write_values();
+    join_without_group();
+    assert_false(is_voter(D) || is_ready(D));
+    expect_closed_at_d(A);
+    expect_closed_at_d(D);
+    assert_true(tn__world_settle_group(story.world, D, 0, false));
+    story_await_voters(&story, 4);
+    story_end(&story);
+}
+
+static void G3_a_group_that_most_voters_have_closed_blocks_no_vote(void **state)
+{
+    (void)state;
+    make(3);
+    start(3);
+    write_values();
+    assert_true(tn__world_close_group(story.world, C, 0));
+    join_without_group();
+    assert_false(is_voter(D));
+    assert_true(tn__world_close_group(story.world, B, 0));
+    assert_true(tn__world_close_group(story.world, A, 0));
+    story_pass(&story, 20 * TN_SECOND);
+    assert_int_not_equal(tn__world_roster(story.world, D)->ready & 1U << D, 0);
+    story_end(&story);
+}
+
+static void G3_a_group_on_other_members_blocks_no_vote(void **state)
+{
+    (void)state;
+    make(3);
+    story.world->options.moves_groups = true;
+    memcpy(story.world->options.founders[0], "a,b,c", sizeof("a,b,c"));
+    start(3);
+    write_values();
+    join_without_group();
+    assert_true(is_voter(D) && is_ready(D));
     story_end(&story);
 }
 
@@ -275,6 +375,10 @@ int main(void)
         cmocka_unit_test(the_founding_of_a_group_is_no_replay),
         cmocka_unit_test(Z5_an_older_program_gets_a_condition_that_it_knows),
         cmocka_unit_test(Z5_a_member_that_has_begun_to_stop_does_not_count),
+        cmocka_unit_test(G3_a_new_member_is_ready_only_when_it_votes_in_each_log),
+        cmocka_unit_test(G3_a_new_member_gets_no_vote_before_it_has_opened_its_groups),
+        cmocka_unit_test(G3_a_group_that_most_voters_have_closed_blocks_no_vote),
+        cmocka_unit_test(G3_a_group_on_other_members_blocks_no_vote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -197,8 +197,8 @@ static void troubleshooting_has_each_condition(void **state)
 static void write_probes(enum tn__condition condition, struct tn__text *line)
 {
     static const uint32_t columns[] = {
-        TN_PROBE_LIVEZ, TN_PROBE_READYZ, TN_PROBE_HEALTH,    TN_PROBE_OWN_HEALTH,
-        TN_PROBE_GRPC,  TN_PROBE_ERRORS, TN_PROBE_NOT_READY,
+        TN_PROBE_LIVEZ,      TN_PROBE_READYZ, TN_PROBE_HEALTH,
+        TN_PROBE_OWN_HEALTH, TN_PROBE_GRPC,   TN_PROBE_ERRORS,
     };
     struct tn__health_status conditions = {0};
     conditions.reasons[condition] = "why";

@@ -7,7 +7,6 @@
 #include "api/port/audit_file.h"
 #include "api/v3/etcd_form.h"
 #include "base/numbers.h"
-#include "lease/lease_view.h"
 #include "node/node_conditions.h"
 #include "os/clock.h"
 
@@ -21,54 +20,10 @@ static void note(struct tn__health_status *conditions, enum tn__condition condit
     }
 }
 
-/* After a restart, this node must wait before it votes on who gets a lock. Each lease table (a
- * class of locks) has its own wait. Report each wait that has not ended. A wait fails /health and
- * the gRPC health check only if its table is in use. These tables count as in use: the last one,
- * which holds the lease of the key-value store's leader; each table in which this node knows a
- * lock; and all tables if the node has no key-value store, and so serves only locks. */
-static void gather_waits(const struct tn__api *api, tn_time now,
-                         struct tn__health_status *conditions)
-{
-    const struct tn_node *node = api->node;
-    struct tn_lease_status lease;
-    tn_lease_status(tn__node_leases_of(node), now, &lease);
-    uint32_t count = tn__node_config_of(node)->lease.tables_count;
-    enum tn__condition idle = tn__replica_is_alone(tn__node_replica_of(node))
-                                  ? TN_CONDITION_LONE_IDLE_WAIT
-                                  : TN_CONDITION_IDLE_WAIT;
-    for (uint32_t i = 0; i < count; i++) {
-        bool has_store = api->store != NULL || tn__node_config_of(node)->is_witness;
-        bool is_used = !has_store || i + 1 == count || lease.table_names[i] > 0;
-        note(conditions, is_used ? TN_CONDITION_RESTART_WAIT : idle,
-             now < tn__lease_restart_wait_end(tn__node_leases_of(node), i));
-    }
-}
-
-/* In a rolling restart, operators stop the next member when this one is ready. So a member that is
- * meant to vote is ready only when the member list shows it as a voter. If the store is in use, the
- * member must also be able to vote on the store's log. That log has its own set of voters, and this
- * member's copy of it may be damaged or behind. */
-static void gather_vote(const struct tn__api *api, struct tn__health_status *conditions)
-{
-    const struct tn_node *node = api->node;
-    const struct tn__roster *roster = &tn__node_config_of(node)->roster;
-    bool is_voter = tn__roster_part(roster, tn__node_config_of(node)->self) == TN_PART_VOTER;
-    struct tn_group_status group = {0};
-    (void)tn__node_groups_look(node, TN_STORE_GROUP, &group, 1);
-    bool takes_part =
-        tn__replica_takes_part(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP));
-    note(conditions, TN_CONDITION_NO_VOTER, !is_voter);
-    note(conditions, TN_CONDITION_LACKS_VOTE, !takes_part && !is_voter);
-    if (!takes_part && is_voter && group.log.committed > 0) {
-        tn__conditions_note(
-            conditions, TN_CONDITION_LACKS_VOTE,
-            TN_FIGURES("this node does not vote on the store's log", "'tenure status --groups'"));
-    }
-}
-
 /* ---- The key-value store --------------------------------------------------------------------- */
 
-bool tn__api_watch_commits(struct tn__api *api, tn_time now)
+/* Update the watch of the store's commits. Returns true if they have stalled. */
+static bool watch_commits(struct tn__api *api, tn_time now)
 {
     struct tn_group_status group = {0};
     (void)tn__node_groups_look(api->node, TN_STORE_GROUP, &group, 1);
@@ -144,8 +99,9 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__health_sta
     tn__etcd_lock(&store->service);
     tn__kv_status(store->kv, &status);
     tn__etcd_unlock(&store->service);
-    bool is_new =
-        conditions->reasons[TN_CONDITION_NO_VOTER] != NULL && atomic_load(&store->is_wanted);
+    const struct tn__node_config *config = tn__node_config_of(api->node);
+    bool is_new = tn__roster_part(&config->roster, config->self) != TN_PART_VOTER &&
+                  atomic_load(&store->is_wanted);
     note(conditions, TN_CONDITION_CORRUPT, status.corrupt);
     if (status.no_space) {
         tn__api_note_full_store(&store->service, conditions);
@@ -159,12 +115,19 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__health_sta
     note(conditions,
          tn__api_has_had_leader(api) ? TN_CONDITION_NO_LEADER : TN_CONDITION_NO_LEADER_YET,
          !tn__etcd_is_led(&store->service));
-    if (tn__api_watch_commits(api, now)) {
+    if (watch_commits(api, now)) {
         note_no_commits(conditions);
     }
     note_timeouts(&store->service.timeouts, now, conditions);
     note(conditions, TN_CONDITION_UNSURE,
          status.leases_count > 0 && !tn__service_is_sure(&store->service));
+}
+
+tn__condition_set tn__api_store_conditions(struct tn__api *api)
+{
+    struct tn__health_status conditions = {0};
+    gather_store(api, tn__clock_now(), &conditions);
+    return tn__conditions_noted(&conditions);
 }
 
 /* ---- All conditions -------------------------------------------------------------------------- */
@@ -179,8 +142,6 @@ void tn__api_conditions(struct tn__api *api, struct tn__health_status *condition
     }
     tn_time now = tn__clock_now();
     tn__node_conditions(api->node, now, conditions);
-    gather_waits(api, now, conditions);
-    gather_vote(api, conditions);
     note(conditions, TN_CONDITION_AUDIT_LOG, tn__audit_file_status(api->audit).is_losing);
     if (api->store != NULL) {
         gather_store(api, now, conditions);

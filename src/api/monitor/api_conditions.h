@@ -21,8 +21,8 @@ void tn__api_note_full_store(struct tn__service *service, struct tn__health_stat
 /* Build the field `health` of the response to /v1/status. */
 struct json_t *tn__api_json_health(const struct tn__health_status *conditions);
 
-/* Update the watch of the store's commits. Returns true if they have stalled. */
-bool tn__api_watch_commits(struct tn__api *api, tn_time now);
+/* Find only the conditions of the key-value store, which this node must have. */
+tn__condition_set tn__api_store_conditions(struct tn__api *api);
 
 /* Is the key-value store open, and has its first leader been elected? */
 bool tn__api_has_had_leader(const struct tn__api *api);

@@ -222,10 +222,9 @@ void tn__api_probes_look(struct tn__api *api, tn_time now)
         return;
     }
     api->probes.look_at = now + LOOK_NS;
+    api->probes.store_conditions = tn__api_store_conditions(api);
     if (api->probes.announces) {
         announce_if_serving(api);
-    } else {
-        (void)tn__api_watch_commits(api, tn__clock_now());
     }
 }
 

@@ -15,9 +15,10 @@ struct tn__api_call;
 struct tn__http_target;
 
 struct tn__api_probes {
-    struct tn__commit_watch commits; /* detects that the store's commits have stalled */
-    tn_time look_at;                 /* earliest time of the next tn__api_probes_look() poll */
-    bool announces;                  /* etcd's "ready" log lines are still to be written */
+    struct tn__commit_watch commits;    /* detects that the store's commits have stalled */
+    tn_time look_at;                    /* earliest time of the next tn__api_probes_look() poll */
+    tn__condition_set store_conditions; /* at the last poll, for tn_node_is_ready() */
+    bool announces;                     /* etcd's "ready" log lines are still to be written */
 };
 
 /* Is the request for /health, /livez or /readyz, or for a single check below the last two? */
@@ -25,8 +26,8 @@ bool tn__api_is_probe(const struct tn__http_target *target);
 /* Serve a request for a health endpoint (see tn__api_is_probe()). */
 void tn__api_probe(struct tn__api_call *call);
 
-/* Poll the store's health at the end of an event loop iteration, to detect stalled commits. No
- * timer is needed, because renewals of the leader lease wake the loop regularly. */
+/* Poll the store's health at the end of an event loop iteration, to detect stalled commits and to
+ * update `store_conditions`. No timer is needed, because health reports wake the loop regularly. */
 void tn__api_probes_look(struct tn__api *api, tn_time now);
 
 /*

@@ -287,6 +287,11 @@ static uint64_t front_revision(void *context)
     return (uint64_t)status.revision;
 }
 
+static tn__condition_set front_store_conditions(void *context)
+{
+    return ((const struct tn__api *)context)->probes.store_conditions;
+}
+
 static enum tn__calling front_calling(void *context)
 {
     struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
@@ -299,6 +304,7 @@ static int open_store(struct tn__api *api)
         return 0;
     }
     api->store = tn__etcd_store_new(api);
+    api->probes.store_conditions = tn__condition_bit(TN_CONDITION_CATCHING_UP); /* until a poll */
     return api->store != NULL ? 0 : tn__file_posix_error(errno);
 }
 
@@ -411,6 +417,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .rbac = front_rbac,
         .calling = front_calling,
         .revision = front_revision,
+        .store_conditions = front_store_conditions,
         .port = front_port,
         .reload = tn__api_permissions_reload,
         .reopen = front_reopen,

@@ -270,7 +270,7 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     struct tn__obstacle of_stops[TN_MEMBERS_MAX];
     tn__api_conditions(api, &conditions);
     tn__api_gather_changes(api->node, &changes, &conditions);
-    const char *fault = tn__probe_fault(&conditions, TN_PROBE_NOT_READY, 0);
+    const char *fault = tn__conditions_not_ready(&conditions);
     if (fault != NULL) {
         json_object_set_new(body, "not_ready", json_string(fault));
     }
@@ -381,7 +381,7 @@ void tn__api_page(struct tn__api_call *call)
     struct tn__text text;
     struct tn__health_status conditions;
     tn__api_conditions(call->api, &conditions);
-    const char *fault = tn__probe_fault(&conditions, TN_PROBE_NOT_READY, 0);
+    const char *fault = tn__conditions_not_ready(&conditions);
     (void)tn__plain_escape(status->cluster, strlen(status->cluster), cluster, sizeof(cluster));
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__text_add(&text,

@@ -57,23 +57,6 @@ bool tn__replica_has_quorum(const struct tn__replica *replica)
     return tn__quorum_reached(view.connected & voters, voters);
 }
 
-bool tn__replica_takes_part(const struct tn__replica *replica, uint32_t group)
-{
-    const struct tn__roster *roster = &replica->members.roster;
-    const struct tn__replica_group *here = tn__replica_here(replica, group);
-    tn_member_set self = tn__member_bit(replica->frames.options.self);
-    bool is_one_voter = (roster->voters & (roster->voters - 1)) == 0;
-    struct tn_log_status status = {0};
-    if (here != NULL) {
-        tn_log_status(here->log, replica->now, &status);
-    }
-    bool is_listed = tn__roster_part(roster, replica->frames.options.self) == TN_PART_VOTER;
-    bool votes = is_listed && (status.voters & self) != 0 && status.state != TN_LOG_STATE_DAMAGED &&
-                 status.state != TN_LOG_STATE_STOPPED && status.state != TN_LOG_STATE_BEHIND;
-    return votes || (is_one_voter && (roster->ready & ~roster->wanted & self) != 0) ||
-           ((roster->followers | roster->held) & self) != 0;
-}
-
 /* ---- A newer roster -------------------------------------------------------------------------- */
 
 void tn__replica_look_at_members(struct tn__replica *replica, tn_time when)

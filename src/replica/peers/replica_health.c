@@ -105,20 +105,6 @@ static uint32_t find_own_conditions(const struct tn__replica *replica)
            (lease.restart_wait_end > replica->now ? TN_TROUBLE_RESTART_WAIT : 0);
 }
 
-bool tn__replica_is_ready(const struct tn__replica *replica)
-{
-    uint32_t own = find_own_conditions(replica);
-    bool is_ready = tn__replica_has_quorum(replica) && (own & TN_TROUBLE_DAMAGED) == 0;
-    for (enum tn__condition condition = 0; condition < TN_CONDITIONS_END && is_ready; condition++) {
-        is_ready = (own & tn__condition_row(condition)->trouble) == 0 ||
-                   !tn__condition_fails(condition, TN_PROBE_READYZ, 0);
-    }
-    for (uint32_t i = 0; i < replica->groups_count && is_ready; i++) {
-        is_ready = tn__replica_has_replayed(&replica->groups[replica->order[i]]);
-    }
-    return is_ready;
-}
-
 bool tn__replica_is_mute(const struct tn__replica *replica)
 {
     return (find_conditions_of_logs(replica) & TN_TROUBLE_DAMAGED) != 0;

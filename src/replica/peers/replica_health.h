@@ -30,10 +30,6 @@ void tn__replica_report_news(struct tn__replica *replica);
  * within an event. Further calls do nothing. */
 void tn__replica_report_stop(struct tn__replica *replica);
 
-/* Can this member serve? It must be connected to a majority, have replayed the log of each group,
- * and report no condition that fails /readyz. */
-bool tn__replica_is_ready(const struct tn__replica *replica);
-
 /* A health report or a group report has come from this member. False: it is malformed. */
 bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struct tn__span note);
 

@@ -791,6 +791,8 @@ void tn__world_show_order(struct tn__world *world, uint32_t process,
                           const struct tn__members_order *order);
 void tn__world_answer(struct tn__world *world, uint32_t process,
                       const struct tn__member_change *change);
+/* As tn_node_is_ready(). False if the process is down. */
+bool tn__world_is_ready(const struct tn__world *world, uint32_t process);
 /* MAY STOP of the member in this place, as a running process answers. Observers see each yes. */
 bool tn__world_may_stop(struct tn__world *world, uint32_t process, uint32_t place);
 /* The obstacles of all pending changes, and of groups without a quorum, as a running process shows

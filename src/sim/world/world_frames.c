@@ -23,6 +23,7 @@
 #include "sim/world/world_internal.h"
 #include "wire/codec.h"
 #include "wire/log_codec.h"
+#include "replica/readiness.h"
 
 #define VERSION_OFFSET 4U /* in a frame (wire/frame.h) */
 #define KIND_OFFSET 5U
@@ -259,6 +260,18 @@ static uint32_t find_disk_fault(const struct tn__world_process *process)
         }
     }
     return 0;
+}
+
+bool tn__world_is_ready(const struct tn__world *world, uint32_t process)
+{
+    const struct tn__world_process *node = &world->processes[process];
+    if (!tn__world_is_up(world, process) || node->stage != TN_STAGE_RUNS) {
+        return false;
+    }
+    tn__condition_set conditions =
+        tn__replica_conditions(node->replica, tn__world_local(world, process)) |
+        tn__conditions_of_troubles(find_disk_fault(node));
+    return tn__why_not_ready(conditions) == TN_CONDITIONS_END;
 }
 
 static void report_health(struct tn__world_process *process)
